@@ -31,6 +31,7 @@ Sources: Hayashibara et al., "The phi Accrual Failure Detector", 2004; Dadgar, P
 "Lifeguard", 2017; Cassandra's FailureDetector (local pause).
 """
 
+from itertools import compress
 from math import sqrt
 from typing import NamedTuple
 
@@ -118,6 +119,16 @@ class Detector:
         if self.asked_at[member] is None:
             self.asked_at[member] = now
 
+    def answered(self, member, now):
+        """Its heartbeat may have been no news, since others were quicker. Among hundreds of members the next
+        one may not come for long; then it has to be asked again before it is suspected."""
+        if now - self.heard_at[member] <= 2 * self.limits.period:
+            self.excuse(member)
+
+    def excuse(self, member):
+        """It owes no answer any more."""
+        self.asked_at[member] = None
+
     def reported(self, reporter, suspects):
         """The (member, generation, heartbeat) triples that `reporter` suspects now, in place of all
         that it reported before. True if that is something new."""
@@ -161,20 +172,21 @@ class Detector:
         if self.doubts_itself(now):
             self.withdraw()
             return
-        for member in range(len(self.rows)):
+        asked = [member for member, asked_at in enumerate(self.asked_at) if asked_at is not None]
+        for member in sorted({*asked, *members_with(self.silent)}):
             self.look_at(member, now)
-        for member in range(len(self.rows)):
-            if self.silent[member] or self.reports[member]:
-                self.judge(member)
+        for member in sorted({*members_with(self.silent), *members_with(self.reports)}):
+            self.judge(member)
 
     def inherit(self, older, index_of):
         """Go on with what the detector of an older document knew; `index_of` gives each of its
         members the index here, or -1."""
         kept = [(was, now) for was, now in enumerate(index_of) if now >= 0 and now != self.me]
-        for was, now in kept:
-            for name in ("states", "alive", "generations", "heard_at", "asked_at", "mean", "variance",
-                         "silent", "published", "refused_at", "back"):
-                getattr(self, name)[now] = getattr(older, name)[was]
+        for name in ("states", "alive", "generations", "heard_at", "asked_at", "mean", "variance",
+                     "silent", "published", "refused_at", "back"):
+            mine, its = getattr(self, name), getattr(older, name)
+            for was, now in kept:
+                mine[now] = its[was]
         for _, now in kept:
             self.reported(now, self.rows[now].suspects)
         self.checked_at, self.contact_at = older.checked_at, older.contact_at
@@ -189,7 +201,7 @@ class Detector:
         """What this node reports. Where enough others do already, it does not add its voice: a
         hundred members that see one silent would all spread the same word."""
         return tuple((member, self.rows[member].generation, self.rows[member].heartbeat)
-                     for member in range(len(self.rows)) if self.published[member])
+                     for member in members_with(self.published))
 
     def patience(self, member):
         """Milliseconds of silence that are nothing special for this member."""
@@ -250,7 +262,7 @@ class Detector:
                 or self.checked_at < self.lagging_until:
             return
         reporters = len(self.reporters(member))
-        if reporters >= REPORTERS_WANTED or 0 < self.others(member) <= reporters:
+        if reporters >= REPORTERS_WANTED or (reporters and 0 < self.others(member) <= reporters):
             self.back[member] = False
             self.change(member, DOWN)
 
@@ -277,3 +289,8 @@ class Detector:
             self.states[member] = state
             self.alive[member] = state in (UP, SUSPECT)
             self.on_change(member, before, state)
+
+
+def members_with(column):
+    """Those for whom something is true: few of a thousand, looked for four times a second."""
+    return compress(range(len(column)), column) if any(column) else ()

@@ -88,15 +88,22 @@ class Table:
 
     def opening(self, kind, header, random):
         """The message that begins a meeting; each call is one telling of the news."""
-        told = list(self.news)[:ROWS_MAX]
+        told = self.urgent_news()[:ROWS_MAX]
         for member in told:
             left = self.news.pop(member) - 1
             if left:
                 self.news[member] = left  # behind the others: all get their turn
         return encode_round(kind, header, self.marks(random), [self.content(member) for member in told])
 
+    def urgent_news(self):
+        """After a new document every row is news; reports of silence do not wait behind these."""
+        if len(self.news) <= ROWS_MAX:
+            return list(self.news)
+        return sorted(self.news, key=lambda member: not self.rows[member].suspects)
+
     def marks(self, random):
         """As many as a message has room for."""
+        self.put_self_first()
         chosen = list(self.fresh)
         if len(chosen) > self.marks_max:
             half = self.marks_max // 2
@@ -107,6 +114,7 @@ class Table:
         """What the sender of these marks does not know, as far as they show."""
         theirs = {mark[0]: mark for mark in marks}
         fresher = []
+        self.put_self_first()
         for member in reversed(self.fresh):
             row = self.rows[member]
             known = theirs.get(member)
@@ -116,7 +124,7 @@ class Table:
                     break
         outdated = [mark[0] for mark in marks
                     if (mark[1], mark[3]) < (self.rows[mark[0]].generation, self.rows[mark[0]].version)]
-        unseen = [member for member in self.news if member not in theirs]
+        unseen = [member for member in self.urgent_news() if member not in theirs]
         wanted = (outdated + unseen)[:ROWS_MAX]
         return encode_round(kind, header, fresher, [self.content(member) for member in wanted])
 
@@ -168,6 +176,11 @@ class Table:
         if self.rows[member].place != place:
             self.rows[member].place = place
             self.moved.append(member)
+
+    def put_self_first(self):
+        """Where not all marks have room its own has: else it would answer, and count as silent."""
+        if len(self.fresh) > self.marks_max:
+            self.touch(self.me)
 
     def touch(self, member):
         del self.fresh[member]

@@ -265,8 +265,8 @@ class Membership:
     def look_at_seeds(self, now):
         """Who is silent may be well, and somewhere else. When all have moved, no address that this node knows
         leads anywhere; but `cluster-seeds` may be names, which do."""
-        silent = {member for member in self.document.present
-                  if now - self.detector.heard_at[member] > self.detector.limits.floor} - {self.index}
+        heard_at, limit = self.detector.heard_at, now - self.detector.limits.floor
+        silent = {member for member in self.document.present if heard_at[member] < limit} - {self.index}
         seeds = silent and [seed for seed in self.founding.others if not any(
             seed == (place.ip, place.bus_port) or (member not in silent and place.is_at(seed))
             for member, place in self.places().items())]
@@ -350,6 +350,8 @@ class Membership:
 
     def receive_document(self, from_id, payload, now):
         member, generation, document = decode_document(payload)
+        if self.document is not None and from_id in self.document.indices:
+            self.detector.excuse(self.document.indices[from_id])       # an answer without heartbeats
         if self.document is not None and document.version <= self.document.version \
                 and document.cluster_id == self.document.cluster_id:
             return None                    # also from one that was a member until just now
@@ -429,6 +431,7 @@ class Membership:
         self.take_in(marks, contents, now)
         self.table.rows[sender].max_hlc = max(self.table.rows[sender].max_hlc, header.max_hlc)
         self.detector.contact(sender, now)
+        self.detector.answered(sender, now)
         return self.table.answer(ANSWER, self.header(), marks) if payload[:1] == ROUND else None
 
     def take_in(self, marks, contents, now):
@@ -461,6 +464,7 @@ class Membership:
     def settle_version(self, header, sender, now):
         """The other's members are not quite this node's members: documents are exchanged."""
         self.detector.contact(sender, now)
+        self.detector.answered(sender, now)
         if self.document.version > (header.epoch, header.digest):
             return encode_document(sender, self.table.rows[sender].generation, self.document.json)
         # It shows the older version, and so asks for the other.

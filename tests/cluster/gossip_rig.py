@@ -122,6 +122,8 @@ class Network:
 
     def resolve(self, address):
         """Names lead to where their nodes are now."""
+        if address in self.nodes:
+            return address
         host, bus_port = address
         return next(((ip, port) for (ip, port), node in self.nodes.items()
                      if port == bus_port and node.me.hostname == host), address)

@@ -226,6 +226,15 @@ def test_a_node_passes_a_heartbeat_of_its_own_that_it_does_not_know():
     assert one.newer_self == 3
 
 
+def test_a_report_does_not_wait_behind_other_news():
+    document = found([member_of(number) for number in range(200)], 8, 3, place_in_turn)
+    one = table(0, document=document)
+    one.news = dict.fromkeys(range(1, 200), TELLINGS)
+    one.publish(document.members[0], ((7, 1, 5),))
+    _, rows = decode_round(one.opening(ROUND, HEADER, Random(3)), one.node_ids)
+    assert rows[0].suspects == ((7, 1, 5),)
+
+
 def test_a_message_carries_no_more_marks_than_it_may_and_forgets_nobody():
     document = found([member_of(number) for number in range(200)], 8, 3, place_in_turn)
     one = table(0, marks_max=64, document=document)
@@ -235,7 +244,7 @@ def test_a_message_carries_no_more_marks_than_it_may_and_forgets_nobody():
     for _ in range(40):
         marks, _ = decode_round(one.opening(ROUND, HEADER, random), one.node_ids)
         assert len(marks) == 64
-        assert {mark[0] for mark in marks} >= set(range(168, 200))  # learnt last
+        assert {mark[0] for mark in marks} >= {0, *range(169, 200)}  # its own, and those learnt last
         mentioned.update(dict.fromkeys(mark[0] for mark in marks))
     assert len(mentioned) == 200
     answer = decode_round(one.answer(ANSWER, HEADER, marks), one.node_ids)[0]

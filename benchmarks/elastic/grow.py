@@ -4,10 +4,12 @@
     python -m benchmarks.elastic --rate 0             without load: how long a node takes to join
     python -m benchmarks.elastic --full               beside as much as the nodes can do (redis-benchmark)
 
-For each step it prints how long it took until every partition was where it should be, what was sent for that,
-and the latency meanwhile. Each command is judged: a read that shows less than what was acknowledged before it
-is stale, and an acknowledged value that is gone at the end is lost. Beside that counters are raised one by
-one, and must come out exact.
+For each step it prints how long it took until every partition was where it should be, what was sent for that
+beside the least possible (one node's share of the records, each with its version), how far the nodes are from
+equal shares, and the latency meanwhile.
+
+Each command is judged: a read that shows less than what was acknowledged before it is stale, and an
+acknowledged value that is gone at the end is lost. Counters are raised one by one, and must come out exact.
 """
 
 import argparse
@@ -20,19 +22,24 @@ import sys
 import tempfile
 import threading
 import time
+from contextlib import suppress
 from types import SimpleNamespace
 
 import redis
 
-from benchmarks.failure.fill import fill
+from benchmarks.failure.fill import VALUE_BYTES, fill, name_of
 from benchmarks.failure.load import OK, UNKNOWN, WRONG, Running, Spec
 from benchmarks.failure.measure import latency
+from cluster.placement.keys import stored_key
+from cluster.versions.parcels import packed
+from cluster.versions.version import Version
 
 PORT = 7301
 COUNTERS, INCREMENT_S = 20, 0.02
 QUIET_S = 10.0                 # before the first step, to compare with
 AFTER_S = 3.0
-LOOK_S = 0.25
+LOOK_S = 0.5
+COPIES, CONNECTIONS, KEYS_EACH = 3, 16, 200
 PATIENCE_S = 900
 STEPS = (("grow to 4", "join", 4), ("grow to 5", "join", 5), ("shrink to 4", "leave", 5),
          ("shrink to 3", "leave", 4))
@@ -43,6 +50,7 @@ class Cluster:
 
     def __init__(self, folder, port, directives):
         self.folder, self.port, self.directives, self.runs = folder, port, directives, []
+        self.clients, self.sent = {}, {}
 
     def start(self, count):
         words = [word for directive in self.directives for word in ("--set", directive)]
@@ -52,13 +60,14 @@ class Cluster:
         self.wait(lambda: len(self.status(count)["members"]) == count, 60)
 
     def client(self, number):
-        return redis.Redis(port=self.port + number - 1, socket_timeout=10)
+        if number not in self.clients:
+            self.clients[number] = redis.Redis(port=self.port + number - 1, socket_timeout=10, protocol=3,
+                                               retry=None)
+        return self.clients[number]
 
     def status(self, number=1):
-        with self.client(number) as client:
-            found = client.execute_command("KV.TOPOLOGY", "STATUS")
-        return {name.decode(): value for name, value in found.items()} if isinstance(found, dict) else {
-            found[at].decode(): found[at + 1] for at in range(0, len(found), 2)}
+        found = self.client(number).execute_command("KV.TOPOLOGY", "STATUS")
+        return {name.decode(): value for name, value in found.items()}
 
     def wait(self, condition, patience_s=PATIENCE_S):
         end_s = time.monotonic() + patience_s
@@ -72,8 +81,15 @@ class Cluster:
                 raise TimeoutError(f"it does not come to rest: {self.status()}")
             time.sleep(LOOK_S)
 
-    def settle(self):
-        self.wait(lambda: not self.status()["moving"] and not self.status()["waiting"])
+    def is_settled(self, changing):
+        self.note_sent(changing)           # a node that leaves cannot be asked afterwards
+        status = self.status()
+        return not status["moving"] and not status["waiting"]
+
+    def unevenness(self):
+        """How far the node with the most, or fewest, partitions is from the mean; 0.05 is 5 %."""
+        held = [member[b"partitions"] for member in self.status()["members"] if member[b"target"]]
+        return max(abs(count * len(held) / sum(held) - 1) for count in held)
 
     def change(self, kind, number):
         """Node `number` joins or leaves; the seconds until every partition is where it should be."""
@@ -83,19 +99,22 @@ class Cluster:
         else:
             self.client(number).execute_command("KV.LEAVE")
         time.sleep(1)
-        self.settle()
+        self.wait(lambda: self.is_settled(number))
         return time.monotonic() - began
 
     def total(self, section, name, count):
         """Of a number in INFO, over the first `count` nodes."""
-        total = 0
-        for number in range(1, count + 1):
-            with self.client(number) as client:
-                total += client.info(section)[name]
-        return total
+        return sum(self.client(number).info(section)[name] for number in range(1, count + 1))
 
-    def repair_bytes(self, count):
-        return self.total("cluster", "repair_sent_bytes", count)
+    def note_sent(self, number):
+        with suppress(redis.ConnectionError):
+            self.sent[number] = self.client(number).info("cluster")["repair_sent_bytes"]
+
+    def repair_bytes(self):
+        """What all nodes have sent, those that have left too."""
+        for number in {1, 2, 3, *self.sent}:
+            self.note_sent(number)
+        return sum(self.sent.values())
 
     def stop(self):
         for run in self.runs:
@@ -164,8 +183,7 @@ def main(arguments=None):
     cluster = Cluster(folder, options.port, options.set)
     try:
         cluster.start(3)
-        with cluster.client(1) as client:
-            cluster.wait(lambda: client.set("counter:0", 0), 60)
+        cluster.wait(lambda: cluster.client(1).set("counter:0", 0), 60)
         fill_all(cluster, options.keys)
         load = "all that the nodes can do" if options.full else f"{options.rate or 'no'} commands a second"
         print(f"{options.keys} keys of 100 bytes, {load}", flush=True)
@@ -183,22 +201,29 @@ def grow_and_shrink(cluster, options):
     load = counting = None
     if options.rate:
         addresses = [("127.0.0.1", cluster.port + number) for number in range(3)]
-        load = Running(Spec(addresses, PATIENCE_S, 1, options.rate, 16, 200))
+        load = Running(Spec(addresses, PATIENCE_S, 1, options.rate, CONNECTIONS, KEYS_EACH))
         counting = Counting(cluster)
         counting.start()
         load.wait_until(QUIET_S)
-    times, nodes = [("quiet", 0.0, QUIET_S)], 3
+    times = [("quiet", 0.0, QUIET_S)]
+    records = options.keys + (CONNECTIONS * KEYS_EACH if load else 0)
     for title, kind, number in STEPS[:options.steps]:
-        began, sent = time.monotonic(), cluster.repair_bytes(nodes)
+        began, sent = time.monotonic(), cluster.repair_bytes()
         took = cluster.change(kind, number)
-        nodes = number if kind == "join" else number - 1
-        moved = cluster.repair_bytes(nodes) - sent
-        print(f"{title:12} {took:6.1f} s, {max(0, moved) / 1e6:8.1f} MB sent by repair", flush=True)
+        moved = cluster.repair_bytes() - sent
+        least = records * record_bytes() * COPIES / number
+        print(f"{title:12} {took:6.1f} s, {moved / 1e6:8.1f} MB sent, {moved / least:.2f} of the least; "
+              f"shares within {cluster.unevenness():.1%}", flush=True)
         if load is not None:
             times.append((title, began - load.began, time.monotonic() - load.began))
             time.sleep(AFTER_S)
     if load is not None:
         judge(cluster, load, counting, times)
+
+
+def record_bytes():
+    """Of one of the keys on its way to another node, with its value and version."""
+    return len(packed([Version(stored_key(0, name_of(b"key", 0)), 1, 2, value=bytes(VALUE_BYTES))]))
 
 
 def grow_beside_all_they_can(cluster, options):
@@ -225,10 +250,11 @@ def judge(cluster, load, counting, times):
     load.stop()
     result = load.result()
     wrong, errors = counting.end()
-    for title, from_s, to_s in times:
+    quiet_ms = latency(result, 0, QUIET_S)["p99"]
+    for title, from_s, to_s in [*times, ("all steps", QUIET_S, times[-1][2])]:
         found = latency(result, from_s, to_s)
-        print(f"{title:12} p50 {found['p50']:6.1f} ms, p99 {found['p99']:7.1f} ms, "
-              f"max {found['max']:7.1f} ms")
+        print(f"{title:12} p50 {found['p50']:6.1f} ms, p99 {found['p99']:7.1f} ms "
+              f"({found['p99'] / quiet_ms:.1f} times the quiet one), max {found['max']:7.1f} ms")
     outcomes = list(result.outcome)
     lost = lost_keys(cluster, result.history)
     print(f"{outcomes.count(OK)} commands well, {len(outcomes) - outcomes.count(OK)} not: "

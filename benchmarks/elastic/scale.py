@@ -1,34 +1,55 @@
 """What a cluster costs by its size alone: the real code for up to 1,000 simulated nodes.
 
-    python -m benchmarks.elastic.scale                       3 to 990 nodes, a quarter of an hour
+    python -m benchmarks.elastic.scale                       4 to 1,000 nodes, some minutes
     python -m benchmarks.elastic.scale --nodes 10,100 --markdown
 
     document      bytes of the topology document, which every node holds and is sent when it changes
-    claim         CPU seconds of one node to find the places of all partitions when a node joins
+    claim         CPU seconds of one node to find the places of all partitions when the last one joins
     moved         replicas that this gives to other nodes, of what the newcomer has to get
     plans         memory of one node for who holds what
+    adopt         CPU of each node to read a new document, check it and go by it; its clients wait meanwhile
     gossip        bytes a second that one node sends, and its CPU for gossip, of one core
+    false alarms  how often a member that is well was suspected meanwhile
     noticed       from kill -9 until every other node knows that this one is down
     told          from a new document until every node goes by it
+    join          until that last node has its share, with 100 million keys of 100 bytes for each node
+    rebuild       until all has three copies again after a dead node was removed
+    verify        CPU of one node to hash all that it holds, as it does once after a start
 
-Gossip runs on a virtual clock and a network that takes 1 to 20 ms. How large the data is plays no part here;
-docs/scale.md goes on from there.
+Gossip runs on a virtual clock and a network that takes 1 to 20 ms. The last three are computed, since no such
+data is stored: the real placement says what each node sends and takes in, and the busiest one does so at the
+pace of an idle node; `verify` is what the real scan takes for SAMPLE_KEYS keys, multiplied.
 """
 
 import argparse
+import gc
+import tempfile
 import time
 import tracemalloc
+from collections import Counter
 from random import Random
 
+from benchmarks.elastic.grow import record_bytes
+from benchmarks.failure.fill import VALUE_BYTES, name_of
+from benchmarks.server.load import value
 from cluster.node import plans_of
-from cluster.placement.document import found
-from cluster.topology.changes import joined, reweighed
+from cluster.placement.document import found, from_json
+from cluster.placement.keys import SLOTS, stored_key
+from cluster.placement.steps import check_follows
+from cluster.repair.anti_entropy import Options as RepairOptions
+from cluster.repair.merkle import LEAVES_OF_SLOT, Summary, leaf_start
+from cluster.requests.pace import FULL, RECORD_BYTES
+from cluster.topology.changes import following_of, joined, removed
+from engine.engine import Engine
+from resp_kv.shell.storage.store import EngineStore
 from tests.cluster.gossip_rig import Network, member_of
 
-NODES = (3, 10, 30, 100, 300, 990)
+NODES = (4, 10, 30, 100, 300, 1000)
 PARTITIONS_A_NODE, PARTITIONS_MAX = 32, 16_384
 COPIES = 3
-SETTLE_MS, MEASURED_MS, PATIENCE_MS = 2000, 3000, 60_000
+KEYS_A_NODE, SAMPLE_KEYS = 100_000_000, 300_000
+BYTES_A_SECOND = min(RepairOptions().rate_bytes, FULL * RECORD_BYTES)
+SETTLE_MS, MEASURED_MS, PATIENCE_MS = 2000, 6000, 60_000
 
 
 class Counting(Network):
@@ -48,9 +69,10 @@ def main(arguments=None):
     parser.add_argument("--nodes", default=",".join(map(str, NODES)), help="sizes, one after the other")
     parser.add_argument("--markdown", action="store_true", help="a table for the documentation")
     options = parser.parse_args(arguments)
-    rows = []
+    gc.disable()               # it would walk the tables of all nodes, a million rows, again and again
+    rows, verify = [], minutes(scan_s_a_key() * KEYS_A_NODE * COPIES)
     for count in map(int, options.nodes.split(",")):
-        row = measured(count)
+        row = measured(count) | {"verify": verify}
         rows.append(row)
         print("   ".join(f"{name} {value}" for name, value in row.items()), flush=True)
     if options.markdown:
@@ -61,21 +83,57 @@ def main(arguments=None):
 
 def measured(count):
     partitions = partitions_for(count)
-    members = [member_at(number) for number in range(count)]
-    document = found(members, partitions, COPIES)
+    narrower = found([member_at(number) for number in range(count - 1)], partitions, COPIES)
     began = time.process_time()
-    wider = joined(document, member_at(count), 0, 0)
+    wider = joined(narrower, member_at(count - 1), 0, 0)
     claim_s = time.process_time() - began
-    moved = sum(len(set(new) - set(old.old)) for new, old in zip(wider.target, document.assignments))
-    ideal = partitions * COPIES / (count + 1)
+    document = found(wider.members, partitions, COPIES)
     tracemalloc.start()
     plans = plans_of(document, 0)
     plans_mb = tracemalloc.get_traced_memory()[0] / 1e6
     tracemalloc.stop()
-    del plans, wider
+    partition_s = KEYS_A_NODE * count / partitions * record_bytes() / BYTES_A_SECOND
+    moved = sum(1 for _ in moves_in(wider)) / (partitions * COPIES / count)
     return {"nodes": count, "partitions": partitions, "document": size(len(document.json)),
-            "claim": f"{claim_s:.2f} s", "moved": f"{moved / ideal:.2f}", "plans": f"{plans_mb:.1f} MB",
-            **gossip(document)}
+            "claim": f"{claim_s:.2f} s", "moved": f"{moved:.2f}", "plans": f"{plans_mb:.1f} MB",
+            "adopt": f"{adoption_s(document, plans) * 1000:.0f} ms", **gossip(document),
+            "join": minutes(busiest(wider) * partition_s),
+            "rebuild": minutes(busiest(removed(document, 0)) * partition_s)}
+
+
+def moves_in(document):
+    """(who sends, who receives) of each replica that is to move: who leaves sends, if it lives."""
+    for where, target in zip(document.assignments, document.target):
+        living = [member for member in where.old if member not in document.dead]
+        source = next((member for member in living if member not in target), living[0])
+        yield from ((source, member) for member in target if member not in where.old)
+
+
+def busiest(document):
+    """The most partitions that one node sends and receives."""
+    return max(Counter(member for move in moves_in(document) for member in move).values())
+
+
+def adoption_s(document, plans):
+    text, began = following_of(document).json, time.process_time()
+    newer = from_json(text)
+    assert newer.version > document.version
+    check_follows(newer, document)
+    plans_of(newer, 0, document, plans)
+    return time.process_time() - began
+
+
+def scan_s_a_key():
+    with tempfile.TemporaryDirectory() as folder, Engine.open(folder) as engine:
+        for number in range(SAMPLE_KEYS):
+            engine.put(stored_key(0, name_of(b"key", number)), value(number, VALUE_BYTES))
+        engine.flush()
+        summary = Summary(0, SLOTS, 0)
+        summary.ranges = [(leaf_start(0), leaf_start(SLOTS * LEAVES_OF_SLOT))]
+        work, began = EngineStore(engine).walk(summary), time.process_time()
+        work.run()
+        work.close()
+        return (time.process_time() - began) / summary.records
 
 
 def partitions_for(count):
@@ -100,19 +158,25 @@ def gossip(document):
     nodes = list(network.nodes.values())
     sent = network.bytes / len(nodes) / (MEASURED_MS / 1000)
     load = spent_s / len(nodes) / (MEASURED_MS / 1000)
+    suspected = sum(len(node.events.changes) for node in nodes)
     lost = Random(1).choice(nodes)
     network.kill(lost)
     others = [node for node in nodes if node is not lost]
     noticed_ms = network.run_until(lambda: not any(node.alive[lost.index] for node in others), PATIENCE_MS)
-    newer = reweighed(document, others[0].index, 2.0)
+    newer = following_of(document)
     others[0].change_document(newer)
     told_ms = network.run_until(
         lambda: all(node.document.epoch == newer.epoch for node in others), PATIENCE_MS)
-    return {"gossip": f"{size(sent)}/s, {load:.1%}", "noticed": seconds(noticed_ms), "told": seconds(told_ms)}
+    return {"gossip": f"{size(sent)}/s, {load:.1%}", "false alarms": suspected,
+            "noticed": seconds(noticed_ms), "told": seconds(told_ms)}
 
 
 def size(count):
     return f"{count:.0f} B" if count < 10_000 else f"{count / 1000:.0f} kB"
+
+
+def minutes(count_s):
+    return f"{count_s / 60:.0f} min"
 
 
 def seconds(ms):

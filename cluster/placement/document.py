@@ -24,6 +24,7 @@ import json
 from dataclasses import dataclass
 from functools import cached_property
 from hashlib import sha1
+from itertools import chain
 
 from mmh3 import hash64
 
@@ -210,9 +211,10 @@ def document_in(fields):
 
     def same(numbers):
         """Equal ones are one object: there are few, and each is checked once."""
-        return groups.setdefault(tuple(numbers), tuple(numbers))
+        group = tuple(numbers)
+        return groups.setdefault(group, group)
 
-    assignments = tuple([Assignment(since, stage, same(old), same(*new) if new else same(old))
+    assignments = tuple([Assignment(since, stage, group := same(old), same(*new) if new else group)
                          for since, stage, old, *new in fields["assignments"]])
     wishes = {int(partition): same(replicas) for partition, replicas in fields["target"].items()}
     return Document(
@@ -258,14 +260,22 @@ def check_assignments(document):
     partitions = document.partitions
     need(len(document.assignments) == len(document.target) == partitions,
          f"{len(document.assignments)} placements of {partitions} partitions")
-    groups = {*document.target, *[where.old for where in document.assignments],
-              *[where.new for where in document.assignments]}
-    wrong = {group for group in groups if not are_members(group, document)}
-    for partition, (where, target) in enumerate(zip(document.assignments, document.target)):
-        need(is_number(where.since, 1, document.epoch) and is_number(where.stage, AT_REST, FILLED)
-             and wrong.isdisjoint((where.old, where.new, target))
-             and (where.stage != AT_REST or where.old == where.new) and len(where.written) <= REPLICAS_MAX,
-             f"placement of partition {partition}")
+    if not are_placed(document.assignments, document.target, document):
+        for partition, (where, target) in enumerate(zip(document.assignments, document.target)):
+            need(are_placed([where], [target], document), f"placement of partition {partition}")
+
+
+def are_placed(assignments, targets, document):
+    """Column by column, each value once: clients wait while a node checks a document."""
+    sinces, stages, olds, news = zip(*assignments)
+    groups = {*olds, *news, *targets}
+    numbers = list(chain.from_iterable(groups))
+    return (set(map(type, chain(sinces, stages, numbers))) == {int}
+            and min(sinces) >= 1 and max(sinces) <= document.epoch
+            and min(stages) >= AT_REST and max(stages) <= FILLED and set(numbers) <= set(document.present)
+            and all([1 <= len(group) == len(set(group)) <= REPLICAS_MAX for group in groups])
+            and all([stage != AT_REST and len({*old, *new}) <= REPLICAS_MAX
+                     for _, stage, old, new in assignments if old != new]))
 
 
 def are_members(numbers, document):

@@ -83,7 +83,7 @@ class Repairer:
         self.runs_commands = lambda partition: False
         self.next_schedule_ms = 0
         self.began = False
-        self.living = []
+        self.living, self.plans = [], []
         self.sent_bytes = self.received_bytes = self.records_in = self.records_out = 0
         self.rounds = self.verified_rounds = self.sessions = 0
 
@@ -92,15 +92,16 @@ class Repairer:
         lives on; one whose replicas are other ones now is to be compared. `dead`: members that never come
         back."""
         is_first, self.assignments = self.marks is None, assignments
+        before, self.plans = self.plans or [None] * len(plans), list(plans)
         self.use_dead(frozenset(dead))
         if is_first:
             self.marks = Watermarks(self.store, self.clock, self.replica, len(plans))
         self.living += [self.coordinator.roster.is_alive(member)
                         for member in range(len(self.living), len(self.coordinator.roster.members))]
         for plan, where in zip(plans, assignments):
-            part = self.parts.get(plan.partition)
-            if part is not None and part.plan is plan:
+            if plan is before[plan.partition]:
                 continue
+            part = self.parts.get(plan.partition)
             if self.coordinator.roster.me not in where.written:
                 if part is not None:
                     part.use_plan(plan, where)

@@ -121,9 +121,8 @@ class Session:
         """Slots of which this side has nothing differ everywhere: no need to look where."""
         tree = self.part.tree
         self.slots = [slot for slot in differing if not tree.is_empty(slot)]
-        self.leaves = [(tree.first_slot + slot) * LEAVES_OF_SLOT + leaf
-                       for slot in differing if tree.is_empty(slot)
-                       for leaf in range(LEAVES_OF_SLOT)]
+        self.leaves = [((tree.first_slot + slot) * LEAVES_OF_SLOT, LEAVES_OF_SLOT)
+                       for slot in differing if tree.is_empty(slot)]
 
     def restart(self):
         self.restarts += 1
@@ -134,7 +133,7 @@ class Session:
 
     def next_slots(self):
         if not self.slots:
-            self.part.differing = len(self.leaves)
+            self.part.differing = sum([count for _, count in self.leaves])
             self.todo = runs(sorted(self.leaves))
             self.next_ranges()
             return
@@ -142,7 +141,7 @@ class Session:
         self.ask(LEAVES, encode_slots(self.asked), self.leaves_came)
 
     def leaves_came(self, message):
-        self.leaves += self.part.tree.differing_leaves(self.asked, message.content)
+        self.leaves += [(leaf, 1) for leaf in self.part.tree.differing_leaves(self.asked, message.content)]
         self.next_slots()
 
     # -- making it go away --------------------------------------------------------------------
@@ -245,14 +244,14 @@ class Session:
 
 
 def runs(leaves):
-    """Ranges of stored keys; leaves in a row are one. `leaves` ascend."""
+    """Ranges of stored keys; leaves in a row are one. `leaves`: ascending (first, how many)."""
     ranges, first, last = [], None, None
-    for leaf in leaves:
+    for leaf, count in leaves:
         if first is None or leaf != last + 1:
             if first is not None:
                 ranges.append((leaf_start(first), leaf_start(last + 1)))
             first = leaf
-        last = leaf
+        last = leaf + count - 1
     if first is not None:
         ranges.append((leaf_start(first), leaf_start(last + 1)))
     return ranges

@@ -12,6 +12,7 @@ cdef class Summary(Walk):
     cdef readonly uint64_t line_hlc, records
     cdef uint64_t* leaves
     cdef uint64_t* ripe
+    cdef uint64_t* found           # one bit a leaf: it has records
     cdef uint64_t* covered         # one bit a leaf: in the ranges
     cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil
 

@@ -125,14 +125,17 @@ cdef class Tree:
     def put(self, Summary summary):
         """Take in what a walk has found. Leaves written meanwhile are dirty again already."""
         cdef int slot, leaf, at
+        cdef uint64_t digests
         for slot in range(self.slots):
             if summary.covered[slot] == 0:
                 continue
-            for leaf in range(LEAVES):
-                if summary.covered[slot] >> leaf & 1:
-                    at = slot * LEAVES + leaf
-                    self.sums[slot] += summary.leaves[at] - self.leaves[at]
-                    self.leaves[at] = summary.leaves[at]
+            if summary.found[slot] or self.sums[slot]:         # empty slots take no pages
+                for leaf in range(LEAVES):
+                    if summary.covered[slot] >> leaf & 1:
+                        at = slot * LEAVES + leaf
+                        digests = summary.leaves[at] if summary.found[slot] >> leaf & 1 else 0
+                        self.sums[slot] += digests - self.leaves[at]
+                        self.leaves[at] = digests
             if summary.covered[slot] == ALL_LEAVES or summary.ripe[slot] < self.ripe[slot]:
                 self.ripe[slot] = summary.ripe[slot]
         if summary.line_hlc != self.line_hlc:
@@ -254,10 +257,11 @@ cdef class Summary(Walk):
 
     def __cinit__(self, int first_slot, int slots, uint64_t line_hlc):
         self.first_slot, self.slots, self.line_hlc = first_slot, slots, line_hlc
-        self.leaves = <uint64_t*>calloc(slots * LEAVES, 8)
+        self.leaves = <uint64_t*>malloc(slots * LEAVES * 8)    # only those in `found` are set
+        self.found = <uint64_t*>calloc(slots, 8)
         self.ripe = <uint64_t*>calloc(slots, 8)
         self.covered = <uint64_t*>calloc(slots, 8)
-        if self.leaves == NULL or self.ripe == NULL or self.covered == NULL:
+        if self.leaves == NULL or self.found == NULL or self.ripe == NULL or self.covered == NULL:
             raise MemoryError
         memset(self.ripe, 0xFF, slots * 8)
 
@@ -265,14 +269,19 @@ cdef class Summary(Walk):
         free(self.leaves)
         free(self.ripe)
         free(self.covered)
+        free(self.found)
 
     cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil:
         cdef int slot = ((<uint8_t>key[0] << 8) | <uint8_t>key[1]) - self.first_slot
+        cdef int leaf = <uint8_t>key[2] >> 2
         cdef Digested found
         digest_row(key, key_bytes, row, self.line_hlc, &found)
         self.records += 1
         if found.ripe_hlc >= self.line_hlc:
-            self.leaves[slot * LEAVES + (<uint8_t>key[2] >> 2)] += found.digest
+            if not self.found[slot] >> leaf & 1:
+                self.found[slot] |= <uint64_t>1 << leaf
+                self.leaves[slot * LEAVES + leaf] = 0
+            self.leaves[slot * LEAVES + leaf] += found.digest
             self.ripe[slot] = min(self.ripe[slot], found.ripe_hlc, found.next_hlc)
         return 1
 

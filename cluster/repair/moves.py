@@ -21,8 +21,9 @@ Where nobody comes (a copy goes, replicas change places) the first of the new re
 it.
 
 A step is a change of the topology document, proposed to those who decide; whether it was taken shows in the
-document that comes. Every node reads and writes down each of them, so there shall be one a second: many
-partitions go on in one, and the more nodes receive something, the more seldom each of them asks for one.
+document that comes. Every node reads and writes down each of them, all at the same moment, and clients wait
+meanwhile. So documents are rare: many partitions go on in one, and a node asks for one less often while it
+has clients, the larger a document is, and the more nodes receive something.
 """
 
 from functools import partial
@@ -33,9 +34,10 @@ from cluster.repair.format import IDLE, KNOWN, KNOWN_MAX, KNOWS, encode_known
 from cluster.topology.upkeep import DEAD_AFTER_MS
 
 LOOK_MS = 250
-PROPOSE_MS = 1000
+PAUSE_MS, BUSY_PAUSE_MS = 400, 2500        # between two documents: without clients, and beside them
+SMALL_PARTITIONS = 1024    # with more of them the pause grows as the document does
 PROPOSERS_MAX = 8          # for whom a node leaves time; more of them get into each other's way a little
-BEGUN_MAX = 32             # partitions that are filled here, or wait for it
+BEGUN_MAX = 64             # partitions that are filled here, or wait for it
 
 
 class Moves:
@@ -45,7 +47,7 @@ class Moves:
 
     def __init__(self, repairer, propose):
         self.repairer, self.propose = repairer, propose
-        self.dead_after_ms, self.propose_ms = DEAD_AFTER_MS, PROPOSE_MS
+        self.dead_after_ms, self.pauses_ms = DEAD_AFTER_MS, (PAUSE_MS, BUSY_PAUSE_MS)
         self.document, self.me = None, -1
         self.look_ms = self.next_ms = 0
         self.is_proposing = False
@@ -64,19 +66,21 @@ class Moves:
             return
         self.look_ms = now_ms + LOOK_MS
         self.note_absent(now_ms)
-        self.ask_who_knows()
-        steps = self.steps(now_ms)
-        if steps and not self.is_proposing and now_ms >= self.next_ms:
+        if now_ms >= self.next_ms - 2 * LOOK_MS:
+            self.ask_who_knows()
+        steps = not self.is_proposing and now_ms >= self.next_ms and self.steps(now_ms)
+        if steps:
             self.next_ms, self.is_proposing = now_ms + self.pause_ms(), True
             self.propose(partial(stepped, steps=steps), self.decided)
 
     def pause_ms(self):
         """Between two documents of this node. Drawn where others ask, too, or all would do so at once."""
         proposers = len({where.newcomer for where in self.document.assignments if where.stage != AT_REST})
+        pause_ms = self.pauses_ms[self.repairer.coordinator.pace.has_clients] * max(
+            1, self.document.partitions // SMALL_PARTITIONS)
         if proposers <= 1:
-            return self.propose_ms
-        return self.propose_ms * min(proposers, PROPOSERS_MAX) * (
-            0.5 + self.repairer.env.random.random())
+            return pause_ms
+        return pause_ms * min(proposers, PROPOSERS_MAX) * (0.5 + self.repairer.env.random.random())
 
     def decided(self, sentence):
         """Or not: what is still due is proposed again."""
@@ -111,6 +115,8 @@ class Moves:
         return steps
 
     def first_stage(self, partition, where):
+        if self.me not in self.document.target[partition] and self.me not in where.new:
+            return None
         coming = [member for member in newcomers(self.document, partition) if self.is_alive(member)]
         if coming:
             if coming[0] != self.me or not self.repairer.tenures.make_empty(partition):

@@ -11,6 +11,7 @@ ANSWER_MS = 60_000         # the other side may have to scan the partition first
 class Questions:
     def __init__(self, repairer):
         self.repairer, self.env = repairer, repairer.env
+        self.answer_ms = ANSWER_MS
         self.open = {}                 # token -> (due ms, member, step, partition, then)
         # Late answers to an earlier process find nobody.
         self.next_token = self.env.random.getrandbits(62)
@@ -21,7 +22,7 @@ class Questions:
         token = self.next_token
         status = PARTING if part.parting else REFILLING if part.refilling else 0
         frame = self.repairer.frame(QUESTION, part.partition, token, step, status, content)
-        self.open[token] = (self.env.monotonic_ms + ANSWER_MS, member, step, part.partition, then)
+        self.open[token] = (self.env.monotonic_ms + self.answer_ms, member, step, part.partition, then)
         self.repairer.rate.spend(len(frame), lambda: self.send(token, member, frame))
 
     def send(self, token, member, frame):

@@ -9,6 +9,7 @@ from heapq import heappop, heappush
 from cluster.requests.pace import records_in
 
 BURST_BYTES = 128 << 10
+MESSAGE_RECORDS = 10       # what a message costs beside its records, counted as such
 BURST_S = 0.2
 WAIT_MS_MAX = 5000
 CALM_MS_MIN = 5.0          # reads that take no longer than this are never a reason to yield
@@ -26,7 +27,7 @@ class Rate:
 
     def spend(self, count, then, share=1.0):
         """`then()` now, or when so many bytes are paid for. Beside clients a `share` of them counts."""
-        wait_ms = self.coordinator.pace.spend(share * records_in(count))
+        wait_ms = self.coordinator.pace.spend(share * (MESSAGE_RECORDS + records_in(count)))
         if self.bytes_a_second:
             self.tokens -= count
             wait_ms = max(wait_ms, -self.tokens * 1000 / self.bytes_a_second)

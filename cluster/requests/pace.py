@@ -1,7 +1,7 @@
 """How fast a node works at what nobody waits for, beside what clients ask: hints and repair.
 
-While no client asks it is as fast as it can be. Beside clients it takes what they leave: more and more as
-long as the node's loop has time to spare, quickly less when it has not. The time that the loop waits for a
+While no client asks it is as fast as it can be. Beside clients it takes what they leave: little at first,
+more as long as the node's loop has time to spare, quickly less when it has not. The time that it waits for a
 processor counts as work: several nodes, or other programs, may share one. Where clients take all there is, a
 little is done all the same, and a share of their requests besides: so it ends, and they hardly notice.
 
@@ -46,11 +46,16 @@ class Pace:
             self.adapt(self.busy_share())
         self.tokens = min(self.tokens + self.rate * passed_ms / 1000, self.rate * BURST_S)
 
+    @property
+    def has_clients(self):
+        return self.load >= QUIET
+
     def adapt(self, busy_share):
-        if self.load < QUIET:
+        if not self.has_clients:
             self.rate = FULL
         else:
-            factor = MORE if busy_share < BUSY else LESS
+            is_wanted = self.tokens < self.rate * BURST_S / 2
+            factor = MORE if busy_share < BUSY and is_wanted else LESS
             self.rate = min(FULL, max(self.rate * factor, SHARE * self.load + LEAST))
 
     def spend(self, records):

@@ -106,9 +106,11 @@ class LiveView(ClusterView):
 
     def refresh(self):
         """Somebody went down or came back, or there is another document: slots have other masters."""
-        states = [line.state for line in self.membership.members_table()]
+        states = self.membership.detector.states
         partitions, is_near = self.document.partitions, [member.dc == self.dc for member in self.members]
-        self.masters = [master(replicas, states, is_near) for replicas in self.document.placement]
+        serves = [near and state != DOWN for near, state in zip(is_near, states)]
+        self.masters = [replicas[0] if serves[replicas[0]] else master(replicas, states, is_near)
+                        for replicas in self.document.placement]
         self.ranges = [[] for _ in self.members]
         for partition, member in enumerate(self.masters):
             if member is None:

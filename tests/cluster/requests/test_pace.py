@@ -32,6 +32,13 @@ def test_beside_few_clients_it_takes_what_they_leave():
     assert 0.6 * 10_000 * 60 < done < 1.2 * 10_000 * 60
 
 
+def test_beside_clients_it_begins_slowly_however_long_there_was_time_to_spare():
+    pace = Pace(lambda: 0.1)
+    for ms in range(0, 10_000, 10):
+        pace.refill(ms, ms)
+    assert pace.spend(LEAST) > 500
+
+
 def test_it_never_stands_still():
     assert done_in(Pace(lambda: 1.0), 10, 5_000) > 10 * LEAST / 2
 

@@ -5,6 +5,7 @@ compute, so the two take turns. Tests of one file that starts processes stay tog
 what takes longest begins, so that no worker is left alone with it at the end.
 """
 
+import gc
 import os
 import shutil
 import sys
@@ -45,6 +46,12 @@ def pytest_collection_modifyitems(items):
     begin = [in_turns(by_folder.pop(folder, [])) for folder in LONGEST_FIRST]
     first = [item for _, item in sorted([pair for pairs in begin for pair in pairs], key=itemgetter(0))]
     items[:] = first + [item for some in by_folder.values() for item in some]
+
+
+def pytest_collection_finish():
+    """Each full collection of garbage would walk through thousands of tests and all that they import."""
+    gc.freeze()
+    gc.set_threshold(20_000, 5, 5)
 
 
 def in_turns(items):

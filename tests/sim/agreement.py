@@ -9,6 +9,7 @@ from tests.sim.checkers import Violation
 
 PATIENCE_MS = 300_000
 LOOK_MS = 20                    # looking costs more than most events
+AGAIN_MS = 1000
 OLD_MS = 5_000                  # by then no proof leaves a write out
 ROUNDS = 2                      # the line is what was proved a round before
 
@@ -34,6 +35,9 @@ class Agreement:
         self.ask()
         end_ms = self.loop.now_ms + PATIENCE_MS
         while not self.is_proved(since_hlc) and self.loop.now_ms < end_ms:
+            if self.is_proved(0):          # all rounds are over, and hints held their proofs back
+                self.loop.run(self.loop.now_ms + AGAIN_MS)
+                self.ask()
             self.loop.run(self.loop.now_ms + LOOK_MS)
         if not self.is_proved(since_hlc):
             raise Violation(f"partitions are not proved: {self.complaint(since_hlc)}",

@@ -18,16 +18,21 @@ SETTLED_MS = 120_000
 class Moves:
     def __init__(self, world):
         self.world, self.random = world, world.stream("moves")
+        self.wished = None
         self.tried = {}                    # partition -> `since` of the move that was made hard
         for at_ms, places in world.options.moves:
-            world.loop.call_later(at_ms, self.aim, tuple(map(tuple, places)))
+            world.loop.call_later(at_ms, self.wish, tuple(map(tuple, places)))
         if world.options.trials:
             world.loop.call_later(LOOK_MS, self.look)
+
+    def wish(self, target):
+        self.wished = target
+        self.aim(target)
 
     def aim(self, target):
         epochs = self.world.epochs
         running = [machine for machine in self.world.machines if machine.running]
-        if epochs.newest.target == target:
+        if epochs.newest.target == target or target != self.wished:
             return
         if running:
             epochs.want(self.random.choice(running), lambda document: None if document.target == target else
@@ -62,7 +67,9 @@ class Moves:
         if not world.options.moves or not world.epochs.can_decide(
                 [machine.disk_name for machine in world.machines]):
             return
-        world.loop.run(world.loop.now_ms + SETTLED_MS, self.is_settled)
+        end_ms = world.loop.now_ms + SETTLED_MS
+        while not self.is_settled() and world.loop.now_ms < end_ms:
+            world.loop.run(world.loop.now_ms + LOOK_MS)
         if not self.is_settled():
             newest = world.epochs.newest
             complaints = "; ".join(f"{machine}: {machine.node.repairer.tenures.complaint()}"

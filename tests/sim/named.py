@@ -35,6 +35,7 @@
     swept     FLUSHALL again and again, while partitions go to other nodes and two of these are killed or
               freeze
     serial    few keys, written and read at level SERIAL alone, by clients who hardly think, in any weather
+    tempest   all at once: partitions move in a storm, with keys of every kind, one of them at level SERIAL
 
 `python -m tests.sim --scenario away --seed 3`
 """
@@ -276,8 +277,26 @@ def serial(seed):
     return options
 
 
+def tempest(seed):
+    random = stream(seed, "tempest")
+    nodes = random.choice((4, 4, 4, 5))
+    options = draw_options(
+        seed, nodes=nodes, replicas=3, weather="storm", schedule=[], documents=0, heal_ms=4500, last_ms=4500,
+        modes=("serial", "single", "plain", "causal", "mixed", "counter"), first_mode="serial",
+        key_count=random.choice((1, 2, 4)), operations=40, think_ms=100, idle_tick_ms=(50, 200),
+        repair_interval_ms=random.choice((1500, 60_000)), trials=random.random() < 0.3,
+        gossip=random.random() < 0.1, burial=random.random() < 0.25)
+    options.scenario = "tempest"
+    options.places, *aims = [[random.sample(range(nodes), 3) for _ in range(PARTITIONS)] for _ in range(3)]
+    options.moves = tuple(zip((random.randint(200, 1000), random.randint(1500, 3000)), aims))
+    # SERIAL outlasts a loss of power only where each write is synced.
+    kinds = [kind for kind in KINDS_OF["storm"] if options.always or kind not in ("power", "outage")]
+    options.schedule = draw_schedule(random, nodes, kinds, random.randint(1, 8), 300, 4000, 400)
+    return options
+
+
 SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lonely": lonely, "bare": bare,
             "astray": astray, "mates": mates, "minority": minority, "frozen": frozen, "untold": untold,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
-            "swept": swept, "serial": serial}
+            "swept": swept, "serial": serial, "tempest": tempest}

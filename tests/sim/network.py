@@ -13,6 +13,7 @@ What TCP promises is kept only in a mild form, so that the protocol rests on as 
 """
 
 WATCH_MS = 80
+CLOCKS_MS = 2000                # between two comparisons of clocks that are right
 HELD_MAX = 10_000
 
 
@@ -20,12 +21,12 @@ class Link:
     """`epoch` counts how often it was opened; `peer` is the generation at the other end."""
 
     __slots__ = ("source", "target", "open", "epoch", "peer", "held", "broken_at_ms", "doubted",
-                 "last_us")
+                 "last_us", "compared_ms")
 
     def __init__(self, source, target):
         self.source, self.target = source, target
         self.open = self.doubted = False
-        self.epoch = self.peer = 0
+        self.epoch = self.peer = self.compared_ms = 0
         self.held, self.broken_at_ms, self.last_us = [], None, [0, 0]
 
 
@@ -137,7 +138,9 @@ class Network:
                 peer.node is None and not peer.powerless)):
             self.close(link)               # a reset came back
         elif reached and peer.running:
-            self.compare_clocks(link)
+            if now_ms >= link.compared_ms + CLOCKS_MS or peer.node.doubts_time() or (
+                    self.world.machines[link.source].node.doubts_time()):
+                self.compare_clocks(link)
             link.broken_at_ms = None
             if link.doubted:
                 link.doubted = False
@@ -163,6 +166,7 @@ class Network:
         """Greetings and gossip tell the time of whoever sends them. (No turn of its own, so that histories
         whose clocks are right stay what they were.)"""
         one, other = self.world.machines[link.source].node, self.world.machines[link.target].node
+        link.compared_ms = self.loop.now_ms
         one_ms, other_ms = one.clock.now_ms, other.clock.now_ms
         one.clock_is_heard(link.target, other_ms)
         other.clock_is_heard(link.source, one_ms)

@@ -23,11 +23,11 @@ from resp_kv.shell.storage.store import EngineStore
 from tests.sim import commands
 from tests.sim.stored import record_of
 
-TICK_MS, IDLE_TICK_MS = 10, 50  # the latter while no request is under way
-SYNC_MS = 1000
+TICK_MS = 10
+SYNC_MS = STEPS_MS = 1000
 WALK_MS = 5
 FILE_MS_MAX = 20
-PROPOSE_MS = 100                # as much sooner as everything
+PROPOSE_MS, ANSWER_MS = 100, 4000          # as much sooner as everything
 GOSSIP_MS = 200                 # a fifth of the product's period, since a run lasts seconds
 
 
@@ -47,7 +47,7 @@ class Node(Environment, membership.Events):
         self.reached = {}                  # without gossip: member -> whether it is
         self.writing = {}                  # client's operation -> its Request, to learn its dots
         self.waking = self.loading = self.stopped = False
-        self.syncing = None
+        self.syncing = self.stepped = None
         self.build()
         world.canary.started(self)
         self.after(self.random.uniform(0, TICK_MS), self.tick)
@@ -65,7 +65,8 @@ class Node(Environment, membership.Events):
         self.actor, self.coordinator.remote.executor = self.coordinator.roster.actor, self
         if options.sharing:
             self.coordinator.leases.reads_a_write = self.coordinator.leases.reads_min = 0
-        self.whole.moves.propose_ms = PROPOSE_MS
+        self.whole.moves.pauses_ms = PROPOSE_MS, PROPOSE_MS
+        self.repairer.questions.answer_ms = ANSWER_MS
         for part in self.repairer.parts.values():
             # The product lets clients have the first ten seconds for themselves; a run is that long.
             part.due_ms = self.monotonic_ms + self.random.uniform(0, options.repair_interval_ms)
@@ -173,6 +174,10 @@ class Node(Environment, membership.Events):
         self.monotonic_ms = self.world.loop.now_ms
         self.clock.now_ms = self.whole.timekeeper.now_ms(self.machine.wall_ms, self.monotonic_ms)
 
+    def doubts_time(self):
+        timekeeper = self.whole.timekeeper
+        return not timekeeper.agreed or timekeeper.correction_ms != 0
+
     def clock_is_heard(self, member, clock_ms):
         self.read_clock()
         self.whole.clock_is_heard(member, clock_ms)
@@ -211,8 +216,13 @@ class Node(Environment, membership.Events):
             self.world.reply(self, operation, outcome)
 
     def run_steps(self):
+        """Most turns write nothing, and leave the engine nothing new to do."""
+        state = self.engine.written_position, self.monotonic_ms // STEPS_MS
         if self.random.random() < self.world.options.seal_chance:
             self.engine.seal()
+        elif state == self.stepped:
+            return
+        self.stepped = state
         garbage = self.world.garbage(self)
         if self.engine.step_wanted(*garbage):
             self.engine.run_steps(*garbage)
@@ -220,7 +230,8 @@ class Node(Environment, membership.Events):
     def tick(self):
         if not self.machine.paused:
             self.deliver(self.whole.tick)
-        self.after(TICK_MS if self.coordinator.requests.under_way else IDLE_TICK_MS, self.tick)
+        idle_ms = self.world.options.idle_tick_ms[self.world.faults.healed]
+        self.after(TICK_MS if self.coordinator.requests.under_way else idle_ms, self.tick)
 
     # -- what arrives --------------------------------------------------------------------------
 

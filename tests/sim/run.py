@@ -4,10 +4,12 @@
     python -m tests.sim --seed 17 --trace      everything; --word causal3 for lines with that word
     python -m tests.sim --seed 17 --without 2  without the third fault of the schedule
     python -m tests.sim --scenario away --seed 3   one of the named scenarios (named.py)
-    python -m tests.sim --seeds 10000          many, two processes; prints the seeds that fail
+    python -m tests.sim --seeds 10000          many, on all cores; prints the seeds that fail
 """
 
 import argparse
+import gc
+import os
 import sys
 import time
 from functools import partial
@@ -71,7 +73,7 @@ def run_many(first, count, scenario="", processes=2):
     if processes == 1:
         yield from filter(None, map(run, seeds))
         return
-    with get_context("forkserver").Pool(processes) as pool:
+    with get_context("forkserver").Pool(processes, gc.set_threshold, (50_000, 2, 2)) as pool:
         yield from filter(None, pool.imap_unordered(run, seeds, 8))
 
 
@@ -106,6 +108,7 @@ def main():
                                      formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seeds", type=int, help="so many, from --seed on")
+    parser.add_argument("--processes", type=int, default=os.cpu_count())
     parser.add_argument("--nodes", type=int)
     parser.add_argument("--without", type=int, nargs="*", help="numbers of faults to leave out")
     parser.add_argument("--canary", default="")
@@ -121,7 +124,7 @@ def main():
     if arguments.seeds is None:
         return replay(options_of(arguments.seed, arguments), arguments)
     began, failures = time.monotonic(), 0
-    for failure in run_many(arguments.seed, arguments.seeds, arguments.scenario):
+    for failure in run_many(arguments.seed, arguments.seeds, arguments.scenario, arguments.processes):
         failures += 1
         print(failure, flush=True)
     took = time.monotonic() - began

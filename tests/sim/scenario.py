@@ -31,6 +31,7 @@ class Options:
     operations: int = 25                   # of each client
     key_count: int = 6
     modes: tuple = ("single", "plain", "causal", "causal", "mixed", "counter")     # of keys, see client.py
+    first_mode: str = ""                   # of the first key, if it is not to be drawn
     fault_count: tuple = (1, 12)
     weather: str = "calm"
     always: bool = False                   # appendfsync always, else everysec
@@ -66,6 +67,7 @@ class Options:
     repair_interval_ms: int = 2000
     repair_rate: int = 0                   # bytes a second
     final: str = "reads"                   # what makes replicas equal at the end: reads or repair
+    burial: bool = True                    # all is judged once more when what is deleted has been purged
     expiring: float = 0.3                  # share of SETs with a deadline
     deleting: float = 0.2                  # share of DELs among plain writes
     annotating: float = 0.0                # share of EXPIREs and PERSISTs among all
@@ -74,6 +76,7 @@ class Options:
     last_ms: int = 1 << 40                 # nothing new is begun after it
     sticky: bool = False                   # clients stay where they are when they are refused
     heal_ms: int = 6000
+    idle_tick_ms: tuple = (50, 50)         # while no request is under way: before the healing, and after
     fast_clock: int = -1                   # a node whose clock is ten seconds ahead
     schedule: list = field(default_factory=list)
     canary: str = ""

@@ -81,6 +81,8 @@ class World:
 
     def draw_key(self, number):
         mode = self.random.choice(self.options.modes)
+        if number == 0 and self.options.first_mode:
+            mode = self.options.first_mode
         name = f"{mode}{number}"
         stored = stored_key(0, name.encode())
         partition = (stored[0] << 8 | stored[1]) >> 14 - (PARTITIONS.bit_length() - 1)
@@ -151,9 +153,10 @@ class World:
                 self.check_converged()
             self.read_all()
             self.judge()
-            self.agreement.bury()
-            self.read_all()
-            self.judge()
+            if self.options.burial:
+                self.agreement.bury()
+                self.read_all()
+                self.judge()
         finally:
             self.close()
         return self

@@ -13,6 +13,7 @@ cdef class BlindWrites(Course):
     cdef Requests requests
     cdef Roster roster
     cdef Writes writes
+    cdef Course pair
     cdef Environment env
     cdef Clock clock
     cdef readonly uint64_t forwards, restamps

@@ -3,6 +3,13 @@
 The node that was asked stamps the write and sends it to the first replica that lives, in this data centre if
 there is one; that sends it to all replicas (writes.pyx) and answers when the level is met.
 
+Where the node that was asked is a replica, and the two are enough for the level, there is a shorter way
+(`Pair`): the first replica only stores the write, and this node does the rest. Either way that replica sees
+each write before any other does, which keeps it in order with the commands that run there.
+
+    forwarded   here -> first -> here, third -> first -> here      six frames, two round trips
+    as a pair   here -> first -> here -> third -> here             four frames, one round trip
+
 A blind write may run twice without harm, because it keeps the dot that its first node gave it: so one
 that was forwarded and is not answered within the usual time, or whose coordinator is lost, is
 coordinated here. (Were it stamped by its coordinator, one that a frozen process finds in its socket
@@ -11,11 +18,16 @@ OVERTAKEN, and only the first node stamps again. A command that reads and then w
 repeated (remote.pyx): its client is told that the outcome is unknown.
 """
 
+from cluster.errors import StoreError
 from cluster.requests.request cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS
 from cluster.requests.wire cimport (
-    FORWARD, OUTCOME, STRICT, TOMBSTONE, Header, complaint_in, make_frame, zero,
+    ACKNOWLEDGE, APPLIED, FORWARD, OUTCOME, STRICT, SUPERSEDED, TOMBSTONE, Header, complaint_in, make_frame,
+    zero,
 )
 from cluster.requests.writes cimport may_restamp
+from cluster.storage.replica cimport Replica
+from cluster.storage.store cimport ABSENT, FOUND
+from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.quorum import levels, outcome
@@ -43,12 +55,75 @@ cdef class RemoteSink(Sink):
         return 0
 
 
+cdef class Pair(Course):
+    """The course of a write while only the first replica has been asked. Whatever goes wrong there, it goes
+    on in one of the other two ways, with the same dot."""
+
+    cdef BlindWrites blind
+
+    cdef bint suffices(self, Request request, int first) except -1:
+        """With `appendfsync always` the two would sync one after the other."""
+        cdef Plan plan = request.plan
+        return (plan.mine >= 0 and plan.may_lease and not self.blind.requests.defaults.wait_for_sync
+                and request.tally.need.met(plan.near & (1 << plan.mine | 1 << first))
+                and self.is_newest_here(request))
+
+    cdef bint is_newest_here(self, Request request) except -1:
+        """Then whatever is newer here later on has come beside the write, not before it."""
+        cdef Replica replica = self.blind.writes.replica
+        cdef Row there
+        cdef int answer
+        if request.hlc <= max(replica.last_swept_hlc, replica.lines[request.plan.partition]):
+            return False
+        try:
+            answer = replica.look(PyBytes_AS_STRING(request.key), <uint32_t>PyBytes_GET_SIZE(request.key),
+                                  request.hlc, request.actor, &there)
+        except StoreError:
+            return False
+        return answer == ABSENT or (answer == FOUND and there.hlc < request.hlc)
+
+    cdef int ask(self, Request request, int first) except -1:
+        cdef BlindWrites blind = self.blind
+        cdef int member = request.plan.members[first]
+        if not blind.env.send(member, blind.writes.frame_of(request, 0, 0)):
+            return blind.take_over(request)
+        blind.roster.silence.asked(member, blind.env.monotonic_ms)
+        request.course, request.forwarded, request.beat = self, True, blind.writes.leases.beat
+        request.tally.ask(1 << first)
+        return blind.requests.await_hedge(request)
+
+    cdef int receive(self, Request request, int position, const Frame* frame) except -1:
+        if frame.kind != ACKNOWLEDGE or frame.header.hlc != request.hlc or (
+                request.tally.open != 1 << position):
+            return 0
+        if frame.header.status == APPLIED and self.blind.writes.has_newest_plan(request):
+            return self.blind.writes.go_on_after(request, position, frame)
+        if frame.header.status == SUPERSEDED and request.result == OPEN:
+            request.tally.open, request.target = 0, request.plan.members[position]
+            return self.blind.overtaken(request, frame.header.annotation)
+        return self.judge(request)
+
+    cdef int judge(self, Request request) except -1:
+        if request.result != OPEN:
+            return self.blind.requests.forget(request)
+        request.tally.begin()
+        return self.blind.take_over(request)
+
+    cdef int hedge(self, Request request) except -1:
+        return self.blind.hedge(request)
+
+    cdef str give_up(self, Request request):
+        return outcome.timed_out(request, True)
+
+
 cdef class BlindWrites(Course):
     """The course of those that another node coordinates; what is done here goes the course of `writes`."""
 
     def __init__(self, Writes writes):
         self.requests, self.roster, self.writes = writes.requests, writes.roster, writes
         self.env, self.clock = writes.env, writes.clock
+        self.pair = Pair()
+        (<Pair>self.pair).blind = self
 
     cdef int write(self, bytes key, bytes value, uint64_t deadline_ms, bint tombstone, int level,
                    uint32_t timeout_ms, uint8_t flags, Sink sink) except -1:
@@ -56,7 +131,8 @@ cdef class BlindWrites(Course):
         cdef Plan plan = self.roster.plan_of(PyBytes_AS_STRING(key))
         cdef int member
         cdef Request request
-        plan.need(level, True)
+        cdef Pair pair = <Pair>self.pair
+        need = plan.need(level, True)
         member = self.roster.quickest(plan, level)
         request = self.writes.make(plan, sink, level, timeout_ms)
         request.key, request.value = key, value
@@ -64,9 +140,12 @@ cdef class BlindWrites(Course):
         if not self.clock.agreed:
             return self.requests.finish(request, NO_QUORUM, UNAGREED)
         self.writes.stamp(request)
-        if member >= 0 and member != self.roster.me:
-            return self.forward(request, member)
-        return self.writes.coordinate(request)
+        if member < 0 or member == self.roster.me:
+            return self.writes.coordinate(request)
+        request.tally.need = need
+        if pair.suffices(request, plan.position(member)):
+            return pair.ask(request, plan.position(member))
+        return self.forward(request, member)
 
     cdef int forward(self, Request request, int member) except -1:
         cdef Header header
@@ -83,7 +162,6 @@ cdef class BlindWrites(Course):
         self.roster.silence.asked(member, self.env.monotonic_ms)
         self.forwards += 1
         request.forwarded = True
-        request.tally.need = request.plan.need(request.level, True)
         return self.requests.await_hedge(request)
 
     cdef int take_over(self, Request request) except -1:

@@ -66,6 +66,7 @@ cdef class Leases:
     cdef Held* held
     cdef Marks marks
     cdef readonly uint32_t beat
+    cdef uint32_t dropped_beat             # when this node last failed to store a write
     cdef uint32_t last_number
     cdef public uint64_t free_ms           # until then it may have promised what it has forgotten; 0: no more
     cdef uint64_t renew_ms
@@ -93,6 +94,7 @@ cdef class Leases:
     cdef bint holds(self, Plan plan) noexcept
     cdef bint is_proved(self, Plan plan) noexcept
     cdef int mark(self, Plan plan, bytes key, uint32_t replicas, uint32_t beat) except -1
+    cdef int mark_written(self, Plan plan, const Frame* frame) except -1
     cdef int take(self, Promises* promises, int position, uint32_t number, uint64_t until_ms,
                   uint64_t hlc) noexcept
     cdef bint is_worth_sharing(self, Plan plan) noexcept

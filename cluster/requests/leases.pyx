@@ -331,6 +331,19 @@ cdef class Leases:
             self.marked += 1
         return 0
 
+    cdef int mark_written(self, Plan plan, const Frame* frame) except -1:
+        """This node has stored another one's blind write. That replaces all that those replicas had whose
+        promises began before it was stamped; of the rest this node hears, and it has dropped none of it."""
+        cdef Held* held = &self.held[plan.partition]
+        cdef uint32_t replicas = 1 << plan.mine
+        cdef int i
+        held.used = held.used or self.wanted
+        for i in range(plan.count):
+            if held.alone.beats[i] > self.dropped_beat and frame.header.hlc > max(
+                    held.alone.began_hlc[i], held.beside.began_hlc[i]):
+                replicas |= 1 << i
+        return self.mark(plan, frame.key[:frame.key_bytes], replicas, self.beat)
+
     cdef int next_beat(self) noexcept:
         """When they are used up all marks are void, and leases begin anew."""
         cdef int partition
@@ -340,7 +353,7 @@ cdef class Leases:
             for partition in range(self.partitions):
                 memset(&self.held[partition].alone, 0, sizeof(Promises))
                 memset(&self.held[partition].beside, 0, sizeof(Promises))
-            self.beat = 1
+            self.beat, self.dropped_beat = 1, 0
         return 0
 
     cdef int take(self, Promises* promises, int position, uint32_t number, uint64_t until_ms,
@@ -368,6 +381,7 @@ cdef class Leases:
 
     cdef int begin_anew(self, Promises* promises) noexcept:
         cdef int i
+        self.dropped_beat = self.beat
         for i in range(HOLDERS_MAX):
             promises.beats[i], promises.began_hlc[i] = self.beat, self.env.clock.last
         return 0

@@ -29,6 +29,9 @@ cdef class Writes(Course):
     cdef int stamp(self, Request request) except -1
     cdef int stamp_past(self, Request request, uint64_t newest_hlc) except -1
     cdef int send_round(self, Request request) except -1
+    cdef bint has_newest_plan(self, Request request) except -1
+    cdef int go_on_after(self, Request request, int first, const Frame* frame) except -1
+    cdef int send_to_rest(self, Request request) except -1
     cdef int apply_mine(self, Request request) except -1
     cdef int apply_changes(self, Request request) except -1
     cdef bytes frame_of(self, Request request, uint8_t flags, uint32_t lease, uint32_t silent=*)

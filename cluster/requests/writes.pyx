@@ -129,14 +129,37 @@ cdef class Writes(Course):
         return self.stamp(request)
 
     cdef int send_round(self, Request request) except -1:
+        if not self.has_newest_plan(request) and request.level != SERIAL and not must_be_stored(request):
+            return self.requests.begin_again(request)
+        request.tally.begin()
+        request.beat, request.due_ms, request.left_ms = self.leases.beat, 0, 0
+        request.had = 0
+        return self.send_to_rest(request)
+
+    cdef bint has_newest_plan(self, Request request) except -1:
+        """This node's own replica takes no write by an older one, as no other replica does: it may have been
+        copied to a new one since."""
+        cdef Plan plan = request.plan
+        return plan.partition < 0 or plan.since == (<Plan>self.roster.plans[plan.partition]).since
+
+    cdef int go_on_after(self, Request request, int first, const Frame* frame) except -1:
+        """The first replica has taken a write that was the newest here, too (blind.pyx, Pair). It may have
+        built on it already, so something newer here is no reason to stamp again."""
+        self.begun += 1
+        request.course, request.touched = self, 1 << first
+        request.had = 1 << first | 1 << request.plan.mine
+        request.tally.take(1 << first)
+        if frame.header.member:
+            self.bind(request, first, frame.header.member, frame.header.timeout_ms)
+        return self.send_to_rest(request)
+
+    cdef int send_to_rest(self, Request request) except -1:
+        """To this node's replica, and to all others that have not got it."""
         cdef Plan plan = request.plan
         cdef Tally tally = request.tally
         cdef bytes frame = None
         cdef int i, answer
         cdef bint is_serial = request.level == SERIAL      # then each replica has one of its own
-        tally.begin()
-        request.beat, request.due_ms, request.left_ms = self.leases.beat, 0, 0
-        request.had = 0
         if plan.mine >= 0:
             answer = self.apply_mine(request)
             if answer == COLD:
@@ -147,7 +170,7 @@ cdef class Writes(Course):
             if answer == REFUSED_HERE and must_be_stored(request):
                 return self.requests.finish(request, FAILED, request.text)
         for i in range(plan.count):
-            if i != plan.mine and self.roster.alive[plan.members[i]]:
+            if i != plan.mine and not tally.acks & (1 << i) and self.roster.alive[plan.members[i]]:
                 if frame is None or is_serial:
                     frame = self.frame_of(request, 0, self.leases.number_of(plan, i) if is_serial else 0)
                 if self.env.send(plan.members[i], frame):
@@ -165,6 +188,8 @@ cdef class Writes(Course):
         cdef int answer
         try:
             answer = self.apply_changes(request)
+            if answer == OLDER and request.had & bit:
+                answer = TAKEN
             while (answer == OLDER and request.rounds < ROUNDS_MAX and restampable(request)
                    and self.clock.believes(self.replica.newest_hlc)):
                 self.stamp_past(request, self.replica.newest_hlc)
@@ -195,7 +220,9 @@ cdef class Writes(Course):
         """The blocks are there that it waited for."""
         if request.cold:                   # and was not given up meanwhile
             request.cold = False
-            if request.result == OPEN:
+            if request.had and self.has_newest_plan(request):
+                self.send_to_rest(request)
+            elif request.result == OPEN:
                 self.send_round(request)
 
     cdef int apply_changes(self, Request request) except -1:
@@ -282,7 +309,7 @@ cdef class Writes(Course):
         if tally.enough():
             if request.changes is None:
                 self.leases.mark(request.plan, request.key, tally.acks, request.beat)
-            if tally.older and request.changes is None:
+            if tally.older and request.changes is None and not request.had & own_bit(request):
                 self.journal.note(request.key, request.hlc, request.actor, request.tombstone, request.value)
             return self.requests.finish(request, SUCCESS, None)
         if tally.hopeful():
@@ -511,3 +538,7 @@ cdef versions_of(Request request):
 cdef inline uint32_t heard_by(Tally tally) noexcept:
     """Replicas that have heard of a write, whatever their answer was."""
     return tally.acks | tally.refused | tally.older | tally.beside
+
+
+cdef inline uint32_t own_bit(Request request) noexcept:
+    return 1 << request.plan.mine if request.plan.mine >= 0 else 0

@@ -156,3 +156,13 @@ def test_who_has_handed_over_a_partition_takes_no_hints_for_it(nodes):
         nodes[4].coordinator.write_to(Plan(-2, (member,), (), ("dc1",), 4, "dc1"), [version], 2000, asked)
         nodes.run()
         assert asked.succeeded == succeeds
+
+
+def test_a_write_that_is_taken_over_goes_by_the_plan_that_holds_then(nodes):
+    """Its own replica counted by the old plan, with one that had not heard of the new."""
+    nodes.hold(1, 0)
+    written = nodes.write(1, b"a", b"1")
+    go_over(nodes, FILLING, 1, 3)
+    nodes.pass_ms(100)
+    go_over(nodes, FILLING, 2)
+    assert written.succeeded and (1, 3, "W") in nodes.delivered

@@ -5,6 +5,10 @@ no header per piece. Chunks come straight from mmap, for two reasons: they go ba
 once, without malloc keeping them, and a chunk of 2 MiB can be one huge page, which saves most of
 the page faults and TLB misses of a memtable that is walked at random.
 
+The first touch of a huge page may take 5 ms: the kernel makes room for it and clears it, and a virtual
+machine has to fetch it from its host. So the process keeps one in reserve, which a short-lived thread
+touches while the one before is filled.
+
 Giving back takes milliseconds per 100 MiB: `release` runs without the GIL so that a thread can do it.
 """
 
@@ -16,7 +20,23 @@ cdef extern from "sys/mman.h" nogil:
     int madvise(void* at, size_t length, int advice)
     enum: MADV_HUGEPAGE
 
+cdef extern from "pthread.h" nogil:
+    ctypedef unsigned long pthread_t
+    int pthread_create(pthread_t* thread, const void* attributes, void* (*run)(void*) noexcept nogil,
+                       void* argument)
+    int pthread_detach(pthread_t thread)
+
+cdef extern from "semaphore.h" nogil:
+    ctypedef struct sem_t:
+        pass
+    int sem_init(sem_t* semaphore, int shared, unsigned int count)
+    int sem_post(sem_t* semaphore)
+    int sem_trywait(sem_t* semaphore)
+
 cdef size_t HUGE_PAGE = 2 << 20
+cdef void* spare = NULL            # guarded by the GIL
+cdef sem_t touched                 # posted when the thread is done with `spare`
+sem_init(&touched, 0, 0)
 
 
 cdef void* map_memory(size_t size) noexcept nogil:
@@ -35,6 +55,31 @@ cdef void* map_memory(size_t size) noexcept nogil:
         at += skip
         madvise(at, size, MADV_HUGEPAGE)
     return at
+
+
+cdef void* take_huge_page(bint more_follow) noexcept:
+    """NULL on failure."""
+    global spare
+    cdef void* page
+    cdef pthread_t thread
+    if spare != NULL and sem_trywait(&touched) == 0:
+        page, spare, more_follow = spare, NULL, True
+    else:
+        page = map_memory(HUGE_PAGE)
+    if spare == NULL and more_follow:
+        spare = map_memory(HUGE_PAGE)
+        if spare != NULL and pthread_create(&thread, NULL, touch, spare) == 0:
+            pthread_detach(thread)
+        elif spare != NULL:
+            sem_post(&touched)
+    return page
+
+
+cdef void* touch(void* page) noexcept nogil:
+    """Not by MADV_POPULATE_WRITE, which locks the whole address space against malloc meanwhile."""
+    (<char*>page)[0] = 0
+    sem_post(&touched)
+    return NULL
 
 
 cdef class Arena:
@@ -64,7 +109,7 @@ cdef class Arena:
         cdef Chunk* chunk
         if alone:
             size = (count + sizeof(Chunk) + 4095) & ~<size_t>4095
-        chunk = <Chunk*>map_memory(size)
+        chunk = <Chunk*>(take_huge_page(self.newest != NULL) if size == HUGE_PAGE else map_memory(size))
         if chunk == NULL:
             raise MemoryError(f"no {size} bytes for the memtable")
         chunk.previous = self.newest

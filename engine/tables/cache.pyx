@@ -8,7 +8,9 @@ only fill what is free). Segment metas
 come in with 3: a lookup without its meta costs two reads where one would do.
 
 The hash table is the clock's face, and a slot holds all that a hit needs, in one cache line: a
-point read among blocks that lie all over memory is paid for in cache misses and little else.
+point read among blocks that lie all over memory is paid for in cache misses and little else. The hand
+takes long strides: going from slot to slot it would leave the table empty behind it and full before it,
+where searches then have far to probe.
 
 A table number is never used twice, so a dropped table's blocks need not be looked for: nobody asks
 for them any more and the hand gets to them.
@@ -37,6 +39,8 @@ cdef enum:
     BLOCK_OVERHEAD = 256       # slots at 3/8 to 3/4 full, Block object, the owner's header
     TURNS_DATA_MAX = 2
     TURNS_META = 3
+
+cdef double GOLDEN_SECTION = 0.618034
 
 
 cdef CacheSlot* make_slots(uint64_t count) except NULL:
@@ -132,21 +136,21 @@ cdef class BlockCache:
     cdef int _shrink(self, Block newest, uint64_t wanted_bytes) except -1:
         """Moves the hand until so much is left. `newest` stays: its reader is waiting."""
         cdef CacheSlot* slot
+        cdef uint64_t stride = <uint64_t>(self._mask * GOLDEN_SECTION) | 1     # odd: it meets every slot
         while self.used_bytes > wanted_bytes and self.blocks > <uint64_t>(newest is not None):
-            self._hand &= self._mask
+            self._hand = (self._hand + stride) & self._mask
             slot = &self._slots[self._hand]
             if slot.number == 0 or slot.block == <void*>newest:
-                self._hand += 1
-            elif slot.touched:
+                continue
+            if slot.touched:
                 slot.touched -= 1
-                self._hand += 1
             else:
                 self._evict(self._hand)
         return 0
 
     cdef int _evict(self, uint64_t hole) except -1:
         """Empties a slot and closes the gap in the probe sequence: who would rather sit there
-        moves there. So the hand must look at the same slot once more."""
+        moves there."""
         cdef Block gone = <Block>self._slots[hole].block
         cdef uint64_t i = hole, home
         self._retired.append(gone)

@@ -10,6 +10,7 @@ import logging
 import os
 import secrets
 import socket
+import sys
 import time
 from functools import partial
 
@@ -58,11 +59,14 @@ SHED_PERIOD_S, SHED_ITEMS = 0.01, 10_000
 # Requests come and go by the thousand and leave no cycles behind: looking for some after every 700
 # new objects, as Python does by itself, was 5 to 10 % of a busy node's time.
 GARBAGE_COLLECTION = (100_000, 20, 100)
+# For so long the loop waits for the GIL while a flush or a compaction runs Python; by itself for 5 ms.
+SWITCH_INTERVAL_S = 0.0003
 
 
 def run(config):
     """Serve until a signal or SHUTDOWN. Returns the exit status; CannotStart says why it is none."""
     gc.set_threshold(*GARBAGE_COLLECTION)
+    sys.setswitchinterval(SWITCH_INTERVAL_S)
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
         return runner.run(Server(config).serve())
 

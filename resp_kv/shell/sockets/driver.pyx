@@ -7,7 +7,7 @@ is ready. A turn serves batches:
 
 So a reply never leaves before the record it acknowledges is in the log, one write covers every
 command of the batch, and no object of the loop is made for a read or a send. With `sync_always`
-the replies wait for the fsync, which runs on a thread while the next batch is collected.
+the replies wait for the fsync, which runs on a thread unless it is quick (storage/syncer.py).
 
 After a batch the turn waits up to `linger_ms` for the next one in its own set, so a busy node goes
 through the event loop once per `budget_ns` and not once per batch. It does so only while nobody
@@ -256,7 +256,7 @@ cdef class Driver(Links):
                 self.flush(connection)
         self.flush_links()
         if held:
-            self.background.sync_soon()
+            self.background.sync_soon(not self.traffic.replicated)
         if self.disk_waiters or self.turn_waiters or self.cold_requests:
             self.send_to_disk()
         if self.engine.layout != self.layout_seen:

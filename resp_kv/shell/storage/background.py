@@ -64,9 +64,9 @@ class Background:
 
     # -- fsync --------------------------------------------------------------------------------
 
-    def sync_soon(self):
+    def sync_soon(self, all_wait=False):
         """Make everything committed so far durable; requests during an fsync share the next one. At the
-        end of the server it syncs by itself."""
+        end of the server it syncs by itself. `all_wait`: no reply can leave before, so it may be done at once."""
         if self.stopping:
             return
         if self.sync_running:
@@ -81,7 +81,12 @@ class Background:
             self.driver.synced()
             return
         self.sync_running, self.sync_wanted = True, False
-        self.syncer.submit(sync)
+        if all_wait and self.syncer.is_quick:
+            began = self.loop.time()
+            self.syncer.run(sync)
+            self.sync_done(sync, began)
+        else:
+            self.syncer.submit(sync)
 
     def sync_done(self, sync, began):
         self.sync_running = False

@@ -36,7 +36,7 @@ class Background:
     def step_soon(self):
         pass
 
-    def sync_soon(self):
+    def sync_soon(self, all_wait=False):
         pass
 
 

@@ -1,11 +1,13 @@
 """What a compaction may leave out on a server that is on its own, and who goes first."""
 
 import os
+from itertools import count
 from types import SimpleNamespace
 
 import pytest
 
 from cluster.versions.hlc import Clock
+from resp_kv.shell.storage import syncer
 from resp_kv.shell.storage.background import Background
 
 NOW_MS = 1_700_000_000_000
@@ -43,3 +45,18 @@ def test_what_writers_wait_for_does_not_step_back(background, kind, pressure, st
     background.engine.write_pressure = lambda: pressure
     threads = background.threads_for(SimpleNamespace(kind=kind))
     assert (threads.submit(os.nice, 0).result() > os.nice(0)) == steps_back
+
+
+@pytest.mark.parametrize("all_wait, took_s, on_the_loop", [
+    (True, 0.0005, True), (True, 0.02, False), (False, 0.0005, False)])
+def test_the_loop_syncs_only_a_quick_disk_and_only_where_all_wait(
+        background, monkeypatch, all_wait, took_s, on_the_loop):
+    sync, clock, done = SimpleNamespace(run=lambda: None), count(0, took_s), []
+    monkeypatch.setattr(syncer, "time", SimpleNamespace(monotonic=lambda: next(clock)))
+    for _ in range(20):
+        background.syncer.run(sync)
+    background.loop, background.engine.take_sync = SimpleNamespace(time=float), lambda: sync
+    background.sync_done = lambda *_: done.append(True)
+    background.syncer.submit = lambda _: done.append(False)
+    background.sync_soon(all_wait)
+    assert done == [on_the_loop]

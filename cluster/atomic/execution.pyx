@@ -25,13 +25,16 @@ block was cold, and two others were faster). Then its own replica is read as wel
 What was read is built on for LEASE_MS. A process that was frozen, or cut off, between reading and writing
 would else write what was true before others took its place: a stale counter under the newest dot. The
 lease is shorter than the silence after which somebody else may coordinate (the detector's floor, four
-heartbeats of a second).
+heartbeats of a second). It goes by the steady clock, since the time of a turn stands still while a script
+runs; a run that outlasts it asks for another one (renewal.py).
 """
 
 from collections import deque
+from functools import partial
 
 from cluster.atomic.handover import LEASE_MS, Handover
 from cluster.atomic.leaves import Known, MustLock
+from cluster.atomic.renewal import Renewal
 from cluster.atomic.settled import Settled
 from cluster.atomic.view import state_of_nothing
 from cluster.errors import NeedsDisk, StoreError
@@ -45,8 +48,10 @@ from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_GET_SIZE
 
 WAITERS_MAX = 10_000
-FROM_LONG_AGO = (f"TIMEOUT reading took longer than {LEASE_MS} ms, so others may have written meanwhile; "
+FROM_LONG_AGO = (f"TIMEOUT it took longer than {LEASE_MS} ms, and others may have written meanwhile; "
                  "nothing was done")
+WAIT_MS_MIN = 1000                   # for keys, however short the time-out is
+STUCK = "TIMEOUT earlier commands of this key still wait for its replicas; nothing was done"
 MOVED_ON = "CLUSTERDOWN another node runs the commands of this key now; nothing was done"
 GIVEN_UP = "TIMEOUT nobody waits for the reply any more; nothing was done"
 APART = ("CROSSSLOT on a cluster a command changes keys of one slot, or of one database that is whole "
@@ -95,6 +100,11 @@ cdef class Locks:
             return False
         self.held.update(dict.fromkeys(keys))
         return True
+
+    def end_overdue(self, keys):
+        """These could not be read. Else all who wait would take a time-out each, one after the other."""
+        for execution in [execution for key in keys for execution in self.held.get(key) or ()]:
+            execution.end_if_overdue()
 
     cdef begin(self, partition):
         self.running[partition] = self.running.get(partition, 0) + 1
@@ -230,10 +240,18 @@ cdef class Execution:
                 self.is_counted = True
                 self.locks.begin(self.plan.partition)
             self.begin()
+        elif not self.began_ms:
+            self.began_ms = self.coordinator.env.steady_ms()
+
+    def end_if_overdue(self):
+        """It waits for keys whose replicas do not answer."""
+        patience_ms = max(self.levels.read_timeout_ms, self.levels.write_timeout_ms, WAIT_MS_MIN)
+        if self.coordinator.env.steady_ms() - self.began_ms > patience_ms:
+            self.end(STUCK)
 
     cpdef begin(self):
         """It has its keys."""
-        self.began_ms = self.coordinator.env.monotonic_ms
+        self.began_ms = self.coordinator.env.steady_ms()
         if not self.is_serial:
             self.view.ask(self.coordinator, self.levels.read, bool(self.keys), self.lock_at_once)
             self.view.look_at_wanted()
@@ -265,6 +283,7 @@ cdef class Execution:
 
     cpdef step(self):
         """Run it, as far as what is read allows."""
+        cdef uint64_t read_ms = self.coordinator.env.steady_ms() - self.began_ms
         self.runs += 1
         if self.keys and self.view.states:
             self.view.guessing = self.coordinator.replica
@@ -295,13 +314,20 @@ cdef class Execution:
         if bytes_in(changes) > BUNDLE_BYTES_MAX:
             self.end(TOO_LARGE)
             return
-        if self.coordinator.env.monotonic_ms - self.began_ms > LEASE_MS:
+        if read_ms <= LEASE_MS < self.coordinator.env.steady_ms() - self.began_ms and not self.is_serial:
+            self.began_ms = self.coordinator.env.steady_ms()
+            Renewal(self, self.levels.flags | SOLE, partial(self.write_in_time, changes)).start()
+        else:
+            self.write_in_time(changes, True)
+
+    def write_in_time(self, changes, bint holds):
+        """`holds`: nothing says that its keys have changed since they were read."""
+        if not holds or self.coordinator.env.steady_ms() - self.began_ms > LEASE_MS:
             self.end(FROM_LONG_AGO)
-            return
-        if self.is_wanted is not None and not self.is_wanted():
+        elif self.is_wanted is not None and not self.is_wanted():
             self.end(GIVEN_UP)
-            return
-        self.write(changes)
+        else:
+            self.write(changes)
 
     cpdef bint may_end(self) except -1:
         """Whether what it has read still holds; if not, it begins anew by itself."""
@@ -435,6 +461,7 @@ cdef class Execution:
         if self.outstanding:
             return
         if self.error is not None:
+            self.locks.end_overdue(self.keys)
             self.end(self.error)
             return
         if self.reads_anew:

@@ -131,11 +131,11 @@ cdef class Commission(Errand):
     def __init__(self, replicator, link, uint64_t request_id, uint64_t timeout_ms):
         self.replicator, self.node, self.coordinator = replicator, replicator.node, replicator.coordinator
         self.link, self.request_id = link, request_id
-        self.due_ms = self.coordinator.env.monotonic_ms + timeout_ms
+        self.due_ms = self.coordinator.env.steady_ms() + timeout_ms
 
     def is_wanted(self):
         """The node that asked gives up when the time is over, or when it loses this one."""
-        return self.coordinator.env.monotonic_ms <= self.due_ms and self.coordinator.env.stands(self.link)
+        return self.coordinator.env.steady_ms() <= self.due_ms and self.coordinator.env.stands(self.link)
 
     cpdef int answer(self, reply, error) except -1:
         if error is None and len(reply) > REPLY_BYTES_MAX:

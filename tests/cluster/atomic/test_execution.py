@@ -191,6 +191,16 @@ def test_a_read_that_is_lost_lets_the_lock_go(nodes):
     assert next_one == [(b"1", None)]
 
 
+def test_who_waits_for_a_key_does_not_wait_for_the_time_outs_of_all_before(nodes):
+    nodes.hold(0, 1)
+    nodes.hold(0, 2)
+    ended = [nodes.command(0, increment(b"a"), b"a") for _ in range(5)]
+    nodes.pass_ms(5000)
+    nodes.pass_ms(5000)
+    assert all(ended) and ended[-1][0][1].endswith("nothing was done")
+    assert not nodes[0].locks.held and not nodes[0].locks.waiting
+
+
 def add_fields(view):
     keyspace = KeyspaceView(view, SimpleNamespace(database=0))
     found = keyspace.collection(b"a", Hash)
@@ -226,6 +236,28 @@ def test_what_was_read_long_ago_is_not_built_on(nodes):
     [(reply, error)] = ended
     assert reply is None and error.startswith("TIMEOUT") and error.endswith("nothing was done")
     assert nodes.command(0, increment(b"a"), b"a") == [(b"5", None)]
+
+
+@pytest.mark.parametrize("is_replaced", [False, True])
+def test_a_long_run_writes_only_if_nobody_else_has(nodes, is_replaced):
+    """The time of a turn stands still while a script runs."""
+    def slow(view):
+        reply = increment(b"a")(view)
+        nodes[0].steady_ms = lambda: nodes[0].monotonic_ms + LEASE_MS + 1
+        nodes.hold(0, 1)
+        nodes.hold(0, 2)
+        return reply
+
+    nodes.write(0, b"a", b"1")
+    ended = nodes.command(0, slow, b"a")
+    if is_replaced:
+        nodes.down(0, seen_by=[1, 2])
+        assert nodes.command(1, increment(b"a"), b"a") == [(b"2", None)]
+        nodes.up(0)
+    nodes.let_go()
+    [(reply, error)] = ended
+    assert error.endswith("nothing was done") if is_replaced else reply == b"2"
+    assert nodes.command(0, increment(b"a"), b"a") == [(b"3", None)]
 
 
 def test_an_error_inside_lets_the_lock_go(nodes):

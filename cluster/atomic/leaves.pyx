@@ -30,8 +30,7 @@ from cluster.versions.head cimport Head
 from cluster.versions.joining import begun, over_text, spread, with_leaves, without
 from cluster.versions.joining cimport change, delete, expire
 from cluster.versions.sibling cimport Sibling
-from cluster.versions.state cimport (
-    State, digest, from_record, live, state_of_head, to_record, winner)
+from cluster.versions.state cimport digest, from_record, live, state_of_head, to_record, winner
 from libc.stdint cimport uint32_t, uint64_t
 
 COUNTS = (16, 256, 4096)             # leaves of each level
@@ -73,8 +72,14 @@ cdef uint64_t deadline_of(Head head, uint64_t now_ms):
     return 0 if sibling is None else sibling.deadline_ms
 
 
-cpdef int leaf_of(bytes subkey, int level) except -1:
-    """The number of the leaf that has an item."""
+cpdef int leaf_of(bytes subkey, int level, int tag) except -1:
+    """The number of the leaf that has an item.
+
+    Values that are pushed together are mostly popped together, so those of 32 timestamps in a row share a
+    leaf. Their positions have an odd actor; others, such as those from a node's time alone, go one by one."""
+    cdef const unsigned char* text = subkey
+    if tag == c"l" and len(subkey) == 16 and text[15] & 1:
+        subkey = b"%b%c" % (subkey[:7], text[7] >> 5)
     cdef int folded = hash32(subkey)
     return <int>FIRST[level - 1] + <int>(<uint32_t>folded % <uint32_t>COUNTS[level - 1])
 
@@ -85,7 +90,7 @@ cdef class Large:
     leaves may be missing since fewer than a majority of the replicas were read, when to read them anew.
 
     Of the run under way: `changes`, {subkey: value, or None for gone}, not yet in leaves, and those of them
-    that are numbers which were `added` to; `written`, {number: Head}; and `now`, the digest of the head.
+    that are numbers which were `added` to; `written`, {number: Head}; and `now`, the State of a new head.
     `read`: the Heads of `leaves` that were looked into, until the command ends."""
 
     cdef readonly dict leaves, changes, written, read
@@ -103,7 +108,7 @@ cdef class Large:
         self.begin()
 
     def begin(self):
-        self.changes, self.added, self.written, self.now = {}, set(), {}, self.digest
+        self.changes, self.added, self.written, self.now = {}, set(), {}, None
         if self.value is not None:
             self.value.begin()
 
@@ -161,7 +166,8 @@ cdef class Large:
             self.bytes += len(record[-1]) - len(self.leaves[number][-1] if number in self.leaves else b"")
             self.leaves[number], self.empty_below = record, min(self.empty_below, number)
             self.read.pop(number, None)
-        self.digest = self.now
+        if self.now is not None:
+            self.digest = digest(self.now)
         self.begin()
 
     def serves(self, digest_of_head, whole, now_ms):
@@ -232,8 +238,11 @@ cdef class Leaves:
     def of(self, stored):
         """The Large of a stored key. Raises NeedsDisk, MustLock."""
         state = self.view.state(stored)
-        name, large = digest(state), self.open.get(stored)
-        if large is not None and large.now == name:
+        cdef Large large = self.open.get(stored)
+        if large is not None and large.now is state:
+            return large
+        name = digest(state)
+        if large is not None and name == (large.digest if large.now is None else digest(large.now)):
             return large
         is_guess = not self.view.is_read(stored)       # the run is thrown away: no leaves are read for it
         large = self.find_known(stored, name, is_guess)
@@ -365,10 +374,10 @@ cdef class Leaves:
         if bytes_in(large.changes) > COMMAND_BYTES_MAX:
             raise StoreError(TOO_MUCH)
         for subkey, value in large.changes.items():
-            groups.setdefault(leaf_of(subkey, level), []).append((subkey, value))
+            groups.setdefault(leaf_of(subkey, level, head.tag), []).append((subkey, value))
             for lower in range(1, level if below else 1):
-                if leaf_of(subkey, lower) in below:
-                    groups.setdefault(leaf_of(subkey, lower), []).append((subkey, None))
+                if leaf_of(subkey, lower, head.tag) in below:
+                    groups.setdefault(leaf_of(subkey, lower, head.tag), []).append((subkey, None))
         for number, some in groups.items():
             leaf = change(large.head_of(number), head.tag, some, now_ms, hlc, actor, large.added)
             if leaf.deadline_ms != deadline_ms:
@@ -387,9 +396,7 @@ cdef class Leaves:
         return 0
 
     cdef int write_head(self, bytes stored, Large large, Head head) except -1:
-        cdef State state = state_of_head(head)
-        self.view.written[stored] = state
-        large.now = digest(state)
+        self.view.written[stored] = large.now = state_of_head(head)
         return 0
 
     def delete(self, stored, head):

@@ -433,7 +433,12 @@ cdef class KeyspaceView:
         view.write_head(stored, state, expire(head, deadline_ms, hlc, view.actor) if deadline_ms else head)
 
     def stamp(self):
-        return self.view.clock.stamp(), self.view.actor
+        return self.view.clock.stamp(), self.view.actor | 1       # (odd: see leaves.leaf_of)
+
+    def rank(self, key):
+        if self.view.coordinator is None:
+            return 0
+        return max(0, self.view.coordinator.roster.plan_of(self.stored(key)).mine)
 
     cpdef check_items(self, key, changes):
         for subkey, value in changes:

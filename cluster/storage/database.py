@@ -96,6 +96,9 @@ class Database(Protocol):
     def stamp(self):
         """(a new timestamp, who gives it): for positions in lists."""
 
+    def rank(self, key):
+        """This node's place among the replicas of a key, from 0: for ids in streams."""
+
     # -- with versions ------------------------------------------------------------------------
 
     def state(self, key):

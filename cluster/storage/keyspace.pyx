@@ -402,6 +402,9 @@ cdef class Keyspace:
         """(a new timestamp, who gives it): for positions in lists."""
         return self.shared.clock.tick(), self.shared.actor
 
+    def rank(self, key):
+        return 0
+
     cdef int write_items(self, bytes key, Head head, value, dict changes, uint64_t deadline_ms) except -1:
         cdef uint64_t hlc = self.shared.clock.tick(), actor = self.shared.actor
         cdef Py_ssize_t items_bytes = limits.check_items(

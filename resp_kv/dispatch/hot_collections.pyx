@@ -9,7 +9,9 @@ from cluster.collections.hash cimport Hash
 from cluster.collections.list cimport List
 from cluster.collections.set cimport Set
 from cluster.collections.sorted_set cimport SortedSet
+from cluster.collections.stream import Stream
 from cluster.collections.tree cimport Place, item_at, step
+from cluster.storage.store cimport ABSENT
 from cluster.versions.packed cimport Packed, find_item
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -19,7 +21,7 @@ from resp_kv.commands.row cimport attach
 from resp_kv.dispatch cimport small
 from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
 from resp_kv.dispatch.small cimport word
-from resp_kv.resp.numbers cimport parse_integer
+from resp_kv.resp.numbers cimport parse_integer, write_number
 
 from resp_kv.commands.doubles import double
 from resp_kv.errors import NotAFloat
@@ -31,6 +33,13 @@ cdef object opened(Connection c, bytes key, kind, names=None):
         return c.keyspace.collection(key, kind, names)
     except NeedsDisk:
         return None
+
+
+cdef bint is_missing(Connection c) except -1:
+    """Whether its key is known not to exist: who polls an empty queue needs no value made."""
+    cdef Row row
+    cdef bint collection
+    return c.keyspace.find_of_any_type(c.argv[1].text, c.argv[1].size, &row, &collection) == ABSENT
 
 
 cdef int reply_text(Connection c, bytes text) except -1:
@@ -155,6 +164,9 @@ cdef int fast_spop(object connection) except -1:
     cdef bytes key = word(c, 1), member = None
     if c.argc != 2:
         return USE_HANDLER
+    if is_missing(c):
+        c.reply.null()
+        return DONE
     cdef Set found = opened(c, key, Set)
     if found is None:
         return MUST_WAIT
@@ -195,6 +207,9 @@ cdef int fast_zpopmin(object connection) except -1:
     cdef bytes key = word(c, 1)
     if c.argc != 2:
         return USE_HANDLER
+    if is_missing(c):
+        c.reply.header(b"*", 0)
+        return DONE
     cdef SortedSet found = opened(c, key, SortedSet)
     if found is None:
         return MUST_WAIT
@@ -280,6 +295,29 @@ cdef int fast_lrange(object connection) except -1:
     return DONE
 
 
+cdef int fast_xadd(object connection) except -1:
+    cdef Connection c = <Connection>connection
+    cdef bytes key = word(c, 1)
+    cdef Py_ssize_t i, size = 0
+    cdef char[48] text
+    if c.argc % 2 == 0 or c.argv[2].size != 1 or c.argv[2].text[0] != c"*":
+        return USE_HANDLER
+    found = opened(c, key, Stream)
+    if found is None:
+        return MUST_WAIT
+    for i in range(3, c.argc):
+        size += 4 + c.argv[i].size
+    c.keyspace.check_pair(c.argv[1].size, size)
+    id = found.add_at(c.keyspace.shared.clock.now_ms, [word(c, i) for i in range(3, c.argc)])
+    if id is None:
+        return USE_HANDLER
+    c.keyspace.keep(key, found)
+    size = write_number(text, id[0])
+    text[size] = c"-"
+    c.reply.bulk(text, size + 1 + write_number(text + size + 1, id[1]))
+    return DONE
+
+
 def install(dict rows):
     """Give the rows of the command table `rows` their compiled handlers."""
     attach(rows, b"hget", fast_hget, True)
@@ -298,3 +336,4 @@ def install(dict rows):
     attach(rows, b"lpop", fast_lpop)
     attach(rows, b"rpop", fast_rpop)
     attach(rows, b"lrange", fast_lrange)
+    attach(rows, b"xadd", fast_xadd)

@@ -57,7 +57,7 @@ def write_anew(engine, keyspace, stored, head):
     items = shared.on_the_spot(keyspace.settled, shared.residents.copy_of, prefix, head).changes()
     level = level_for(len(items), bytes_in(dict(items)))
     for subkey, value in items:
-        groups.setdefault(leaf_of(subkey, level), []).append((subkey, value))
+        groups.setdefault(leaf_of(subkey, level, head.tag), []).append((subkey, value))
     for number, some in groups.items():
         leaf = create_alone(bytes([head.tag]), *birth)
         change_alone(leaf, some, *birth)

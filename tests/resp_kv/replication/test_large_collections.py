@@ -54,6 +54,11 @@ def test_a_long_list(nodes):
     assert other.run("RPUSH", "l", "again") == 1 and first.run("LRANGE", "l", 0, -1) == [b"again"]
 
 
+def test_values_that_are_pushed_together_share_their_leaves(nodes):
+    nodes.clients[0].run("RPUSH", "l", *range(320))
+    assert 5 < leaves_there(nodes, 0, b"l") < 25
+
+
 def test_nobody_takes_leaves_for_keys(nodes):
     client = nodes.clients[0]
     client.run("SADD", "s", *range(500))
@@ -255,7 +260,7 @@ def test_levels(nodes):
         state = nodes[0].coordinator.replica.known(stored_key(0, b"s"))
         assert state.head.spread == level and client.run("SCARD", "s") == end + 1
     assert leaves_there(nodes, 2, b"s") == sum(leaf >= leaves.FIRST[2] for leaf in {
-        leaves.leaf_of(b"%d" % i, 3) for i in range(5000)} | {leaves.leaf_of(b"x", 3)})
+        leaves.leaf_of(b"%d" % i, 3, ord("s")) for i in range(5000)} | {leaves.leaf_of(b"x", 3, ord("s"))})
     assert nodes.clients[2].run("SREM", "s", "x", *range(1, 5000)) == 5000
     assert client.run("SMEMBERS", "s") == [b"0"]
     for node in nodes:

@@ -13,8 +13,11 @@ An id is 16 bytes, milliseconds and a counter, so that its bytes have the order 
 
 from struct import Struct
 
-from cluster.collections.collection import Collection
+from cluster.collections.collection cimport Collection
 from cluster.collections.ids import Ids
+from cpython.bytes cimport PyBytes_FromStringAndSize
+from libc.stdint cimport INT64_MAX, uint64_t
+from libc.string cimport memcpy
 
 ID = Struct(">QQ")
 STATE = Struct(">16sQ16s")
@@ -26,17 +29,57 @@ LEAST, MOST = ID.pack(0, 0), ID.pack((1 << 64) - 1, (1 << 64) - 1)
 UNKNOWN = -1
 
 
-def packed(words):
-    return b"".join([LENGTH.pack(len(word)) + word for word in words])
+cdef char* put_number(char* at, uint64_t number, int size) noexcept:
+    """The most significant byte first; the place behind it."""
+    cdef int i
+    for i in range(size):
+        at[i] = <char>(number >> 8 * (size - 1 - i))
+    return at + size
 
 
-def unpacked(text):
-    words, at = [], 0
-    while at < len(text):
-        (size,) = LENGTH.unpack_from(text, at)
+cdef uint64_t number_at(const char* at, int size) noexcept:
+    cdef uint64_t number = 0
+    cdef int i
+    for i in range(size):
+        number = number << 8 | <unsigned char>at[i]
+    return number
+
+
+cpdef bytes packed(words):
+    """Each with its length before it."""
+    cdef bytes word
+    cdef Py_ssize_t size = 0
+    for word in words:
+        size += 4 + len(word)
+    cdef bytes text = PyBytes_FromStringAndSize(NULL, size)
+    cdef char* at = text
+    for word in words:
+        memcpy(put_number(at, len(word), 4), <char*>word, len(word))
+        at += 4 + len(word)
+    return text
+
+
+cpdef tuple unpacked(bytes text):
+    cdef list words = []
+    cdef Py_ssize_t at = 0, size
+    while at + 4 <= len(text):
+        size = number_at(<char*>text + at, 4)
         words.append(text[at + 4:at + 4 + size])
         at += 4 + size
-    return words
+    return tuple(words)
+
+
+class Entries(Ids):
+    """They are put in as they are stored, which is one object each, and come out as words."""
+
+    __slots__ = ()
+
+    def get(self, id):
+        text = Ids.get(self, id)
+        return None if text is None else unpacked(text)
+
+    def slice(self, rank, count, backwards=False):
+        return [(id, unpacked(text)) for id, text in Ids.slice(self, rank, count, backwards)]
 
 
 class Pending:
@@ -67,14 +110,20 @@ class Group:
         self.pending, self.consumers = Ids(), {}
 
 
-class Stream(Collection):
+cdef class Stream(Collection):
+    cdef public bint exists
+    cdef public bytes last_id, deleted_id
+    cdef public uint64_t entries_added
+    cdef readonly object entries, groups
+    cdef object before, replaced
+
     name, tag = "stream", b"x"
 
     def __init__(self):
         self.exists = False
         self.last_id = self.deleted_id = LEAST
         self.entries_added = 0
-        self.entries, self.groups = Ids(), {}
+        self.entries, self.groups = Entries(), {}
         self.before, self.replaced = None, None
 
     def __len__(self):
@@ -98,12 +147,12 @@ class Stream(Collection):
             if words is None:
                 self.entries.remove(id)
             else:
-                self.entries.put(id, words)
+                self.entries.put(id, packed(words))
         self.exists, self.last_id, self.deleted_id, self.entries_added = self.before
         self.changed = {}
         return True
 
-    def replace(self, id, words):
+    cdef replace(self, id, words):
         """An entry is about to come or go."""
         if self.replaced is not None:
             self.replaced.setdefault(id, words)
@@ -115,7 +164,7 @@ class Stream(Collection):
         for subkey, value in items:
             kind, rest = subkey[:1], subkey[1:]
             if kind == b"x":
-                self.entries.put(rest, tuple(unpacked(value)))
+                self.entries.put(rest, value)
             elif kind == b"i":
                 self.exists = True
                 self.last_id, self.entries_added, self.deleted_id = STATE.unpack(value)
@@ -124,6 +173,9 @@ class Stream(Collection):
                 group.last_id, group.entries_read = READ.unpack(value)
             else:
                 self.take_part_of_group(kind, rest, value)
+        if len(self.entries):              # after a cut "i" is that of one side, and entries are of both
+            self.last_id = max(self.last_id, self.entries.last()[0])
+            self.entries_added = max(self.entries_added, len(self.entries))
 
     def take_part_of_group(self, kind, rest, value):
         (size,) = LENGTH.unpack_from(rest)
@@ -148,9 +200,13 @@ class Stream(Collection):
             group.consumers[name] = Consumer(name)
         return group.consumers[name]
 
-    def note_state(self):
+    cpdef note_state(self):
+        cdef char[40] state                # as STATE has it
+        assert len(self.last_id) == len(self.deleted_id) == 16
+        memcpy(state, <char*>self.last_id, 16)
+        memcpy(put_number(state + 16, self.entries_added, 8), <char*>self.deleted_id, 16)
         self.exists = True
-        self.changed[b"i"] = STATE.pack(self.last_id, self.entries_added, self.deleted_id)
+        self.changed[b"i"] = state[:40]
 
     def note_group(self, group):
         self.replaced = None
@@ -163,11 +219,25 @@ class Stream(Collection):
 
     # -- entries ------------------------------------------------------------------------------
 
-    def add(self, id, words):
+    def add_at(self, uint64_t now_ms, words):
+        """An entry with the next id at this time: (milliseconds, counter). None, and nothing was done, where
+        a number has more than 63 bits."""
+        cdef const char* last = self.last_id
+        cdef uint64_t milliseconds = number_at(last, 8), counter = number_at(last + 8, 8)
+        cdef char[16] id
+        if max(milliseconds, counter) >= <uint64_t>INT64_MAX:
+            return None
+        counter = 0 if now_ms > milliseconds else counter + 1
+        milliseconds = max(milliseconds, now_ms)
+        put_number(put_number(id, milliseconds, 8), counter, 8)
+        self.add(id[:16], words)
+        return milliseconds, counter
+
+    cpdef add(self, bytes id, words):
         """An entry behind all others."""
         self.replace(id, None)
-        self.entries.put(id, tuple(words))
-        self.changed[b"x" + id] = packed(words)
+        self.changed[b"x" + id] = text = packed(words)
+        self.entries.put(id, text)
         self.last_id = id
         self.entries_added += 1
         self.note_state()

@@ -46,6 +46,7 @@ from cluster.requests.wire import (
     split_versions,
 )
 from cluster.versions.parcels import packed, unpacked
+from tests.sim.elements.canaries import KEYSPACES
 
 GRACE_MS = 4000
 STATUS_AT = 16 + 61            # in a frame: the last byte of its header
@@ -207,6 +208,11 @@ class Rewriting(Honest):
         return RewritingKeyspace(keyspace.view, keyspace.local)
 
 
+class OfElements(Honest):
+    def keyspace(self, keyspace):
+        return KEYSPACES[self.world.options.canary](keyspace.view, keyspace.local)
+
+
 class Selfish(Honest):
     adds = False
 
@@ -309,7 +315,7 @@ CANARIES = {"": Honest, "forgetful": Forgetful, "lenient": Lenient, "hasty": Has
             "impatient": Impatient, "squeamish": Squeamish, "placid": Placid, "amnesiac": Amnesiac,
             "boastful": Boastful, "deaf": Deaf, "generous": Generous, "credulous": Credulous,
             "rewriting": Rewriting, "restless": Restless, "stubborn": Stubborn, "selfish": Selfish,
-            "wholesale": Wholesale,
+            "wholesale": Wholesale, **dict.fromkeys(KEYSPACES, OfElements),
             "rash": Rash,
             "fickle": Fickle, "unbarred": Unbarred, "greedy": Greedy,
             "nostalgic": Nostalgic, "open": Open, "single": Single}

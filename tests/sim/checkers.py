@@ -318,7 +318,7 @@ def check_converged(key, at_us):
     line_hlc = max(machine.node.line_of(key.stored) for machine in key.replicas)
     states = [unless_ripe(state_of(machine.node.record(key.stored)), line_hlc)
               for machine in key.replicas]
-    if key.mode == "bag":                  # what was taken out is purged by each replica in its own time
+    if key.mode == "bag" or key.options.elements_max:      # each replica purges removals in its own time
         states = [{} if state.head is None else shown(state.head, 0) for state in states]
     if any(state != states[0] for state in states):
         raise Violation("replicas differ after repair: " + " | ".join(map(repr, states)), key,

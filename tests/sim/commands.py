@@ -26,6 +26,7 @@ from cluster.versions.told import written_context
 from resp_kv.commands.keys import expiry
 from tests.sim.checkers import check_alive
 from tests.sim.clock import EPOCH_MS
+from tests.sim.elements import commands as elements
 from tests.sim.history import NO, OK, UNKNOWN
 
 CODES = {"ONE": 1, "TWO": 2, "QUORUM": levels.QUORUM, "ALL": levels.ALL, "SERIAL": levels.SERIAL}
@@ -101,7 +102,7 @@ def failure(text):
 
 def begin(node, operation):
     key, code = operation.key, CODES[operation.level]
-    if operation.kind == "GET" and key.mode != "bag":
+    if operation.kind == "GET" and key.mode not in ("bag", *elements.MODES):
         if key.mode not in ("single", "plain") or not node.coordinator.consult(
                 key.stored, node.world.read_level(operation, code), operation.timeout_ms,
                 Consulted(node, operation)):
@@ -172,6 +173,8 @@ def execute(node, operation, done, moved):
 def run(operation, view, world):
     """The handler. It may be run several times; only the last time gets as far as a write."""
     keyspace, name = KeyspaceView(view, LOCAL), operation.key.name.encode()
+    if operation.key.mode in elements.MODES:
+        return elements.run(operation, world.canary.keyspace(keyspace))
     if operation.annotates:
         return annotate(operation, view, world, name)
     if operation.kind == "GET":

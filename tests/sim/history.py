@@ -108,6 +108,7 @@ class Key:
         self.writes, self.reads, self.annotations = [], [], []
         self.judged = 0                      # so many of the reads
         self.grown_us = []                   # when all fields of a hash were written anew, to more leaves
+        self.rewritten = []                  # by which commands, of the other collections
         self.bits, self.owners = {}, {}      # dot -> its bit, dot -> its Operation
         self.annotated = {}                  # dot -> what may have set its deadline, or removed it
 

@@ -18,6 +18,7 @@
     minority  the same with strict quorums: no write is accepted, no read answers
     untold    no hint is ever kept, frames are lost, doubled and late, nodes are cut off and killed: only
               anti-entropy can make replicas equal, and it must
+    elements  lists, sets, sorted sets and streams in any weather: see elements/
     twins     two coordinators of a key do not hear each other, their clocks show the same in steps of 50 ms,
               and clients give the same versions deadlines at both: at times in the same moment
     skewed    the same with clocks as far apart as is permitted: what the slow one stamps comes late
@@ -40,6 +41,7 @@
 """
 
 from tests.sim.clock import stream
+from tests.sim.elements.scenario import elements
 from tests.sim.faults import Fault, draw_schedule
 from tests.sim.scenario import KINDS_OF, PARTITIONS, draw_options
 
@@ -278,6 +280,7 @@ def serial(seed):
 
 SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lonely": lonely, "bare": bare,
             "astray": astray, "mates": mates, "minority": minority, "frozen": frozen, "untold": untold,
+            "elements": elements,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial}

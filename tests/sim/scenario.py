@@ -31,6 +31,7 @@ class Options:
     operations: int = 25                   # of each client
     key_count: int = 6
     modes: tuple = ("single", "plain", "causal", "causal", "mixed", "counter")     # of keys, see client.py
+    elements_max: int = 0                  # that one command adds, where keys are those of elements/
     fault_count: tuple = (1, 12)
     weather: str = "calm"
     always: bool = False                   # appendfsync always, else everysec

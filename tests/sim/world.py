@@ -25,6 +25,8 @@ from tests.sim.checkers import (
 )
 from tests.sim.client import Client
 from tests.sim.clock import Loop, stream
+from tests.sim.elements.checkers import check_elements
+from tests.sim.elements.client import ElementClient
 from tests.sim.epochs import Epochs
 from tests.sim.faults import Faults
 from tests.sim.history import NOWHERE, OK, Key, Operation
@@ -56,7 +58,8 @@ class World:
         self.network = Network(self)
         self.operations = []
         self.keys = [self.draw_key(i) for i in range(options.key_count)]
-        self.clients = [Client(self, i) for i in range(options.clients)]
+        client = ElementClient if options.elements_max else Client
+        self.clients = [client(self, i) for i in range(options.clients)]
         self.faults, self.epochs, self.moves = Faults(self, options.schedule), Epochs(self), Moves(self)
         self.agreement = Agreement(self)
         self.canary = canaries.named(options.canary, self)
@@ -200,8 +203,9 @@ class World:
     def judge(self):
         check_answered(self.operations, self.machines)
         self.check_converged()
+        usual = check_elements if self.options.elements_max else check_key
         for key in self.keys:
-            {"bag": check_bag, "serial": check_serial}.get(key.mode, check_key)(key)
+            {"bag": check_bag, "serial": check_serial}.get(key.mode, usual)(key)
             check_steady(key, self.options, self.servers)
             if key.mode == "counter" and not self.options.sloppy:
                 check_sole(key)

@@ -1,0 +1,41 @@
+"""Bugs of collections, made on purpose: each is a keyspace that breaks one rule."""
+
+from cluster.atomic.view import KeyspaceView
+
+
+class Thorough(KeyspaceView):
+    """Who removes the last element deletes all that is older, seen or not."""
+
+    def keep(self, key, value):
+        super().keep(key, value)
+        if not len(value):
+            self.put_blind(key, b"", tombstone=True)
+
+
+class Peeking(KeyspaceView):
+    """Removals are not stored."""
+
+    def keep(self, key, value):
+        value.changed = {subkey: text for subkey, text in value.changed.items() if text is not None}
+        super().keep(key, value)
+
+
+class Counting(KeyspaceView):
+    """Positions in a list do not name their writer, and come from what it has read."""
+
+    def collection(self, key, *more):
+        self.last = (self.dot(key) or (1,))[0]
+        return super().collection(key, *more)
+
+    def stamp(self):
+        return self.last, 0
+
+
+class Uniform(KeyspaceView):
+    """Every coordinator of a stream counts its ids as the first replica does."""
+
+    def rank(self, key):
+        return 0
+
+
+KEYSPACES = {"thorough": Thorough, "peeking": Peeking, "counting": Counting, "uniform": Uniform}

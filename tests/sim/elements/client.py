@@ -1,0 +1,33 @@
+"""Clients of the keys in commands.py. An element is a number: that of its command, and a digit."""
+
+from tests.sim.client import Client
+from tests.sim.elements.commands import POPPED
+from tests.sim.history import OK, Operation
+
+
+class ElementClient(Client):
+    def draw(self, key):
+        kind = self.random.choice(("GET", "ADD", "ADD", "POP", "POP", "TAKE"))
+        if kind == "POP" and key.mode not in POPPED:
+            kind = "TAKE"
+        met = self.met.get(key.name)
+        if kind == "TAKE" and not met:
+            kind = "GET"
+        level = self.random.choice(key.read_levels if kind == "GET" else key.write_levels)
+        operation = Operation(self.number, len(self.world.operations), kind, key, level,
+                              self.world.need(level), self.random.choice((100, 300, 1000)))
+        if kind == "ADD":
+            count = self.random.randint(1, self.world.options.elements_max)
+            operation.items = {b"%d.%d" % (operation.number, digit): None for digit in range(count)}
+        elif kind == "TAKE":
+            operation.items = {met.pop(self.random.randrange(len(met))): None}
+        return operation
+
+    def answered(self, operation, outcome):
+        result, text, reply = outcome
+        if operation.result != "open":
+            return                         # too late
+        if result == OK and operation.kind == ("POP" if operation.key.mode == "jobs" else "GET"):
+            self.met[operation.key.name] = reply.split()
+        operation.reply = reply
+        self.end(operation, result, text)

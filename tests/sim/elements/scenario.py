@@ -1,0 +1,14 @@
+"""`python -m tests.sim --scenario elements --seeds 1000`: collections in any weather.
+
+Where elements come one at a time their keys run empty again and again; else they grow, and go to leaves.
+"""
+
+from tests.sim.clock import stream
+from tests.sim.elements.commands import MODES
+from tests.sim.scenario import draw_options
+
+
+def elements(seed):
+    random = stream(seed, "elements")
+    return draw_options(seed, scenario="elements", modes=(MODES[seed % len(MODES)],), annotating=0.0,
+                        key_count=random.choice((1, 1, 2)), elements_max=random.choice((1, 1, 3, 6)))

@@ -11,6 +11,7 @@ cdef class MemtableCursor(Cursor):
     cdef Memtable memtable
     cdef uint64_t sequence
     cdef int prefix            # the bucket that `sorted` holds, 65536: past the last
+    cdef int last_prefix       # buckets behind it count as empty
     cdef Reference* sorted
     cdef uint32_t room, count, at
     cdef int load(self, int prefix) except -1 nogil

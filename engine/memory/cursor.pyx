@@ -51,7 +51,7 @@ cdef class MemtableCursor(Cursor):
     """Ascending over the versions that one sequence sees, one bucket sorted at a time."""
 
     def __cinit__(self):
-        self.prefix = PREFIXES
+        self.prefix = self.last_prefix = PREFIXES
 
     def __dealloc__(self):
         free(self.sorted)
@@ -133,7 +133,10 @@ cdef class MemtableCursor(Cursor):
             if index == PREFIXES // 64:
                 return 0
             word = observe_word(&self.memtable.filled[index])
-        self.prefix = index * 64 + lowest_bit(word)
+        prefix = index * 64 + lowest_bit(word)
+        if prefix > self.last_prefix:
+            return 0
+        self.prefix = prefix
         self.gather(observe_word(&self.memtable.heads[self.prefix]))
         if self.count > 1:
             self.note_bytes(2)

@@ -6,9 +6,11 @@ a stretch of tombstones, of what FLUSHALL has deleted, or of another database's 
 in a long turn.
 """
 
-from engine.entries.cursor cimport Cursor
 from engine.entries.entry cimport COVERED, NEEDS_DISK, PUT, Entry
 from engine.entries.record cimport make_record
+from engine.memory.cursor cimport MemtableCursor
+from engine.memory.nodes cimport prefix_of
+from engine.reading.merge cimport MergeCursor
 from engine.tables.loads cimport Loads
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp
@@ -30,7 +32,15 @@ cdef inline bint chosen(const Entry* e, int offset, int byte) noexcept nogil:
     return offset < 0 or (<uint32_t>offset < e.key_bytes and <uint8_t>e.key[offset] == byte)
 
 
-def page_records(Cursor cursor, Loads loads, bytes start, bytes end, Py_ssize_t limit, int offset,
+cdef int seek(MergeCursor cursor, bytes start, bytes end) except -1:
+    """A memtable would sort its first bucket behind the end, however large, to show a key nobody wants."""
+    for source in cursor._cursors:
+        if end and isinstance(source, MemtableCursor):
+            (<MemtableCursor>source).last_prefix = prefix_of(end, len(end))
+    return cursor.seek(start, len(start))
+
+
+def page_records(MergeCursor cursor, Loads loads, bytes start, bytes end, Py_ssize_t limit, int offset,
                  int byte, bint tombstones):
     """See Engine.page."""
     cdef Entry* e = &cursor.entry
@@ -38,7 +48,7 @@ def page_records(Cursor cursor, Loads loads, bytes start, bytes end, Py_ssize_t 
     cdef uint32_t bound_bytes = len(end)
     cdef Py_ssize_t looked_at = 0
     cdef list found = []
-    if cursor.seek(start, len(start)) == NEEDS_DISK:
+    if seek(cursor, start, end) == NEEDS_DISK:
         cursor.hold(loads)
         raise NeedsDisk("a page of records")
     while cursor.valid and below(e, bound, bound_bytes):
@@ -55,7 +65,7 @@ def page_records(Cursor cursor, Loads loads, bytes start, bytes end, Py_ssize_t 
     return found, None
 
 
-def page_names(Cursor cursor, Loads loads, bytes start, bytes end, Py_ssize_t limit, int offset,
+def page_names(MergeCursor cursor, Loads loads, bytes start, bytes end, Py_ssize_t limit, int offset,
                int byte, uint64_t now_ms, uint32_t whole, uint32_t skip):
     """See Engine.page_names."""
     cdef Entry* e = &cursor.entry
@@ -64,7 +74,7 @@ def page_names(Cursor cursor, Loads loads, bytes start, bytes end, Py_ssize_t li
     cdef Py_ssize_t looked_at = 0, complete = 0
     cdef bytes group = b""
     cdef list found = []
-    if cursor.seek(start, len(start)) == NEEDS_DISK:
+    if seek(cursor, start, end) == NEEDS_DISK:
         cursor.hold(loads)
         raise NeedsDisk("a page of keys")
     while cursor.valid and below(e, bound, bound_bytes):

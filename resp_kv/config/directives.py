@@ -255,6 +255,9 @@ diagnostics("notify-keyspace-events", EventClasses(), "",
             "Events of keys that are published: K to __keyspace@DB__:KEY, E to __keyevent@DB__:EVENT, and of "
             "which classes, A for all but n and m; see docs/messages.md. It makes all commands slower.",
             mutable=True)
+diagnostics("tracking-table-max-keys", Integer(0, LONG_MAX), "1000000",
+            "Keys that `CLIENT TRACKING` remembers; older ones are reported as changed. 0: no bound.",
+            mutable=True)
 diagnostics("slowlog-log-slower-than", Integer(-1, LONG_MAX), "10000",
             "Microseconds from which a command is noted in SLOWLOG; -1 notes none.", mutable=True)
 diagnostics("slowlog-max-len", Integer(0, LONG_MAX), "128",

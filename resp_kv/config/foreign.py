@@ -32,7 +32,7 @@ SKIPPED = frozenset(
     sanitize-dump-payload server_cpulist
     set-proc-title shutdown-on-sigint shutdown-on-sigterm shutdown-timeout
     stop-writes-on-bgsave-error syslog-facility
-    syslog-ident tls-session-cache-size tls-session-cache-timeout tls-session-caching tracking-table-max-keys
+    syslog-ident tls-session-cache-size tls-session-cache-timeout tls-session-caching
     """.split()
 )
 

@@ -7,7 +7,7 @@ There are three kinds of subscriptions, each with names of its own:
     shard      a channel that belongs to a slot, as keys do     SSUBSCRIBE, SPUBLISH
 
 A message is encoded once for each version of the protocol, whatever the number of its listeners. A client is
-anything with `tell(bytes)`, `resp` (2 or 3) and `subscriptions`.
+anything with `tell(bytes)`, `tell_behind(bytes)`, `resp` (2 or 3) and `subscriptions`.
 
 A command over replicas may be run several times before it is done, and may fail in the end. What it publishes
 is `held` meanwhile: a list of callbacks, each of which sends one message.
@@ -129,6 +129,8 @@ class Channels:
                 forms[version] = pushed(parts, version)
             if client in self.early:
                 self.early[client].append(forms[version])
+            elif version == 3:             # it may have published this itself, by a command under way
+                client.tell_behind(forms[version])
             else:
                 client.tell(forms[version])
         return len(listeners)

@@ -14,6 +14,7 @@ from resp_kv.messages.events import Events, events_of
 from resp_kv.messages.monitors import SECRET, Monitors
 from resp_kv.messages.tracking import Tracking
 
+SCRIPTS = frozenset(("eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"))
 SWEEPING = frozenset(("flushall", "flushdb"))
 KEEP_CACHING = frozenset(("client|caching", "multi"))
 WRITES, EVERYTHING = 1, 2                 # as node/traffic.pxd has them
@@ -104,7 +105,7 @@ class Observers:
         places = places_of(client, row, args) if wanted else ()
         before = [self.look(client, place) for place in places]
         consumers = self.count_consumers(client, row, places)
-        if is_script(row):                 # before what it calls; it runs once when its keys are at hand
+        if row.name in SCRIPTS:            # before what it calls; it runs once when its keys are at hand
             client.keyspace.need(row.keys_of(args))
             self.show(client, row, args)
         try:
@@ -144,7 +145,7 @@ class Observers:
 
     def show_ended(self, client, row, args):
         """Unless that was done when it began, or began to wait."""
-        if self.monitors.clients and not is_script(row) and not getattr(client, "queued", False):
+        if self.monitors.clients and row.name not in SCRIPTS and not getattr(client, "queued", False):
             self.show(client, row, args)
 
     def show(self, client, row, args):
@@ -163,7 +164,7 @@ class Observers:
         self.show_ended(client, row, args)
         owner = getattr(client, "home", client)          # of a script: who runs it
         if client.tracked and row.name not in KEEP_CACHING:
-            read = () if row.is_write or is_script(row) else [key for _, key in places]
+            read = () if row.is_write or row.name in SCRIPTS else [key for _, key in places]
             self.remember(owner, read, client.may_wait)
         if self.tracking.trackers and row.name in SWEEPING:
             self.tracking.flushed()
@@ -223,10 +224,6 @@ class Observers:
         """What is told of a whole batch of commands at once."""
         if self.tracking.changes:
             self.tracking.end_batch()
-
-
-def is_script(row):
-    return row.group == "scripting" and row.movable_keys
 
 
 def consumers_in(keyspace, key):

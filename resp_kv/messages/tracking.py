@@ -9,7 +9,6 @@ count by name alone, whatever their database, as in Redis.
 On a cluster a read may be under way while its key changes: what is told then stands behind the reply.
 """
 
-KEYS_MAX = 1_000_000
 GONE_MAX = 100                 # readers of one key that may have left, beside as many as there are clients
 CHANNEL = b"__redis__:invalidate"
 
@@ -38,6 +37,7 @@ class Tracking:
 
     def __init__(self, clients):
         self.clients = clients
+        self.keys_max = 0                # that are remembered; 0: any number
         self.trackers = {}               # client -> Tracker
         self.readers = {}                # key -> {id of a client: None}, the key that was read first in front
         self.changes = {}                # client -> {prefix: {key: None}}, until the end of the batch
@@ -53,7 +53,11 @@ class Tracking:
             readers[client.id] = None
             if len(readers) > GONE_MAX + 2 * len(self.clients):
                 self.readers[key] = {id: None for id in readers if id in self.clients}
-        while len(self.readers) > KEYS_MAX:
+        self.keep_at_most(self.keys_max)
+
+    def keep_at_most(self, keys_max):
+        self.keys_max = keys_max
+        while 0 < keys_max < len(self.readers):
             self.forget(next(iter(self.readers)), None)
 
     def changed(self, key, by):

@@ -65,6 +65,7 @@ class Node:
                    "latency-monitor-threshold": self.set_slow_usec,
                    "latency-tracking": self.set_tracking,
                    "client-query-buffer-limit": self.set_query_limit,
+                   "tracking-table-max-keys": self.observers.tracking.keep_at_most,
                    "notify-keyspace-events": self.observers.choose_events}
         for name, apply in watched.items():
             apply(self.config.get(name))

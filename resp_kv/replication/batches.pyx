@@ -17,9 +17,10 @@ import logging
 from cluster.placement.keys cimport unit_of
 from cluster.quorum.outcome import may_pass
 from resp_kv.errors import CommandError
-from resp_kv.replication.job import together
+from resp_kv.messages.observers import SCRIPTS
+from resp_kv.replication.job import TOO_LONG, together
 from resp_kv.replication.line cimport Claim, Ticket
-from resp_kv.replication.places import SCRIPTS, SORTS
+from resp_kv.replication.places import SORTS
 from resp_kv.replication.places cimport is_in_whole
 from resp_kv.resp.encoding import elements_of
 
@@ -160,13 +161,14 @@ cdef class Convoy:
 
 cdef bint concerns_one(reply, error) except -1:
     """Whether nothing was done since one of the commands could not be: the others are to go without it.
-    (What another node says of them all is a reply.)"""
+    (What another node says of them all is a reply.) An endless script would stop its node once more."""
     if error is None:
         if not reply.startswith(b"-"):
             return False
         error = reply.decode(errors="replace").rstrip()
         error = error[1:]
-    return error.endswith(("nothing was done", "nothing was stored")) and not may_pass(error)
+    return error.endswith(("nothing was done", "nothing was stored")) and not (
+        may_pass(error) or error == TOO_LONG)
 
 
 cdef int send(run, job, then) except -1:

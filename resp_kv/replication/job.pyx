@@ -12,7 +12,7 @@ from cluster.requests.wire cimport RESP3, STRICT
 from libc.stdint cimport int64_t
 from resp_kv.commands.connections.transactions import selected
 from resp_kv.commands.scripts.eval import scripts_of
-from resp_kv.commands.table import COMMANDS, row_of
+from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.replication.places import SORTS, WALKS
 from resp_kv.replication.places cimport locked_by, named_by, reads_together
@@ -259,9 +259,7 @@ cpdef Job decoded_job(node, bytes body, dict header):
 
 cpdef Command known_row(words):
     """Raises CommandError."""
-    cdef Command row = COMMANDS.get(words[0].lower())
-    if row is not None and row.subcommands:
-        row = row_of(words)
+    cdef Command row = row_of(words)
     if row is None:
         raise CommandError("ERR the coordinator of this key runs a version that does not know "
                            f"'{words[0].decode(errors='replace')}'; nothing was done")

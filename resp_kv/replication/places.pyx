@@ -9,9 +9,8 @@ What changes as one is a slot, or a whole database (cluster/placement/keys.pyx).
 
 from cluster.placement.databases import is_whole
 from cluster.placement.keys cimport WHOLE, stored_key, unit_of
-from resp_kv.messages.observers import places_in
+from resp_kv.messages.observers import SCRIPTS, places_in
 
-SCRIPTS = frozenset(("eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"))
 SORTS = frozenset(("sort", "sort_ro"))
 WALKS = frozenset(("scan", "keys", "randomkey", "dbsize"))
 TWO_DATABASES = frozenset(("copy", "move"))

@@ -18,7 +18,8 @@ from cluster.placement.databases import is_whole
 from cluster.quorum.levels import TEXTS
 from cluster.requests.wire import BadFrame
 from resp_kv.errors import CommandError, ProtocolError
-from resp_kv.replication.places import SCRIPTS, WALKS
+from resp_kv.messages.observers import SCRIPTS
+from resp_kv.replication.places import WALKS
 from resp_kv.replication.places cimport are_together
 from resp_kv.resp.encoding import decoded_commands
 from resp_kv.resp.numbers cimport parse_integer

@@ -199,30 +199,36 @@ function redis.acl_check_cmd(...)
   return allowed
 end
 
-local REGISTERED = {function_name = true, callback = true, flags = true, description = true}
+local REGISTERED = {function_name = "string", callback = "function", flags = "table", description = "string"}
+
+-- `problem` has a place for the name of the function.
+local function demand(holds, problem)
+  if not holds then error({err = "ERR " .. format(problem, "redis.register_function")}, 0) end
+end
+
+local function named_arguments(given)
+  demand(type(given) == "table",
+         "calling %s with a single argument is only applicable to Lua table (representing named arguments).")
+  for field, value in next, given do
+    local kind = REGISTERED[field]
+    demand(kind, "unknown argument given to %s")
+    demand(type(value) == kind, field == "flags" and "flags argument to %s must be a table representing function flags"
+                                or field .. " argument given to %s must be a " .. kind)
+  end
+  demand(given.function_name, "%s must get a function name argument")
+  demand(given.callback, "%s must get a callback argument")
+  return given.function_name, given.callback, given.flags, given.description
+end
 
 local function register_function(...)
-  local name, body = ...
-  local flags, description
-  if select("#", ...) == 1 then
-    if type(name) ~= "table" then
-      error({err = "ERR calling redis.register_function with a single argument is only applicable to Lua table " ..
-                   "(representing named arguments)."}, 0)
-    end
-    for field in next, name do
-      if not REGISTERED[field] then error({err = "ERR unknown argument given to redis.register_function"}, 0) end
-    end
-    name, body, flags, description = name.function_name, name.callback, name.flags, name.description
-  end
-  if flags ~= nil and type(flags) ~= "table" then
-    error({err = "ERR flags argument to redis.register_function must be a table representing function flags"}, 0)
-  end
-  if description ~= nil and type(description) ~= "string" then
-    error({err = "ERR description argument given to redis.register_function must be a string"}, 0)
-  end
+  local count, name, body, flags, description = select("#", ...), ...
+  demand(count == 1 or count == 2, "wrong number of arguments to %s")
+  if count == 1 then name, body, flags, description = named_arguments(name) end
+  demand(type(name) == "string", "first argument to %s must be a string")
+  demand(type(body) == "function", "second argument to %s must be a function")
   local words = {}
   for _, flag in next, flags or {} do words[#words + 1] = type(flag) == "string" and flag or "" end
-  local problem = host.register(name, type(body) == "function" and body or nil, description, unpack(words))
+  local problem = host.register(name, body, description, unpack(words))
   if problem then error({err = problem}, 0) end
 end
 

@@ -142,10 +142,10 @@ def _sort(client, args, *, storing):
     if options.target is not None:
         client.keyspace.need([options.target])
     found, has_order = elements_of(client, args[1])
-    if options.in_order_already and (has_order or options.target is None):
+    if options.in_order_already and (has_order or (options.target is None and client.source != "lua")):
         found = found[::-1] if options.descending and has_order else found
     else:
-        if options.in_order_already:            # a set, to be stored: in an order that every node has
+        if options.in_order_already:            # a set, stored or in a script: in the same order everywhere
             options.by, options.alphabetic = None, True
         found = in_order(client, options, found)
     found = options.chosen(found)

@@ -46,10 +46,6 @@ class Loading(Run):
         return TOO_LONG if self.running_ms > LOAD_MS_MAX else super().look()
 
     def register(self, name, body, description, *flags):
-        if not isinstance(name, bytes):
-            return "ERR function_name argument given to redis.register_function must be a string"
-        if body is None:
-            return "ERR second argument to redis.register_function must be a function"
         name = name.decode(errors="replace")
         if not re.fullmatch(r"\w+", name, re.ASCII):
             return BAD_NAME

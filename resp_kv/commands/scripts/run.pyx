@@ -129,7 +129,7 @@ cdef class Run:
             return "ERR This Redis command is not allowed from script"
         if row.name in ("xread", "xreadgroup") and b"BLOCK" in [word.upper() for word in words[1:6]]:
             return f"ERR {row.name} command is not allowed with BLOCK option from scripts"
-        if self.read_only and row.is_write:
+        if self.read_only and (row.is_write or row.name in ("publish", "spublish")):
             return READ_ONLY
         return None if self.declared is None else self.refusal_on_a_cluster(row, words)
 

@@ -93,8 +93,8 @@ def test_a_key_that_expires(rig):
     assert client.connection.take_output() == b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"
 
 
-def test_what_is_remembered_has_an_end(rig, monkeypatch):
-    monkeypatch.setattr(tracking, "KEYS_MAX", 2)
+def test_what_is_remembered_has_an_end(rig):
+    rig.run("CONFIG", "SET", "tracking-table-max-keys", 2)
     client = rig.new_client()
     client.run("HELLO", 3)
     client.run("CLIENT", "TRACKING", "on")

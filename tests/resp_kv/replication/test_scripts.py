@@ -48,3 +48,29 @@ def test_an_error_writes_nothing(nodes):  # noqa: F811
 
 def test_without_keys_it_runs_at_home(nodes):  # noqa: F811
     assert nodes.clients[1].run("EVAL", "return {1, redis.call('ping')}", 0) == [1, b"PONG"]
+
+
+def test_what_it_publishes_to_its_own_client_comes_behind_its_reply(nodes):  # noqa: F811
+    client = nodes.clients[0]
+    client.pipeline("HELLO 3", "SUBSCRIBE news")
+    assert client.send("EVAL", "return redis.call('publish', 'news', 'x')", 1, "a").startswith(b":1\r\n>3")
+    assert client.send("BLPOP", "empty", 0) == b""
+    nodes.new_client(0).run("PUBLISH", "news", "while it waits")
+    assert client.output().endswith(b"while it waits\r\n")
+
+
+def test_an_endless_one_in_a_pipeline_runs_once(nodes, caplog):  # noqa: F811
+    client = nodes.clients[0]
+    client.pipeline("CONFIG SET busy-reply-threshold 1", "KV.CONSISTENCY TIMEOUT 1")
+    sha = client.run("SCRIPT", "LOAD", "redis.log(redis.LOG_WARNING, 'begun') while true do end").decode()
+    assert all("nothing was done" in str(reply) for reply in client.pipeline("INCR a", f"EVALSHA {sha} 1 a"))
+    assert caplog.messages.count("begun") == 1 and client.run("GET", "a") is None
+
+
+def test_a_read_only_one_does_not_publish(nodes):  # noqa: F811
+    assert "read-only" in str(nodes.clients[0].run("EVAL_RO", "return redis.call('publish', 'a', 'b')", 0))
+
+
+def test_it_sees_an_unsorted_set_in_order(nodes):  # noqa: F811
+    nodes.clients[0].run("SADD", "s", "b", "a")
+    assert nodes.clients[0].run("EVAL", "return redis.call('sort', 's', 'by', '_')", 1, "s") == [b"a", b"b"]

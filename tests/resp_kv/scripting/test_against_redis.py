@@ -41,6 +41,9 @@ BROKEN = [
     b"#!lua name=a\nredis.register_function('f-g', function() end)",
     b"#!lua name=a\nredis.register_function('k', 1)",
     b"#!lua name=a\nredis.register_function('k')",
+    *[b"#!lua name=a\nredis.register_function" + rest for rest in (
+        b"()", b"('k', function() end, 1)", b"(nil, function() end)", b"{callback=function() end}",
+        b"{function_name='k'}", b"{function_name='k', callback=1}", b"{function_name={}}")],
     b"#!lua name=a\nredis.register_function{function_name='k', callback=function() end, flags={'x'}}",
     b"#!lua name=a\nredis.register_function{function_name='k', callback=function() end, x=1}",
     b"#!lua name=a\nfor i = 1, 2 do redis.register_function('k', function() end) end",

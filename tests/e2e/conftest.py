@@ -121,19 +121,32 @@ def cluster(shared_cluster):
     return shared_cluster
 
 
-@pytest.fixture(params=["one node", "three nodes", "a node has just died"])
+class Doors(list):
+    """`victim`: the node that `midway` kills, if any."""
+
+    victim = None
+
+    def midway(self):
+        if self.victim is not None:
+            self.victim.kill()
+
+
+@pytest.fixture(params=["one node", "three nodes", "a node dies midway"])
 def doors(request):
     """Two nodes to connect to, of which the first is also the second where there is one. For applications:
-    they see no difference."""
+    they see no difference. The node that dies is the third one, which runs all commands of database 1."""
     if request.param == "one node":
-        yield [request.getfixturevalue("node")] * 2
+        yield Doors([request.getfixturevalue("node")] * 2)
         return
     cluster = request.getfixturevalue("cluster")
     for client in cluster.clients():
         client.config_set("cluster-unknown-outcome", "disconnect")         # the default
     if request.param == "three nodes":
-        yield cluster.nodes[:2]
+        yield Doors(cluster.nodes[:2])
         return
-    cluster.kill(2)
-    yield cluster.nodes[:2]
-    cluster.start(2)
+    where = cluster[0].client(db=1, protocol=3).execute_command("KV.WHERE", "any")
+    port = int(where[b"replicas"][0][b"address"].rpartition(b":")[2])
+    others = Doors([node for node in cluster.nodes if node.port != port])
+    [others.victim] = [node for node in cluster.nodes if node.port == port]
+    yield others
+    cluster.mend()

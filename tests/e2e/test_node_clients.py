@@ -51,4 +51,5 @@ def test_cluster_client(node_js, cluster_node, scenario):
 def test_bullmq(node_js, doors):
     if not (FOLDER / "node_modules" / "bullmq").is_dir():
         pytest.skip("BullMQ is not installed (npm install --prefix tests/e2e/node)")
-    run(node_js, "bullmq", doors[0].port, "queues.mjs")
+    victim = "" if doors.victim is None else str(doors.victim.process.pid)
+    run(node_js, "bullmq", doors[0].port, "queues.mjs", VICTIM=victim)

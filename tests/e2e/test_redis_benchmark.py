@@ -11,7 +11,8 @@ TESTS = "ping_inline,ping_mbulk,set,get,incr,mset"
 def run(redis_benchmark, node, *options, tests=TESTS, count=20_000):
     """{test: requests a second}; fails on any error that the program reports."""
     done = subprocess.run(
-        [redis_benchmark, "-p", str(node.port), "-t", tests, "-n", str(count), "-q", *options],
+        [redis_benchmark, "-p", str(node.port), *(["-t", tests] if tests else []), "-n", str(count), "-q",
+         *options],
         capture_output=True, timeout=240, text=True)
     output = done.stdout.replace("\r", "\n") + done.stderr
     assert done.returncode == 0, output
@@ -28,6 +29,11 @@ def test_every_test_gives_a_rate(redis_benchmark, node, options):
     count = 1000 if options == ["-k", "0"] else 20_000 if "-P" in options else 5000
     rates = run(redis_benchmark, node, *options, count=count)
     assert len(rates) == 6 and all(rates.values()), rates
+
+
+@pytest.mark.parametrize("options", [[], ["-P", "16"]], ids=["plain", "-P 16"])
+def test_its_default_list_runs_to_the_end(redis_benchmark, node, options):
+    assert "MSET (10 keys)" in run(redis_benchmark, node, *options, tests=None, count=800)
 
 
 def test_values_of_9000_bytes(redis_benchmark, node):

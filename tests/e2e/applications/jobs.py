@@ -5,7 +5,7 @@ import os
 from celery import Celery
 
 PORT = os.environ.get("RESP_KV_PORT", "6379")
-app = Celery("jobs", broker=f"redis://127.0.0.1:{PORT}/2", backend=f"redis://127.0.0.1:{PORT}/3")
+app = Celery("jobs", broker=f"redis://127.0.0.1:{PORT}/1", backend=f"redis://127.0.0.1:{PORT}/1")
 app.conf.broker_connection_retry_on_startup = True
 
 

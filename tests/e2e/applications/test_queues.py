@@ -41,6 +41,8 @@ def test_rq(doors, jobs, monkeypatch):
     first, failed = queue.enqueue(jobs.double, 2), queue.enqueue(jobs.fail)
     after = queue.enqueue(jobs.double, 3, depends_on=first)
     later = queue.enqueue_in(timedelta(seconds=60), jobs.double, 4)
+    assert SimpleWorker([Queue(connection=connection)], connection=connection).work(burst=True, max_jobs=1)
+    doors.midway()
     assert SimpleWorker([Queue(connection=connection)], connection=connection).work(burst=True)
     assert (first.return_value(), after.return_value()) == (4, 6)
     assert failed.is_failed and queue.failed_job_registry.count == 1
@@ -59,23 +61,23 @@ def celery_worker(doors, jobs):
     worker.wait(WAIT_S)
 
 
-def test_celery(jobs, celery_worker):
+def test_celery(doors, jobs, celery_worker):
     from celery import chain, chord
 
     assert jobs.add.delay(4, 4).get(timeout=WAIT_S) == 8
+    doors.midway()
     assert chord([jobs.add.s(i, i) for i in range(10)])(jobs.total.s()).get(timeout=WAIT_S) == 90
     assert chain(jobs.add.s(1, 2), jobs.add.s(3))().get(timeout=WAIT_S) == 6
     assert jobs.add.apply_async((2, 2), countdown=0.1).get(timeout=WAIT_S) == 4
     assert jobs.second_time.delay().get(timeout=WAIT_S) == "done"
 
 
-@pytest.mark.parametrize("doors", ["three nodes"], indirect=True)
-def test_celery_while_a_node_dies(cluster, jobs, celery_worker):
-    """It has its share of their keys, but neither side is connected to it. Celery takes a task off its list
+@pytest.mark.parametrize("doors", ["a node dies midway"], indirect=True)
+def test_celery_while_a_node_dies(doors, jobs, celery_worker):
+    """It runs all of their commands, but neither side is connected to it. Celery takes a task off its list
     before it notes that it has it: one that is between the two when a Redis dies is lost, and so here."""
     before = [jobs.add.delay(number, number) for number in range(100)]
-    cluster.kill(2)
+    doors.midway()
     after = [jobs.add.delay(number, number) for number in range(100)]
     assert [result.get(timeout=WAIT_S) for result in after] == [2 * number for number in range(100)]
     assert sum(result.ready() for result in before) >= 99
-    cluster.start(2)

@@ -17,9 +17,11 @@ return 1
 
 
 def test_locks(doors):
-    client, count = doors[0].client(), [0]
+    client, count = doors[0].client(db=1), [0]
     lock = client.lock("lock", timeout=60)
-    assert lock.acquire() and not client.lock("lock").acquire(blocking=False)
+    assert lock.acquire()
+    doors.midway()
+    assert not client.lock("lock").acquire(blocking=False)
     assert lock.extend(10) and lock.reacquire()
     lock.release()
     with pytest.raises(redis.exceptions.LockNotOwnedError):
@@ -35,7 +37,7 @@ def test_locks(doors):
                 client.ping()
                 count[0] = before + 1
 
-    threads = [threading.Thread(target=work, args=(door.client(),)) for door in doors * 2]
+    threads = [threading.Thread(target=work, args=(door.client(db=1),)) for door in doors * 2]
     for thread in threads:
         thread.start()
     for thread in threads:
@@ -44,9 +46,10 @@ def test_locks(doors):
 
 
 def test_a_rate_limiter(doors):
-    allow, minute = doors[0].client().register_script(LIMIT), 60_000
-    assert [allow(keys=["limit"], args=[now, minute, 3]) for now in (1, 2, 3, 4, minute + 2, minute + 3)] == [
-        1, 1, 1, 0, 1, 1]
+    allow, minute = doors[0].client(db=1).register_script(LIMIT), 60_000
+    assert [allow(keys=["limit"], args=[now, minute, 3]) for now in (1, 2, 3)] == [1, 1, 1]
+    doors.midway()
+    assert [allow(keys=["limit"], args=[now, minute, 3]) for now in (4, minute + 2, minute + 3)] == [0, 1, 1]
 
 
 @pytest.fixture
@@ -61,12 +64,12 @@ def django_settings(doors):
     from django.test import override_settings
 
     cache = {"BACKEND": "django.core.cache.backends.redis.RedisCache",
-             "LOCATION": [f"redis://127.0.0.1:{door.port}/4" for door in doors]}
+             "LOCATION": [f"redis://127.0.0.1:{door.port}/1" for door in doors]}
     with override_settings(CACHES={"default": cache}):
         yield settings
 
 
-def test_django(django_settings):
+def test_django(doors, django_settings):
     from django.core.cache import caches
 
     cache = caches["default"]
@@ -78,6 +81,8 @@ def test_django(django_settings):
     session = sessions()
     session["user"] = 7
     session.create()
+    doors.midway()
+    assert cache.incr("count") == 3
     assert sessions(session.session_key)["user"] == 7
     cache.clear()
     assert "user" not in sessions(session.session_key)

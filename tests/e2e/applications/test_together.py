@@ -18,6 +18,7 @@ def test_a_leaderboard(doors):
         thread.start()
     for thread in threads:
         thread.join()
+    doors.midway()
     for client in (door.client(db=1, decode_responses=True) for door in doors):
         assert client.zrange("season", 0, -1, withscores=True) == [
             (name, 10) for name in sorted(f"player:{turn}" for turn in range(20))]
@@ -37,6 +38,7 @@ def test_a_chat(doors):
     assert ear.get_message(timeout=10) is None                 # the confirmation
     ann.sadd("members", "ann", "bob")
     first = ann.xadd("history", {"who": "ann", "says": "hello"}, maxlen=100)
+    doors.midway()
     ann.publish("room", first)
     heard = ear.get_message(timeout=10)
     assert heard["data"] == first

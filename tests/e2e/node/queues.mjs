@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { FlowProducer, Queue, QueueEvents, Worker } from 'bullmq';
 
 const [scenario, port] = process.argv.slice(2);
-const connection = { host: '127.0.0.1', port: Number(port), db: 5, maxRetriesPerRequest: null };
+const connection = { host: '127.0.0.1', port: Number(port), db: 1, maxRetriesPerRequest: null };
 const WAIT_MS = 60000;
 
 const queue = new Queue('numbers', { connection });
@@ -21,7 +21,9 @@ const add = async (name, n, options) => result(await queue.add(name, { n }, opti
 
 const jobs = await queue.addBulk([1, 2, 3].map((n) => ({ name: 'plain', data: { n } })));
 assert.deepEqual(await Promise.all(jobs.map(result)), [2, 4, 6]);
-assert.equal(await add('later', 21, { delay: 100 }), 42);
+const later = await queue.add('later', { n: 21 }, { delay: 300 });
+if (process.env.VICTIM) process.kill(Number(process.env.VICTIM), 'SIGKILL'); // a node of the cluster
+assert.equal(await result(later), 42);
 assert.equal(await add('second time', 5, { attempts: 3, backoff: 20 }), 10);
 assert.equal(await add('urgent', 1, { priority: 2 }), 2);
 await assert.rejects(add('broken', 1), /as it should/);

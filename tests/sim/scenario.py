@@ -32,6 +32,7 @@ class Options:
     key_count: int = 6
     modes: tuple = ("single", "plain", "causal", "causal", "mixed", "counter")     # of keys, see client.py
     first_mode: str = ""                   # of the first key, if it is not to be drawn
+    elements_max: int = 0                  # that one command adds, where keys are those of elements/
     fault_count: tuple = (1, 12)
     weather: str = "calm"
     always: bool = False                   # appendfsync always, else everysec

@@ -36,7 +36,7 @@
     swept     FLUSHALL again and again, while partitions go to other nodes and two of these are killed or
               freeze
     serial    few keys, written and read at level SERIAL alone, by clients who hardly think, in any weather
-    tempest   all at once: partitions move in a storm, with keys of every kind, one of them at level SERIAL
+    tempest   partitions move in a storm, under strings, counters, hashes and a key at level SERIAL
 
 `python -m tests.sim --scenario away --seed 3`
 """
@@ -284,7 +284,7 @@ def tempest(seed):
     nodes = random.choice((4, 4, 4, 5))
     options = draw_options(
         seed, nodes=nodes, replicas=3, weather="storm", schedule=[], documents=0, heal_ms=4500, last_ms=4500,
-        modes=("serial", "single", "plain", "causal", "mixed", "counter"), first_mode="serial",
+        modes=("serial", "single", "plain", "causal", "mixed", "counter", "bag"), first_mode="serial",
         key_count=random.choice((1, 2, 4)), operations=40, think_ms=100, idle_tick_ms=(50, 200),
         repair_interval_ms=random.choice((1500, 60_000)), trials=random.random() < 0.3,
         gossip=random.random() < 0.1, burial=random.random() < 0.25)

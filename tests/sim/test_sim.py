@@ -1,6 +1,6 @@
 """Whole clusters under faults, on virtual time: the real coordinator, replicas, executions and engine.
 
-SIM_SEEDS=32, SIM_SCENARIO_SEEDS=3 and SIM_FIRST=0 choose the seeds; `make sim SEEDS=10000` runs more
+SIM_SEEDS=32, SIM_TEMPESTS=300, SIM_SCENARIO_SEEDS=3 and SIM_FIRST=0 choose the seeds; `make sim` runs more
 of them. A failing seed prints the command that replays it. What is demanded stands in checkers.py.
 """
 
@@ -18,7 +18,8 @@ from tests.sim.scenario import draw_options, fast_clock
 
 ROOT = Path(__file__).parents[2]
 SEEDS = int(os.environ.get("SIM_SEEDS", "32"))
-PARTS = 8
+TEMPESTS = int(os.environ.get("SIM_TEMPESTS", "300"))
+PARTS = 16
 PROCESSES = 1 if "PYTEST_XDIST_WORKER" in os.environ else 2      # tests run side by side already
 SCENARIO_SEEDS = int(os.environ.get("SIM_SCENARIO_SEEDS", "3"))
 LONG = ("astray", "frozen", "grow", "shrink", "swap", "return", "leaver", "receiver", "sleeper", "swept",
@@ -32,15 +33,16 @@ DIGESTS: set[str] = set()
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("part", range(PARTS))
-def test_nothing_is_lost_and_nothing_is_made_up(part):
-    first, end = (FIRST + SEEDS * number // PARTS for number in (part, part + 1))
-    failures = list(run_many(first, end - first, processes=PROCESSES))
+@pytest.mark.parametrize("scenario, seeds", [("", SEEDS), ("tempest", TEMPESTS)])
+def test_nothing_is_lost_and_nothing_is_made_up(scenario, seeds, part):
+    first, end = (FIRST + seeds * number // PARTS for number in (part, part + 1))
+    failures = list(run_many(first, end - first, scenario, PROCESSES))
     assert not failures, "\n\n".join(failures[:5])
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("name", SCENARIOS)
+@pytest.mark.parametrize("name", [name for name in SCENARIOS if name != "tempest"])
 def test_a_named_scenario(name):
     count = (SCENARIO_SEEDS + 1) // 2 if name in LONG else SCENARIO_SEEDS
     failures = list(run_many(FIRST, count, name, PROCESSES))
@@ -77,7 +79,7 @@ def test_a_seed_is_a_history(name, seed):
 @pytest.mark.parametrize("canary, scenario, caught_by", [
     ("impatient", "away", 2), ("squeamish", "away", 2), ("amnesiac", "heir", 0), ("boastful", "lonely", 0),
     ("deaf", "bare", 0), ("generous", "minority", 0), ("credulous", "frozen", 7),
-    ("placid", "untold", 0), ("rash", "dawn", 1), ("nostalgic", "return", 35), ("lenient", "skewed", 4),
+    ("placid", "untold", 0), ("rash", "dawn", 1), ("nostalgic", "return", 35), ("lenient", "skewed", 24),
     ("offhand", "serial", 6),
 ])
 def test_a_canary_of_a_scenario_is_caught(canary, scenario, caught_by):

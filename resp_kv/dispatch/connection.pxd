@@ -2,6 +2,7 @@ from libc.stdint cimport uint64_t
 from resp_kv.commands.index cimport CommandIndex
 from resp_kv.commands.row cimport Command
 from resp_kv.dispatch.session cimport Session
+from resp_kv.node.meter cimport Meter
 from resp_kv.replication.line cimport Line
 from resp_kv.replication.replies cimport Reply
 from resp_kv.resp.parser cimport Arg
@@ -29,6 +30,8 @@ cdef class Connection(Session):
     cdef bint ended                # the client sends no more; what it has sent is still run
     cdef Py_ssize_t mark           # driver: size of `out` when this turn began
     cdef public object stream      # driver: its Stream; None without a socket
+    cdef Meter meter               # None without metrics-port
+    cdef str error                 # of the command under way, for the meter
     cdef int retries
     cdef int cold                  # replies that the disk owes
     cdef object generator

@@ -40,6 +40,7 @@ from resp_kv.dispatch.session cimport (
     NOT_WAITING, WAIT_DISK, WAIT_KEYS, WAIT_OUTPUT, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM, WAIT_SHARE,
     WAIT_TURN, Session,
 )
+from resp_kv.node.meter cimport NO_LEVEL
 from resp_kv.node.traffic cimport (
     ALL_PAUSED, BUSY, RUNNING, WRITES_OBSERVED, WRITES_PAUSED, Traffic, boot_ms, monotonic_ns,
 )
@@ -51,16 +52,10 @@ from resp_kv.resp.unread cimport Unread
 from resp_kv.commands.permission import check
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.replication.replicator import HERE, LOCAL, STARTED, WAIT
-from resp_kv.dispatch.resolving import call, resolve
+from resp_kv.dispatch.resolving import ONLY_LISTENING, RUN_AT_ONCE, WHILE_LISTENING, call, resolve
 from resp_kv.resp.values import BLOCKED, QUEUED
 
 log = logging.getLogger("resp_kv.dispatch.connection")
-
-ONLY_LISTENING = ("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are "
-                  "allowed in this context")
-WHILE_LISTENING = frozenset((
-    "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe", "ping", "quit",
-    "reset"))
 
 cdef enum:
     COLD_MAX = 1024                   # cold reads of one connection under way
@@ -69,8 +64,6 @@ cdef enum:
     # Of a client that has not said its password: bytes of an unfinished command, and of unread replies.
     STRANGER_QUERY_BYTES_MAX = 32 * 1024
     STRANGER_UNSENT_BYTES_MAX = 4 * 1024
-
-RUN_AT_ONCE = frozenset(("exec", "discard", "multi", "watch", "quit", "reset"))
 
 
 cdef class ColdRead(Reply):
@@ -97,7 +90,7 @@ cdef class Connection(Session):
         self.current_reply_mode = "on"
         self.may_wait = True
         node.users.welcome(self)
-        self.line = node.new_line(self)
+        self.line, self.meter = node.new_line(self), node.meter
 
     # -- bytes in -----------------------------------------------------------------------------
 
@@ -248,6 +241,12 @@ cdef class Connection(Session):
         self.traffic.commands += 1
         self.last_row = row
         row.note(nsec)
+        if self.meter is not None:
+            if self.traffic.replicated and self.line is not None:
+                self.line.measure(self.meter, row, nsec, self.error, self.readonly)
+            else:
+                self.meter.of(row, row.number).at(NO_LEVEL).note(nsec, self.error)
+            self.error = None
         if self.retries:
             self.retries = 0
             self.keyspace.shared.synchronous = False
@@ -416,6 +415,7 @@ cdef class Connection(Session):
         self.node.stats.note_error(text.partition(" ")[0])
         if row is not None:
             row.failed_calls += 1
+            self.error = text
         if self.current_transaction is not None and (row is None or row.name not in RUN_AT_ONCE):
             self.current_transaction.broken = True
         return 0

@@ -13,6 +13,13 @@ log = logging.getLogger("resp_kv.dispatch.connection")
 
 HTTP_WORDS = (b"post", b"host:")     # what a browser sends before it comes to a hidden command
 
+ONLY_LISTENING = ("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIBE / PING / QUIT / RESET are "
+                  "allowed in this context")
+WHILE_LISTENING = frozenset((
+    "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe", "ping", "quit",
+    "reset"))
+RUN_AT_ONCE = frozenset(("exec", "discard", "multi", "watch", "quit", "reset"))
+
 
 def resolve(client, row, args):
     """The row of a container's subcommand. Raises CommandError, as Redis words it, for what there is

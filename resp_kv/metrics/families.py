@@ -9,29 +9,31 @@ from itertools import accumulate
 from prometheus_client import ProcessCollector
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 
+from cluster.quorum.levels import text_of
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.node.cluster_view import GONE
 
 PREFIX = "resp_kv_"
-USEC = 1e-6
+USEC, NSEC = 1e-6, 1e-9
 USEC_SHOWN = range(5, 24)              # powers of two between two bounds of a histogram: 32 us to 8 s
 # Shown as 0 from the start: rate() misses the first error of a series that begins with it.
 ERROR_CODES = ("BUSY CLUSTERDOWN CROSSSLOT ERR EXECABORT IOERR LOADING MISCONF NOAUTH NOPERM NOQUORUM "
                "NOSCRIPT TIMEOUT WRONGPASS WRONGTYPE").split()
+QUORUM_ERROR_CODES = ("NOQUORUM", "TIMEOUT")
 
 STATS = (
-    ("total_connections_received", "connections", "Connections that clients have made."),
-    ("rejected_connections", "connections_rejected", "Connections refused, since there were too many."),
-    ("total_net_input_bytes", "received_bytes", "What clients have sent."),
-    ("total_net_output_bytes", "sent_bytes", "What clients were sent."),
-    ("keyspace_hits", "key_hits", "Keys that were read and there."),
-    ("keyspace_misses", "key_misses", "Keys that were read and not there."),
-    ("expired_keys", "keys_expired", "Keys whose time was over."),
+    ("total_connections_received", "connections", "Client connections accepted."),
+    ("rejected_connections", "connections_rejected", "Connections refused because of maxclients."),
+    ("total_net_input_bytes", "received_bytes", "Bytes received from clients."),
+    ("total_net_output_bytes", "sent_bytes", "Bytes sent to clients."),
+    ("keyspace_hits", "key_hits", "Reads that found their key."),
+    ("keyspace_misses", "key_misses", "Reads that did not find their key."),
+    ("expired_keys", "keys_expired", "Keys that expired."),
 )
 ENGINE_COUNTERS = (
     ("flushes", "flushes", "Memtables written as tables."),
-    ("flush_bytes", "flushed_bytes", "Bytes of tables that memtables became."),
+    ("flush_bytes", "flushed_bytes", "Bytes written by flushes."),
     ("compactions", "compactions", "Compactions that have ended."),
     ("compaction_bytes", "compacted_bytes", "Bytes that compactions have written."),
     ("stalls", "write_stalls", "Times that writes had to wait for the disk."),
@@ -39,14 +41,14 @@ ENGINE_COUNTERS = (
     ("cache_misses", "cache_misses", "Blocks that had to be read."),
 )
 ENGINE_GAUGES = (
-    ("memtable_bytes", "memtable_bytes", "The memtable that is written to."),
+    ("memtable_bytes", "memtable_bytes", "Size of the active memtable."),
     ("sealed_bytes", "sealed_bytes", "Memtables that are full and not yet tables."),
-    ("log_bytes", "log_bytes", "The commit log."),
-    ("table_bytes", "table_bytes", "All tables."),
+    ("log_bytes", "log_bytes", "Size of the commit log."),
+    ("table_bytes", "table_bytes", "Size of all tables."),
     ("tables", "tables", "How many tables there are."),
     ("entries", "entries", "Versions in tables, tombstones included."),
     ("tombstones", "tombstones", "Tombstones in tables."),
-    ("cache_bytes", "cache_bytes", "Blocks in the cache."),
+    ("cache_bytes", "cache_bytes", "Size of the block cache."),
     ("compactions_running", "compactions_running", "Compactions under way."),
     ("stalled", "writes_stalled", "1 while writes wait for the disk."),
 )
@@ -54,8 +56,8 @@ COORDINATOR_COUNTERS = (
     ("coordinated_reads", "reads", "Reads of single keys that this node has asked replicas for."),
     ("coordinated_writes", "writes", "Writes that this node has sent to replicas."),
     ("timeouts", "timeouts", "Requests that too few replicas answered in time."),
-    ("no_quorums", "no_quorums", "Requests for which too few replicas were there."),
-    ("read_repairs", "read_repairs", "Replicas that a read has found to be behind, and has told."),
+    ("no_quorums", "no_quorums", "Requests refused because too few replicas were reachable."),
+    ("read_repairs", "read_repairs", "Stale replicas updated by read repair."),
     ("hedged_requests", "hedged_requests", "Reads sent to one more replica, since one was slow."),
 )
 REPAIR_GAUGES = (
@@ -68,14 +70,19 @@ REPAIR_GAUGES = (
 def collect(node):
     """Every metric, in the loop of the node."""
     yield from ProcessCollector(registry=None).collect()
-    yield labelled(GaugeMetricFamily(PREFIX + "info", "1; what runs here is in the labels.",
+    yield labelled(GaugeMetricFamily(PREFIX + "info", "Always 1, with the version and the node id.",
                                      labels=("version", "node_id")), {(node.version, node.node_id): 1})
     yield from clients(node)
     yield from commands(node)
+    if node.meter is not None:
+        yield from requests(node.meter)
     yield from storage(node)
     yield from loop(node)
     if node.cluster is not None and node.cluster.ready:
         yield from cluster(node.cluster)
+        yield from peers(node)
+        if node.cluster.coordinator.repairer is not None:
+            yield from repair(node.cluster.coordinator.repairer, node)
 
 
 def counter(name, text, value):
@@ -100,7 +107,7 @@ def clients(node):
     for field, name, text in STATS:
         yield counter(name, text, getattr(node.stats, field))
     errors = dict.fromkeys(ERROR_CODES, 0) | dict(node.stats.errors)
-    yield labelled(CounterMetricFamily(PREFIX + "errors", "Errors that clients were told.", labels=("code",)),
+    yield labelled(CounterMetricFamily(PREFIX + "errors", "Error replies sent to clients.", labels=("code",)),
                    {(code,): count for code, count in errors.items()})
 
 
@@ -108,7 +115,7 @@ def commands(node):
     """Each command that was ever called."""
     rows = [row for row in every_row(node.commands) if row.calls or row.rejected_calls]
     seconds = HistogramMetricFamily(
-        PREFIX + "command_seconds", "Commands by the time that this node worked at them.",
+        PREFIX + "command_seconds", "Execution time of commands on this node, without waiting.",
         labels=("command",))
     for row in rows:
         seconds.add_metric((row.name,), bounds(row.usec_buckets), row.usec * USEC)
@@ -118,6 +125,21 @@ def commands(node):
             ("rejected_calls", "commands_rejected", "Commands that were not run.")):
         yield labelled(CounterMetricFamily(PREFIX + name, text, labels=("command",)),
                        {(row.name,): getattr(row, field) for row in rows if getattr(row, field)})
+
+
+def requests(meter):
+    """Commands as their clients see them, by consistency level."""
+    seconds = HistogramMetricFamily(
+        PREFIX + "request_seconds", "Latency of client requests, including the wait for replicas.",
+        labels=("command", "level"))
+    errors = CounterMetricFamily(PREFIX + "request_errors", "Client requests that ended in an error.",
+                                 labels=("command", "level", "code"))
+    for command, level, series in meter.series():
+        labels = command, text_of(level) if level else "none"
+        seconds.add_metric(labels, bounds(series.usec_buckets), series.nsec * NSEC)
+        for code, count in (dict.fromkeys(QUORUM_ERROR_CODES if level else (), 0) | series.errors).items():
+            errors.add_metric((*labels, code), count)
+    return seconds, errors
 
 
 def bounds(usec_buckets):
@@ -134,8 +156,8 @@ def storage(node):
         yield gauge("engine_" + name, text, numbers.get(field, 0))
     yield gauge("writes_refused", "1 while the disk takes no writes.", bool(numbers.get("refused")))
     free, total = node.host.disk_space()
-    yield gauge("disk_free_bytes", "Left on the file system of the data.", free)
-    yield gauge("disk_total_bytes", "The file system of the data.", total)
+    yield gauge("disk_free_bytes", "Free space on the data disk.", free)
+    yield gauge("disk_total_bytes", "Size of the data disk.", total)
 
 
 def loop(node):
@@ -143,8 +165,11 @@ def loop(node):
     numbers = node.host.loop_stats()
     yield counter("loop_cpu_seconds", "CPU time of the thread that serves clients.",
                   sum(node.host.loop_times()))
-    yield counter("loop_turns", "Turns of that thread.", numbers.get("turns", 0))
-    yield counter("loop_slow_turns", "Turns that took more than 10 ms.", numbers.get("turns_over_10ms", 0))
+    yield counter("loop_turns", "Iterations of the event loop.", numbers.get("turns", 0))
+    yield counter("loop_slow_turns", "Iterations longer than 10 ms.", numbers.get("turns_over_10ms", 0))
+    yield HistogramMetricFamily(
+        PREFIX + "loop_lag_seconds", "How late the event loop ran its periodic timer.",
+        buckets=bounds(node.loop_lag.usec_buckets), sum_value=node.loop_lag.nsec * NSEC)
 
 
 def cluster(view):
@@ -154,22 +179,39 @@ def cluster(view):
     named = GaugeMetricFamily(PREFIX + "member_reachable", "1: this node can send requests there.",
                               labels=("address", "dc"))
     yield labelled(named, {(address_of(line), line.dc): line.is_connected for line in lines})
-    states = GaugeMetricFamily(PREFIX + "member_state", "1 for what the cluster holds a member for.",
+    states = GaugeMetricFamily(PREFIX + "member_state", "1 for the current state of each member.",
                                labels=("address", "dc", "state"))
     yield labelled(states, {(address_of(line), line.dc, line.state): 1 for line in lines})
-    yield gauge("slots_unserved", "Slots, of 16384, for which too few replicas are there.",
+    yield gauge("slots_unserved", "Slots, of 16384, that have too few reachable replicas.",
                 view.slots_unserved)
-    yield gauge("partitions_to_move", "Partitions of the cluster that are not yet where they shall be.",
+    yield gauge("partitions_to_move", "Partitions of the cluster that still have to move.",
                 len(view.document.unsettled))
     yield gauge("clock_correction_seconds", "By how much the system clock differs from that of most nodes.",
                 view.timekeeper.correction_ms / 1000)
     numbers = view.coordinator.stats()
     for field, name, text in COORDINATOR_COUNTERS:
         yield counter("coordinator_" + name, text, numbers.get(field, 0))
-    if view.coordinator.repairer is not None:
-        progress = view.coordinator.repairer.progress()
-        for field, name, text in REPAIR_GAUGES:
-            yield gauge(name, text, progress.get(field, 0))
+
+
+def peers(node):
+    lines = node.cluster.lines()
+    for counts, name, text in zip(node.host.peer_bytes(), ("peer_sent_bytes", "peer_received_bytes"),
+                                  ("Bytes sent to a member.", "Bytes received from a member.")):
+        yield labelled(CounterMetricFamily(PREFIX + name, text, labels=("address",)),
+                       {(address_of(line),): counts[member] for member, line in enumerate(lines)
+                        if member in counts and line.state != GONE})
+
+
+def repair(repairer, node):
+    """A partition that was never verified counts from the start of this node."""
+    progress, up_ms = repairer.progress(), node.monotonic_ms - node.started_ms
+    for field, name, text in REPAIR_GAUGES:
+        yield gauge(name, text, progress[field])
+    ages_ms = [node.now_ms - (part.verified_hlc >> 16) if part.verified_hlc else up_ms
+               for part in repairer.parts.values() if part.others]
+    yield gauge("repair_age_seconds", "Writes older than this are known to be on all their replicas.",
+                max([0, *ages_ms]) / 1000)
+    yield counter("repair_sent_bytes", "Bytes sent for repair and moves.", progress["sent_bytes"])
 
 
 def hints(kept, addresses):
@@ -177,7 +219,7 @@ def hints(kept, addresses):
     rows = [] if kept is None else kept.table()
     for at, name, text, scale in (
             (1, "hints", "Writes kept for a member until it is back.", 1),
-            (2, "hints_bytes", "What they take.", 1),
-            (3, "hints_oldest_seconds", "The age of the oldest of them.", 0.001)):
+            (2, "hints_bytes", "Size of the hints for a member.", 1),
+            (3, "hints_oldest_seconds", "Age of the oldest hint for a member.", 0.001)):
         yield labelled(GaugeMetricFamily(PREFIX + name, text, labels=("address",)),
                        {(addresses[row[0]],): row[at] * scale for row in rows})

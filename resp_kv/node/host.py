@@ -129,6 +129,10 @@ class Host:
         """Name -> number or text, as INFO's section Loop shows them."""
         return {}
 
+    def peer_bytes(self):
+        """Bytes sent to other nodes and bytes received from them, each by member number."""
+        return {}, {}
+
     def rss_bytes(self):
         return 0
 

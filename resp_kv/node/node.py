@@ -13,6 +13,7 @@ from resp_kv.messages.observers import Observers
 from resp_kv.node.consistency import usual_flags
 from resp_kv.node.host import Host
 from resp_kv.node.latency import LatencyMonitor
+from resp_kv.node.meter import Meter, Series
 from resp_kv.node.slowlog import SlowLog
 from resp_kv.node.stats import Stats
 from resp_kv.node.traffic import ALL_PAUSED, RUNNING, WRITES_PAUSED, Traffic
@@ -43,6 +44,8 @@ class Node:
         self.clients = {}
         self.traffic = traffic or Traffic()
         self.stats = Stats(self.traffic, keyspaces[0].shared)
+        self.meter = Meter() if config.get("metrics-port") else None
+        self.loop_lag = Series()        # how late each tick was
         self.slowlog = SlowLog(config)
         self.latency = LatencyMonitor(config, self)
         self.pause_until_ms, self.pause_mode = 0, None

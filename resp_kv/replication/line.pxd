@@ -4,6 +4,8 @@ from cluster.storage.keyspace cimport Keyspace
 from cluster.storage.shared cimport Shared
 from cluster.versions.row cimport Row
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from resp_kv.commands.row cimport Command
+from resp_kv.node.meter cimport Meter, Series
 from resp_kv.node.traffic cimport Traffic
 from resp_kv.replication.replies cimport Replies, Reply
 from resp_kv.resp.writer cimport ReplyBuffer
@@ -34,6 +36,9 @@ cdef class Ticket(Reply):
     cdef bytes value
     cdef readonly str error
     cdef bint found
+    cdef Series series                     # where it is counted when it ends; None without metrics
+    cdef uint64_t began_ns
+    cdef int measure(self) except -1
     cpdef resolve(self, bytes reply, str error=*)
     cdef int settle(self) except -1
     cdef int take_winner(self, Request request) except -1
@@ -54,6 +59,7 @@ cdef class Line:
     cdef Shared shared
     cdef public object moved               # stored key -> error that sends the client elsewhere; None: never
     cdef public int read_level, write_level
+    cdef int named_level                   # in the words of the command that runs now; 0: none
     cdef public uint32_t read_timeout_ms, write_timeout_ms
     cdef public uint8_t flags
     cdef public bint closed, chosen        # chosen: by KV.CONSISTENCY
@@ -79,5 +85,6 @@ cdef class Line:
     cdef bint is_gathered(self, bytes stored) except -1
     cdef int launch(self) except -1
     cdef int give_back(self, Ticket ticket) except -1
+    cdef int measure(self, Meter meter, Command row, uint64_t nsec, str error, bint readonly) except -1
     cdef int wake(self) except -1
     cdef int cut(self, str error) except -1

@@ -23,6 +23,8 @@ from cluster.versions.row cimport Row
 from cluster.versions.state cimport take_shown
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint64_t
+from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
+from resp_kv.node.traffic cimport monotonic_ns
 
 from cluster.errors import WrongType
 from cluster.quorum import levels
@@ -89,7 +91,15 @@ cdef class Ticket(Reply):
         line.give_back(self)
         if self.error is not None:
             line.note_error(self.error)
+        if self.series is not None:
+            self.measure()
         return line.wake()
+
+    cdef int measure(self) except -1:
+        cdef str error = self.error
+        if error is None and self.form == AS_BYTES and self.value and self.value.startswith(b"-"):
+            error = self.value[1:].decode("latin-1")
+        return self.series.note(monotonic_ns() - self.began_ns, error)
 
     cdef int write(self, ReplyBuffer out) except -1:
         if self.silent:
@@ -340,6 +350,19 @@ cdef class Line:
             self.replies.woken = True
             self.traffic.woken.append(self.owner)
         return 0
+
+    cdef int measure(self, Meter meter, Command row, uint64_t nsec, str error, bint readonly) except -1:
+        """Count the command that has just run for `nsec`: now, or when the ticket that it drew ends."""
+        cdef CommandMeter command = meter.of(row, row.number)
+        cdef object last = self.replies.owed[-1] if self.replies.count else None
+        cdef Ticket ticket = <Ticket>last if type(last) is Ticket and (<Ticket>last).series is None else None
+        cdef int level = self.write_level if command.writes else 1 if readonly else self.read_level
+        if self.named_level:
+            level, self.named_level = self.named_level, NO_LEVEL
+        if ticket is None:
+            return command.at(level if row.first_key or row.movable_keys else NO_LEVEL).note(nsec, error)
+        ticket.series, ticket.began_ns = command.at(level), self.traffic.turn_ns - nsec
+        return ticket.measure() if ticket.done_with else 0
 
     cdef int count_read(self, bint found) except -1:
         if found:

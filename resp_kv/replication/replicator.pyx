@@ -158,6 +158,7 @@ class Replicator:
         demand = row.demand(args)
         job = Job(row, args, client.db, client.resp, client, demand.over(usual))
         job.anywhere = demand.anywhere
+        line.named_level = job.levels.write if row.is_write else job.levels.read
         return job
 
     def check_levels(self, job, key):

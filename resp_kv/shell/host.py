@@ -224,6 +224,10 @@ class ServerHost(Host):
                      write_delay_usec=driver.brake.delay_usec, slow_links=self.server.node.traffic.slow_links)
         return shown
 
+    def peer_bytes(self):
+        cluster = self.server.cluster
+        return super().peer_bytes() if cluster is None else cluster.peers.traffic()
+
     def rss_bytes(self):
         with open("/proc/self/statm", encoding="ascii") as file:
             return int(file.read().split()[1]) * resource.getpagesize()

@@ -334,7 +334,9 @@ class Server:
         rounds = Rounds(self.node.clients)
         while True:
             hz = min(500, max(1, self.config.get("hz")))
+            due_ns = time.monotonic_ns() + 10**9 // hz
             await asyncio.sleep(1 / hz)
+            self.node.loop_lag.count(max(0, time.monotonic_ns() - due_ns))
             self.driver.begin_outside()
             self.tick(self.node.monotonic_ms, rounds.next_clients(hz))
             self.driver.finish_outside()

@@ -2,7 +2,9 @@
 
 import http.client
 import re
+import shutil
 import socket
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -38,6 +40,7 @@ def test_one_node(make_node):
     node.client().set("a", 1)
     seen = metrics(port)
     assert seen["resp_kv_command_seconds_count set"] == 1 and seen["process_resident_memory_bytes"] > 0
+    assert seen["resp_kv_request_seconds_count set none"] == 1
     assert get(port, "/healthz") == get(port, "/readyz") == (200, "ok\n")
     assert get(port, "/healthz", "HEAD") == (200, "")
     assert get(port, "/")[0] == 404 and get(port, "/metrics", "POST")[0] == 405
@@ -91,7 +94,12 @@ def test_a_cluster_sees_who_is_gone(tmp_path):
         lost = f"127.0.0.1:{cluster[2].port}"
         assert get(ports[0], "/readyz")[0] == 200
         assert metrics(ports[0])[f"resp_kv_member_state {lost} dc1 up"] == 1
+        sent = metrics(ports[0])[f"resp_kv_peer_sent_bytes_total {lost}"]
         cluster.kill(2)
         eventually(lambda: metrics(ports[0])[f"resp_kv_member_reachable {lost} dc1"] == 0)
         assert get(ports[0], "/readyz")[0] == 200 and metrics(ports[0])["resp_kv_slots_unserved"] == 0
+        assert metrics(ports[0])[f"resp_kv_peer_sent_bytes_total {lost}"] >= sent > 0
         cluster[0].client().set("a", 1)
+        if promtool := shutil.which("promtool"):
+            subprocess.run([promtool, "check", "metrics"], input=get(ports[0], "/metrics")[1], text=True,
+                           check=True, timeout=60)

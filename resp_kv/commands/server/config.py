@@ -53,6 +53,8 @@ def config_set(client, args):
                 summary="Sets the counters that INFO shows back to zero.")
 def resetstat(client, args):
     client.node.stats.reset()
+    if client.node.meter is not None:
+        client.node.meter.reset()
     for row in every_row(client.node.commands):
         row.reset_stats()
     return OK

@@ -54,6 +54,7 @@ class Peers:
         self.strangers = {}          # those of them that have not proved themselves, oldest first
         self.listeners = []
         self.complaints = {}
+        self.past_traffic = Counter(), Counter()         # of connections that have ended
 
     # -- listening ----------------------------------------------------------------------------
 
@@ -222,6 +223,7 @@ class Peers:
 
     def lost(self, link, reason):
         """A connection has ended, whatever the cause."""
+        add_traffic(link, *self.past_traffic)
         self.incoming.pop(link, None)
         self.strangers.pop(link, None)
         if link.outgoing and self.outgoing.get(link.address) is link:
@@ -241,6 +243,13 @@ class Peers:
             elif self.now_ms - link.state.began_ms > (
                     CONNECT_MS_MAX if link.connecting else GREETING_MS_MAX):
                 self.driver.close_link(link, "the handshake took too long")
+
+    def traffic(self):
+        """Bytes sent and bytes received since the start, each by member number."""
+        sent, received = map(Counter, self.past_traffic)
+        for link in [*self.outgoing.values(), *self.incoming]:
+            add_traffic(link, sent, received)
+        return sent, received
 
     def retransmits(self, link):
         """How often the kernel has sent the same bytes again, in vain."""
@@ -342,6 +351,12 @@ class Peers:
 
     def gossip_frame(self, payload):
         return frame_of("G", sent_hlc=self.shell.now_ms << 16, body=payload)
+
+
+def add_traffic(link, sent, received):
+    if link.member >= 0:
+        sent[link.member] += link.bytes_out
+        received[link.member] += link.bytes_in
 
 
 def complaint_in(body):

@@ -1,5 +1,6 @@
 """What lies under deploy/ starts a server with directives that there are."""
 
+import json
 import re
 import shutil
 import subprocess
@@ -39,10 +40,21 @@ def test_the_unit_of_systemd(tmp_path):
     assert "resp-kv.service" not in done.stderr, done.stderr
 
 
-def test_the_alerts_of_prometheus():
-    promtool = shutil.which("promtool")
-    if promtool is None:
-        pytest.skip("prometheus is not installed")
-    done = subprocess.run([promtool, "test", "rules", str(ROOT / "tests" / "deploy" / "alerts.yml")],
-                          capture_output=True, text=True, timeout=60)
+def promtool(*words):
+    if shutil.which("promtool") is None:
+        pytest.skip("promtool is not installed")
+    done = subprocess.run(["promtool", *words], cwd=ROOT, capture_output=True, text=True, timeout=60)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_the_alerts_of_prometheus():
+    promtool("check", "config", "deploy/prometheus/scrape.yml")
+    promtool("test", "rules", "tests/deploy/alerts.yml")
+
+
+def test_the_queries_of_the_dashboard(tmp_path):
+    panels = json.loads((ROOT / "deploy" / "prometheus" / "dashboard.json").read_text())["panels"]
+    rules = [{"record": f"panel:{panel['id']}", "expr": target["expr"].replace("$__rate_interval", "1m")}
+             for panel in panels for target in panel["targets"]]
+    (tmp_path / "rules.yml").write_text(json.dumps({"groups": [{"name": "dashboard", "rules": rules}]}))
+    promtool("check", "rules", tmp_path / "rules.yml")

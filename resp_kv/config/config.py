@@ -15,7 +15,7 @@ from resp_kv.config import foreign
 from resp_kv.config.contradictions import contradictions
 from resp_kv.config.directives import DIRECTIVES
 from resp_kv.config.kinds import WithoutEffect
-from resp_kv.config.secrets import shown
+from resp_kv.config.secrets import shown, without_secret
 from resp_kv.errors import CommandError
 
 
@@ -74,7 +74,8 @@ class Config:
         new, unused = {}, {}
         for given, text in pairs:
             if _decoded(given).lower() in foreign.SKIPPED:
-                unused[_decoded(given).lower()] = _decoded(text)
+                name = _decoded(given).lower()
+                unused[name] = without_secret(name, _decoded(text))
                 continue
             name = self._settable(_decoded(given), new)
             new[name] = _parsed(name, _decoded(given), _decoded(text), self._values[name])
@@ -129,7 +130,7 @@ class Config:
         if row is None:
             _check_foreign(setting)
             skipped.append(setting.name)
-            self._unused[setting.name] = " ".join(setting.words)
+            self._unused[setting.name] = without_secret(setting.name, " ".join(setting.words))
             return
         try:
             self._values[row.name] = row.kind.parse(setting.words, self._values[row.name])

@@ -11,3 +11,8 @@ REDACTED = "(redacted)"
 def shown(setting) -> str:
     """A setting of the configuration as an error text may quote it."""
     return f"{setting.name} {REDACTED}" if setting.name in SECRET else str(setting)
+
+
+def without_secret(name, text) -> str:
+    """The value of a directive as CONFIG GET may show it."""
+    return REDACTED if text and name in SECRET else text

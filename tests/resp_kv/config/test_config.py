@@ -344,3 +344,10 @@ def test_the_secret_of_the_cluster_is_in_its_file_and_in_no_reply(tmp_path):
     config.rewrite()
     assert path.read_text() == f"cluster-secret {'s' * 40}\n"
     assert Config().match("cluster-secret") == {"cluster-secret": ""}
+
+
+def test_a_password_that_has_no_effect_is_hidden_too():
+    config = Config({"masterauth": "from the file"})
+    assert config.match("master*")["masterauth"] == "(redacted)"
+    config.set({"MasterAuth": "another one"})
+    assert config.match("masterauth") == {"masterauth": "(redacted)"}

@@ -121,10 +121,12 @@ def test_one_node(tmp_path, monkeypatch):
     with Node(two) as server:
         client = server.client()
         assert client.get("a") == b"2" and client.hlen("hash") == 700 and client.dbsize() == 1010
+        damaged = max((backups / "files").iterdir(), key=lambda path: path.stat().st_size)
+        run("backup", backups, "--at", f"127.0.0.1:{server.port}", "--keep", "1")
+    assert run("backup", backups, "--list").splitlines()[:-1] == names
 
-    damaged = max((backups / "files").iterdir(), key=lambda path: path.stat().st_size)
     damaged.write_bytes(damaged.read_bytes()[:-1] + b"?")
-    assert "is damaged" in run("restore", backups, tmp_path / "three", code=1)
+    assert "is damaged" in run("restore", backups, tmp_path / "three", "--name", names[-1].split()[0], code=1)
     assert not (tmp_path / "three").exists()
 
 

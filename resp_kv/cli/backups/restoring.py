@@ -23,6 +23,7 @@ from resp_kv.cli.local.layout import Layout, Place, write
 from resp_kv.cli.local.node import ADDRESS
 from resp_kv.cli.output import progress, tell
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
+from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.storage.keeping_disk import segments_in
 
 LATEST = (IDENTITY_FILE, VOTES_FILE)       # a generation or a ballot must not be used twice
@@ -37,6 +38,8 @@ def restore(target, point, folder: Path, address, port, as_json):
     try:
         if alone:
             fetch_node(target, point, node, folder)
+            if not is_cluster:
+                give_new_id(folder)
         else:
             fetch_cluster(target, point, folder, port)
     except BaseException:
@@ -73,6 +76,17 @@ def chosen(nodes, address):
         others = ", ".join([node["address"] for node in nodes])
         raise Failure(f"the backup has no node {address}, only {others}")
     return found
+
+
+def give_new_id(folder):
+    """A copy of a single node is another node, so that its backups never push out those of the original."""
+    if (folder / DOCUMENT_FILE).exists():              # it was a member once, and is listed there by its id
+        return
+    try:
+        identity = Identity(folder)
+        identity.adopt(secrets.token_hex(20), identity.generation)
+    except (OSError, IdentityError) as error:
+        raise Failure(f"cannot write {folder}: {error}") from None
 
 
 def give_places(folders, node_ids, places):

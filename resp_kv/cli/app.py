@@ -35,7 +35,7 @@ app = typer.Typer(
     help="A durable, larger-than-memory key-value store behind the Redis protocol.",
 )
 
-Json = Annotated[bool, typer.Option("--json", help="For programs.")]
+Json = Annotated[bool, typer.Option("--json", help="Print JSON instead of text.")]
 
 app.add_typer(topology.app, name="cluster")
 app.add_typer(pod.app, name="pod", hidden=True)
@@ -68,13 +68,14 @@ def _common(
     context_settings={"allow_extra_args": True, "ignore_unknown_options": True},
     options_metavar="[FILE.conf] [--directive value ...]",
 )
-def serve(context: typer.Context) -> None:
+def serve(context: typer.Context,
+          as_json: Annotated[bool, typer.Option("--json", help="Write the log as JSON.")] = False) -> None:
     """Run one node until it is told to stop.
 
     Takes a configuration file and directives as redis-server does: the command line wins over the
     file. Example: resp-kv serve my.conf --port 6380 --appendfsync always
     """
-    serving.serve(context.args)
+    serving.serve(context.args + ["--json"] * as_json)
 
 
 @app.command()
@@ -192,18 +193,19 @@ def local(
         float, typer.Option("--wait", help="Seconds within which the nodes must be ready.")
     ] = 60.0,
     stop: Annotated[
-        bool, typer.Option("--stop", help="Stop all nodes of --dir and leave.")
+        bool, typer.Option("--stop", help="Stop all nodes of --dir and exit.")
     ] = False,
+    as_json: Json = False,
 ) -> None:
     """Run a whole cluster on this machine until Ctrl-C.
 
     Again on the same --dir, it starts the nodes that are missing and leaves the others alone.
     """
     if stop:
-        local_cluster.stop(folder)
+        local_cluster.stop(folder, as_json)
     else:
         wish = Wish(nodes, port, dc, weight, tuple(settings or ()))
-        raise typer.Exit(local_cluster.local(folder, wish, wait))
+        raise typer.Exit(local_cluster.local(folder, wish, wait, as_json))
 
 
 @app.command("import")
@@ -268,9 +270,10 @@ def autoscale(
     password: Annotated[str, typer.Option("--password", envvar="REDISCLI_AUTH",
                                           help="Of the default user.")] = "",
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only say what would be done.")] = False,
+    as_json: Json = False,
 ) -> None:
     """Start nodes when the load rises, and let them leave when it falls."""
-    autoscaling.autoscale(policy, folder, at, password, dry_run)
+    autoscaling.autoscale(policy, folder, at, password, dry_run, as_json)
 
 
 @app.command()

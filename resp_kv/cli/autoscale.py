@@ -1,6 +1,8 @@
 """`resp-kv autoscale`: a policy, and somebody who makes nodes, put together."""
 
 import time
+from datetime import datetime
+from functools import partial
 from pathlib import Path
 
 from resp_kv.autoscale.observer import Observer
@@ -9,11 +11,12 @@ from resp_kv.autoscale.scaler import Autoscaler, CannotChange
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.scaling import LocalNodes
+from resp_kv.cli.output import tell
 
 ASK_S = 5.0
 
 
-def autoscale(file: Path, folder: Path, at: str, password: str, dry_run: bool) -> None:
+def autoscale(file: Path, folder: Path, at: str, password: str, dry_run: bool, as_json=False) -> None:
     """Until it is stopped, or killed: nothing has to be put in order at the end."""
     try:
         policy = read(file)
@@ -30,6 +33,7 @@ def autoscale(file: Path, folder: Path, at: str, password: str, dry_run: bool) -
     observer = Observer(
         policy, at.split(","),
         lambda address: Connection(address, password, ASK_S), (Failure,), provisioner.shares_disk)
+    say = partial(log_line, as_json)
     scaler = Autoscaler(policy, observer, provisioner, say, dry_run)
     say(f"looks every {policy.every_seconds:g} s at the cluster of {at}")
     try:
@@ -52,5 +56,6 @@ def stateful_sets(policy):
         raise Failure(error) from None
 
 
-def say(line):
-    print(f"{time.strftime('%Y-%m-%d %H:%M:%S')} {line}", flush=True)
+def log_line(as_json, line):
+    now = datetime.now().astimezone()
+    tell(as_json, {"time": now.isoformat(timespec="seconds"), "message": line}, f"{now:%F %T} {line}")

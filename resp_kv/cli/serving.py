@@ -27,12 +27,14 @@ log = logging.getLogger("resp_kv.server")
 def main() -> None:
     """`resp-kv serve ...` without the other commands."""
     hide_secrets()
-    with told():
+    with told(as_json="--json" in sys.argv):
         serve(sys.argv[2:])
 
 
 def serve(arguments: list[str]) -> None:
     """Runs until the server stops; Failure when it cannot start."""
+    if "--json" in arguments:
+        arguments = [word for word in arguments if word != "--json"] + ["--log-format", "json"]
     piped = None
     if arguments[:1] == ["-"]:
         piped = sys.stdin.read()

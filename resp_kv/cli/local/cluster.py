@@ -11,14 +11,17 @@ done by one at a time (a lock on DIR/lock), so that no node is started twice.
 
 import contextlib
 import fcntl
+import json
 import os
 import signal
 import time
+from functools import partial
 from pathlib import Path
 
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local import layout as local_layout
 from resp_kv.cli.local.node import ADDRESS, NodeProcess
+from resp_kv.cli.output import tell
 from resp_kv.cli.signals import Signals
 
 POLL_S = 0.1
@@ -28,45 +31,47 @@ AS_ASKED = ("stopped", "ended", "was killed by SIGTERM", "was killed by SIGKILL"
 WIDTH = 160                      # of the table where there is no terminal
 
 
-def local(folder: Path, wish: local_layout.Wish, wait_s: float) -> int:
+def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -> int:
     """Runs until it is told to stop or no node that it started is left; the exit status."""
+    say = partial(_message, as_json)
     with Signals() as signals, contextlib.ExitStack() as until_stopped:
         with alone(folder):
             layout = local_layout.settle(folder, wish)
-            nodes = _members(nodes_of(folder, layout))
+            nodes = _members(nodes_of(folder, layout), say)
             missing = [node for node in nodes if not node.find()]
             for node in missing:
                 node.check_ports()
             local_layout.write(folder, layout)      # not before: other ports may be asked for next
-            until_stopped.callback(_stop, missing, signals)
+            until_stopped.callback(_stop, missing, signals, say)
             for node in missing:
                 node.start()
             if missing:
-                _say(f"starting {_names(missing)}; each writes its log to {folder}/node-N/node.log")
+                say(f"starting {_names(missing)}; each writes its log to {folder}/node-N/node.log")
             if not _wait_until_ready(nodes, signals, wait_s):
                 return 0
-        _print_table(nodes, missing)
+        (_print_json if as_json else _print_table)(nodes, missing)
         if not missing:
-            _say(f"nothing to start: all run already; resp-kv local --stop --dir {folder} stops them")
+            say(f"nothing to start: all run already; resp-kv local --stop --dir {folder} stops them")
             return 0
-        _say(f"to try it: redis-cli -p {nodes[0].place.port}, or redis-cli -c -p "
-             f"{nodes[0].place.port}; Ctrl-C stops {_names(missing)}")
-        status = _watch(nodes, missing, signals, folder)
+        say(f"to try it: redis-cli -p {nodes[0].place.port}, or redis-cli -c -p "
+            f"{nodes[0].place.port}; Ctrl-C stops {_names(missing)}")
+        status = _watch(nodes, missing, signals, folder, say)
         until_stopped.close()
-        _say_who_goes_on(nodes, folder)
+        _say_who_goes_on(nodes, folder, say)
         return status
 
 
-def stop(folder: Path) -> None:
+def stop(folder: Path, as_json=False) -> None:
     """Stops every node of the folder, whoever started it."""
     layout = local_layout.read(folder)
     if layout is None:
         raise Failure(f"{folder} holds no local cluster: there is no {folder}/cluster.json")
+    say = partial(_message, as_json)
     with Signals() as signals:
         nodes = [node for node in nodes_of(folder, layout) if node.find()]
         if not nodes:
-            _say("no node runs")
-        _stop(nodes, signals)
+            say("no node runs")
+        _stop(nodes, signals, say)
 
 
 @contextlib.contextmanager
@@ -92,11 +97,11 @@ def nodes_of(folder, layout):
             for number in range(1, len(layout.places) + 1)]
 
 
-def _members(nodes):
+def _members(nodes, say):
     """Those that have left are not started."""
     for node in nodes:
         if node.has_left():
-            _say(f"node {node.number} has left the cluster; without {node.folder} it joins as a new one")
+            say(f"node {node.number} has left the cluster; without {node.folder} it joins as a new one")
     return [node for node in nodes if not node.has_left()]
 
 
@@ -118,7 +123,7 @@ def _wait_until_ready(nodes, signals, wait_s):
     return not waiting
 
 
-def _watch(nodes, started, signals, folder):
+def _watch(nodes, started, signals, folder, say):
     """Until a signal comes (0) or all that were started here have ended (0 if each did well)."""
     running, own, status = list(nodes), set(started), 0
     while own and not signals.asked:
@@ -127,43 +132,50 @@ def _watch(nodes, started, signals, folder):
             own.discard(node)
             how = node.end()
             status |= node in started and how != "stopped"
-            _say(f"node {node.number} has left the cluster and {how}" if node.has_left() else
-                 f"node {node.number} {how}, see {node.log}; resp-kv local --dir {folder} starts it again")
+            say(f"node {node.number} has left the cluster and {how}" if node.has_left() else
+                f"node {node.number} {how}, see {node.log}; resp-kv local --dir {folder} starts it again")
     return 0 if own else int(status)
 
 
-def _stop(nodes, signals):
+def _stop(nodes, signals, say):
     """SIGTERM to all at once, SIGKILL to those that take too long or when asked again."""
     asked = signals.asked
     running = [node for node in nodes if node.pidfd is not None]
     if running:
-        _say(f"stopping {_names(running)}")
+        say(f"stopping {_names(running)}")
     for node in running:
         node.signal(signal.SIGTERM)
-    running = _wait_for_ends(running, signals, STOP_S, lambda: signals.asked > asked)
+    running = _wait_for_ends(running, signals, STOP_S, lambda: signals.asked > asked, say)
     for node in running:
-        _say(f"node {node.number} (process {node.pid}) does not stop: killed, see {node.log}")
+        say(f"node {node.number} (process {node.pid}) does not stop: killed, see {node.log}")
         node.signal(signal.SIGKILL)
-    for node in _wait_for_ends(running, signals, KILL_S, lambda: False):
-        _say(f"node {node.number} (process {node.pid}) cannot be killed")
+    for node in _wait_for_ends(running, signals, KILL_S, lambda: False, say):
+        say(f"node {node.number} (process {node.pid}) cannot be killed")
 
 
-def _wait_for_ends(running, signals, seconds, is_enough):
+def _wait_for_ends(running, signals, seconds, is_enough, say):
     end = time.monotonic() + seconds
     while running and not is_enough() and time.monotonic() < end:
         for node in signals.wait(running, end - time.monotonic()):
             running.remove(node)
             how = node.end()
             if how not in AS_ASKED:
-                _say(f"node {node.number} {how}, see {node.log}")
+                say(f"node {node.number} {how}, see {node.log}")
     return running
 
 
-def _say_who_goes_on(nodes, folder):
+def _say_who_goes_on(nodes, folder, say):
     others = [node for node in nodes if node.pidfd is not None or node.find()]
     if others:
-        _say(f"still running, since not started here: {_names(others)}; resp-kv local --stop --dir "
-             f"{folder} stops all")
+        say(f"still running, since not started here: {_names(others)}; resp-kv local --stop --dir "
+            f"{folder} stops all")
+
+
+def _print_json(nodes, started):
+    rows = [{"node": node.number, "address": f"{ADDRESS}:{node.place.port}", "bus_port": node.place.bus_port,
+             "dc": node.place.dc, "weight": float(node.place.weight), "pid": node.pid,
+             "started": node in started, "dir": str(node.folder), "log": str(node.log)} for node in nodes]
+    print(json.dumps({"ready": True, "nodes": rows}), flush=True)
 
 
 def _print_table(nodes, started):
@@ -189,5 +201,5 @@ def _names(nodes):
     return f"node {numbers}" if len(nodes) == 1 else f"nodes {numbers}"
 
 
-def _say(line):
-    print(line, flush=True)
+def _message(as_json, line):
+    tell(as_json, {"message": line}, line)

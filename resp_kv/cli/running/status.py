@@ -49,7 +49,7 @@ def status(at, password, as_json, watch):
         wants = list(complaints(sight))
         if as_json:
             print(json.dumps({"healthy": not wants, "attention": wants,
-                              "nodes": [row_of(sight, address) for address in sight.members]}))
+                              "nodes": [row_of(sight, address) for address in sight.members]}), flush=True)
         else:
             show(sight, wants, clear=watch)
         if not watch:

@@ -41,7 +41,11 @@ def status(
     with Connection(at, password) as node:
         shown = node.ask("KV.TOPOLOGY", "STATUS")
         if as_json:
-            print(json.dumps(shown))
+            print(json.dumps(shown), flush=True)
+            while watch and _left(shown):
+                time.sleep(WATCH_S)
+                shown = node.ask("KV.TOPOLOGY", "STATUS")
+                print(json.dumps(shown), flush=True)
             return
         _print_members(shown["members"], ("address", "dc", "standing", "state", "weight", "votes",
                                           "partitions", "target"))

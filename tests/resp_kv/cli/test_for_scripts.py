@@ -3,6 +3,7 @@
 import json
 
 import pytest
+from typer.main import get_command
 from typer.testing import CliRunner
 
 from engine import Engine
@@ -31,3 +32,10 @@ def test_a_failure_as_json(capsys):
 @pytest.mark.parametrize("line", ["--nope", "stauts", "status --nope", "cluster weight"])
 def test_a_typo_is_not_taken_for_a_sick_cluster(line):
     assert CliRunner().invoke(app, line.split()).exit_code == 64
+
+
+def test_every_command_takes_json():
+    commands = [command for group in get_command(app).commands.values() if not group.hidden
+                for command in getattr(group, "commands", {"": group}).values()]
+    assert [command.name for command in commands
+            if not any("--json" in option.opts for option in command.params)] == []

@@ -361,3 +361,10 @@ def test_nohup_keeps_it_when_the_terminal_closes(cluster):
     os.kill(cluster.pid(2), signal.SIGKILL)
     until(run, "node 2 was killed")
     assert ended(run, signal.SIGTERM)[1].endswith("stopping nodes 1, 3\n")
+
+
+def test_json(cluster):
+    run = cluster.run("--json", "--nodes", "1")
+    starting, ready = (json.loads(run.stdout.readline()) for _ in range(2))
+    assert starting["message"].startswith("starting node 1")
+    assert ready["ready"] and [node["pid"] for node in ready["nodes"]] == [cluster.pid(1)]

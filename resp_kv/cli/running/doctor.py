@@ -17,8 +17,10 @@ from resp_kv.config import addresses
 
 APART_MS = 100
 SWAPPINESS_MAX = 10
+ABOUT_ACCESS = ("bind", "protected-mode", "cluster-enabled", "cluster-secret")
 SAME_EVERYWHERE = ("read-consistency", "write-consistency", "sloppy-quorum", "hint-window", "siblings-max",
-                   "max-pair-bytes", "appendfsync", "cluster-node-timeout", "max-clock-drift")
+                   "max-pair-bytes", "appendfsync", "cluster-node-timeout", "max-clock-drift", "databases",
+                   "read-request-timeout", "write-request-timeout")
 
 
 def doctor(at, password, as_json):
@@ -77,7 +79,7 @@ def has_swap(root):
 def about(address, info, password):
     """What matters of one node, beside its INFO. Raises Failure."""
     with Connection(address, password, ASK_S) as node:
-        settings = node.ask("CONFIG", "GET", "maxclients", *SAME_EVERYWHERE)
+        settings = node.ask("CONFIG", "GET", "maxclients", *ABOUT_ACCESS, *SAME_EVERYWHERE)
         asked_ms = time.time() * 1000
         seconds, micros = node.ask("TIME")
         half_ms = (time.time() * 1000 - asked_ms) / 2
@@ -102,9 +104,18 @@ def of_one(node, has_password):
     if node["clients_max"] < wanted:
         yield (f"{address} lets in {node['clients_max']} clients instead of {wanted}, since it may open too "
                "few files: ulimit -n, or LimitNOFILE in the unit of systemd")
-    if not has_password and not is_loopback(address):
+    if not has_password and (not is_loopback(address) or is_exposed(node["settings"])):
         yield (f"{address} serves whoever reaches it, without a password: set requirepass, "
                "or users (docs/users.md)")
+    if node["settings"].get("cluster-enabled") == "yes" and not node["settings"].get("cluster-secret"):
+        yield (f"{address} has no cluster-secret, so any process on its machine can join the cluster: "
+               "give all nodes the same one, from `openssl rand -hex 32`")
+
+
+def is_exposed(settings):
+    """Whether other machines are let in, wherever the doctor asks from."""
+    return settings.get("protected-mode") == "no" and not all(
+        addresses.is_loopback(host.removeprefix("-")) for host in settings["bind"].split())
 
 
 def of_clocks(nodes):

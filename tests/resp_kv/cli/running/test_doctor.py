@@ -45,6 +45,9 @@ def test_another_system_has_no_such_files(tmp_path):
     ([node(clients_max=900)], False, "lets in 900 clients instead of 10000"),
     ([node("10.0.0.1:6379")], False, "without a password"),
     ([node("10.0.0.1:6379")], True, None),
+    ([node(bind="* -::*", protected_mode="no")], False, "without a password"),
+    ([node(bind="127.0.0.1 -::1", protected_mode="no")], False, None),
+    ([node(cluster_enabled="yes", cluster_secret="")], True, "no cluster-secret"),
 ])
 def test_nodes(nodes, has_password, words):
     found = list(of_nodes(nodes, has_password))

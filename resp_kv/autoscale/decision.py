@@ -169,7 +169,7 @@ def _hindrance(policy, past, sight, dc, now_s, grows, for_disk):
         return (f"{', '.join(sight.left)} was leaving, has handed over its data and is down: it is forgotten "
                 "after a quarter of an hour, or at once with KV.REMOVE")
     if sight.moving:
-        return f"{sight.moving} partitions are on their way"
+        return f"{sight.moving} partitions are moving"
     for each in sight.dcs:
         if _not_shown(sight, each):
             return (f"{sight.asked_for[each]} nodes were asked for in {each}, and {len(sight.of(each))} are "
@@ -178,5 +178,5 @@ def _hindrance(policy, past, sight, dc, now_s, grows, for_disk):
         return f"{sight.unproved} copies of partitions are not compared with the others yet"
     pause_s = policy.grow.pause_seconds if grows else policy.shrink.pause_seconds
     if past.changing_s is not None and now_s - past.changing_s < pause_s:
-        return f"the last change is {now_s - past.changing_s:.0f} s old, and {pause_s:g} s shall be between"
+        return f"the last change is {now_s - past.changing_s:.0f} s old, and {pause_s:g} s must pass first"
     return ""

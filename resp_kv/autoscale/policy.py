@@ -103,7 +103,7 @@ def parse(text: str) -> Policy:
     try:
         given = tomllib.loads(text)
     except tomllib.TOMLDecodeError as error:
-        raise PolicyError(f"this is no TOML: {error}") from None
+        raise PolicyError(f"this is not valid TOML: {error}") from None
     wrong: list[str] = []
     policy = Policy(
         provisioner=given.get("provisioner", "local"),

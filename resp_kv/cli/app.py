@@ -58,7 +58,7 @@ def _print_version(wanted: bool) -> None:
 def _common(
     version: Annotated[
         bool, typer.Option("--version", "-v", callback=_print_version, is_eager=True,
-                           help="Print the version and leave.")
+                           help="Print the version and exit.")
     ] = False,
 ) -> None:
     pass
@@ -82,18 +82,18 @@ def serve(context: typer.Context,
 def status(
     at: topology.At = topology.HERE, password: topology.Password = "",
     as_json: Json = False,
-    watch: Annotated[bool, typer.Option("--watch", help="Again every second, until Ctrl-C.")] = False,
+    watch: Annotated[bool, typer.Option("--watch", help="Refresh every second.")] = False,
 ) -> None:
-    """Show how a node and the others of its cluster are, and what wants a look.
+    """Show the health of every node, and what needs attention.
 
-    Exit code 0: all is well; 2: something wants a look; 1: nobody answers.
+    Exit code 0: healthy; 2: something needs attention; 1: the node does not answer.
     """
     raise typer.Exit(statuses.status(at, password, as_json, watch))
 
 
 @app.command()
 def top(at: topology.At = topology.HERE, password: topology.Password = "", as_json: Json = False) -> None:
-    """Show every second what the nodes do, and which commands take most of their time, until Ctrl-C."""
+    """Show the live load of all nodes and their most expensive commands, until Ctrl-C."""
     tops.top(at, password, as_json)
 
 
@@ -108,9 +108,9 @@ def bench(
     reads: Annotated[float, typer.Option(min=0, max=1, help="Share of GET; the others are SET.")] = 0.5,
     as_json: Json = False,
 ) -> None:
-    """Put load on a node or a cluster, and show what its clients see: rate, latency, errors, silence.
+    """Put load on a node or a cluster, and report throughput, latency, errors and stalls.
 
-    The keys are named resp-kv-bench:N and go after an hour.
+    The keys are named resp-kv-bench:N and expire after an hour.
     """
     benches.bench(at, password, benches.Load(clients, seconds, pipeline, keys, size, reads), as_json)
 
@@ -120,7 +120,7 @@ def doctor(
     at: topology.At = topology.HERE, password: topology.Password = "",
     as_json: Json = False,
 ) -> None:
-    """Look for what commonly goes wrong, on this machine and on all nodes, and say how to mend it.
+    """Check this machine and all nodes for common problems, and say how to fix them.
 
     Exit code 0: nothing was found; 2: something was.
     """
@@ -133,19 +133,19 @@ def where(
     db: Annotated[int, typer.Option("--db", help="Its database.")] = 0,
     as_json: Json = False,
 ) -> None:
-    """Show which nodes hold a key, and what each of them has of it."""
+    """Show the replicas of a key, and the version that each one holds."""
     places.where(key, db, at, password, as_json)
 
 
 @app.command()
 def hints(at: topology.At = topology.HERE, password: topology.Password = "", as_json: Json = False) -> None:
-    """Show the writes that nodes keep for others that were away."""
+    """Show the hints: writes that wait for a node that was down."""
     repairs.hints(at, password, as_json)
 
 
 @app.command()
 def repair(at: topology.At = topology.HERE, password: topology.Password = "", as_json: Json = False) -> None:
-    """Compare all copies now, rather than with the next round, and mend what differs.
+    """Compare all replicas now, and repair the differences.
 
     Exit code 0: all are the same; 2: some could not be compared.
     """
@@ -157,7 +157,7 @@ def config(
     redis_conf: Annotated[Path, typer.Option("--from", metavar="redis.conf", help="A file made for Redis.")],
     as_json: Json = False,
 ) -> None:
-    """Say what a configuration of Redis means here. Exit code 0: a node starts with it; 2: it does not."""
+    """Show what would differ with a redis.conf. Exit code 0: a node starts with it; 2: it does not."""
     raise typer.Exit(from_redis.explain(redis_conf, as_json))
 
 
@@ -187,7 +187,7 @@ def local(
     settings: Annotated[
         list[str] | None,
         typer.Option("--set", metavar="'DIRECTIVE VALUE'",
-                     help="A directive for all nodes; may be given again.")
+                     help="A directive for all nodes; may be repeated.")
     ] = None,
     wait: Annotated[
         float, typer.Option("--wait", help="Seconds within which the nodes must be ready.")
@@ -220,7 +220,7 @@ def import_(
 ) -> None:
     """Copy a running Redis, or what is in a dump.rdb: all types, expiry times, databases.
 
-    A Redis goes on working meanwhile, and nothing is written to it. Run it again at any time: only what
+    The source keeps running and is only read. Run it again at any time: only what
     differs is copied.
     """
     from resp_kv.cli.transfer import (  # redis-py takes long to load, no server needs it
@@ -236,7 +236,7 @@ def import_(
 
 @app.command()
 def export(
-    file: Annotated[str, typer.Argument(help="Where to: a file as Redis's dump.rdb.")],
+    file: Annotated[str, typer.Argument(help="The file to write, in RDB format.")],
     source: Annotated[
         str, typer.Option("--from", metavar="URL", help="A node; with /3, that database alone.")
     ] = "redis://127.0.0.1:6379",
@@ -244,9 +244,9 @@ def export(
         str | None, typer.Option("--match", metavar="PATTERN", help="Keys, such as user:*")] = None,
     as_json: Json = False,
 ) -> None:
-    """Write all that a node or cluster holds into one file, while it goes on working.
+    """Export a running node or cluster to one RDB file.
 
-    Such a file goes into a node or cluster of any size (resp-kv import FILE), and into a Redis.
+    Load it into a cluster of any size with resp-kv import FILE, or into Redis.
     """
     from resp_kv.cli.transfer import exporting
 
@@ -272,7 +272,7 @@ def autoscale(
     dry_run: Annotated[bool, typer.Option("--dry-run", help="Only say what would be done.")] = False,
     as_json: Json = False,
 ) -> None:
-    """Start nodes when the load rises, and let them leave when it falls."""
+    """Add nodes when the load rises, and remove them when it falls."""
     autoscaling.autoscale(policy, folder, at, password, dry_run, as_json)
 
 
@@ -299,12 +299,12 @@ def clock(
     heal: Annotated[
         str | None,
         typer.Option("--heal", metavar="MOMENT",
-                     help="Bring back what is from the future: 'now', or for further nodes the number "
+                     help="Move future timestamps back to: 'now', or for further nodes the number "
                           "that the first one printed.")
     ] = None,
     as_json: Json = False,
 ) -> None:
-    """Show what a wrong clock has written into the future, or heal it; no server may use the directory."""
+    """Find or correct future timestamps in the data of a stopped node."""
     if heal is None:
         clocks.show(directory, as_json=as_json)
     else:

@@ -35,21 +35,21 @@ def autoscale(file: Path, folder: Path, at: str, password: str, dry_run: bool, a
         lambda address: Connection(address, password, ASK_S), (Failure,), provisioner.shares_disk)
     say = partial(log_line, as_json)
     scaler = Autoscaler(policy, observer, provisioner, say, dry_run)
-    say(f"looks every {policy.every_seconds:g} s at the cluster of {at}")
+    say(f"checking the cluster at {at} every {policy.every_seconds:g} s")
     try:
         while True:
             began = time.monotonic()
             scaler.round(began)
             time.sleep(max(0.0, began + policy.every_seconds - time.monotonic()))
     except KeyboardInterrupt:
-        say("stopped; the nodes go on")
+        say("stopped; the nodes keep running")
 
 
 def stateful_sets(policy):
     try:
         from resp_kv.autoscale.kubernetes import StatefulSets
     except ModuleNotFoundError:
-        raise Failure("the client of Kubernetes is missing: pip install kubernetes") from None
+        raise Failure("the Kubernetes client is missing: pip install kubernetes") from None
     try:
         return StatefulSets(policy.kubernetes)
     except CannotChange as error:

@@ -75,7 +75,7 @@ def _moment(text, now_ms):
     if text in (None, "now"):
         return now_ms
     if not text.isdigit() or not 0 < int(text) <= now_ms:
-        raise Failure(f"'{text}' is no moment up to now in Unix milliseconds, such as {now_ms}")
+        raise Failure(f"'{text}' is not a past time in Unix milliseconds, such as {now_ms}")
     return int(text)
 
 

@@ -15,11 +15,11 @@ def backup(
     target: Annotated[str, typer.Argument(help="A folder, or a place such as s3://bucket/folder.")],
     at: At = HERE, password: Password = "",
     keep: Annotated[int, typer.Option("--keep", metavar="N", min=0, help="Remove all but the last N.")] = 0,
-    every: Annotated[str, typer.Option("--every", metavar="TIME", help="Again and again, such as 6h.")] = "",
-    shown: Annotated[bool, typer.Option("--list", help="Only show what is there.")] = False,
+    every: Annotated[str, typer.Option("--every", metavar="TIME", help="Repeat, such as every 6h.")] = "",
+    shown: Annotated[bool, typer.Option("--list", help="List the existing backups.")] = False,
     as_json: Json = False,
 ) -> None:
-    """Copy all nodes as they are at one moment. What an earlier backup has is not copied again."""
+    """Take an incremental backup of all nodes at one point in time."""
     from resp_kv.cli.backups import points, taking
 
     if shown:
@@ -29,10 +29,10 @@ def backup(
 
 
 def restore(
-    source: Annotated[str, typer.Argument(metavar="BACKUPS", help="What resp-kv backup has filled.")],
+    source: Annotated[str, typer.Argument(metavar="BACKUPS", help="The backup folder or URL.")],
     folder: Annotated[Path | None, typer.Argument(help="A new folder to start nodes from.")] = None,
     to: Annotated[str, typer.Option(metavar="URL", help="A running node, such as redis://host:6379.")] = "",
-    name: Annotated[str, typer.Option(show_default="the last one", help="As backup --list has it.")] = "",
+    name: Annotated[str, typer.Option(show_default="the last one", help="From backup --list.")] = "",
     time: Annotated[str, typer.Option(help="Between two backups, such as 2026-12-24T18:30:00Z.")] = "",
     db: Annotated[int | None, typer.Option(min=0, help="With --to: this database alone.")] = None,
     key: Annotated[list[str] | None, typer.Option(help="With --to: this key alone; may be repeated.")] = None,
@@ -44,7 +44,7 @@ def restore(
         min=1, max=55_000, help="First port of the backup's nodes on this machine.")] = None,
     as_json: Json = False,
 ) -> None:
-    """Bring a backup back: into a running cluster of any size (--to), or into a new folder.
+    """Restore a backup into a running cluster of any size (--to), or into a new folder.
 
     With --to, keys of the same name are overwritten. All other keys stay as they are.
     """
@@ -52,7 +52,7 @@ def restore(
 
     selection = merging.Selection(db, tuple(key or ()), match)
     if bool(to) == bool(folder) or str(folder).startswith(("redis:", "rediss:")):
-        raise Failure("say where to: either --to redis://HOST:PORT, or a new folder")
+        raise Failure("give a destination: either --to redis://HOST:PORT, or a new folder")
     if folder and (selection != merging.Selection() or scratch):
         raise Failure("--db, --key, --match and --scratch need --to: a folder always gets everything")
     if to and node:

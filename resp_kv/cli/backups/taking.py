@@ -49,7 +49,7 @@ def seconds(text):
 
 
 def report(done, as_json):
-    older = f"; {done['forgotten']} older ones are gone" if done["forgotten"] else ""
+    older = f"; {done['forgotten']} older backups removed" if done["forgotten"] else ""
     tell(as_json, done, f"{done['name']}: {done['nodes']} nodes, {size(done['bytes'])}, "
                         f"{size(done['copied_bytes'])} of it new, in {done['seconds']:.1f} s{older}")
 
@@ -59,7 +59,7 @@ def take(target, at, password, keep):
     members, facts = survey(at, password)
     copies = [NodeCopy(address, password, member) for address, member in members.items()]
     with Claim(target) as claim, side_by_side(copies) as each:
-        with progress("nodes write their memory to disk"):
+        with progress("flushing memtables"):
             hlc = max(each(NodeCopy.start))
         each(lambda copy: copy.cut(hlc))
         earlier = same_source(target.backups(), [copy.facts["node_id"] for copy in copies],
@@ -84,7 +84,7 @@ def survey(at, password):
     """The members by address, and what a backup says of them all."""
     sight = look(at, password)
     if sight.away:
-        raise Failure(f"{sight.away[0]} does not answer, and a backup has all nodes: wait until it is back, "
+        raise Failure(f"{sight.away[0]} does not answer, and a backup needs all nodes: start it again, "
                       "or take it out of the cluster")
     is_cluster = sight.told[next(iter(sight.members))].get("cluster_enabled") == "1"
     with Connection(at, password) as node:

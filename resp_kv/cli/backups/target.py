@@ -60,7 +60,7 @@ class Target:
         except ImportError as error:
             raise Failure(f"{url} needs another package: {error}") from None
         except (ValueError, OSError) as error:
-            raise Failure(f"{url} is no place for backups: {error}") from None
+            raise Failure(f"{url} is not a valid backup destination: {error}") from None
         self.url = url
 
     def path(self, *names):
@@ -172,8 +172,8 @@ class Target:
             copy.flush()
             os.fsync(copy.fileno())
         if digest.hexdigest() != file.sum:
-            raise Failure(f"{self.path('files', file.place)} is damaged: its sum is wrong. "
-                          "Take another backup (--list)")
+            raise Failure(f"{self.path('files', file.place)} is damaged: its checksum is wrong. "
+                          "Restore another one: resp-kv backup --list shows them")
 
     def pieces(self, file):
         with self.failures(), self.files.open(self.path("files", file.place), "rb") as source:

@@ -159,7 +159,7 @@ def _new(wish):
 def _placed(port, dcs, weights):
     port_max = 65_535 - BUS_OFFSET - len(dcs) + 1
     if not 1 <= port <= port_max:
-        raise Failure(f"--port {port} does not do for {len(dcs)} nodes: it must be 1 to {port_max}, "
+        raise Failure(f"--port {port} is out of range for {len(dcs)} nodes: it must be 1 to {port_max}, "
                       f"since the bus ports are {BUS_OFFSET} higher")
     return tuple([Place(port + i, dc, weight) for i, (dc, weight) in enumerate(zip(dcs, weights))])
 
@@ -193,7 +193,7 @@ def _data_centres(wish):
     for part in wish.dc.split(","):
         match = _DC.fullmatch(part.strip())
         if match is None:
-            raise Failure(f"--dc {wish.dc}: '{part.strip()}' is no NAME:NUMBER; "
+            raise Failure(f"--dc {wish.dc}: '{part.strip()}' is not NAME:NUMBER; "
                           "write the number of nodes of each data centre, such as --dc a:3,b:2")
         if match[1] in dcs:
             raise Failure(f"--dc {wish.dc}: {match[1]} is there twice")
@@ -233,7 +233,7 @@ def _check_settings(lines):
         except UnbalancedQuotes as error:
             raise Failure(f"--set '{line}': {error}") from None
         if len(words) < 2:
-            raise Failure(f"--set '{line}' is no directive with its value, "
+            raise Failure(f"--set '{line}' is not a directive and a value, "
                           "such as --set 'appendfsync always'")
         name = words[0].lower()
         if name in OWN:

@@ -69,7 +69,7 @@ class NodeProcess:
                 except OSError as error:
                     what = "bus port" if port == self.place.bus_port else "port"
                     raise Failure(
-                        f"{what} {port} of node {self.number} cannot be had ({error.strerror}): "
+                        f"{what} {port} of node {self.number} is not available ({error.strerror}): "
                         "stop the program that uses it, or choose another --port (and another "
                         "--dir, if there is a cluster in this one)"
                     ) from None

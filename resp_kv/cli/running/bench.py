@@ -178,4 +178,4 @@ def report(outcome, seconds, silence, of_a_core, as_json):
     for error, count in sorted(outcome.errors.items(), key=lambda pair: -pair[1])[:5]:
         print(f"{count:>20,}  {error}")
     if of_a_core > 0.9:
-        print("This program was the limit, not the nodes: run several, or redis-benchmark.")
+        print("The load generator was the bottleneck: run several, or redis-benchmark.")

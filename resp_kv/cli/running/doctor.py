@@ -41,8 +41,8 @@ def doctor(at, password, as_json):
     else:
         for finding in findings:
             print(f"! {finding}")
-        print(f"looked at this machine and {answering} node{'s' * (answering != 1)}: "
-              f"{len(findings) or 'nothing'} to mend")
+        print(f"checked this machine and {answering} node{'s' * (answering != 1)}: "
+              f"{len(findings) or 'nothing'} to fix")
     return ATTENTION if findings else 0
 
 
@@ -52,12 +52,12 @@ def of_this_machine(root):
     """Findings from the files of Linux below `root`; none where there are no such files."""
     kernel = root / "proc/sys/vm"
     if number_in(kernel / "overcommit_memory") == 2:
-        yield ("this machine refuses memory before it is used up (vm.overcommit_memory is 2), and a node "
-               "ends then: sysctl vm.overcommit_memory=0")
+        yield ("vm.overcommit_memory is 2, so a node may crash while memory is still free. "
+               "Run: sysctl vm.overcommit_memory=0")
     swappiness = number_in(kernel / "swappiness")
     if has_swap(root) and swappiness is not None and swappiness > SWAPPINESS_MAX:
-        yield (f"this machine may swap a node out while it has memory (vm.swappiness is {swappiness}), and "
-               "commands wait for the disk then: sysctl vm.swappiness=1")
+        yield (f"vm.swappiness is {swappiness}, so a node may be swapped out and become slow. "
+               "Run: sysctl vm.swappiness=1")
 
 
 def number_in(path):
@@ -102,10 +102,10 @@ def of_nodes(nodes, has_password):
 def of_one(node, has_password):
     address, wanted = node["address"], int(node["settings"]["maxclients"])
     if node["clients_max"] < wanted:
-        yield (f"{address} lets in {node['clients_max']} clients instead of {wanted}, since it may open too "
-               "few files: ulimit -n, or LimitNOFILE in the unit of systemd")
+        yield (f"{address} lets in {node['clients_max']} clients instead of {wanted}, because of its "
+               "open file limit: raise ulimit -n, or LimitNOFILE in the systemd unit")
     if not has_password and (not is_loopback(address) or is_exposed(node["settings"])):
-        yield (f"{address} serves whoever reaches it, without a password: set requirepass, "
+        yield (f"{address} accepts remote clients without a password: set requirepass, "
                "or users (docs/users.md)")
     if node["settings"].get("cluster-enabled") == "yes" and not node["settings"].get("cluster-secret"):
         yield (f"{address} has no cluster-secret, so any process on its machine can join the cluster: "
@@ -126,8 +126,8 @@ def of_clocks(nodes):
     first = min(nodes, key=lambda node: node["ahead_ms"])
     apart_ms = last["ahead_ms"] - first["ahead_ms"]
     if apart_ms - last["half_ms"] - first["half_ms"] > APART_MS:
-        yield (f"the clocks of {first['address']} and {last['address']} are {apart_ms:.0f} ms apart, and the "
-               "later of two writes is told by them: look at chrony or ntpd")
+        yield (f"the clocks of {first['address']} and {last['address']} are {apart_ms:.0f} ms apart, and "
+               "writes are ordered by time: check chrony or ntpd")
 
 
 def unlike(name, found, remedy):

@@ -27,11 +27,11 @@ def repair(at, password, as_json):
         print(json.dumps({"sent": received, "not_compared": left, "unverified": unsure, "away": away}))
         return ATTENTION if left or unsure else 0
     if received:
-        print(f"{received} pairs were sent to copies that had missed them")
+        print(f"{received} records were repaired")
     elif not left:
         print("nothing differed")
     if left:
-        print(f"! {left} are compared when these are back: {', '.join(away)}")
+        print(f"! {left} will be compared when these nodes are back: {', '.join(away)}")
     elif unsure:
         print(f"! {unsure} could not be compared with all others: KV.PARTITIONS says why")
     return ATTENTION if left or unsure else 0

@@ -52,9 +52,9 @@ def hindrance(sight: Sight) -> str:
     if sight.away:
         return f"{sight.away[0]} does not answer"
     if copying:
-        return f"{copying[0]} copies data from the others"
+        return f"{copying[0]} is copying data from the others"
     if sight.hints:
-        return f"{sight.owed} writes are still to be handed over"
+        return "hints are being delivered"
     return "" if sight.serves else "not every key can be read and written"
 
 

@@ -92,7 +92,7 @@ def info_of(node, *sections):
 def complaints(sight):
     """What wants a look, a sentence each, the worst first."""
     if not sight.serves:
-        yield "not every key can be read and written: too few copies are within reach"
+        yield "not every key can be read and written: too few replicas are reachable"
     for address, member in sight.members.items():
         if member.get("state") == "down":
             yield (f"{address} is down. Start it again; if it is gone for good: "
@@ -102,23 +102,23 @@ def complaints(sight):
     for address, info in sight.told.items():
         yield from complaints_about(address, info)
     if sight.hints:
-        yield f"{sight.owed} writes wait to be handed over to nodes that were away"
+        yield f"hints waiting for delivery: {sight.owed} (see resp-kv hints)"
     if sight.moving:
-        yield f"{sight.moving} partitions are on their way: resp-kv cluster status --watch"
+        yield f"{sight.moving} partitions are moving: resp-kv cluster status --watch"
 
 
 def complaints_about(address, info):
     if info["refused"]:
-        yield f"{address} takes no writes: {info['refused']}"
+        yield f"{address} refuses writes: {info['refused']}"
     if info["step_error"]:
-        yield f"{address} cannot tidy up its files: {info['step_error']}"
+        yield f"{address} cannot flush or compact: {info['step_error']}"
     total, free = int(info["disk_total_bytes"]), int(info["disk_free_bytes"])
     if free < (1 - DISK_FULL) * total:
         yield f"{address} has {size(free)} of its disk left: add nodes, or a larger disk"
     if int(info.get("repair_partitions_refilling", 0)):
-        yield f"{address} copies {info['repair_partitions_refilling']} partitions from the others"
+        yield f"{address} is copying {info['repair_partitions_refilling']} partitions from the others"
     if int(info.get("clock_correction_ms", 0)):
-        yield (f"{address} has a system clock that is {-int(info['clock_correction_ms'])} ms away: look at "
+        yield (f"{address} has a system clock that is {-int(info['clock_correction_ms'])} ms off: check "
                "chrony or ntpd")
 
 
@@ -141,9 +141,9 @@ def show(sight, wants, clear):
     from rich.console import Console
     from rich.table import Table
 
-    console, table = Console(), Table()
+    console, table = Console(), Table(box=None, pad_edge=False)
     for number, column in enumerate(COLUMNS):
-        table.add_column(column, justify="right" if number > 2 else "left")
+        table.add_column(column, justify="right" if number > 2 else "left", no_wrap=not number)
     for address in sight.members:
         row = row_of(sight, address)
         known = "up_seconds" in row

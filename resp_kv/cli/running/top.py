@@ -79,8 +79,8 @@ def show_commands(busy):
     from rich.console import Console
     from rich.table import Table
 
-    table = Table()
-    for column in ("command", "calls/s", "us a call", "of a core", "failed/s"):
+    table = Table(box=None, pad_edge=False)
+    for column in ("command", "calls/s", "us/call", "of a core", "failed/s"):
         table.add_column(column, justify="left" if column == "command" else "right")
     for row in busy:
         table.add_row(row["command"], f"{row['calls_a_second']:,}", f"{row['usec_a_call']:,}",

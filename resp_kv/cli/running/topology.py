@@ -27,7 +27,7 @@ At = Annotated[str, typer.Option("--at", metavar="HOST:PORT", help="Any node of 
 Password = Annotated[str, typer.Option("--password", envvar="REDISCLI_AUTH",
                                        help="Of the default user, or of $RESP_KV_USER.")]
 Json = Annotated[bool, typer.Option("--json", help="Print the result as JSON.")]
-Force = Annotated[bool, typer.Option("--force", help="Though fewer copies are left, or data may be lost.")]
+Force = Annotated[bool, typer.Option("--force", help="Even if replicas or data may be lost.")]
 Plan = Annotated[bool, typer.Option("--plan", help="Only show what would move.")]
 HERE = "127.0.0.1:6379"
 
@@ -35,9 +35,9 @@ HERE = "127.0.0.1:6379"
 @app.command()
 def status(
     at: At = HERE, password: Password = "", as_json: Json = False,
-    watch: Annotated[bool, typer.Option("--watch", help="Until nothing moves any more.")] = False,
+    watch: Annotated[bool, typer.Option("--watch", help="Wait until all moves are done.")] = False,
 ) -> None:
-    """Show the members, what each holds, and what moves."""
+    """Show the members, their partitions, and moves in progress."""
     with Connection(at, password) as node:
         shown = node.ask("KV.TOPOLOGY", "STATUS")
         if as_json:
@@ -59,21 +59,21 @@ def status(
 @app.command()
 def leave(node: str = typer.Argument("", metavar="[NODE]"), at: At = HERE, password: Password = "",
           force: Force = False, plan: Plan = False, as_json: Json = False) -> None:
-    """Take a node out: it hands over its data, and then stops."""
+    """Decommission a node: it hands over its data and stops."""
     _change(at, password, plan, as_json, "LEAVE", *([node] if node else ()), *(["FORCE"] if force else ()))
 
 
 @app.command()
 def remove(node: str, at: At = HERE, password: Password = "", force: Force = False, plan: Plan = False,
            as_json: Json = False) -> None:
-    """Take a dead node out: the others make new copies of what it had."""
+    """Remove a dead node. The others rebuild its replicas."""
     _change(at, password, plan, as_json, "REMOVE", node, *(["FORCE"] if force else ()))
 
 
 @app.command()
 def replace(dead: str, new: str, at: At = HERE, password: Password = "", plan: Plan = False,
             as_json: Json = False) -> None:
-    """Give the places of a dead node to one that has just joined."""
+    """Assign a dead node's partitions to a node that has just joined."""
     _change(at, password, plan, as_json, "REPLACE", dead, new)
 
 
@@ -93,13 +93,13 @@ def replication(copies: str, at: At = HERE, password: Password = "", plan: Plan 
 
 @app.command()
 def restart(at: At = HERE, password: Password = "", as_json: Json = False) -> None:
-    """Restart all nodes, one after the other, while clients go on: for a new version, or new directives."""
+    """Restart the nodes one at a time, without downtime, to apply a new version or configuration."""
     restarts.restart(at, password, as_json)
 
 
 @app.command()
 def abort(at: At = HERE, password: Password = "", as_json: Json = False) -> None:
-    """Leave data where it is; what is nearly done is ended."""
+    """Cancel the moves in progress. Those that are nearly done still finish."""
     with Connection(at, password) as node:
         node.ask("KV.TOPOLOGY", "ABORT")
         shown = node.ask("KV.TOPOLOGY", "STATUS")
@@ -113,12 +113,12 @@ def abort(at: At = HERE, password: Password = "", as_json: Json = False) -> None
 def recover(
     directory: Annotated[Path, typer.Argument(help="The data directory of a node that is stopped.")],
     dead: Annotated[list[str], typer.Option("--dead", metavar="HOST:PORT",
-                                            help="A member that is gone for good; may be given again.")],
+                                            help="A member that is gone for good; may be repeated.")],
     as_json: Json = False,
 ) -> None:
-    """Let a cluster change again that has lost most of those who decide about it.
+    """Allow topology changes again after a majority of the voting nodes is lost.
 
-    Only if the dead never come back: they would go on as a cluster of their own. Start the node afterwards.
+    Only if the dead never come back: they would form a second cluster. Start the node afterwards.
     """
     from cluster.placement.document import from_json
     from cluster.topology.changes import Refused, recovered
@@ -132,7 +132,7 @@ def recover(
                       for number in document.present}
             unknown = [address for address in dead if address not in places]
             if unknown:
-                raise Failure(f"{unknown[0]} is no member: there are {', '.join(places)}")
+                raise Failure(f"{unknown[0]} is not a member; the members are {', '.join(places)}")
             following = recovered(document, [places[address] for address in dead])
             replace_file(str(path), following.json)
     except (OSError, ValueError, Refused) as error:
@@ -182,9 +182,9 @@ def _console():
 def _print_members(members, columns):
     from rich.table import Table
 
-    table = Table()
+    table = Table(box=None, pad_edge=False)
     for column in columns:
-        table.add_column(column)
+        table.add_column(column, no_wrap=column == "address")
     for member in members:
         table.add_row(*[_text(member[column]) for column in columns])
     _console().print(table)
@@ -200,15 +200,15 @@ def _left(shown):
 
 def _say_what_moves(shown):
     if _left(shown):
-        print(f"epoch {shown['epoch']}: {shown['moving']} partitions move, {shown['waiting']} wait for it")
+        print(f"epoch {shown['epoch']}: {shown['moving']} partitions are moving, {shown['waiting']} queued")
     else:
-        print(f"epoch {shown['epoch']}: every partition is where it shall be")
+        print(f"epoch {shown['epoch']}: all partitions are in place")
     for sentence in shown["in-the-way"]:
         print(sentence)
 
 
 def _watch(node, shown):
-    """A bar until every partition is where it shall be."""
+    """A bar until all partitions are in place."""
     from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 
     total, said = _left(shown), []

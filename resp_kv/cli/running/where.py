@@ -25,14 +25,14 @@ def show(replicas, coordinator):
     from rich.console import Console
     from rich.table import Table
 
-    table = Table()
+    table = Table(box=None, pad_edge=False)
     for column in COLUMNS:
-        table.add_column(column)
+        table.add_column(column, no_wrap=column == "node")
     for replica in replicas:
         mark = " *" if replica["id"] == coordinator else ""
         table.add_row(replica["address"] + mark, replica["dc"], replica["state"], holding(replica))
     Console().print(table)
-    print("* runs the commands of this key")
+    print("* coordinator of this key")
 
 
 def holding(replica):

@@ -173,7 +173,7 @@ def copy(url, target_url):
             if last.copied == 0:
                 break
     except (RedisError, OSError) as error:
-        raise Failure(f"stopped: {error}; the same command goes on where this one ended") from None
+        raise Failure(f"stopped: {error}; run the same command again to resume") from None
     return last, copied
 
 

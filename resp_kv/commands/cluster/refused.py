@@ -7,7 +7,7 @@ from resp_kv.errors import CommandError
 
 PLACEMENT = "the cluster places slots itself; KV.WEIGHT gives a node more or fewer of them"
 JOINING = "start the new node with an empty directory and --cluster-seeds HOST:BUS-PORT of a member"
-LEAVING = "KV.LEAVE takes a node out that lives, KV.REMOVE a dead one"
+LEAVING = "use KV.LEAVE for a running node, KV.REMOVE a dead one"
 COPIES = "every node is a master and holds copies for others; KV.REPLICATION says how many there are"
 RECORDS = "the server numbers and keeps the topology itself; there is nothing to do"
 SLOT = arg("slot", "integer", flags=["multiple"])

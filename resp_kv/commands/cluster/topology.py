@@ -103,7 +103,7 @@ def dead(client, word):
     number = number_of(client, word)
     line = lines(client)[number]
     if line.state != DOWN:
-        raise CommandError(f"ERR {address_of(line)} is {line.state}: KV.LEAVE takes a node out that lives")
+        raise CommandError(f"ERR {address_of(line)} is {line.state}: use KV.LEAVE for a running node")
     return number
 
 
@@ -235,7 +235,7 @@ def obstacles(document, shown, moving, waiting):
                          "again, or take it out with KV.REMOVE")
     silent = [number for number, _ in document.voters if number in down]
     if 2 * len(silent) >= len(document.voters):
-        found.append("most of those who decide about the topology are down: it cannot change before "
+        found.append("most voting nodes are down: the topology cannot change before "
                      + ", ".join([address_of(shown[number]) for number in silent]) + " are back")
     return found
 

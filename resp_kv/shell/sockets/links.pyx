@@ -168,7 +168,7 @@ cdef class Links(Turns):
         if link.stream.reason is not None:
             self.peers.complain(link.address, link.stream.reason)
         elif link.outgoing and not link.ready:
-            self.peers.complain(link.address, "it ended the handshake (is tls-cluster the same there?)")
+            self.peers.complain(link.address, "it ended the handshake: it stopped, or tls-cluster differs")
         self.close_link(link, link.stream.reason or reason)
         return 0
 

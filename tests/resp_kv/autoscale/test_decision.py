@@ -102,7 +102,7 @@ def test_it_shrinks_one_by_one_and_never_below_the_copies():
     ({"down": ("10.0.0.2:6379",)}, "10.0.0.2:6379 is down"),
     ({"down": ("10.0.0.2:6379",), "left": ("10.0.0.2:6379",)}, "10.0.0.2:6379 was leaving, has handed over"),
     ({"down": ("10.0.0.2:6379", "10.0.0.3:6379"), "left": ("10.0.0.2:6379",)}, "10.0.0.3:6379 is down"),
-    ({"moving": 4}, "4 partitions are on their way"),
+    ({"moving": 4}, "4 partitions are moving"),
     ({"asked_for": {"dc1": 5}}, "5 nodes were asked for in dc1, and 3 are members yet"),
     ({"unproved": 7}, "7 copies of partitions are not compared"),
 ])

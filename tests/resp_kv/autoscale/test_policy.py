@@ -16,7 +16,7 @@ def test_a_data_centre_differs_where_it_says_so():
 
 
 @pytest.mark.parametrize(("text", "told"), [
-    ("[nodes", "this is no TOML"),
+    ("[nodes", "this is not valid TOML"),
     ("grow = 3", "grow is a section"),
     ("nodes = 3", "nodes is a section"),
     ("[grow]\nafter-second = 3", "grow.after-second is unknown, did you mean grow.after-seconds?"),

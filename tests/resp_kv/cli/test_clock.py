@@ -56,7 +56,7 @@ def test_one_moment_for_all_nodes(directory, capsys):
 
 
 @pytest.mark.parametrize("moment, sentence", [
-    ("yesterday", "is no moment"), (str(START_MS + 2000), "is no moment"),
+    ("yesterday", "not a past time"), (str(START_MS + 2000), "not a past time"),
     (str(START_MS - 1000), "by a clock that was right: stop all nodes")])
 def test_a_moment_that_would_do_harm_is_refused(directory, moment, sentence):
     with pytest.raises(Failure, match=sentence):

@@ -279,7 +279,7 @@ def test_a_port_of_another_program(cluster, offset, what):
         taken.listen()
         status, _, err = ended(cluster.run())
     assert status == 1
-    assert err.startswith(f"resp-kv: {what} {cluster.port + offset} of node 2 cannot be had "
+    assert err.startswith(f"resp-kv: {what} {cluster.port + offset} of node 2 is not available "
                           "(Address already in use): stop the program that uses it")
     assert not cluster.answers(1)
     assert not (cluster.folder / "cluster.json").exists()      # other ports can be asked for now

@@ -42,11 +42,11 @@ def test_weights(tmp_path):
 @pytest.mark.parametrize(
     ("wish", "told"),
     [
-        (dict(dc="a"), "--dc a: 'a' is no NAME:NUMBER; write the number of nodes of each data "
+        (dict(dc="a"), "--dc a: 'a' is not NAME:NUMBER; write the number of nodes of each data "
                        "centre, such as --dc a:3,b:2"),
-        (dict(dc="a:0"), "'a:0' is no NAME:NUMBER"),
-        (dict(dc="a:1,"), "'' is no NAME:NUMBER"),
-        (dict(dc="a b:1"), "'a b:1' is no NAME:NUMBER"),
+        (dict(dc="a:0"), "'a:0' is not NAME:NUMBER"),
+        (dict(dc="a:1,"), "'' is not NAME:NUMBER"),
+        (dict(dc="a b:1"), "'a b:1' is not NAME:NUMBER"),
         (dict(dc="a:1,a:2"), "a is there twice"),
         (dict(nodes=3, dc="a:3,b:2"), "--dc a:3,b:2 makes 5 nodes, but --nodes is 3: leave --nodes "
                                       "out, or make them agree"),
@@ -56,9 +56,9 @@ def test_weights(tmp_path):
         (dict(weight="1,2"), "--weight 1,2 is 2 weights for 3 nodes: give one for each"),
         (dict(weight="1,2,x"), "--weight 1,2,x: argument must be a decimal number"),
         (dict(weight="1,2,0"), "--weight 1,2,0: argument must be greater than 0"),
-        (dict(port=0), "--port 0 does not do for 3 nodes: it must be 1 to 55533"),
+        (dict(port=0), "--port 0 is out of range for 3 nodes: it must be 1 to 55533"),
         (dict(port=55534), "since the bus ports are 10000 higher"),
-        (dict(settings=("hz",)), "--set 'hz' is no directive with its value"),
+        (dict(settings=("hz",)), "--set 'hz' is not a directive and a value"),
         (dict(settings=("hz fast",)), "argument couldn't be parsed into an integer"),
         (dict(settings=("hx 1",)), "--set 'hx 1': unknown directive 'hx', did you mean 'hz'?"),
         (dict(settings=("requirepass 'x",)), "--set 'requirepass 'x': unbalanced quotes"),

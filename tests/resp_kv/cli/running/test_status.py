@@ -27,4 +27,10 @@ class Answering:
 def test_each_node_is_asked_once_what_it_keeps(monkeypatch):
     monkeypatch.setattr(status, "Connection", Answering)
     sight = status.look(NODES[0], "")
-    assert list(status.complaints(sight)) == ["7 writes wait to be handed over to nodes that were away"]
+    assert list(status.complaints(sight)) == ["hints waiting for delivery: 7 (see resp-kv hints)"]
+
+
+def test_a_narrow_terminal_shows_whole_addresses(monkeypatch, capsys):
+    monkeypatch.setenv("COLUMNS", "60")
+    status.show(status.Sight({"192.168.100.101:6379": {"dc": "frankfurt"}}, {}), [], clear=False)
+    assert "192.168.100.101:6379" in capsys.readouterr().out

@@ -71,10 +71,10 @@ def test_status(node):
     node.answers["KV.TOPOLOGY"] = shown()
     text = run(node, "status")
     assert "10.0.0.1:7000" in text and "leaving" in text
-    assert text.endswith("epoch 7: 2 partitions move, 3 wait for it\n10.0.0.2 is down\n")
+    assert text.endswith("epoch 7: 2 partitions are moving, 3 queued\n10.0.0.2 is down\n")
     assert json.loads(run(node, "status", "--json"))["members"] == MEMBERS
     node.answers["KV.TOPOLOGY"] = shown(moving=0, waiting=0)
-    assert "every partition is where it shall be" in run(node, "status", "--watch")
+    assert "all partitions are in place" in run(node, "status", "--watch")
 
 
 def test_a_change_and_its_plan(node):
@@ -122,7 +122,7 @@ def test_what_cannot_be_recovered(tmp_path):
     assert "cluster.json" in str(recovered(tmp_path, "--dead", "x").exception)
     document = found([member_of(0)], 16, 1)
     (tmp_path / "cluster.json").write_bytes(document.json)
-    assert "no member: there are 10.0.0.0:7000" in str(recovered(tmp_path, "--dead", "x").exception)
+    assert "the members are 10.0.0.0:7000" in str(recovered(tmp_path, "--dead", "x").exception)
     assert "last member" in str(recovered(tmp_path, "--dead", "10.0.0.0:7000").exception)
     with Engine.open(str(tmp_path)):
         assert "in use" in str(recovered(tmp_path, "--dead", "10.0.0.0:7000").exception)

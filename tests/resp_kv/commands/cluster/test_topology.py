@@ -66,15 +66,15 @@ def test_who_is_meant_must_be_clear(cluster):
 
 def test_only_the_dead_are_removed(cluster):
     assert is_error(cluster.run("KV.REMOVE", "00000003"),
-                    "ERR 10.0.0.2:7000 is up: KV.LEAVE takes a node out that lives")
+                    "ERR 10.0.0.2:7000 is up: use KV.LEAVE for a running node")
     cluster.node.cluster.down = {2}
     assert cluster.run("KV.REMOVE", "00000003") == b"OK"
     assert states(cluster)[2] == DEAD
 
 
 def test_a_new_one_takes_the_places_of_a_dead_one(cluster):
-    assert is_error(cluster.run("KV.REPLACE", "00000003", "00000002"), "ERR 10.0.0.2:7000 is up: KV.LEAVE "
-                    "takes a node out that lives")
+    assert is_error(cluster.run("KV.REPLACE", "00000003", "00000002"), "ERR 10.0.0.2:7000 is up: use KV.LEAVE"
+                    " for a running node")
     cluster.node.cluster.down = {2}
     assert cluster.run("KV.REPLACE", "00000003", "00000002") == b"OK"
     assert states(cluster)[2] == DEAD

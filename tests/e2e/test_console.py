@@ -103,20 +103,21 @@ def browser():
 
 
 @pytest.mark.slow
-def test_the_page_while_a_node_dies(browser, tmp_path):
+def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path):
     port = free_port()
     with Cluster(tmp_path, start=False) as cluster:
         cluster[0].options += ("--console-port", str(port))
         for node in cluster.nodes:
             node.start(wait=False)
         cluster.wait_for("ok")
-        ask = cluster[0].client().execute_command
+        ask = cluster[0].client(db=1).execute_command
         ask("KV.SET", "<b>key</b>", "one")
         ask("KV.SET", "<b>key</b>", "<img src=x>", "CONTEXT", "")
         page, errors = browser.new_page(viewport={"width": 390, "height": 800}), []
         page.on("pageerror", errors.append)
         page.goto(f"http://127.0.0.1:{port}/")
         page.get_by_text("healthy").wait_for()
+        page.get_by_label("Database").fill("1")
         page.get_by_role("textbox").fill("<b>key</b>")
         page.keyboard.press("Enter")
         page.get_by_text("<img src=x>").wait_for()
@@ -125,7 +126,11 @@ def test_the_page_while_a_node_dies(browser, tmp_path):
         eventually(lambda: ask("KV.GET", "<b>key</b>")[1] == [b"<img src=x>"])
         cluster.kill(2)
         page.get_by_text(f"127.0.0.1:{cluster[2].port} is down").wait_for(timeout=60_000)
-        cluster.start(2)
-        page.get_by_text("healthy").wait_for(timeout=60_000)
+        with cluster.newcomer("fourth"):
+            page.get_by_text("4 nodes").wait_for(timeout=60_000)
+            page.get_by_role("progressbar").wait_for(timeout=60_000)
+            cluster.start(2)
+            page.get_by_text("healthy").wait_for(timeout=120_000)
+        assert page.evaluate("() => document.documentElement.scrollWidth <= innerWidth")
         assert errors == []
         page.close()

@@ -6,7 +6,7 @@ const POINTS = 150;
 const CELLS_MAX = 1024;
 const SVG = "http://www.w3.org/2000/svg";
 const rates = [], times = [];
-let before = null;
+let before = null, firstMoves = null;
 
 const at = (id) => document.getElementById(id);
 
@@ -15,7 +15,7 @@ async function ask(commands, node = "") {
     method: "POST",
     headers: { "Content-Type": "application/json" },
     body: JSON.stringify({ node, commands }),
-  });
+  }).catch(() => { throw new Error("this node does not answer; the figures on this page are old"); });
   if (!answer.ok) throw new Error((await answer.text()).trim());
   return answer.json();
 }
@@ -73,13 +73,14 @@ const SECTIONS = ["INFO", "server", "clients", "memory", "stats", "commandstats"
 async function lookAtNodes() {
   const [info, topology, nodes, state] = await ask([
     SECTIONS, ["KV.TOPOLOGY", "STATUS"], ["KV.NODES"], ["CLUSTER", "INFO"]]);
+  if (info.error) throw new Error(info.error);
   const own = fieldsOf(info.value);
   showLoad(own);
   if (topology.error) {
     fill(at("nodes"), ["node", "state", "up", "memory", "disk"], [[`port ${own.tcp_port}`, "up",
       age(own.uptime_in_seconds), size(own.used_memory_rss), size(+own.table_bytes + +own.log_bytes)]]);
     drawRing([{ address: "this node", partitions: 1, state: "up" }]);
-    const waits = own.cluster_enabled === "1" ? ["it waits for other nodes to form a cluster with"] : [];
+    const waits = own.cluster_enabled === "1" ? ["waiting for other nodes to form a cluster"] : [];
     showVerdict([...waits, ...complaints("this node", own)]);
     return;
   }
@@ -106,18 +107,20 @@ async function lookAtNodes() {
 
 function complaints(address, info) {
   const found = [];
-  if (info.refused) found.push(`${address} takes no writes: ${info.refused}`);
+  if (info.refused) found.push(`${address} refuses writes: ${info.refused}`);
   if (info.disk_free_bytes < 0.1 * info.disk_total_bytes) {
     found.push(`${address} has ${size(info.disk_free_bytes)} of its disk left`);
   }
   if (+info.repair_partitions_refilling) {
-    found.push(`${address} copies ${info.repair_partitions_refilling} partitions from the others`);
+    found.push(`${address} is copying ${info.repair_partitions_refilling} partitions from the others`);
   }
   return found;
 }
 
 function showVerdict(wants) {
-  at("verdict").textContent = wants.length ? wants.map((want) => `! ${want}`).join("\n") : "✓ healthy";
+  const text = wants.length ? wants.map((want) => `! ${want}`).join("\n") : "✓ healthy";
+  if (at("verdict").textContent === text) return;      // or a screen reader says it again
+  at("verdict").textContent = text;
   at("verdict").className = wants.length ? "bad" : "good";
 }
 
@@ -149,10 +152,13 @@ function drawRing(members) {
 
 // -- load ----------------------------------------------------------------------------------------
 
+// What this page asks for would hide the time of all other commands on a quiet node.
+const OWN_COMMANDS = /^cmdstat_(hello|info|client|cluster|slowlog|kv\.(topology|nodes|hints|partitions))/;
+
 function showLoad(info) {
   let calls = 0, spent = 0;
   for (const [name, text] of Object.entries(info)) {
-    if (!name.startsWith("cmdstat_")) continue;
+    if (!name.startsWith("cmdstat_") || OWN_COMMANDS.test(name)) continue;
     const [, count, usec] = /^calls=(\d+),usec=(\d+)/.exec(text);
     calls += +count;
     spent += +usec;
@@ -180,25 +186,36 @@ function drawLine(id, points, value) {
 
 // -- a key ---------------------------------------------------------------------------------------
 
-async function lookAtKey(key) {
-  const [where, versions, value] = await ask([["KV.WHERE", key], ["KV.VERSIONS", key], ["KV.GET", key]]);
+async function askIn(database, commands) {
+  if (!database) return ask(commands);
+  const [selected, ...answers] = await ask([["SELECT", `${database}`], ...commands]);
+  if (selected.error) throw new Error(selected.error);
+  return answers;
+}
+
+// The context is read first: resolving must not replace a version that was never shown.
+async function lookAtKey(key, database) {
+  at("versions").replaceChildren();
+  const [value, where, versions, nodes] = await askIn(database, [
+    ["KV.GET", key], ["KV.WHERE", key], ["KV.VERSIONS", key], ["KV.NODES"]]);
   if (where.error) {
-    const [kind, plain] = await ask([["TYPE", key], ["GET", key]]);
+    const [kind, plain] = await askIn(database, [["TYPE", key], ["GET", key]]);
+    if (kind.error) throw new Error(kind.error);
     at("where").textContent = kind.value === "none" ? "There is no such key." : `A ${kind.value} on this node alone.`;
     at("versions").replaceChildren(...(plain.value ? [made("pre", plain.value)] : []));
     return;
   }
   const place = where.value;
-  at("where").textContent = `Slot ${place.slot}, partition ${place.partition}; copies: ` + place.replicas.map((replica) =>
+  at("where").textContent = `Slot ${place.slot}, partition ${place.partition}; replicas: ` + place.replicas.map((replica) =>
     `${replica.address} (${replica.answered === "yes" ? (replica.siblings ? `${replica.siblings} versions`.replace(/^1 versions/, "1 version") : "has nothing")
       : "does not answer"})`).join(", ");
-  const names = Object.fromEntries(place.replicas.map((replica) => [replica.id, replica.address]));
+  const names = Object.fromEntries((nodes.value ?? place.replicas).map((node) => [node.id, node.address]));
   const found = versions.value ?? [];
-  const cards = found.map((version) => card(key, version, names, found.length > 1 ? value.value[0] : null));
+  const cards = found.map((version) => card(key, database, version, names, found.length > 1 ? value.value?.[0] : null));
   at("versions").replaceChildren(...(cards.length ? cards : [made("p", versions.error ?? "There is no such key.")]));
 }
 
-function card(key, version, names, context) {
+function card(key, database, version, names, context) {
   const box = made("article");
   box.append(made("strong", new Date(version.time).toLocaleString()),
     made("p", `written by ${names[version.server] ?? version.server}; held by ${
@@ -207,9 +224,10 @@ function card(key, version, names, context) {
   if (context) {
     const button = made("button", "Keep this one");
     button.addEventListener("click", async () => {
-      const [answer] = await ask([version.value === null ? ["KV.DEL", key, "CONTEXT", context]
+      const [answer] = await askIn(database, [version.value === null ? ["KV.DEL", key, "CONTEXT", context]
         : ["KV.SET", key, version.value, "CONTEXT", context]]);
-      await lookAtKey(key);
+      await lookAtKey(key, database);
+      at("key").focus();
       if (answer.error) at("where").textContent = answer.error;
     });
     box.append(button);
@@ -219,17 +237,28 @@ function card(key, version, names, context) {
 
 // -- the rest ------------------------------------------------------------------------------------
 
+// The time left follows from the pace since the page first saw these moves.
 function showMoves(topology) {
   const left = topology.moving + topology.waiting;
-  at("moves").textContent = left ? `${topology.moving} partitions move, ${topology.waiting} wait for it. ${
-    topology["in-the-way"].join(" ")}` : "Every partition is where it shall be.";
+  at("progress").hidden = !left;
+  if (!left) {
+    firstMoves = null;
+    at("moves").textContent = "All partitions are in place.";
+    return;
+  }
+  if (!firstMoves || left > firstMoves.left) firstMoves = { left, at: performance.now() };
+  const done = firstMoves.left - left;
+  const estimate = done ? `about ${age((performance.now() - firstMoves.at) / SECOND * left / done)}` : "not known yet";
+  at("progress").value = done / firstMoves.left;
+  at("moves").textContent = `${topology.moving} partitions are moving, ${topology.waiting} are queued. ${
+    topology["in-the-way"].join(" ") || `Time left: ${estimate}.`}`;
 }
 
 async function lookAtTheRest() {
   const [hints, partitions, slow, clients] = await ask([
     ["KV.HINTS"], ["KV.PARTITIONS"], ["SLOWLOG", "GET", "10"], ["CLIENT", "LIST"]]);
-  fill(at("hints"), ["writes kept for", "how many", "bytes"], (hints.value ?? []).map((row) =>
-    [row.address ?? row.member ?? row.id, `${row.count}`, size(row.bytes ?? 0)]), "No writes are kept for nodes that were away.");
+  fill(at("hints"), ["hints for", "writes", "size"], (hints.value ?? []).filter((row) => row.count).map((row) =>
+    [row.address ?? row.member ?? row.id, `${row.count}`, size(row.bytes ?? 0)]), "No hints are waiting.");
   showProofs(partitions.value ?? []);
   fill(at("slow"), ["when", "took", "command", "client"], (slow.value ?? []).map(([, time, usec, words, client]) =>
     [new Date(time * SECOND).toLocaleTimeString(), `${(usec / SECOND).toFixed(1)} ms`, words.join(" ").slice(0, 120), client]),
@@ -243,9 +272,9 @@ async function lookAtTheRest() {
 function showProofs(partitions) {
   const ages = partitions.map((partition) => partition["verified-age-ms"]);
   const never = ages.filter((age) => age < 0).length;
-  at("proofs").textContent = !ages.length ? "A node alone has nothing to compare." : never
-    ? `${never} of ${ages.length} partitions were not compared with their other copies yet.`
-    : `All copies of ${ages.length} partitions were the same when they were compared; the oldest proof is ${
+  at("proofs").textContent = !ages.length ? "A single node has no replicas to compare." : never
+    ? `${never} of ${ages.length} partitions have not been verified yet.`
+    : `All ${ages.length} partitions are verified. The oldest verification is ${
       age(Math.max(...ages) / SECOND)} old.`;
   const step = Math.ceil(ages.length / CELLS_MAX) || 1;
   at("partitions").replaceChildren(...ages.filter((_, number) => number % step === 0).map((age) =>
@@ -267,7 +296,7 @@ async function forEver(work, pause) {
 
 at("look").addEventListener("submit", (event) => {
   event.preventDefault();
-  lookAtKey(at("key").value).catch((error) => { at("where").textContent = error.message; });
+  lookAtKey(at("key").value, +at("database").value).catch((error) => { at("where").textContent = error.message; });
 });
 forEver(lookAtNodes, 2 * SECOND);
 forEver(lookAtTheRest, 5 * SECOND);

@@ -26,13 +26,16 @@ NEEDED := .venv/.needed
 TOOLS := .venv/.tools
 INSTALLED := .venv/.installed
 COMPILED := .venv/.compiled
+RUNTIME := .venv/.runtime
+RUNNABLE := .venv/.runnable
 READY := .venv/.ready
+INSTALL := RESP_KV_MODULES=no $(BIN)/python -m pip install -q --disable-pip-version-check --no-compile --no-build-isolation
 
 .DEFAULT_GOAL := help
 ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
-.PHONY: help build serve cluster test test-fast test-e2e sim property-long crash-long lint types format docs bench bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
+.PHONY: help build serve cluster test test-fast test-e2e sim property-long crash-long lint lint-deploy types format docs bench bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
 	check clean distclean $(LEFT_OVER)
 
 help:  ## print the targets
@@ -40,10 +43,10 @@ help:  ## print the targets
 
 build: $(READY)  ## make .venv and compile what changed
 
-serve: $(READY)  ## run one node; PORT=6379 DIR=./data ARGS="--appendfsync always"
+serve: $(RUNNABLE)  ## run one node; PORT=6379 DIR=./data ARGS="--appendfsync always"
 	@exec $(BIN)/resp-kv serve --bind 127.0.0.1 --port $(PORT) --dir "$(DIR)" $(ARGS)
 
-cluster: $(READY)  ## run a cluster of NODES=3 on this machine, see also resp-kv local --help
+cluster: $(RUNNABLE)  ## run a cluster of NODES=3 on this machine, see also resp-kv local --help
 	@exec $(BIN)/resp-kv local --nodes $(NODES) --port $(CLUSTER_PORT) --dir "$(CLUSTER_DIR)" $(ARGS)
 
 test: $(READY) lint  ## everything that CI runs; WORKERS=4 at a time
@@ -73,6 +76,13 @@ crash-long: $(READY)  ## power failures at every operation of 20 runs, all kinds
 lint: $(INSTALLED)  ## ruff, cython-lint and mypy
 	$(BIN)/ruff check .
 	@$(MAKE) --no-print-directory --output-sync -j 2 types cython-lint-engine cython-lint-cluster cython-lint-resp_kv
+
+lint-deploy: $(READY)  ## check the files under deploy/; installs its linters, and needs npx and promtool
+	@$(BIN)/python -m pip install -q --disable-pip-version-check check-jsonschema kubernetes-validate
+	$(BIN)/check-jsonschema --builtin-schema vendor.compose-spec deploy/docker/compose.yaml
+	$(BIN)/kubernetes-validate --strict deploy/kubernetes/*.yaml
+	npx --yes dockerfile-utils@0.16.3 lint deploy/docker/Dockerfile
+	$(BIN)/pytest tests/tidy/test_deploy.py
 
 types:
 	$(BIN)/mypy
@@ -117,12 +127,12 @@ wheels: $(INSTALLED)  ## wheels for the Pythons that are at hand, into dist/; PY
 	@PATH="$(BIN):$$PATH" $(BIN)/auditwheel repair -w dist build/wheels/*.whl
 	@ls dist
 
-check: $(READY)  ## verify every byte of DIR=./data while no server uses it
+check: $(RUNNABLE)  ## verify every byte of DIR=./data while no server uses it
 	$(BIN)/resp-kv check "$(DIR)"
 
 clean:  ## remove what was compiled; keeps .venv and data
 	find resp_kv engine cluster -name '*.so' -delete -o -name '*.c' -delete
-	rm -rf build *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis $(COMPILED) $(READY)
+	rm -rf build *.egg-info .pytest_cache .mypy_cache .ruff_cache .hypothesis $(COMPILED) $(READY) $(RUNNABLE)
 
 distclean: clean  ## remove .venv as well; keeps data
 	rm -rf .venv
@@ -132,9 +142,14 @@ $(READY): $(SOURCES) setup.py pyproject.toml $(TOOLS) $(LEFT_OVER)
 	@$(MAKE) -s --no-print-directory -j 2 $(COMPILED) $(INSTALLED)
 	@touch $@
 
+# The same without the tools for tests and docs, which a server does not need.
+$(RUNNABLE): $(SOURCES) setup.py pyproject.toml $(TOOLS) $(LEFT_OVER)
+	@$(MAKE) -s --no-print-directory -j 2 $(COMPILED) $(RUNTIME)
+	@touch $@
+
 $(COMPILED): $(SOURCES) setup.py $(TOOLS) $(LEFT_OVER)
-	@echo "compiling (the first time takes some minutes)"
-	@$(BIN)/python setup.py -q build_ext --inplace --parallel 2
+	@echo "compiling (the first time takes a few minutes)"
+	@$(BIN)/python setup.py -q build_ext --inplace
 	@touch $@
 
 $(LEFT_OVER):
@@ -142,8 +157,13 @@ $(LEFT_OVER):
 
 # Without build isolation: one Cython, one setuptools.
 $(INSTALLED): pyproject.toml $(TOOLS)
-	@echo "installing what it needs into .venv"
-	@RESP_KV_MODULES=no $(BIN)/python -m pip install -q --disable-pip-version-check --no-compile --no-build-isolation -e '.[dev]'
+	@echo "installing dependencies and development tools into .venv"
+	@$(INSTALL) -e '.[dev]'
+	@touch $@ $(RUNTIME)
+
+$(RUNTIME): pyproject.toml $(TOOLS)
+	@echo "installing dependencies into .venv"
+	@$(INSTALL) -e '.[client]'
 	@touch $@
 
 $(TOOLS): pyproject.toml $(NEEDED)

@@ -3,15 +3,25 @@
 RESP_KV_MODULES=no leaves the modules out: `make` installs dependencies first and compiles later.
 """
 
+import gc
 import os
-import sys
+import subprocess
+from concurrent.futures import ProcessPoolExecutor
 from itertools import count
+from multiprocessing import get_context
 from pathlib import Path
+from threading import Lock
 
 from Cython.Build import cythonize
+from Cython.Build.Dependencies import create_dependency_tree
+from Cython.Compiler.Main import CompilationOptions, Context
 from setuptools import Extension, setup
 from setuptools.command.build_ext import build_ext
+from setuptools.modified import newer_group
 
+CORES = len(os.sched_getaffinity(0))
+# Cython builds large trees, which the garbage collector would walk again and again.
+ALLOCATIONS_PER_COLLECTION = 1_000_000
 PACKAGES = ("engine", "cluster", "resp_kv")
 DIRECTIVES = {
     "language_level": "3",
@@ -52,29 +62,64 @@ def extensions():
 
 
 def modules():
+    """The largest first, so that all cores finish together."""
     if os.environ.get("RESP_KV_MODULES") == "no":
         return []
-    checked, unchecked = [], [extension(SHARED, "engine/_cython.c")]
-    for one in extensions():
-        (unchecked if one.name.startswith(WITHOUT_NONE_CHECKS) else checked).append(one)
-    options = {"nthreads": os.cpu_count(), "quiet": True, "shared_utility_qualified_name": SHARED}
-    return (cythonize(unchecked, compiler_directives=DIRECTIVES, **options)
-            + cythonize(checked, compiler_directives=DIRECTIVES | NONE_CHECKS, **options))
+    return [extension(SHARED, "engine/_cython.c"),
+            *sorted(extensions(), key=lambda one: -os.path.getsize(one.sources[0]))]
 
 
 class Build(build_ext):
-    """Tells in a terminal how far the compiler is: it takes minutes."""
+    """Takes each module through Cython and the C compiler, one module a core, and prints the progress."""
 
-    finished = count(1)
+    def build_extensions(self):
+        self.finished, self.headers, self.lock = count(1), {}, Lock()
+        gc.set_threshold(ALLOCATIONS_PER_COLLECTION)
+        create_dependency_tree(OwnSources.from_options(CompilationOptions(include_path=["."])), quiet=True)
+        with ProcessPoolExecutor(CORES, get_context("fork")) as self.translators:
+            self.translators.submit(int).result()          # fork them before there are threads
+            super().build_extensions()
 
     def build_extension(self, ext):
-        super().build_extension(ext)
-        if sys.stderr.isatty():
+        self.translate(ext)
+        is_stale = self.force or newer_group(ext.sources + ext.depends, self.get_ext_fullpath(ext.name))
+        if is_stale:
+            ext.extra_compile_args += ["-include", self.header_for(tuple(ext.extra_compile_args))]
+            super().build_extension(ext)
+        with self.lock:
             done = next(self.finished)
-            print(f"\r{done} of {len(self.extensions)} modules", end="\n" * (done == len(self.extensions)),
-                  file=sys.stderr, flush=True)
+            if is_stale:
+                print(f"[{done}/{len(self.extensions)}] {ext.name.replace('.', '/')}", flush=True)
+
+    def translate(self, ext):
+        """Replace its .pyx by a .c, which Cython writes if it is out of date."""
+        checks = {} if ext.name.startswith(WITHOUT_NONE_CHECKS) else NONE_CHECKS
+        [translated] = self.translators.submit(
+            cythonize, [ext], compiler_directives=DIRECTIVES | checks, quiet=True,
+            shared_utility_qualified_name=SHARED).result()
+        vars(ext).update(vars(translated))
+
+    def header_for(self, flags):
+        """A header that includes Python.h, precompiled once for these flags."""
+        with self.lock:
+            if flags not in self.headers:
+                header = Path(self.build_temp, f"python-{len(self.headers)}.h")
+                header.parent.mkdir(parents=True, exist_ok=True)
+                header.write_text('#define PY_SSIZE_T_CLEAN\n#include "Python.h"\n')
+                folders = [f"-I{folder}" for folder in self.compiler.include_dirs]
+                subprocess.run([*self.compiler.compiler_so, *folders, *flags, "-c", header,
+                                "-o", f"{header}.gch"], check=True)
+                self.headers[flags] = str(header)
+            return self.headers[flags]
+
+
+class OwnSources(Context):
+    """All .pxd files are ours or Cython's. Searching sys.path for each cimported name would take most of
+    the time of a build in which little has changed."""
+
+    def find_pxd_file(self, *args, **options):
+        return super().find_pxd_file(*args, **options | {"sys_path": False})
 
 
 if __name__ == "__main__":
-    setup(ext_modules=modules(), cmdclass={"build_ext": Build},
-          options={"build_ext": {"parallel": os.cpu_count()}})
+    setup(ext_modules=modules(), cmdclass={"build_ext": Build}, options={"build_ext": {"parallel": CORES}})

@@ -5,10 +5,12 @@ options could know. Whatever is wrong ends in one line on standard error and exi
 """
 
 import sys
+from enum import StrEnum
 from pathlib import Path
 from typing import Annotated
 
 import typer
+from typer.completion import get_completion_script
 
 import resp_kv
 from resp_kv.cli import autoscale as autoscaling
@@ -316,3 +318,16 @@ def dump(file: Annotated[Path, typer.Argument(help="A log, table or manifest.")]
          as_json: Json = False) -> None:
     """Print what a file of a data directory holds, as lines of text."""
     inspection.dump(file, as_json)
+
+
+class Shell(StrEnum):
+    BASH = "bash"
+    ZSH = "zsh"
+    FISH = "fish"
+
+
+@app.command()
+def completion(shell: Shell, as_json: Json = False) -> None:
+    """Print the completion script for bash, zsh or fish."""
+    script = get_completion_script(prog_name="resp-kv", complete_var="_RESP_KV_COMPLETE", shell=shell.value)
+    tell(as_json, {"script": script}, script)

@@ -42,6 +42,9 @@ class Connection:
         try:
             self.sock = secured(socket.create_connection(
                 (host.strip("[]") or "127.0.0.1", int(port)), timeout_s))
+        except ConnectionRefusedError:
+            raise Failure(f"cannot connect to {address}: connection refused. Start the node, or name "
+                          "another one with --at HOST:PORT") from None
         except (OSError, ValueError) as error:
             raise Failure(f"cannot connect to {address}: {error}") from None
         self.stream = self.sock.makefile("rwb")

@@ -34,8 +34,7 @@ def doctor(at, password, as_json):
         answering = len(nodes)
         findings += of_nodes(nodes, bool(password or os.environ.get("REDISCLI_AUTH")))
     except Failure as failure:
-        hint = ". Is it started, and is this its address?" if "cannot connect" in str(failure) else ""
-        findings.append(f"{failure}{hint}")
+        findings.append(str(failure))
     if as_json:
         print(json.dumps({"healthy": not findings, "nodes": answering, "findings": findings}))
     else:

@@ -43,5 +43,5 @@ def holding(replica):
         return "nothing"
     written = datetime.fromtimestamp(replica["time"] / 1000, UTC)
     what = "deleted" if replica["deleted"] == "yes" else "written"
-    others = f", and {replica['siblings'] - 1} more versions" if replica["siblings"] > 1 else ""
+    others = f", {replica['siblings']} siblings" if replica["siblings"] > 1 else ""
     return f"{what} {written:%Y-%m-%d %H:%M:%S} UTC{others}"

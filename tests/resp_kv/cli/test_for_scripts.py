@@ -39,3 +39,8 @@ def test_every_command_takes_json():
                 for command in getattr(group, "commands", {"": group}).values()]
     assert [command.name for command in commands
             if not any("--json" in option.opts for option in command.params)] == []
+
+
+@pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
+def test_completion_for_a_shell_that_is_named(shell):
+    assert f"_RESP_KV_COMPLETE=complete_{shell}" in CliRunner().invoke(app, ["completion", shell]).stdout

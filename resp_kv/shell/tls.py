@@ -88,4 +88,6 @@ def attempt(directive, load, *words, **options):
         load(*words, **options)
     except (OSError, ValueError) as error:     # (those of OpenSSL are OSErrors)
         why = getattr(error, "reason", None) or getattr(error, "strerror", None) or error
+        if isinstance(error, FileNotFoundError):
+            why = f"{why} (a relative name is looked up in dir)"
         raise ValueError(f"{directive}: {why}") from None

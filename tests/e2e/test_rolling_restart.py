@@ -84,7 +84,7 @@ def test_doctor_and_where(cluster):
     found = json.loads(resp_kv(cluster, "where", "cart", "--json").stdout)
     assert [replica["deleted"] for replica in found["replicas"]] == ["no"] * 3
     assert resp_kv(cluster, "where", "cart").stdout.count(" written ") == 3
-    assert resp_kv(cluster, "where", "cart", "--db", "1").stdout.count(" nothing ") == 3
+    assert resp_kv(cluster, "where", "cart", "--db", "1").stdout.count(" nothing") == 3
     assert "no writes wait" in resp_kv(cluster, "hints").stdout
     done = resp_kv(cluster, "repair")
     assert done.returncode == 0 and "copies of partitions compared" in done.stdout

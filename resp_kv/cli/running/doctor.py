@@ -17,8 +17,10 @@ from resp_kv.config import addresses
 
 APART_MS = 100
 SWAPPINESS_MAX = 10
+ABOUT_ACCESS = ("bind", "protected-mode", "cluster-enabled", "cluster-secret")
 SAME_EVERYWHERE = ("read-consistency", "write-consistency", "sloppy-quorum", "hint-window", "siblings-max",
-                   "max-pair-bytes", "appendfsync", "cluster-node-timeout", "max-clock-drift")
+                   "max-pair-bytes", "appendfsync", "cluster-node-timeout", "max-clock-drift", "databases",
+                   "read-request-timeout", "write-request-timeout")
 
 
 def doctor(at, password, as_json):
@@ -32,15 +34,14 @@ def doctor(at, password, as_json):
         answering = len(nodes)
         findings += of_nodes(nodes, bool(password or os.environ.get("REDISCLI_AUTH")))
     except Failure as failure:
-        hint = ". Is it started, and is this its address?" if "cannot connect" in str(failure) else ""
-        findings.append(f"{failure}{hint}")
+        findings.append(str(failure))
     if as_json:
         print(json.dumps({"healthy": not findings, "nodes": answering, "findings": findings}))
     else:
         for finding in findings:
             print(f"! {finding}")
-        print(f"looked at this machine and {answering} node{'s' * (answering != 1)}: "
-              f"{len(findings) or 'nothing'} to mend")
+        print(f"checked this machine and {answering} node{'s' * (answering != 1)}: "
+              f"{len(findings) or 'nothing'} to fix")
     return ATTENTION if findings else 0
 
 
@@ -50,12 +51,12 @@ def of_this_machine(root):
     """Findings from the files of Linux below `root`; none where there are no such files."""
     kernel = root / "proc/sys/vm"
     if number_in(kernel / "overcommit_memory") == 2:
-        yield ("this machine refuses memory before it is used up (vm.overcommit_memory is 2), and a node "
-               "ends then: sysctl vm.overcommit_memory=0")
+        yield ("vm.overcommit_memory is 2, so a node may crash while memory is still free. "
+               "Run: sysctl vm.overcommit_memory=0")
     swappiness = number_in(kernel / "swappiness")
     if has_swap(root) and swappiness is not None and swappiness > SWAPPINESS_MAX:
-        yield (f"this machine may swap a node out while it has memory (vm.swappiness is {swappiness}), and "
-               "commands wait for the disk then: sysctl vm.swappiness=1")
+        yield (f"vm.swappiness is {swappiness}, so a node may be swapped out and become slow. "
+               "Run: sysctl vm.swappiness=1")
 
 
 def number_in(path):
@@ -77,7 +78,7 @@ def has_swap(root):
 def about(address, info, password):
     """What matters of one node, beside its INFO. Raises Failure."""
     with Connection(address, password, ASK_S) as node:
-        settings = node.ask("CONFIG", "GET", "maxclients", *SAME_EVERYWHERE)
+        settings = node.ask("CONFIG", "GET", "maxclients", *ABOUT_ACCESS, *SAME_EVERYWHERE)
         asked_ms = time.time() * 1000
         seconds, micros = node.ask("TIME")
         half_ms = (time.time() * 1000 - asked_ms) / 2
@@ -100,11 +101,20 @@ def of_nodes(nodes, has_password):
 def of_one(node, has_password):
     address, wanted = node["address"], int(node["settings"]["maxclients"])
     if node["clients_max"] < wanted:
-        yield (f"{address} lets in {node['clients_max']} clients instead of {wanted}, since it may open too "
-               "few files: ulimit -n, or LimitNOFILE in the unit of systemd")
-    if not has_password and not is_loopback(address):
-        yield (f"{address} serves whoever reaches it, without a password: set requirepass, "
+        yield (f"{address} lets in {node['clients_max']} clients instead of {wanted}, because of its "
+               "open file limit: raise ulimit -n, or LimitNOFILE in the systemd unit")
+    if not has_password and (not is_loopback(address) or is_exposed(node["settings"])):
+        yield (f"{address} accepts remote clients without a password: set requirepass, "
                "or users (docs/users.md)")
+    if node["settings"].get("cluster-enabled") == "yes" and not node["settings"].get("cluster-secret"):
+        yield (f"{address} has no cluster-secret, so any process on its machine can join the cluster: "
+               "give all nodes the same one, from `openssl rand -hex 32`")
+
+
+def is_exposed(settings):
+    """Whether other machines are let in, wherever the doctor asks from."""
+    return settings.get("protected-mode") == "no" and not all(
+        addresses.is_loopback(host.removeprefix("-")) for host in settings["bind"].split())
 
 
 def of_clocks(nodes):
@@ -115,8 +125,8 @@ def of_clocks(nodes):
     first = min(nodes, key=lambda node: node["ahead_ms"])
     apart_ms = last["ahead_ms"] - first["ahead_ms"]
     if apart_ms - last["half_ms"] - first["half_ms"] > APART_MS:
-        yield (f"the clocks of {first['address']} and {last['address']} are {apart_ms:.0f} ms apart, and the "
-               "later of two writes is told by them: look at chrony or ntpd")
+        yield (f"the clocks of {first['address']} and {last['address']} are {apart_ms:.0f} ms apart, and "
+               "writes are ordered by time: check chrony or ntpd")
 
 
 def unlike(name, found, remedy):

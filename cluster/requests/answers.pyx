@@ -95,10 +95,6 @@ cdef class Answers:
             answer = self.replica.apply(frame.key, <uint32_t>frame.key_bytes, &row)
         except (StoreError, DamagedState) as error:
             return self.acknowledge(member, link, frame, REFUSED, 0, str(error).encode())
-        if answer == TAKEN and frame.header.since and not row.actor & 1:
-            plan = self.roster.plan_of(frame.key)
-            if plan.mine == 0 and plan.may_lease:
-                self.leases.mark_written(plan, frame)
         return self.stored(member, link, frame, answer)
 
     cdef int receive_bundle(self, int member, object link, const Frame* frame) except -1:

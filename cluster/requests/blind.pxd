@@ -13,7 +13,6 @@ cdef class BlindWrites(Course):
     cdef Requests requests
     cdef Roster roster
     cdef Writes writes
-    cdef Course pair
     cdef Environment env
     cdef Clock clock
     cdef readonly uint64_t forwards, restamps
@@ -23,4 +22,9 @@ cdef class BlindWrites(Course):
     cdef int take_over(self, Request request) except -1
     cdef int overtaken(self, Request request, uint64_t newest_hlc) except -1
     cdef bint reaches_enough(self, Request request) except -1
-    cdef int receive_forward(self, object link, const Frame* frame) except -1
+    cdef int receive_forward(self, int member, object link, const Frame* frame) except -1
+    cdef bint may_pair(self, Request request, int member) except -1
+    cdef bint is_newest_here(self, Request request) except -1
+    cdef int go_on_paired(self, Request request, const Frame* frame) except -1
+    cdef bint pairs(self, int member, object link, const Frame* frame) except -1
+    cdef bint ends_with_later(self, Request request) except -1

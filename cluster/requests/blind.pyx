@@ -3,12 +3,15 @@
 The node that was asked stamps the write and sends it to the first replica that lives, in this data centre if
 there is one; that sends it to all replicas (writes.pyx) and answers when the level is met.
 
-Where the node that was asked is a replica, and the two are enough for the level, there is a shorter way
-(`Pair`): the first replica only stores the write, and this node does the rest. Either way that replica sees
-each write before any other does, which keeps it in order with the commands that run there.
+Where the node that was asked is a replica, and the two are enough for the level, it offers to *pair*: the
+first replica only stores the write, and the asked one does the rest. Either way the first replica sees each
+write before any other does, which keeps it in order with the commands that run there.
 
-    forwarded   here -> first -> here, third -> first -> here      six frames, two round trips
-    as a pair   here -> first -> here -> third -> here             four frames, one round trip
+    forwarded   asked -> first -> asked, third -> first -> asked      six frames, two round trips
+    paired      asked -> first -> asked -> third -> asked             four frames, one round trip
+
+The first replica does not pair while a write of its own of that key is under way: the paired one could
+overtake it, and then it would be stamped again.
 
 A blind write may run twice without harm, because it keeps the dot that its first node gave it: so one
 that was forwarded and is not answered within the usual time, or whose coordinator is lost, is
@@ -19,19 +22,19 @@ repeated (remote.pyx): its client is told that the outcome is unknown.
 """
 
 from cluster.errors import StoreError
-from cluster.requests.request cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS
+from cluster.requests.request cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
 from cluster.requests.wire cimport (
-    ACKNOWLEDGE, APPLIED, FORWARD, OUTCOME, STRICT, SUPERSEDED, TOMBSTONE, Header, complaint_in, make_frame,
-    zero,
+    FORWARD, OUTCOME, STRICT, TOMBSTONE, Header, complaint_in, make_frame, row_in, zero,
 )
 from cluster.requests.writes cimport may_restamp
-from cluster.storage.replica cimport Replica
+from cluster.storage.replica cimport TAKEN, Replica
 from cluster.storage.store cimport ABSENT, FOUND
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.quorum import levels, outcome
 from cluster.versions.hlc import UNAGREED
+from cluster.versions.state import DamagedState
 
 cdef int SERIAL = levels.SERIAL
 
@@ -55,65 +58,20 @@ cdef class RemoteSink(Sink):
         return 0
 
 
-cdef class Pair(Course):
-    """The course of a write while only the first replica has been asked. Whatever goes wrong there, it goes
-    on in one of the other two ways, with the same dot."""
+cdef class Sinks(Sink):
+    """Of writes of one key that end as the last of them does; the earliest first."""
 
-    cdef BlindWrites blind
+    cdef list sinks
 
-    cdef bint suffices(self, Request request, int first) except -1:
-        """With `appendfsync always` the two would sync one after the other."""
-        cdef Plan plan = request.plan
-        return (plan.mine >= 0 and plan.may_lease and not self.blind.requests.defaults.wait_for_sync
-                and request.tally.need.met(plan.near & (1 << plan.mine | 1 << first))
-                and self.is_newest_here(request))
+    cdef int done(self, Request request) except -1:
+        cdef Sink sink
+        for sink in self.sinks:
+            sink.done(request)
+        return 0
 
-    cdef bint is_newest_here(self, Request request) except -1:
-        """Then whatever is newer here later on has come beside the write, not before it."""
-        cdef Replica replica = self.blind.writes.replica
-        cdef Row there
-        cdef int answer
-        if request.hlc <= max(replica.last_swept_hlc, replica.lines[request.plan.partition]):
-            return False
-        try:
-            answer = replica.look(PyBytes_AS_STRING(request.key), <uint32_t>PyBytes_GET_SIZE(request.key),
-                                  request.hlc, request.actor, &there)
-        except StoreError:
-            return False
-        return answer == ABSENT or (answer == FOUND and there.hlc < request.hlc)
 
-    cdef int ask(self, Request request, int first) except -1:
-        cdef BlindWrites blind = self.blind
-        cdef int member = request.plan.members[first]
-        if not blind.env.send(member, blind.writes.frame_of(request, 0, 0)):
-            return blind.take_over(request)
-        blind.roster.silence.asked(member, blind.env.monotonic_ms)
-        request.course, request.forwarded, request.beat = self, True, blind.writes.leases.beat
-        request.tally.ask(1 << first)
-        return blind.requests.await_hedge(request)
-
-    cdef int receive(self, Request request, int position, const Frame* frame) except -1:
-        if frame.kind != ACKNOWLEDGE or frame.header.hlc != request.hlc or (
-                request.tally.open != 1 << position):
-            return 0
-        if frame.header.status == APPLIED and self.blind.writes.has_newest_plan(request):
-            return self.blind.writes.go_on_after(request, position, frame)
-        if frame.header.status == SUPERSEDED and request.result == OPEN:
-            request.tally.open, request.target = 0, request.plan.members[position]
-            return self.blind.overtaken(request, frame.header.annotation)
-        return self.judge(request)
-
-    cdef int judge(self, Request request) except -1:
-        if request.result != OPEN:
-            return self.blind.requests.forget(request)
-        request.tally.begin()
-        return self.blind.take_over(request)
-
-    cdef int hedge(self, Request request) except -1:
-        return self.blind.hedge(request)
-
-    cdef str give_up(self, Request request):
-        return outcome.timed_out(request, True)
+cdef list sinks_of(Request request):
+    return (<Sinks>request.sink).sinks if type(request.sink) is Sinks else [request.sink]
 
 
 cdef class BlindWrites(Course):
@@ -122,8 +80,6 @@ cdef class BlindWrites(Course):
     def __init__(self, Writes writes):
         self.requests, self.roster, self.writes = writes.requests, writes.roster, writes
         self.env, self.clock = writes.env, writes.clock
-        self.pair = Pair()
-        (<Pair>self.pair).blind = self
 
     cdef int write(self, bytes key, bytes value, uint64_t deadline_ms, bint tombstone, int level,
                    uint32_t timeout_ms, uint8_t flags, Sink sink) except -1:
@@ -131,8 +87,7 @@ cdef class BlindWrites(Course):
         cdef Plan plan = self.roster.plan_of(PyBytes_AS_STRING(key))
         cdef int member
         cdef Request request
-        cdef Pair pair = <Pair>self.pair
-        need = plan.need(level, True)
+        plan.need(level, True)
         member = self.roster.quickest(plan, level)
         request = self.writes.make(plan, sink, level, timeout_ms)
         request.key, request.value = key, value
@@ -140,12 +95,9 @@ cdef class BlindWrites(Course):
         if not self.clock.agreed:
             return self.requests.finish(request, NO_QUORUM, UNAGREED)
         self.writes.stamp(request)
-        if member < 0 or member == self.roster.me:
-            return self.writes.coordinate(request)
-        request.tally.need = need
-        if pair.suffices(request, plan.position(member)):
-            return pair.ask(request, plan.position(member))
-        return self.forward(request, member)
+        if member >= 0 and member != self.roster.me:
+            return self.forward(request, member)
+        return self.writes.coordinate(request)
 
     cdef int forward(self, Request request, int member) except -1:
         cdef Header header
@@ -155,6 +107,10 @@ cdef class BlindWrites(Course):
         header.deadline_ms, header.timeout_ms = request.deadline_ms, request.timeout_ms
         header.flags = request.flags | (TOMBSTONE if request.tombstone else 0)
         request.course, request.target = self, member
+        request.tally.need = request.plan.need(request.level, True)
+        request.was_newest = self.may_pair(request, member) and self.is_newest_here(request)
+        if request.was_newest:
+            header.annotation, request.beat = request.plan.since, self.writes.leases.beat
         if not self.env.send(member, make_frame(
                 FORWARD, &header, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
                 PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))):
@@ -184,6 +140,8 @@ cdef class BlindWrites(Course):
         cdef int status = frame.header.status
         if frame.kind != OUTCOME or frame.header.hlc != request.hlc:
             return 0               # of an earlier round: an outcome names the stamp, too
+        if status == PAIRED:
+            return self.go_on_paired(request, frame)
         if status == OVERTAKEN:
             return self.overtaken(request, frame.header.annotation)
         if status == NO_QUORUM and request.result == OPEN and self.reaches_enough(request):
@@ -195,6 +153,8 @@ cdef class BlindWrites(Course):
 
     cdef int overtaken(self, Request request, uint64_t newest_hlc) except -1:
         """The coordinator has something newer: stamp past it and send it again."""
+        if self.ends_with_later(request):
+            return 0
         if not may_restamp(request):
             return self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
         if not self.clock.believes(newest_hlc):
@@ -203,13 +163,88 @@ cdef class BlindWrites(Course):
         self.writes.stamp_past(request, newest_hlc)
         return self.forward(request, request.target)
 
+    cdef bint ends_with_later(self, Request request) except -1:
+        """Stamped again it could pass a later write of its key, maybe of the same pipeline. That one replaces
+        it anyway: so it counts as written just before, and ends as that one does."""
+        cdef Request later = request.later
+        cdef Sinks both
+        while later is not None and not (
+                later.course is self and later.key == request.key and later.level == request.level
+                and later.flags == request.flags and later.result == OPEN):
+            later = later.later
+        if later is None:
+            return False
+        both = Sinks.__new__(Sinks)
+        both.sinks = sinks_of(request)
+        both.sinks += sinks_of(later)
+        later.sink, request.sink, request.result = both, None, OVERTAKEN
+        self.requests.forget(request)
+        return True
+
     cdef bint reaches_enough(self, Request request) except -1:
         return request.plan.need(request.level, True).possible(0, self.roster.living(request.plan))
 
+    # -- as a pair ----------------------------------------------------------------------------
+
+    cdef bint may_pair(self, Request request, int member) except -1:
+        """With `appendfsync always` the two would sync one after the other."""
+        cdef Plan plan = request.plan
+        return (plan.mine >= 0 and plan.may_lease and not self.requests.defaults.wait_for_sync
+                and request.tally.need.met(plan.near & (1 << plan.mine | 1 << plan.position(member)))
+                and self.writes.has_newest_plan(request))
+
+    cdef bint is_newest_here(self, Request request) except -1:
+        """Then whatever is newer here later on has come beside the write, not before it."""
+        cdef Replica replica = self.writes.replica
+        cdef Row there
+        cdef int answer
+        if request.hlc <= max(replica.last_swept_hlc, replica.lines[request.plan.partition]):
+            return False
+        try:
+            answer = replica.look(PyBytes_AS_STRING(request.key), <uint32_t>PyBytes_GET_SIZE(request.key),
+                                  request.hlc, request.actor, &there)
+        except StoreError:
+            return False
+        return answer == ABSENT or (answer == FOUND and there.hlc < request.hlc)
+
+    cdef bint pairs(self, int member, object link, const Frame* frame) except -1:
+        """At the first replica: whether it has taken the offer, stored the write and said so."""
+        cdef Plan plan = self.roster.plan_of(frame.key)
+        cdef Header header
+        cdef Row row
+        cdef uint32_t left_ms = 0
+        if frame.header.annotation != plan.since or plan.mine < 0 or not plan.may_lease or (
+                self.writes.is_under_way(frame.key)):
+            return False
+        row_in(frame, &row)
+        row.annotation = 0
+        try:
+            if self.writes.replica.apply(frame.key, <uint32_t>frame.key_bytes, &row) != TAKEN:
+                return False
+        except (StoreError, DamagedState):
+            return False                   # coordinating meets the same, and tells of it
+        self.writes.leases.mark_written(plan, frame)
+        zero(&header)
+        header.request, header.sent_hlc = frame.header.request, self.clock.last
+        header.status, header.hlc, header.actor = PAIRED, row.hlc, row.actor
+        header.member = self.writes.leases.named(plan.partition, member, 0, &left_ms)
+        header.timeout_ms = left_ms
+        self.env.answer(link, make_frame(OUTCOME, &header, b"", 0, b"", 0))
+        return True
+
+    cdef int go_on_paired(self, Request request, const Frame* frame) except -1:
+        request.is_paired = request.was_newest
+        if request.is_paired and self.writes.has_newest_plan(request):
+            return self.writes.go_on_after(request, request.plan.position(request.target), frame)
+        return self.take_over(request)
+
     # -- those of other nodes -----------------------------------------------------------------
 
-    cdef int receive_forward(self, object link, const Frame* frame) except -1:
+    cdef int receive_forward(self, int member, object link, const Frame* frame) except -1:
         """Coordinate a write that another node has stamped."""
+        if frame.header.annotation and self.clock.believes(frame.header.hlc) and (
+                self.pairs(member, link, frame)):
+            return 0
         cdef RemoteSink sink = RemoteSink.__new__(RemoteSink)
         cdef Request request
         sink.link, sink.request_id, sink.env = link, frame.header.request, self.env

@@ -131,7 +131,7 @@ cdef class Coordinator:
         if self.answers.is_fenced(frame):
             return self.answers.refuse_plan(member, link, frame)
         if kind == FORWARD:
-            return self.blind.receive_forward(link, frame)
+            return self.blind.receive_forward(member, link, frame)
         if kind == EXECUTE:
             return self.remote.receive_command(member, link, frame)
         if kind == COMPARE or kind == COMPARED:

@@ -117,7 +117,9 @@ cdef class Requests:
         if request is None:
             return 0
         if frame.kind == OUTCOME or frame.kind == REPLY or frame.kind == CONSULTED:
-            return request.course.receive(request, -1, frame) if request.target == member else 0
+            if request.target == member or (frame.kind == OUTCOME and request.forwarded):
+                return request.course.receive(request, -1, frame)
+            return 0
         if request.target >= 0 or frame.header.since != request.plan.since:
             return 0               # to what was asked before, or under an older plan
         position = request.plan.position(frame.header.member if frame.header.flags & HINTED else member)

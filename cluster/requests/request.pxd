@@ -15,6 +15,7 @@ cdef enum Result:
     OVERTAKEN = 5          # the coordinator has something newer: stamp again
     DECLINED = 6           # the other node could not begin a command: `value` is its error reply
     MOVED = 7              # the command was not begun: another node runs those of this key now
+    PAIRED = 8             # the coordinator has only stored a write, and leaves the rest to who sent it
 
 
 cdef enum:
@@ -61,6 +62,8 @@ cdef class Request:
     cdef uint16_t[REPLICAS_MAX] named      # who has to hear of a write, by those who count only then
     cdef uint32_t left_ms                  # so long at most
     cdef uint32_t had                      # replicas that have taken this stamp, and were asked once more
+    cdef bint was_newest                   # with this stamp, at this node's replica, when it was forwarded
+    cdef bint is_paired                    # and at the first replica, which has it: it is never stamped again
     cdef bint insists                      # replicas were told that somebody does not answer
     cdef uint64_t due_ms                   # when these are asked again; 0: not
     cdef list doubtful                     # answers from the future, [(position, Version)]: the last resort

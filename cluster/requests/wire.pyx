@@ -16,7 +16,7 @@ before anything is done with it, since a peer may be broken.
 """
 
 from cluster.placement.keys cimport SLOTS, is_stored_key
-from cluster.requests.request cimport OVERTAKEN, SUCCESS
+from cluster.requests.request cimport OVERTAKEN, PAIRED, SUCCESS
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport check_record
 from cluster.versions.version cimport Version, version_from
@@ -160,7 +160,7 @@ cdef int check_frame(const Frame* frame) except -1:
     elif kind == ACKNOWLEDGE:
         need(status <= DRIFTED or status == BESIDE or status == STALE)
     elif kind == OUTCOME:
-        need(SUCCESS <= status <= OVERTAKEN)
+        need(SUCCESS <= status <= OVERTAKEN or status == PAIRED)
     elif kind == SWEEP:
         need(frame.key_bytes == 1 and frame.header.hlc != 0)
     elif kind == BUNDLE:

@@ -10,6 +10,9 @@ from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
+cdef enum:
+    PLACES = 1 << 14
+
 
 cdef class Writes(Course):
     cdef Requests requests
@@ -17,6 +20,7 @@ cdef class Writes(Course):
     cdef Commits commits
     cdef Leases leases
     cdef object unheard                    # requests that count when a lease is over
+    cdef uint64_t[PLACES] latest           # the number of the last request, by a hash of its keys
     cdef Environment env
     cdef Replica replica
     cdef Clock clock
@@ -32,6 +36,9 @@ cdef class Writes(Course):
     cdef bint has_newest_plan(self, Request request) except -1
     cdef int go_on_after(self, Request request, int first, const Frame* frame) except -1
     cdef int send_to_rest(self, Request request) except -1
+    cdef int note_latest(self, Request request) except -1
+    cdef bint is_under_way(self, const char* key) except -1
+    cdef int receive_late(self, Request request, const Frame* frame) except -1
     cdef int apply_mine(self, Request request) except -1
     cdef int apply_changes(self, Request request) except -1
     cdef bytes frame_of(self, Request request, uint8_t flags, uint32_t lease, uint32_t silent=*)

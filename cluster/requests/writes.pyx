@@ -18,11 +18,11 @@ from functools import partial
 
 from cluster.errors import StoreError
 from cluster.requests.leases cimport ANYBODY
-from cluster.requests.request cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS, Sink
+from cluster.requests.request cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS, Sink
 from cluster.requests.tally cimport Tally
 from cluster.requests.wire cimport (
-    ACKNOWLEDGE, APPLIED, BESIDE, BUNDLE, HINT, HINTED, INSISTS, SOLE, SUPERSEDED, TOMBSTONE, WRITE, Frame,
-    Header, complaint_in, make_frame, version_frame, zero,
+    ACKNOWLEDGE, APPLIED, BESIDE, BUNDLE, HINT, HINTED, INSISTS, OUTCOME, SOLE, SUPERSEDED, TOMBSTONE, WRITE,
+    Frame, Header, complaint_in, make_frame, version_frame, zero,
 )
 from cluster.storage.replica cimport COLD, OLDER, TAKEN
 from cluster.versions.row cimport Row
@@ -114,7 +114,7 @@ cdef class Writes(Course):
     cdef int stamp(self, Request request) except -1:
         """A new dot, greater than all seen."""
         cdef Version change
-        request.hlc = self.clock.tick()
+        request.hlc, request.was_newest = self.clock.tick(), False
         if request.changes is None:
             request.actor = self.roster.actor
             return 0
@@ -134,7 +134,21 @@ cdef class Writes(Course):
         request.tally.begin()
         request.beat, request.due_ms, request.left_ms = self.leases.beat, 0, 0
         request.had = 0
+        self.note_latest(request)
         return self.send_to_rest(request)
+
+    cdef int note_latest(self, Request request) except -1:
+        cdef Version change
+        if request.changes is None:
+            self.latest[place_of(request.key)] = request.id
+        elif request.plan.partition >= 0:
+            for change in request.changes:
+                self.latest[place_of(change.key)] = request.id
+        return 0
+
+    cdef bint is_under_way(self, const char* key) except -1:
+        """Whether a write of a stored key may still be on its way from here to a replica."""
+        return self.requests.find(self.latest[place_of(key)]) is not None
 
     cdef bint has_newest_plan(self, Request request) except -1:
         """This node's own replica takes no write by an older one, as no other replica does: it may have been
@@ -143,11 +157,11 @@ cdef class Writes(Course):
         return plan.partition < 0 or plan.since == (<Plan>self.roster.plans[plan.partition]).since
 
     cdef int go_on_after(self, Request request, int first, const Frame* frame) except -1:
-        """The first replica has taken a write that was the newest here, too (blind.pyx, Pair). It may have
-        built on it already, so something newer here is no reason to stamp again."""
+        """The first replica has taken a write that was the newest here, too (blind.pyx). It may have built
+        on it already, so something newer anywhere is no reason to stamp again."""
         self.begun += 1
-        request.course, request.touched = self, 1 << first
-        request.had = 1 << first | 1 << request.plan.mine
+        request.course, request.target, request.touched = self, -1, 1 << first
+        request.sloppy = self.roster.is_sloppy(request.level, request.flags)
         request.tally.take(1 << first)
         if frame.header.member:
             self.bind(request, first, frame.header.member, frame.header.timeout_ms)
@@ -188,7 +202,7 @@ cdef class Writes(Course):
         cdef int answer
         try:
             answer = self.apply_changes(request)
-            if answer == OLDER and request.had & bit:
+            if answer == OLDER and request.was_newest:
                 answer = TAKEN
             while (answer == OLDER and request.rounds < ROUNDS_MAX and restampable(request)
                    and self.clock.believes(self.replica.newest_hlc)):
@@ -220,9 +234,7 @@ cdef class Writes(Course):
         """The blocks are there that it waited for."""
         if request.cold:                   # and was not given up meanwhile
             request.cold = False
-            if request.had and self.has_newest_plan(request):
-                self.send_to_rest(request)
-            elif request.result == OPEN:
+            if request.result == OPEN:
                 self.send_round(request)
 
     cdef int apply_changes(self, Request request) except -1:
@@ -258,8 +270,10 @@ cdef class Writes(Course):
 
     cdef int receive(self, Request request, int position, const Frame* frame) except -1:
         cdef Tally tally = request.tally
-        cdef uint32_t bit = 1 << position
         cdef int status = frame.header.status
+        if frame.kind == OUTCOME:
+            return self.receive_late(request, frame)
+        cdef uint32_t bit = 1 << position
         if frame.kind != ACKNOWLEDGE or frame.header.hlc != request.hlc:
             return 0
         if frame.header.flags & HINTED:
@@ -270,6 +284,8 @@ cdef class Writes(Course):
             self.bind(request, position, frame.header.member, frame.header.timeout_ms)
         if request.had & bit and (status == SUPERSEDED or status == BESIDE):
             status = APPLIED               # something newer has come since
+        elif request.is_paired and status == SUPERSEDED:
+            status, request.beat = APPLIED, 0      # no mark: that replica has something that this one lacks
         if status == APPLIED or (status == BESIDE and not request.flags & SOLE):
             tally.take(bit)
         elif status == BESIDE:
@@ -285,6 +301,17 @@ cdef class Writes(Course):
                 request.touched &= ~bit
             request.text = complaint_in(frame)
         return self.judge(request)
+
+    cdef int receive_late(self, Request request, const Frame* frame) except -1:
+        """A write that was taken over had gone well where it was forwarded to. Commands may have built on it
+        there: stamped again it would undo them."""
+        if frame.header.hlc != request.hlc:
+            return 0
+        if frame.header.status == SUCCESS:
+            return self.requests.finish(request, SUCCESS, None)
+        if frame.header.status == PAIRED:
+            request.is_paired = request.was_newest
+        return 0
 
     cdef int meet_newer(self, Request request, uint32_t bit, uint64_t newest_hlc) except -1:
         """A replica has something newer. If that is from a clock that is too far ahead, stamping past
@@ -309,7 +336,7 @@ cdef class Writes(Course):
         if tally.enough():
             if request.changes is None:
                 self.leases.mark(request.plan, request.key, tally.acks, request.beat)
-            if tally.older and request.changes is None and not request.had & own_bit(request):
+            if tally.older and request.changes is None:
                 self.journal.note(request.key, request.hlc, request.actor, request.tombstone, request.value)
             return self.requests.finish(request, SUCCESS, None)
         if tally.hopeful():
@@ -507,7 +534,7 @@ cdef bint only_annotates(Request request):
 cdef inline bint restampable(Request request) noexcept:
     """Blind writes may be stamped again, by the node that stamped them; a causal state or an
     annotation is what it is."""
-    if request.stamped_elsewhere or request.level == SERIAL:
+    if request.stamped_elsewhere or request.is_paired or request.level == SERIAL:
         return False
     cdef Version first
     if request.changes is None:
@@ -540,5 +567,6 @@ cdef inline uint32_t heard_by(Tally tally) noexcept:
     return tally.acks | tally.refused | tally.older | tally.beside
 
 
-cdef inline uint32_t own_bit(Request request) noexcept:
-    return 1 << request.plan.mine if request.plan.mine >= 0 else 0
+cdef inline int place_of(const char* key) noexcept:
+    """From the slot and the bucket of a stored key."""
+    return ((<uint8_t>key[0] << 8 | <uint8_t>key[1]) ^ <uint8_t>key[2] << 6) & (PLACES - 1)

@@ -14,26 +14,61 @@ def nodes(tmp_path):
     made.close()
 
 
+def deliver(nodes, source, target, link=None):
+    """What waits on one connection: requests, or with `link` "answer" the answers to the other's."""
+    for waiting in [one for one in nodes.queue if one[:3] == (source, target, link)]:
+        nodes.queue.remove(waiting)
+        nodes.deliver(source, target, waiting[3])
+    nodes[target].end_turn()
+
+
+def begin(nodes, number, value):
+    """A write of key a, a millisecond after the one before."""
+    for node in nodes:
+        node.clock.now_ms += 1
+    return nodes.write(number, b"a", value, run=False)
+
+
 def test_it_takes_four_frames_and_the_first_replica_has_it_first(nodes):
     assert nodes.write(1, b"a", b"v").succeeded
-    assert nodes.delivered == [(1, 0, "W"), (0, 1, "A"), (1, 2, "W"), (2, 1, "A")]
+    assert nodes.delivered == [(1, 0, "F"), (0, 1, "O"), (1, 2, "W"), (2, 1, "A")]
     assert nodes.values(b"a") == [b"v"] * 3
 
 
 def test_a_level_that_needs_more_than_two_is_forwarded(nodes):
     assert nodes.write(1, b"a", b"v", level=ALL).succeeded
-    assert nodes.delivered[0] == (1, 0, "F")
+    assert nodes.delivered[:2] == [(1, 0, "F"), (0, 1, "W")]
 
 
-def test_what_was_built_on_it_meanwhile_is_not_overwritten(nodes):
-    nodes.hold(0, 1)
-    written = nodes.write(1, b"a", b"10")
-    acknowledgement = nodes.held.pop()
-    nodes.let_go()
-    assert nodes.command(0, increment(b"a"), b"a") == [(b"11", None)]
-    nodes.queue.append(acknowledgement)
-    assert nodes.run() and written.succeeded
-    assert nodes.values(b"a") == [b"11"] * 3
+@pytest.mark.parametrize("hedged, full", [(False, False), (True, False), (False, True)])
+def test_what_was_built_on_it_meanwhile_is_not_overwritten(nodes, hedged, full):
+    with_holder(nodes, b"a")
+    if full:
+        nodes[1].fill_disk()
+    written = begin(nodes, 1, b"10")
+    deliver(nodes, 1, 0)
+    counted = nodes.command(0, increment(b"a"), b"a", go=False)
+    deliver(nodes, 0, 1)
+    nodes.pass_ms(30 * hedged)
+    assert written.succeeded and counted == [(b"11", None)]
+    assert nodes.value(0, b"a") == nodes.value(2, b"a") == b"11"
+
+
+def test_it_does_not_overtake_a_pipeline_at_the_first_replica(nodes):
+    writes = [begin(nodes, 0, b"one"), begin(nodes, 1, b"between")]
+    deliver(nodes, 1, 0)
+    writes.append(begin(nodes, 0, b"two"))
+    deliver(nodes, 0, 1, "answer")
+    deliver(nodes, 1, 2)
+    assert nodes.run().values(b"a") == [b"two"] * 3
+    assert all(write.succeeded for write in writes)
+
+
+def test_a_pipeline_keeps_its_order_when_its_beginning_is_overtaken(nodes):
+    writes = [begin(nodes, number, value) for number, value in (
+        (1, b"one"), (1, b"two"), (0, b"between"), (1, b"three"))]
+    assert nodes.run().values(b"a") == [b"three"] * 3
+    assert all(write.succeeded for write in writes) and not nodes[1].coordinator.requests.under_way
 
 
 def test_it_is_stamped_past_what_the_first_replica_has(nodes):

@@ -32,13 +32,13 @@ from random import Random
 from benchmarks.elastic.grow import record_bytes
 from benchmarks.failure.fill import VALUE_BYTES, name_of
 from benchmarks.server.load import value
+from cluster.bus.pace import FULL, RECORD_BYTES
 from cluster.node import plans_of
 from cluster.placement.document import found, from_json
 from cluster.placement.keys import SLOTS, stored_key
 from cluster.placement.steps import check_follows
 from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.repair.merkle import LEAVES_OF_SLOT, Summary, leaf_start
-from cluster.requests.pace import FULL, RECORD_BYTES
 from cluster.topology.changes import following_of, joined, removed
 from engine.engine import Engine
 from resp_kv.shell.storage.store import EngineStore

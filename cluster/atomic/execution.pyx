@@ -3,7 +3,7 @@
     lock the keys -> run; whatever it asks for is read from a quorum, then it is run again
                   -> its writes go to the replicas as one bundle -> the reply, when the level is met
 
-Where this node answers reads alone (requests/leases.pyx) nothing has to be asked, and one run is enough.
+Where this node answers reads alone (leases/leases.pyx) nothing has to be asked, and one run is enough.
 
 One command at a time per key and coordinator: while nodes agree on who that is, INCR is exact. When they do
 not, two coordinators may run. So a replica says whether a write met another one that its writer had not
@@ -37,11 +37,12 @@ from cluster.atomic.leaves import Known, MustLock
 from cluster.atomic.renewal import Renewal
 from cluster.atomic.settled import Settled
 from cluster.atomic.view import state_of_nothing
+from cluster.bus.results cimport SUCCESS
+from cluster.bus.wire cimport SOLE
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport unit_of
 from cluster.quorum.levels import QUORUM, is_majority
-from cluster.requests.request cimport SUCCESS, Sink
-from cluster.requests.wire cimport SOLE
+from cluster.requests.request cimport Sink
 from cluster.versions.causal import Copy, settled
 from cluster.versions.state cimport State, from_record, merge
 from cluster.versions.version cimport Version

@@ -1,7 +1,7 @@
 """Commands at level SERIAL: linearizable for each key, reads included.
 
 They run where other commands that read and write do, at the first replica that lives. But that one has to be
-alone with it: most replicas have given it the lease of the partition (requests/leases.pyx), and take writes
+alone with it: most replicas have given it the lease of the partition (leases/leases.pyx), and take writes
 at this level only from whom it is given to, by its number. So
 
     a writer that was cut off or frozen    finds that most replicas refuse what it sends, whenever it arrives

@@ -273,9 +273,9 @@ def are_placed(assignments, targets, document):
     return (set(map(type, chain(sinces, stages, numbers))) == {int}
             and min(sinces) >= 1 and max(sinces) <= document.epoch
             and min(stages) >= AT_REST and max(stages) <= FILLED and set(numbers) <= set(document.present)
-            and all([1 <= len(group) == len(set(group)) <= REPLICAS_MAX for group in groups])
-            and all([stage != AT_REST and len({*old, *new}) <= REPLICAS_MAX
-                     for _, stage, old, new in assignments if old != new]))
+            and all(1 <= len(group) == len(set(group)) <= REPLICAS_MAX for group in groups)
+            and all(stage != AT_REST and len({*old, *new}) <= REPLICAS_MAX
+                     for _, stage, old, new in assignments if old != new))
 
 
 def are_members(numbers, document):

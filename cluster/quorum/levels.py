@@ -85,7 +85,7 @@ def is_majority(code, count):
 
 def is_leased(wanted, count):
     """Whether a write that `wanted` of `count` replicas take meets every majority of them, so that it counts
-    only when the holder of its partition knows of it (requests/leases.pyx)."""
+    only when the holder of its partition knows of it (leases/leases.pyx)."""
     return count >= 3 and wanted > count - (count // 2 + 1)
 
 

@@ -17,7 +17,7 @@ cdef class Plan:
     cdef readonly uint32_t everywhere           # all of them as bits
     cdef readonly int mine                      # this node's position, -1: not a replica
     cdef readonly uint32_t near                 # those in this node's data centre
-    cdef readonly bint may_lease                # one of them may answer reads alone (requests/leases.pyx)
+    cdef readonly bint may_lease                # one of them may answer reads alone (leases/leases.pyx)
     cdef readonly tuple replicas, places
     cdef object standing_in                     # who may stand in for a replica, or how to find out
     cdef str here

@@ -20,6 +20,7 @@ a repair in which all replicas took part, not after a grace time).
 
 from typing import NamedTuple
 
+from cluster.bus.wire import frame_of
 from cluster.placement.assignment import FILLING
 from cluster.repair.absorption import Absorption
 from cluster.repair.answers import Answers
@@ -39,7 +40,6 @@ from cluster.repair.rate import Rate
 from cluster.repair.round import OTHER_REPLICAS, Round
 from cluster.repair.tenures import Tenures
 from cluster.repair.watermarks import Watermarks
-from cluster.requests.wire import frame_of
 
 SCHEDULE_MS = 200
 ROUNDS_MAX = 2             # at the same time

@@ -27,6 +27,7 @@ this is one without being a file.
 Sources: DeCandia et al., "Dynamo", 2007, section 4.6; Cassandra's hints and their window.
 """
 
+from cluster.bus.pace import records_in
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys import (
     HINT_PREFIX_BYTES,
@@ -39,7 +40,6 @@ from cluster.placement.keys import (
 )
 from cluster.quorum.levels import ALL, QUORUM
 from cluster.quorum.plan import Plan
-from cluster.requests.pace import records_in
 from cluster.requests.request import Sink
 from cluster.storage.replica import COLD
 from cluster.versions.state import DamagedState

@@ -6,7 +6,7 @@ While reads of clients take unusually long it is an eighth of those bytes.
 
 from heapq import heappop, heappush
 
-from cluster.requests.pace import records_in
+from cluster.bus.pace import records_in
 
 BURST_BYTES = 128 << 10
 MESSAGE_RECORDS = 10       # what a message costs beside its records, counted as such

@@ -1,1 +1,1 @@
-"""Reads and writes by quorum: the coordinator, and what travels between nodes."""
+"""Reads and writes by quorum: the coordinator."""

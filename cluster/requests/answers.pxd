@@ -1,7 +1,7 @@
+from cluster.bus.roster cimport Roster
+from cluster.bus.wire cimport Frame, Header
 from cluster.environment cimport Environment
-from cluster.requests.leases cimport Leases
-from cluster.requests.roster cimport Roster
-from cluster.requests.wire cimport Frame, Header
+from cluster.leases.leases cimport Leases
 from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint32_t, uint64_t

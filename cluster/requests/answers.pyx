@@ -11,13 +11,13 @@ that of others any more; a frame of a newer one waits until this node knows it, 
 from contextlib import suppress
 from functools import partial
 
-from cluster.errors import StoreError
-from cluster.requests.leases cimport ANYBODY
-from cluster.requests.wire cimport (
+from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, LAST_ROUND, NOTHING, QUIET,
     READ, REFUSED, REPLY, STALE, SUPERSEDED, SWEEP, TOMBSTONE, VERSION, WRITE, Header, make_frame, row_in,
     versions_in, zero,
 )
+from cluster.errors import StoreError
+from cluster.leases.leases cimport ANYBODY
 from cluster.storage.replica cimport COLD, OLDER, TAKEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.row cimport Row, newest_in

@@ -1,9 +1,9 @@
+from cluster.bus.roster cimport Roster
+from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
 from cluster.quorum.plan cimport Plan
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
-from cluster.requests.roster cimport Roster
-from cluster.requests.wire cimport Frame
 from cluster.requests.writes cimport Writes
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint8_t, uint32_t, uint64_t

@@ -21,11 +21,11 @@ OVERTAKEN, and only the first node stamps again. A command that reads and then w
 repeated (remote.pyx): its client is told that the outcome is unknown.
 """
 
-from cluster.errors import StoreError
-from cluster.requests.request cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
-from cluster.requests.wire cimport (
+from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
+from cluster.bus.wire cimport (
     FORWARD, OUTCOME, STRICT, TOMBSTONE, Header, complaint_in, make_frame, row_in, zero,
 )
+from cluster.errors import StoreError
 from cluster.requests.writes cimport may_restamp
 from cluster.storage.replica cimport TAKEN, Replica
 from cluster.storage.store cimport ABSENT, FOUND

@@ -1,4 +1,4 @@
-from cluster.requests.defaults cimport Defaults
+from cluster.bus.defaults cimport Defaults
 from cluster.requests.request cimport Request
 from libc.stdint cimport uint64_t
 

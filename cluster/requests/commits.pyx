@@ -5,7 +5,7 @@ A turn's writes go into the log together, at its end (`committed`). Where writes
 (Defaults.wait_for_sync) they count after the sync that covers them (`synced`).
 """
 
-from cluster.requests.tally cimport Tally
+from cluster.quorum.tally cimport Tally
 
 
 cdef class Commits:

@@ -11,9 +11,10 @@ With a value comes its version. Where this node shares the lease, and has the sa
 """
 
 cimport cython
+from cluster.bus.results cimport OPEN, SUCCESS
+from cluster.bus.wire cimport CONSULT, CONSULTED, STRICT, Header, make_frame, take_part, zero
 from cluster.placement.keys cimport is_stored_key
-from cluster.requests.request cimport OPEN, OTHER_TYPE, SUCCESS, lend
-from cluster.requests.wire cimport CONSULT, CONSULTED, STRICT, Header, make_frame, take_part, zero
+from cluster.requests.request cimport OTHER_TYPE, lend
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
@@ -21,9 +22,9 @@ from cluster.versions.state cimport take_shown
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.string cimport memcpy
 
+from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
 from cluster.quorum import levels
-from cluster.requests.wire import BadFrame
 
 cdef int QUORUM = levels.QUORUM
 cdef enum:

@@ -12,15 +12,15 @@ the connection on which they came.
 
 from contextlib import suppress
 
-from cluster.requests.wire cimport (
+from cluster.bus.wire cimport (
     ACKNOWLEDGE, COMPARE, COMPARED, CONSULT, CONSULTED, EXECUTE, FORWARD, GRANTED, LEASE, OUTCOME, REPLY,
     VERSION, check_frame, take_frame,
 )
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
+from cluster.bus.behind import Behind
+from cluster.bus.pace import Pace
 from cluster.quorum import levels
-from cluster.requests.behind import Behind
-from cluster.requests.pace import Pace
 
 
 cdef class Coordinator:

@@ -1,9 +1,9 @@
+from cluster.bus.defaults cimport Defaults
+from cluster.bus.roster cimport Roster
+from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
 from cluster.quorum.plan cimport Plan
-from cluster.requests.defaults cimport Defaults
 from cluster.requests.request cimport Course, Queue, Request, Sink
-from cluster.requests.roster cimport Roster
-from cluster.requests.wire cimport Frame
 from libc.stdint cimport uint32_t, uint64_t
 
 

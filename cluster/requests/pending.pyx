@@ -8,10 +8,10 @@ nothing owns a thread.
 from collections import deque
 from functools import partial
 
+from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, TIMED_OUT
+from cluster.bus.wire cimport CONSULTED, HINTED, OUTCOME, REPLY, STALE
 from cluster.quorum.plan cimport EVERYONE
-from cluster.requests.request cimport FAILED, NO_QUORUM, OPEN, TIMED_OUT
-from cluster.requests.tally cimport Tally
-from cluster.requests.wire cimport CONSULTED, HINTED, OUTCOME, REPLY, STALE
+from cluster.quorum.tally cimport Tally
 from cpython.bytes cimport PyBytes_AS_STRING
 
 from cluster.quorum import levels

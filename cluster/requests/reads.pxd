@@ -1,9 +1,9 @@
+from cluster.bus.roster cimport Roster
 from cluster.environment cimport Environment
+from cluster.leases.leases cimport Leases
 from cluster.quorum.plan cimport Plan
-from cluster.requests.leases cimport Leases
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
-from cluster.requests.roster cimport Roster
 from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock
 from cluster.versions.row cimport Row

@@ -16,15 +16,15 @@ Sources: DeCandia et al., "Dynamo", 2007, section 4.5.
 
 from functools import partial
 
-from cluster.errors import StoreError
-from cluster.quorum.need cimport Need
-from cluster.quorum.plan cimport readable
-from cluster.requests.request cimport NO_QUORUM, OPEN, SUCCESS
-from cluster.requests.tally cimport Tally
-from cluster.requests.wire cimport (
+from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
+from cluster.bus.wire cimport (
     HINTED, NOTHING, READ, REFUSED, SOLE, VERSION, Frame, Header, complaint_in, make_frame, row_in,
     version_frame, zero,
 )
+from cluster.errors import StoreError
+from cluster.quorum.need cimport Need
+from cluster.quorum.plan cimport readable
+from cluster.quorum.tally cimport Tally
 from cluster.storage.replica cimport COLD, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.row cimport newest_in
@@ -32,8 +32,8 @@ from cluster.versions.sibling cimport annotated_later
 from cluster.versions.version cimport Version, version_from
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
-from cluster.quorum import levels, outcome
 from cluster.placement.keys import hint_key
+from cluster.quorum import levels, outcome
 from cluster.versions.state import DamagedState, from_record, merge, to_record
 
 

@@ -4,8 +4,9 @@ They are never repeated: where the connection breaks over one, its client is tol
 Only what that node says it has not begun may be run elsewhere.
 """
 
-from cluster.requests.request cimport DECLINED, MOVED, NO_QUORUM, SUCCESS, TIMED_OUT, Sink
-from cluster.requests.wire cimport APPLIED, EXECUTE, NOT_BEGUN, REPLY, STALE, Header, make_frame, zero
+from cluster.bus.results cimport DECLINED, MOVED, NO_QUORUM, SUCCESS, TIMED_OUT
+from cluster.bus.wire cimport APPLIED, EXECUTE, NOT_BEGUN, REPLY, STALE, Header, make_frame, zero
+from cluster.requests.request cimport Sink
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.quorum import outcome

@@ -1,22 +1,10 @@
+from cluster.bus.wire cimport Frame
 from cluster.quorum.need cimport REPLICAS_MAX
 from cluster.quorum.plan cimport Plan
-from cluster.requests.tally cimport Tally
-from cluster.requests.wire cimport Frame
+from cluster.quorum.tally cimport Tally
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
-
-cdef enum Result:
-    OPEN = 0
-    SUCCESS = 1
-    NO_QUORUM = 2          # not enough replicas; the tally says who has taken a write all the same
-    TIMED_OUT = 3          # for a write: it may have happened
-    FAILED = 4             # refused as a whole, `text` says why; nothing happened
-    OVERTAKEN = 5          # the coordinator has something newer: stamp again
-    DECLINED = 6           # the other node could not begin a command: `value` is its error reply
-    MOVED = 7              # the command was not begun: another node runs those of this key now
-    PAIRED = 8             # the coordinator has only stored a write, and leaves the rest to who sent it
-
 
 cdef enum:
     OTHER_TYPE = -1            # of a value that is no string

@@ -8,6 +8,7 @@ consulting.pyx.
 """
 
 cimport cython
+from cluster.bus.results cimport DECLINED, MOVED, NO_QUORUM, OVERTAKEN, SUCCESS
 
 
 cdef class Sink:

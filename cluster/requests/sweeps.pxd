@@ -1,11 +1,11 @@
+from cluster.bus.roster cimport Roster
 from cluster.environment cimport Environment
+from cluster.leases.leases cimport Leases
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport Plan
 from cluster.requests.commits cimport Commits
-from cluster.requests.leases cimport Leases
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request
-from cluster.requests.roster cimport Roster
 from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint64_t

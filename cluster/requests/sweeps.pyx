@@ -9,16 +9,17 @@ all the same. It says so, and then all are swept once more, past it.
 
 from functools import partial
 
-from cluster.errors import StoreError
-from cluster.quorum.need cimport REPLICAS_MAX
-from cluster.quorum.plan cimport EVERYONE
-from cluster.requests.leases cimport LEASE_MS
-from cluster.requests.request cimport FAILED, NO_QUORUM, OPEN, SUCCESS, Sink
-from cluster.requests.tally cimport Tally
-from cluster.requests.wire cimport (
+from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS
+from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, INSISTS, LAST_ROUND, SUPERSEDED, SWEEP, Frame, Header, complaint_in, make_frame,
     zero,
 )
+from cluster.errors import StoreError
+from cluster.leases.leases cimport LEASE_MS
+from cluster.quorum.need cimport REPLICAS_MAX
+from cluster.quorum.plan cimport EVERYONE
+from cluster.quorum.tally cimport Tally
+from cluster.requests.request cimport Sink
 from cpython.bytes cimport PyBytes_AS_STRING
 from libc.stdint cimport uint32_t
 

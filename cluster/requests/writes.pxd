@@ -1,11 +1,11 @@
+from cluster.bus.roster cimport Roster
+from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
+from cluster.leases.leases cimport Leases
 from cluster.quorum.plan cimport Plan
 from cluster.requests.commits cimport Commits
-from cluster.requests.leases cimport Leases
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
-from cluster.requests.roster cimport Roster
-from cluster.requests.wire cimport Frame
 from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint8_t, uint32_t, uint64_t

@@ -16,14 +16,15 @@ Sources: DeCandia et al., "Dynamo", 2007, section 4.5.
 from collections import deque
 from functools import partial
 
-from cluster.errors import StoreError
-from cluster.requests.leases cimport ANYBODY
-from cluster.requests.request cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS, Sink
-from cluster.requests.tally cimport Tally
-from cluster.requests.wire cimport (
+from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
+from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, BESIDE, BUNDLE, HINT, HINTED, INSISTS, OUTCOME, SOLE, SUPERSEDED, TOMBSTONE, WRITE,
     Frame, Header, complaint_in, make_frame, version_frame, zero,
 )
+from cluster.errors import StoreError
+from cluster.leases.leases cimport ANYBODY
+from cluster.quorum.tally cimport Tally
+from cluster.requests.request cimport Sink
 from cluster.storage.replica cimport COLD, OLDER, TAKEN
 from cluster.versions.row cimport Row
 from cluster.versions.version cimport Version

@@ -5,8 +5,8 @@ SET looks at it. A node without others keeps what KV.CONSISTENCY chose in one of
 meets every level that it allows, but clients may say the same things to it as to a cluster.
 """
 
+from cluster.bus.wire import STRICT
 from cluster.quorum import levels
-from cluster.requests.wire import STRICT
 
 
 class Consistency:

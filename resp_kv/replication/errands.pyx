@@ -11,9 +11,10 @@ from functools import partial
 
 from cluster.atomic.execution import MOVED_ON
 from cluster.atomic.serial import Serial
+from cluster.bus.results cimport DECLINED, MOVED, SUCCESS
+from cluster.bus.roster cimport Roster
 from cluster.quorum.levels import LOCAL
-from cluster.requests.request cimport DECLINED, MOVED, SUCCESS, Request
-from cluster.requests.roster cimport Roster
+from cluster.requests.request cimport Request
 from cluster.storage.shared cimport Shared
 from resp_kv.replication.job import NOBODY
 from resp_kv.resp.encoding cimport encoded_reply, is_reply

@@ -18,7 +18,7 @@ moment may take it with them.
 
 from collections import OrderedDict
 
-from cluster.requests.wire import BadFrame, frame_of
+from cluster.bus.wire import BadFrame, frame_of
 from resp_kv.errors import CommandError
 from resp_kv.replication.blocking import UNDOING, undoing
 from resp_kv.replication.gathered import Gathered

@@ -3,12 +3,12 @@
 import logging
 
 from cluster.atomic.execution cimport Levels
+from cluster.bus.wire import BadFrame
+from cluster.bus.wire cimport RESP3, STRICT
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys import slot_of
 from cluster.placement.keys cimport PREFIX_BYTES, stored_key
 from cluster.quorum import levels
-from cluster.requests.wire import BadFrame
-from cluster.requests.wire cimport RESP3, STRICT
 from libc.stdint cimport int64_t
 from resp_kv.commands.connections.transactions import selected
 from resp_kv.commands.scripts.eval import scripts_of

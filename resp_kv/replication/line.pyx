@@ -12,11 +12,12 @@ Nobody here knows a socket: when the ticket at the head of the line is done its 
 import logging
 
 cimport cython
+from cluster.bus.results cimport SUCCESS
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, encode_key, unit_of
-from cluster.requests.request cimport OTHER_TYPE, SUCCESS, lend
+from cluster.requests.request cimport OTHER_TYPE, lend
 from cluster.storage.keyspace cimport Keyspace
-from cluster.storage.shared cimport Shared
 from cluster.storage.limits cimport check_pair
+from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.head cimport is_head, is_spread
 from cluster.versions.row cimport Row

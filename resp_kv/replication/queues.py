@@ -25,9 +25,9 @@ from collections import OrderedDict, deque
 from contextlib import suppress
 from functools import partial
 
+from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
 from cluster.placement.keys import is_sound
-from cluster.requests.wire import BadFrame
 from resp_kv.replication.blocking import GROUP, TOGETHER
 
 SILENT_MS = 200

@@ -14,9 +14,9 @@ Configuration, other nodes' clients, SHUTDOWN and the like are only for clients 
 and FLUSHDB reach all nodes as frames of their own.
 """
 
+from cluster.bus.wire import BadFrame
 from cluster.placement.databases import is_whole
 from cluster.quorum.levels import TEXTS
-from cluster.requests.wire import BadFrame
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.messages.observers import SCRIPTS
 from resp_kv.replication.places import WALKS

@@ -8,8 +8,8 @@ that those who wait take little time from those who work.
 
 from collections import OrderedDict, deque
 
+from cluster.bus.wire import BadFrame, frame_of
 from cluster.placement.keys import is_sound
-from cluster.requests.wire import BadFrame, frame_of
 from resp_kv.errors import CommandError
 from resp_kv.replication.blocking import MOVING, patience_ms
 from resp_kv.replication.escrow import Escrow

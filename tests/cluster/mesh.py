@@ -7,12 +7,12 @@
 
 import random
 
+from cluster.bus.wire import STRICT
 from cluster.environment import Environment
 from cluster.node import ClusterNode, Options
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import QUORUM
 from cluster.requests.request import Sink
-from cluster.requests.wire import STRICT
 from cluster.versions.hlc import Clock
 from engine import Engine
 from engine import Options as EngineOptions

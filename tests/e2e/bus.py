@@ -10,7 +10,7 @@ import json
 import socket
 import time
 
-from cluster.requests.wire import frame_of, split_frame
+from cluster.bus.wire import frame_of, split_frame
 from resp_kv.shell.cluster.handshake import Greeting, Identity
 from tests.e2e.two_servers import TIMEOUT_S
 

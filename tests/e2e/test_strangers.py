@@ -9,10 +9,10 @@ from dataclasses import replace
 import pytest
 import redis
 
+from cluster.bus.wire import frame_of
 from cluster.members.gossip_format import encode_document
 from cluster.placement.document import Member, found, from_json
 from cluster.placement.keys import stored_key
-from cluster.requests.wire import frame_of
 from tests.e2e.bus import Caller
 from tests.e2e.cluster import SECRET, Cluster
 from tests.e2e.server import Node, eventually, read_to_end

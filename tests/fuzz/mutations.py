@@ -2,7 +2,7 @@
 
 import random
 
-from cluster.requests.wire import frame_of, split_frame
+from cluster.bus.wire import frame_of, split_frame
 
 BITS = {"request": 64, "sent_hlc": 64, "hlc": 64, "actor": 64, "deadline_ms": 64, "annotation": 64,
         "timeout_ms": 32, "level": 16, "member": 16, "flags": 8, "status": 8}

@@ -9,8 +9,8 @@ import time
 
 import pytest
 
+from cluster.bus.wire import BadFrame, split_frame
 from cluster.placement.keys import stored_key
-from cluster.requests.wire import BadFrame, split_frame
 from tests.cluster import nodes as rig
 from tests.fuzz.mutations import Mutator
 

@@ -17,7 +17,7 @@ import time
 
 import pytest
 
-from cluster.requests.wire import BadFrame, split_frame
+from cluster.bus.wire import BadFrame, split_frame
 from tests.e2e.bus import Caller
 from tests.e2e.cluster import SECRET, Cluster
 from tests.e2e.server import eventually

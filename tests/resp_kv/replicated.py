@@ -8,7 +8,7 @@ The network and the clocks are those of tests/cluster/nodes.py: one queue, `hold
 import hiredis
 import pytest
 
-from cluster.requests.wire import split_frame
+from cluster.bus.wire import split_frame
 from resp_kv.dispatch.connection import Connection
 from resp_kv.node.host import Timer
 from resp_kv.replication.batches import depart

@@ -32,10 +32,7 @@
 from functools import partial
 
 from cluster.atomic.view import KeyspaceView
-from cluster.quorum.plan import Plan
-from cluster.repair.format import EQUAL, ROOT
-from cluster.repair.part import Part
-from cluster.requests.wire import (
+from cluster.bus.wire import (
     BESIDE,
     HINTED,
     NOTHING,
@@ -45,6 +42,9 @@ from cluster.requests.wire import (
     split_frame,
     split_versions,
 )
+from cluster.quorum.plan import Plan
+from cluster.repair.format import EQUAL, ROOT
+from cluster.repair.part import Part
 from cluster.versions.parcels import packed, unpacked
 from tests.sim.elements.canaries import KEYSPACES
 

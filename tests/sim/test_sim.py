@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from cluster.requests import roster
+from cluster.bus import roster
 from tests.sim.named import SCENARIOS
 from tests.sim.run import digest_of, failure_of, options_of_seed, run_many
 from tests.sim.scenario import draw_options, fast_clock

@@ -6,7 +6,7 @@ Two runs with one seed must give the same hash: each frame with all its bytes, e
 from collections import deque
 from hashlib import blake2b
 
-from cluster.requests.wire import split_frame
+from cluster.bus.wire import split_frame
 from tests.sim.clock import EPOCH_MS
 
 LINES_KEPT = 400_000

@@ -12,9 +12,9 @@ A key that expires is changed by nobody. So the node looks up the deadline of wh
 
 from struct import pack, unpack_from
 
+from cluster.bus.wire import BadFrame
 from cluster.placement.keys import named_in, stored_key
 from cluster.requests.request import Sink
-from cluster.requests.wire import BadFrame
 from cluster.storage.replica import EVERYTHING
 from cluster.versions.state import live
 from resp_kv.messages.channels import CACHED_KIND

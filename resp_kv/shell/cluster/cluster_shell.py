@@ -13,6 +13,7 @@ import logging
 import os
 import random
 
+from cluster.bus.wire import BadFrame, frame_of
 from cluster.members.detector import HEARTBEATS
 from cluster.members.founding import Settings
 from cluster.members.gossip_format import BadGossip
@@ -23,7 +24,6 @@ from cluster.placement.databases import shown, whole_in
 from cluster.placement.document import Member, from_json
 from cluster.quorum import levels
 from cluster.repair.anti_entropy import Options as RepairOptions
-from cluster.requests.wire import BadFrame, frame_of
 from cluster.topology.format import decode_answer
 from cluster.topology.voter import FILE as VOTES_FILE
 from resp_kv.commands.scripts.shelf import shelf_of

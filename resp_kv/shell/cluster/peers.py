@@ -23,7 +23,7 @@ import socket
 import time
 from collections import Counter
 
-from cluster.requests.wire import BadFrame, frame_of
+from cluster.bus.wire import BadFrame, frame_of
 from resp_kv.shell.cluster.handshake import BadGreeting, Greeting, Identity, Refusal
 from resp_kv.shell.host import is_loopback
 

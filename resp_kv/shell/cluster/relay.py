@@ -13,7 +13,7 @@ that were dropped are told anew, all of them.
 
 from functools import partial
 
-from cluster.requests.wire import BadFrame, frame_of
+from cluster.bus.wire import BadFrame, frame_of
 from resp_kv.commands.portions import portions
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.messages.channels import (

@@ -1,5 +1,5 @@
+from cluster.bus.wire cimport Frame
 from cluster.requests.coordinator cimport Coordinator
-from cluster.requests.wire cimport Frame
 from libc.stdint cimport uint64_t
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.shell.sockets.stream cimport Stream

@@ -7,14 +7,14 @@ stands in the way of a request.
 Until the handshake (peers.py) is done only its frames are taken, and few bytes of them.
 """
 
-from cluster.requests.wire cimport (
+from cluster.bus.wire cimport (
     CONSULT, CONSULTED, FRAME_BYTES_MAX, GOSSIP, READ, VERSION, take_frame,
 )
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
 
-from cluster.requests.wire import BadFrame
+from cluster.bus.wire import BadFrame
 
 
 cdef class Link:

@@ -19,8 +19,8 @@ from resp_kv.shell.sockets.epoll cimport (
 from resp_kv.shell.sockets.stream cimport BROKEN, NOTHING_YET, SOME_LEFT, Stream
 from resp_kv.shell.sockets.tls cimport secured
 
+from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
-from cluster.requests.wire import BadFrame
 from resp_kv.replication.batches import depart
 
 log = logging.getLogger("resp_kv.links")

@@ -66,7 +66,7 @@ class Background:
 
     def sync_soon(self, all_wait=False):
         """Make everything committed so far durable; requests during an fsync share the next one. At the
-        end of the server it syncs by itself. `all_wait`: no reply can leave before, so it may be done at once."""
+        end of the server it syncs by itself. `all_wait`: no reply leaves before, so it may block."""
         if self.stopping:
             return
         if self.sync_running:

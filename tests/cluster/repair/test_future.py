@@ -2,9 +2,9 @@
 
 import pytest
 
+from cluster.bus.wire import frame_of
 from cluster.placement.keys import stored_key
 from cluster.repair.format import PUSH, QUESTION, Message
-from cluster.requests.wire import frame_of
 from cluster.versions.parcels import packed
 from cluster.versions.state import winner
 from cluster.versions.version import Version

@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+from cluster.bus.wire import frame_of, split_frame
 from cluster.repair.format import (
     ANSWER,
     ANSWERS,
@@ -24,7 +25,6 @@ from cluster.repair.format import (
     encode_slots,
     encode_stopped,
 )
-from cluster.requests.wire import frame_of, split_frame
 from cluster.versions.parcels import packed
 from cluster.versions.version import Version
 from tests.cluster.repair_rig import EPOCH_MS, Cluster

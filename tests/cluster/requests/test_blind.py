@@ -3,8 +3,8 @@
 import pytest
 
 from cluster.quorum.levels import ALL
+from tests.cluster.leases.test_leases import asked, with_holder
 from tests.cluster.nodes import Nodes, increment
-from tests.cluster.requests.test_leases import asked, with_holder
 
 
 @pytest.fixture

@@ -4,10 +4,10 @@ import struct
 
 import pytest
 
+from cluster.bus.wire import BadFrame, frame_of
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import QUORUM
 from cluster.requests.request import Sink
-from cluster.requests.wire import BadFrame, frame_of
 from tests.cluster.nodes import Nodes, increment
 
 

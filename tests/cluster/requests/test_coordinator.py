@@ -3,11 +3,11 @@
 import pytest
 
 from cluster import environment
+from cluster.bus.wire import frame_of
 from cluster.placement.keys import stored_key
 from cluster.quorum import levels
 from cluster.quorum.levels import BadLevel
 from cluster.quorum.plan import Plan
-from cluster.requests.wire import frame_of
 from cluster.versions.version import Version
 from tests.cluster.nodes import START_MS, Asked, Nodes
 

@@ -2,11 +2,11 @@
 
 import pytest
 
+from cluster.bus.wire import frame_of
 from cluster.placement.assignment import AT_REST, FILLED, FILLING, Assignment
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import ALL
 from cluster.quorum.plan import Plan
-from cluster.requests.wire import frame_of
 from cluster.versions.version import Version
 from tests.cluster.nodes import START_MS, Asked, Nodes
 from tests.cluster.topology import changed

@@ -2,8 +2,8 @@
 
 import pytest
 
+from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.placement.keys import hint_key, stored_key
-from cluster.requests.wire import BadFrame, frame_of, split_frame
 from cluster.versions.state import EMPTY, State, put, to_record
 from tests.cluster.nodes import START_MS, Nodes
 

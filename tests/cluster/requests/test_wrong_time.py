@@ -2,9 +2,9 @@
 
 import pytest
 
+from cluster.bus.wire import frame_of
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import ALL
-from cluster.requests.wire import frame_of
 from engine.entries.record import Record
 from tests.cluster.nodes import START_MS, Nodes, increment
 

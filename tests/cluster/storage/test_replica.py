@@ -5,8 +5,8 @@ from random import Random
 
 import pytest
 
+from cluster.bus.wire import frame_of, split_frame
 from cluster.placement.keys import stored_key
-from cluster.requests.wire import frame_of, split_frame
 from cluster.versions.state import State, annotate, blind, count_on, merge, put, to_record, winner
 from tests.cluster.nodes import START_MS, Nodes
 

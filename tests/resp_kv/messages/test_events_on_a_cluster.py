@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.requests.wire import split_frame
+from cluster.bus.wire import split_frame
 from resp_kv.messages.channels import PATTERN
 from resp_kv.shell.cluster.relay import Relay
 from tests.resp_kv.replicated import nodes

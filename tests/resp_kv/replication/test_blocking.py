@@ -4,8 +4,8 @@ import random
 
 import pytest
 
+from cluster.bus.wire import BadFrame
 from cluster.placement.keys import stored_key
-from cluster.requests.wire import BadFrame
 from resp_kv.replication import queues
 from tests.resp_kv.replicated import Replicated, nodes, parsed
 from tests.resp_kv.rig import ReplyError

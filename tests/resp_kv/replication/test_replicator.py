@@ -5,9 +5,9 @@ from types import SimpleNamespace
 
 import pytest
 
+from cluster.bus.wire import frame_of
 from cluster.errors import StoreError
 from cluster.placement.keys import slot_of, stored_key
-from cluster.requests.wire import frame_of
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
 from resp_kv.replication.gathered import Gathered, joined

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.requests.wire import split_frame
+from cluster.bus.wire import split_frame
 from resp_kv.commands.scripts.shelf import DELETED_MAX, Shelf
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import Channels

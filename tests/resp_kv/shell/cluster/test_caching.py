@@ -4,8 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
+from cluster.bus.wire import BadFrame, split_frame
 from cluster.placement.keys import stored_key
-from cluster.requests.wire import BadFrame, split_frame
 from cluster.storage.replica import EVERYTHING
 from resp_kv.messages.channels import Channels
 from resp_kv.messages.tracking import Tracker, Tracking

@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from cluster.requests.wire import BadFrame, frame_of, split_frame
+from cluster.bus.wire import BadFrame, frame_of, split_frame
 from resp_kv.shell.cluster.handshake import Greeting
 from resp_kv.shell.cluster.peers import (
     COMPLAINTS_MAX,

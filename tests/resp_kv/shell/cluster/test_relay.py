@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.requests.wire import BadFrame, split_frame
+from cluster.bus.wire import BadFrame, split_frame
 from resp_kv.commands.messages.pubsub import confirmed
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import PATTERN, PLAIN, SHARD, Channels

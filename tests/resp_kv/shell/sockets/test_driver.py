@@ -10,7 +10,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.requests.wire import frame_of
+from cluster.bus.wire import frame_of
 from resp_kv.shell.sockets.busy import serve_while_busy
 from resp_kv.shell.sockets.driver import Driver
 from resp_kv.shell.sockets.link import Link

@@ -5,7 +5,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.requests.wire import BadFrame, frame_of, split_frame
+from cluster.bus.wire import BadFrame, frame_of, split_frame
 
 NUMBERS = {"request": 64, "sent_hlc": 64, "hlc": 64, "actor": 64, "deadline_ms": 64, "annotation": 64,
            "timeout_ms": 32, "since": 32, "level": 16, "member": 16, "flags": 8, "status": 8}

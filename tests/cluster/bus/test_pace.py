@@ -1,6 +1,6 @@
 """Background work: all that an idle node can do, what clients leave, a share of their requests at least."""
 
-from cluster.requests.pace import BUSY, FULL, LEAST, SHARE, Pace
+from cluster.bus.pace import BUSY, FULL, LEAST, SHARE, Pace
 
 
 def done_in(pace, seconds, requests_a_second, size=1):

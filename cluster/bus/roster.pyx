@@ -4,7 +4,7 @@ Nothing is sent from here and nothing waits. The failure detector and the connec
 topology document who holds what; silence.pyx knows who owes an answer.
 """
 
-from cluster.requests.wire cimport STRICT
+from cluster.bus.wire cimport STRICT
 from cpython.bytes cimport PyBytes_AS_STRING
 
 from cluster.quorum import levels

@@ -1,9 +1,9 @@
+from cluster.bus.roster cimport Roster
+from cluster.bus.silence cimport MEMBERS_MAX
+from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
+from cluster.leases.marks cimport Marks
 from cluster.quorum.plan cimport HOLDERS_MAX, Plan
-from cluster.requests.marks cimport Marks
-from cluster.requests.roster cimport Roster
-from cluster.requests.silence cimport MEMBERS_MAX
-from cluster.requests.wire cimport Frame
 from cluster.storage.replica cimport Replica
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 

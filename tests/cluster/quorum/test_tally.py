@@ -5,7 +5,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from cluster.quorum.need import Need
-from cluster.requests.tally import Tally
+from cluster.quorum.tally import Tally
 
 REPLICAS = 5
 EVENTS = "ask", "take", "refuse", "lose"

@@ -1,8 +1,8 @@
+from cluster.bus.defaults cimport Defaults
+from cluster.bus.silence cimport MEMBERS_MAX, Silence
 from cluster.environment cimport Environment
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport Plan
-from cluster.requests.defaults cimport Defaults
-from cluster.requests.silence cimport MEMBERS_MAX, Silence
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 

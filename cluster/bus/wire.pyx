@@ -15,8 +15,8 @@ whole but cannot mean anything, such as a key in a slot that is not its own (`ch
 before anything is done with it, since a peer may be broken.
 """
 
+from cluster.bus.results cimport OVERTAKEN, PAIRED, SUCCESS
 from cluster.placement.keys cimport SLOTS, is_stored_key
-from cluster.requests.request cimport OVERTAKEN, PAIRED, SUCCESS
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport check_record
 from cluster.versions.version cimport Version, version_from

@@ -34,9 +34,9 @@ Not promised while a partition moves. Levels that meet no majority know nothing 
 Sources: Gray and Cheriton, "Leases", 1989; Moraru et al., "Paxos Quorum Leases", 2014.
 """
 
+from cluster.bus.wire cimport GRANTED, LEASE, SHARED, Header, make_frame, zero
+from cluster.leases.marks cimport BEATS_MAX, beat_of
 from cluster.quorum.need cimport bits
-from cluster.requests.marks cimport BEATS_MAX, beat_of
-from cluster.requests.wire cimport GRANTED, LEASE, SHARED, Header, make_frame, zero
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdlib cimport calloc, free

@@ -1,0 +1,1 @@
+"""What travels between nodes, who can be asked now, and how fast."""

@@ -1,0 +1,1 @@
+"""Who may answer reads alone, and of which keys."""

@@ -314,9 +314,13 @@ cdef class Execution:
         if bytes_in(changes) > BUNDLE_BYTES_MAX:
             self.end(TOO_LARGE)
             return
-        if read_ms <= LEASE_MS < self.coordinator.env.steady_ms() - self.began_ms and not self.is_serial:
+        cdef uint64_t took_ms = self.coordinator.env.steady_ms() - self.began_ms
+        if read_ms <= LEASE_MS < took_ms and not self.is_serial:
             self.began_ms = self.coordinator.env.steady_ms()
             Renewal(self, self.levels.flags | SOLE, partial(self.write_in_time, changes)).start()
+        elif 2 * (took_ms - read_ms) > self.levels.write_timeout_ms and not self.is_serial:
+            # Time-outs count from the start of their turn, and the run has used this one up.
+            self.coordinator.env.call_later(0, partial(self.write_in_time, changes, True))
         else:
             self.write_in_time(changes, True)
 

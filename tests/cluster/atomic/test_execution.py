@@ -260,6 +260,21 @@ def test_a_long_run_writes_only_if_nobody_else_has(nodes, is_replaced):
     assert nodes.command(0, increment(b"a"), b"a") == [(b"3", None)]
 
 
+def test_a_long_run_leaves_its_write_the_whole_time_out(nodes):
+    def slow(view):
+        reply = increment(b"a")(view)
+        nodes[0].steady_ms = lambda: ends_ms
+        nodes.hold(0, 1)
+        nodes.hold(0, 2)
+        return reply
+
+    ends_ms = nodes[0].monotonic_ms + 2500
+    ended = nodes.command(0, slow, b"a")
+    nodes.pass_ms(2500)
+    nodes.let_go()
+    assert ended == [(b"1", None)]
+
+
 def test_an_error_inside_lets_the_lock_go(nodes):
     def fail(view):
         view.state(stored_key(0, b"a"))

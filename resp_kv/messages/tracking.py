@@ -43,9 +43,11 @@ class Tracking:
         self.changes = {}                # client -> {prefix: {key: None}}, until the end of the batch
 
     def leave(self, client):
-        """It is not told any more. (What it has read is forgotten when it changes.)"""
+        """It is not told any more. (What it has read is forgotten when it changes, or nobody is left.)"""
         self.trackers.pop(client, None)
         self.changes.pop(client, None)
+        if not self.trackers:
+            self.readers.clear()
 
     def read(self, client, keys):
         for key in keys:

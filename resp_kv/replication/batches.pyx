@@ -40,7 +40,7 @@ cdef class Batch(Claim):
     cdef list jobs
     cdef Py_ssize_t commands, bytes, slow
     cdef list apart                    # [(reply, error), ...] where they have to go one by one
-    cdef bint has_ended
+    cdef bint has_ended, is_endless
 
     def __init__(self, line, run, unit):
         self.line, self.run, self.unit = line, run, unit
@@ -81,17 +81,25 @@ cdef class Batch(Claim):
     def end(self, reply, error=None):
         """The encoded reply, or what went wrong with all of them."""
         if len(self.jobs) > 1 and concerns_one(reply, error):
-            self.apart = []
-            send(self.run, self.jobs[0], self.one_done)
+            self.apart, self.is_endless = [], TOO_LONG in (error or reply.decode(errors="replace"))
+            self.send_next()
         elif error is None and len(self.jobs) > 1 and reply.startswith(b"*"):
             self.answer(elements_of(reply))
         else:
             self.settle([(reply, error)] * len(self.tickets))
 
+    def send_next(self):
+        """By itself. No script goes again after one had to be ended: it would stop its node once more."""
+        job = self.jobs[len(self.apart)]
+        if self.is_endless and any([row.name in SCRIPTS for row, _ in job.commands()]):
+            self.one_done(None, TOO_LONG)
+        else:
+            send(self.run, job, self.one_done)
+
     def one_done(self, reply, error=None):
         self.apart.append((reply, error))
         if len(self.apart) < len(self.jobs):
-            send(self.run, self.jobs[len(self.apart)], self.one_done)
+            self.send_next()
         else:
             self.settle(self.apart)
 
@@ -161,14 +169,13 @@ cdef class Convoy:
 
 cdef bint concerns_one(reply, error) except -1:
     """Whether nothing was done since one of the commands could not be: the others are to go without it.
-    (What another node says of them all is a reply.) An endless script would stop its node once more."""
+    (What another node says of them all is a reply.)"""
     if error is None:
         if not reply.startswith(b"-"):
             return False
         error = reply.decode(errors="replace").rstrip()
         error = error[1:]
-    return error.endswith(("nothing was done", "nothing was stored")) and not (
-        may_pass(error) or error == TOO_LONG)
+    return error.endswith(("nothing was done", "nothing was stored")) and not may_pass(error)
 
 
 cdef int send(run, job, then) except -1:

@@ -36,7 +36,8 @@ def trackinginfo(client, args):
     tracker = tracker_of(client)
     if tracker is None:
         return {"flags": SetOf(["off"]), "redirect": -1, "prefixes": []}
-    return {"flags": flags_of(tracker), "redirect": tracker.redirect, "prefixes": list(tracker.prefixes)}
+    prefixes = list(tracker.prefixes) or [b""] * tracker.broadcast
+    return {"flags": flags_of(tracker), "redirect": tracker.redirect, "prefixes": prefixes}
 
 
 def flags_of(tracker):

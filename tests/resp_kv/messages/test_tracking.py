@@ -130,3 +130,15 @@ def test_a_key_that_a_script_only_names_is_not_remembered(rig):
     rig.run("CLIENT", "TRACKING", "on")
     rig.run("EVAL_RO", "return redis.call('get', KEYS[1])", "2", "read", "named")
     assert list(rig.node.observers.tracking.readers) == [b"read"]
+
+
+def test_a_broadcast_of_all_keys_has_the_empty_prefix(rig):
+    rig.run("CLIENT", "TRACKING", "on", "BCAST")
+    assert rig.run("CLIENT", "TRACKINGINFO")[-1] == [b""]
+
+
+def test_nothing_is_remembered_for_nobody(rig):
+    rig.run("CLIENT", "TRACKING", "on")
+    rig.run("GET", "k")
+    rig.run("CLIENT", "TRACKING", "off")
+    assert not rig.node.observers.tracking.readers

@@ -61,10 +61,10 @@ def test_what_it_publishes_to_its_own_client_comes_behind_its_reply(nodes):  # n
 
 def test_an_endless_one_in_a_pipeline_runs_once(nodes, caplog):  # noqa: F811
     client = nodes.clients[0]
-    client.pipeline("CONFIG SET busy-reply-threshold 1", "KV.CONSISTENCY TIMEOUT 1")
+    client.pipeline("CONFIG SET busy-reply-threshold 1", "KV.CONSISTENCY TIMEOUT 200")
     sha = client.run("SCRIPT", "LOAD", "redis.log(redis.LOG_WARNING, 'begun') while true do end").decode()
-    assert all("nothing was done" in str(reply) for reply in client.pipeline("INCR a", f"EVALSHA {sha} 1 a"))
-    assert caplog.messages.count("begun") == 1 and client.run("GET", "a") is None
+    count, error = client.pipeline("INCR a", f"EVALSHA {sha} 1 a")
+    assert count == 1 and "nothing was done" in str(error) and caplog.messages.count("begun") == 1
 
 
 def test_a_read_only_one_does_not_publish(nodes):  # noqa: F811

@@ -16,8 +16,10 @@ LEVELS = ("ONE", "QUORUM", "ALL")
 PIPELINES = (1, 16)
 # Commands that read before they write, on 10,000 keys: what applications do most.
 COMMANDS = ("incr|n:__rand_int__", "hset|h:__rand_int__|field|value", "hget|h:__rand_int__|field",
-            "sadd|s:__rand_int__|member", "zadd|z:__rand_int__|1|member", "lpush|l:__rand_int__|value",
-            "rpop|l:__rand_int__")
+            "sadd|s:__rand_int__|member", "zadd|z:__rand_int__|__rand_int__|member",
+            "lpush|l:__rand_int__|value", "rpop|l:__rand_int__")
+# The same where all clients want one key, which gets large.
+ON_ONE_KEY = ("incr|n", "hset|h|__rand_int__|value", "zadd|z|__rand_int__|__rand_int__", "lpush|l|value")
 CLIENTS, VALUE_BYTES = 50, 100
 
 
@@ -61,7 +63,8 @@ def groups():
             Case("redis", "set", pipeline, "generator"),
             Case("resp-kv", "set", pipeline, "generator", "QUORUM"),
             Case("resp-kv", "set", pipeline, "routed", "QUORUM")]
-    for words in COMMANDS:
-        found[f"{words.partition('|')[0].upper()} P=16, redis-benchmark, small"] = [
+    for words in COMMANDS + ON_ONE_KEY:
+        keys = "small" if words in COMMANDS else "one key"
+        found[f"{words.partition('|')[0].upper()} P=16, redis-benchmark, {keys}"] = [
             Case("redis", words, 16), Case("resp-kv", words, 16, "plain", "QUORUM")]
     return found

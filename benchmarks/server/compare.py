@@ -28,6 +28,7 @@ from benchmarks.server.servers import Server, free_port, redis, resp_kv
 from tests.e2e.certificates import make_certificates, tls_options
 
 DEEPER = 5                    # times as many requests when pipelined
+SHORTER = 5                   # times fewer of LRANGE, whose replies are long
 
 # name -> (redis-benchmark's test, pipeline, clients, bytes of a value)
 TESTS = {
@@ -36,6 +37,14 @@ TESTS = {
     "SET P=16": ("set", 16, 50, 100),
     "GET P=16": ("get", 16, 50, 100),
 }
+# The rest of what a plain redis-benchmark runs, as it runs them: one key each, and values of three bytes. It
+# would fill the list anew for each LRANGE, and has XADD only since 7.2, so these are spelled out.
+DEFAULT_TESTS = {
+    f"{name.upper()} P={pipeline}": (test, pipeline, 50, 3) for pipeline in (1, 16) for name, test in {
+        **{name: name for name in ("ping_inline", "ping_mbulk", "incr", "lpush", "rpush")},
+        **{f"lrange_{count}": ("lrange", "mylist", "0", str(count - 1)) for count in (100, 300, 500, 600)},
+        **{name: name for name in ("lpop", "rpop", "sadd", "hset", "spop", "zadd", "zpopmin", "mset")},
+        "xadd": ("xadd", "mystream", "*", "myfield", "xxx")}.items()}
 MORE_TESTS = {
     "INCR P=1": ("incr", 1, 50, 100),
     "INCR P=16": ("incr", 16, 50, 100),
@@ -80,7 +89,7 @@ class Sample:
 
 def main(arguments=None):
     options = parse(arguments)
-    tests = SMALL_TESTS if options.small else dict(TESTS, **MORE_TESTS) if options.more else TESTS
+    tests = SMALL_TESTS if options.small else TESTS | (MORE_TESTS if options.more else DEFAULT_TESTS)
     if options.only:
         tests = {name: test for name, test in tests.items() if options.only.lower() in name.lower()}
     with (contextlib.ExitStack() as stack,
@@ -91,6 +100,7 @@ def main(arguments=None):
         print("\n".join(f"{name:12} {text}" for name, text in about.items()), flush=True)
         for server in (ours, theirs):
             fill(server, options.keys, 100)
+            server.ask("RPUSH mylist" + " xxx" * 600)
             server.settle()
         samples = {name: {ours.name: [], theirs.name: []} for name in tests}
         for turn in range(options.rounds):
@@ -118,7 +128,7 @@ def parse(arguments):
     parser.add_argument("--requests", type=int, default=int(os.environ.get("N", 200_000)),
                         help="at P=1; five times as many at P=16")
     parser.add_argument("--keys", type=int, default=1_000_000)
-    parser.add_argument("--more", action="store_true", help="INCR, MSET, collections, other sizes")
+    parser.add_argument("--more", action="store_true", help="collections with random members, other sizes")
     parser.add_argument("--small", action="store_true", help="small collections and scripts instead")
     parser.add_argument("--tls", action="store_true", help="both with TLS")
     parser.add_argument("--only", help="tests whose name contains this")
@@ -134,6 +144,10 @@ def measure(server, test, options):
     kind, pipeline, clients, value_bytes = test
     requests = options.requests * (DEEPER if pipeline > 1 else 1)
     keys = options.keys if isinstance(kind, str) else SMALL_KEYS
+    if test in DEFAULT_TESTS.values():
+        keys = 0
+    if kind[0] == "lrange":
+        requests = options.requests // SHORTER
     before = server.cpu_seconds()
     result = run(server.measured_port, kind, requests, pipeline=pipeline, clients=clients,
                  value_bytes=value_bytes, keys=keys, certificates=server.certificates)

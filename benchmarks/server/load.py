@@ -26,7 +26,7 @@ def run(port, test, requests, *, pipeline, clients, value_bytes, keys, certifica
     command = ["redis-benchmark", "-p", str(port), "-n", str(requests),
                "-P", str(pipeline), "-c", str(clients), "-d", str(value_bytes)]
     own = () if isinstance(test, str) else test
-    command += ["-r", str(keys)] if own else ["-t", test, "-r", str(keys)]
+    command += ([] if own else ["-t", test]) + (["-r", str(keys)] if keys else [])
     if certificates is not None:
         command += ["--tls", "--cacert", f"{certificates}/ca.crt", "--cert", f"{certificates}/client.crt",
                     "--key", f"{certificates}/client.key"]

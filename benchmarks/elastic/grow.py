@@ -207,16 +207,19 @@ def grow_and_shrink(cluster, options):
         load.wait_until(QUIET_S)
     times = [("quiet", 0.0, QUIET_S)]
     records = options.keys + (CONNECTIONS * KEYS_EACH if load else 0)
+    all_moved = all_least = 0
     for title, kind, number in STEPS[:options.steps]:
         began, sent = time.monotonic(), cluster.repair_bytes()
         took = cluster.change(kind, number)
         moved = cluster.repair_bytes() - sent
         least = records * record_bytes() * COPIES / number
+        all_moved, all_least = all_moved + moved, all_least + least
         print(f"{title:12} {took:6.1f} s, {moved / 1e6:8.1f} MB sent, {moved / least:.2f} of the least; "
               f"shares within {cluster.unevenness():.1%}", flush=True)
         if load is not None:
             times.append((title, began - load.began, time.monotonic() - load.began))
             time.sleep(AFTER_S)
+    print(f"all steps    {all_moved / all_least:.2f} of the least bytes")
     if load is not None:
         judge(cluster, load, counting, times)
 

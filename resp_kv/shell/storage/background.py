@@ -118,8 +118,10 @@ class Background:
             future.add_done_callback(partial(self.step_ran, step, self.loop.time()))
 
     def threads_for(self, step):
-        """Compactions step back behind clients, but not while it is they that hold writers up."""
-        return self.urgent if step.kind == "flush" or self.engine.write_pressure() else self.compactors
+        """Compactions step back behind clients, and so does the flush that begins a drop; but not while they
+        hold writers up."""
+        is_awaited = step.kind == "flush" and not self.engine.dropping(b"", b"")
+        return self.urgent if is_awaited or self.engine.write_pressure() else self.compactors
 
     def all_is_seen(self):
         """(ms, hlc) of a node that is on its own: nobody else can have what a tombstone hides."""

@@ -19,6 +19,9 @@ class Offered:
     def __init__(self):
         self.asked = []
 
+    def dropping(self, start, end):
+        return False
+
     def take_step(self, now_ms, drop_below_hlc):
         self.asked.append((now_ms, drop_below_hlc))
 

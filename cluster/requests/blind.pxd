@@ -27,4 +27,3 @@ cdef class BlindWrites(Course):
     cdef bint is_newest_here(self, Request request) except -1
     cdef int go_on_paired(self, Request request, const Frame* frame) except -1
     cdef bint pairs(self, int member, object link, const Frame* frame) except -1
-    cdef bint ends_with_later(self, Request request) except -1

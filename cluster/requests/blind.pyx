@@ -26,6 +26,7 @@ from cluster.bus.wire cimport (
     FORWARD, OUTCOME, STRICT, TOMBSTONE, Header, complaint_in, make_frame, row_in, zero,
 )
 from cluster.errors import StoreError
+from cluster.requests.successors cimport end_with_successor, note_successor
 from cluster.requests.writes cimport may_restamp
 from cluster.storage.replica cimport TAKEN, Replica
 from cluster.storage.store cimport ABSENT, FOUND
@@ -58,22 +59,6 @@ cdef class RemoteSink(Sink):
         return 0
 
 
-cdef class Sinks(Sink):
-    """Of writes of one key that end as the last of them does; the earliest first."""
-
-    cdef list sinks
-
-    cdef int done(self, Request request) except -1:
-        cdef Sink sink
-        for sink in self.sinks:
-            sink.done(request)
-        return 0
-
-
-cdef list sinks_of(Request request):
-    return (<Sinks>request.sink).sinks if type(request.sink) is Sinks else [request.sink]
-
-
 cdef class BlindWrites(Course):
     """The course of those that another node coordinates; what is done here goes the course of `writes`."""
 
@@ -92,6 +77,7 @@ cdef class BlindWrites(Course):
         request = self.writes.make(plan, sink, level, timeout_ms)
         request.key, request.value = key, value
         request.deadline_ms, request.tombstone, request.flags = deadline_ms, tombstone, flags
+        note_successor(self.requests, request)
         if not self.clock.agreed:
             return self.requests.finish(request, NO_QUORUM, UNAGREED)
         self.writes.stamp(request)
@@ -108,8 +94,8 @@ cdef class BlindWrites(Course):
         header.flags = request.flags | (TOMBSTONE if request.tombstone else 0)
         request.course, request.target = self, member
         request.tally.need = request.plan.need(request.level, True)
-        request.was_newest = self.may_pair(request, member) and self.is_newest_here(request)
-        if request.was_newest:
+        request.was_newest = request.plan.mine >= 0 and self.is_newest_here(request)
+        if request.was_newest and self.may_pair(request, member):
             header.annotation, request.beat = request.plan.since, self.writes.leases.beat
         if not self.env.send(member, make_frame(
                 FORWARD, &header, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
@@ -153,8 +139,8 @@ cdef class BlindWrites(Course):
 
     cdef int overtaken(self, Request request, uint64_t newest_hlc) except -1:
         """The coordinator has something newer: stamp past it and send it again."""
-        if self.ends_with_later(request):
-            return 0
+        if request.successor is not None:
+            return end_with_successor(self.requests, request)
         if not may_restamp(request):
             return self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
         if not self.clock.believes(newest_hlc):
@@ -162,24 +148,6 @@ cdef class BlindWrites(Course):
         self.restamps += 1
         self.writes.stamp_past(request, newest_hlc)
         return self.forward(request, request.target)
-
-    cdef bint ends_with_later(self, Request request) except -1:
-        """Stamped again it could pass a later write of its key, maybe of the same pipeline. That one replaces
-        it anyway: so it counts as written just before, and ends as that one does."""
-        cdef Request later = request.later
-        cdef Sinks both
-        while later is not None and not (
-                later.course is self and later.key == request.key and later.level == request.level
-                and later.flags == request.flags and later.result == OPEN):
-            later = later.later
-        if later is None:
-            return False
-        both = Sinks.__new__(Sinks)
-        both.sinks = sinks_of(request)
-        both.sinks += sinks_of(later)
-        later.sink, request.sink, request.result = both, None, OVERTAKEN
-        self.requests.forget(request)
-        return True
 
     cdef bint reaches_enough(self, Request request) except -1:
         return request.plan.need(request.level, True).possible(0, self.roster.living(request.plan))
@@ -189,7 +157,7 @@ cdef class BlindWrites(Course):
     cdef bint may_pair(self, Request request, int member) except -1:
         """With `appendfsync always` the two would sync one after the other."""
         cdef Plan plan = request.plan
-        return (plan.mine >= 0 and plan.may_lease and not self.requests.defaults.wait_for_sync
+        return (plan.may_lease and not self.requests.defaults.wait_for_sync
                 and request.tally.need.met(plan.near & (1 << plan.mine | 1 << plan.position(member)))
                 and self.writes.has_newest_plan(request))
 

@@ -83,7 +83,7 @@ cdef class Requests:
         """Tell the sink, once."""
         if request.result != OPEN:
             return 0
-        request.result, request.text = result, text
+        request.result, request.text, request.successor = result, text, None
         if result == NO_QUORUM:
             self.no_quorums += 1
         elif result == TIMED_OUT:

@@ -11,6 +11,8 @@ cdef enum:
 
 
 cdef class Sink:
+    cdef readonly uint64_t write_id        # of a blind write, once it has begun
+    cdef public uint64_t follows_id        # that of its client's earlier write of the key, if under way
     cdef int done(self, Request request) except -1
     cdef int consulted(self, const char* value, Py_ssize_t size) except -1
     cdef int not_consulted(self) except -1
@@ -52,6 +54,8 @@ cdef class Request:
     cdef uint32_t had                      # replicas that have taken this stamp, and were asked once more
     cdef bint was_newest                   # with this stamp, at this node's replica, when it was forwarded
     cdef bint is_paired                    # and at the first replica, which has it: it is never stamped again
+    cdef bint is_counted                   # among the writes that are under way from here
+    cdef Request successor                 # its client's next blind write of the key
     cdef bint insists                      # replicas were told that somebody does not answer
     cdef uint64_t due_ms                   # when these are asked again; 0: not
     cdef list doubtful                     # answers from the future, [(position, Version)]: the last resort

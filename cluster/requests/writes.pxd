@@ -20,7 +20,7 @@ cdef class Writes(Course):
     cdef Commits commits
     cdef Leases leases
     cdef object unheard                    # requests that count when a lease is over
-    cdef uint64_t[PLACES] latest           # the number of the last request, by a hash of its keys
+    cdef int[PLACES] under_way             # how many writes are, by a hash of their keys
     cdef Environment env
     cdef Replica replica
     cdef Clock clock
@@ -36,7 +36,7 @@ cdef class Writes(Course):
     cdef bint has_newest_plan(self, Request request) except -1
     cdef int go_on_after(self, Request request, int first, const Frame* frame) except -1
     cdef int send_to_rest(self, Request request) except -1
-    cdef int note_latest(self, Request request) except -1
+    cdef int count(self, Request request, int change) except -1
     cdef bint is_under_way(self, const char* key) except -1
     cdef int receive_late(self, Request request, const Frame* frame) except -1
     cdef int apply_mine(self, Request request) except -1

@@ -25,6 +25,7 @@ from cluster.errors import StoreError
 from cluster.leases.leases cimport ANYBODY
 from cluster.quorum.tally cimport Tally
 from cluster.requests.request cimport Sink
+from cluster.requests.successors cimport end_with_successor
 from cluster.storage.replica cimport COLD, OLDER, TAKEN
 from cluster.versions.row cimport Row
 from cluster.versions.version cimport Version
@@ -135,21 +136,23 @@ cdef class Writes(Course):
         request.tally.begin()
         request.beat, request.due_ms, request.left_ms = self.leases.beat, 0, 0
         request.had = 0
-        self.note_latest(request)
+        if not request.is_counted and request.plan.partition >= 0:
+            self.count(request, 1)
         return self.send_to_rest(request)
 
-    cdef int note_latest(self, Request request) except -1:
-        cdef Version change
+    cdef int count(self, Request request, int change) except -1:
+        cdef Version version
+        request.is_counted = change > 0
         if request.changes is None:
-            self.latest[place_of(request.key)] = request.id
-        elif request.plan.partition >= 0:
-            for change in request.changes:
-                self.latest[place_of(change.key)] = request.id
+            self.under_way[place_of(request.key)] += change
+            return 0
+        for version in request.changes:
+            self.under_way[place_of(version.key)] += change
         return 0
 
     cdef bint is_under_way(self, const char* key) except -1:
         """Whether a write of a stored key may still be on its way from here to a replica."""
-        return self.requests.find(self.latest[place_of(key)]) is not None
+        return self.under_way[place_of(key)] != 0
 
     cdef bint has_newest_plan(self, Request request) except -1:
         """This node's own replica takes no write by an older one, as no other replica does: it may have been
@@ -206,7 +209,7 @@ cdef class Writes(Course):
             if answer == OLDER and request.was_newest:
                 answer = TAKEN
             while (answer == OLDER and request.rounds < ROUNDS_MAX and restampable(request)
-                   and self.clock.believes(self.replica.newest_hlc)):
+                   and request.successor is None and self.clock.believes(self.replica.newest_hlc)):
                 self.stamp_past(request, self.replica.newest_hlc)
                 answer = self.apply_changes(request)
             if answer == COLD and not request.cold:
@@ -344,6 +347,8 @@ cdef class Writes(Course):
             return self.ask_later(request) if tally.bound and not request.due_ms else 0
         if tally.fenced and request.level != SERIAL:
             return self.requests.outrun(request)
+        if tally.older and request.successor is not None:
+            return end_with_successor(self.requests, request)
         if tally.older and may_restamp(request) and restampable(request):
             self.restamps += 1
             self.stamp_past(request, request.newest_hlc)
@@ -496,6 +501,8 @@ cdef class Writes(Course):
         """Keep it for each replica that has not got it, if anybody has."""
         cdef uint32_t missed
         cdef int i
+        if request.is_counted:
+            self.count(request, -1)
         if request.plan.partition < 0 or not request.tally.acks | request.tally.beside:
             return 0
         missed = request.tally.missing(request.plan.everywhere)

@@ -317,6 +317,7 @@ cdef class Line:
                 self.busy[key] = uses + READ_USE
             elif ticket.use == WRITE_USE and WRITE_USE <= uses < SOLE_USE:
                 self.busy[key] = uses + WRITE_USE
+                ticket.follows_id = last_write_of(self.replies, key)
             else:
                 return 0
         ticket.keys = key
@@ -379,3 +380,11 @@ cdef inline bytes stored_bytes(int database, const char* key, Py_ssize_t key_byt
     encode_key(<unsigned char*>PyBytes_AS_STRING(stored), database, <const unsigned char*>key,
                <uint32_t>key_bytes)
     return stored
+
+
+cdef uint64_t last_write_of(Replies replies, bytes stored) except? 0:
+    """The number of its request."""
+    for reply in reversed(replies.owed):
+        if type(reply) is Ticket and (<Ticket>reply).use == WRITE_USE and (<Ticket>reply).keys == stored:
+            return (<Ticket>reply).write_id
+    return 0

@@ -219,8 +219,10 @@ class Nodes:
     # -- requests -----------------------------------------------------------------------------
 
     def write(self, number, key, value=b"", *, tombstone=False, level=QUORUM, timeout_ms=2000,
-              deadline_ms=0, run=True):
+              deadline_ms=0, run=True, behind=None):
+        """`behind`: an earlier write of the key in the same pipeline."""
         asked = Asked()
+        asked.follows_id = behind.write_id if behind else 0
         self.nodes[number].coordinator.write(stored_key(0, key), value, deadline_ms, tombstone, level,
                                              timeout_ms, 0, asked)
         return self.after(asked, run)

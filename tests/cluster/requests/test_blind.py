@@ -1,5 +1,7 @@
 """A blind write at a replica that is not the first: the two write as a pair."""
 
+from random import Random
+
 import pytest
 
 from cluster.quorum.levels import ALL
@@ -22,11 +24,11 @@ def deliver(nodes, source, target, link=None):
     nodes[target].end_turn()
 
 
-def begin(nodes, number, value):
+def begin(nodes, number, value, behind=None):
     """A write of key a, a millisecond after the one before."""
     for node in nodes:
         node.clock.now_ms += 1
-    return nodes.write(number, b"a", value, run=False)
+    return nodes.write(number, b"a", value, run=False, behind=behind)
 
 
 def test_it_takes_four_frames_and_the_first_replica_has_it_first(nodes):
@@ -64,11 +66,37 @@ def test_it_does_not_overtake_a_pipeline_at_the_first_replica(nodes):
     assert all(write.succeeded for write in writes)
 
 
-def test_a_pipeline_keeps_its_order_when_its_beginning_is_overtaken(nodes):
-    writes = [begin(nodes, number, value) for number, value in (
-        (1, b"one"), (1, b"two"), (0, b"between"), (1, b"three"))]
-    assert nodes.run().values(b"a") == [b"three"] * 3
-    assert all(write.succeeded for write in writes) and not nodes[1].coordinator.requests.under_way
+def test_nor_does_it_when_it_was_overtaken_first(nodes):
+    with_holder(nodes, b"a")
+    begin(nodes, 1, b"50")
+    begin(nodes, 0, b"10")
+    for step in (1, 0), (0, 1, "answer"), (1, 0):
+        deliver(nodes, *step)
+    counted = nodes.command(0, increment(b"a"), b"a", go=False)
+    deliver(nodes, 0, 1, "answer")
+    deliver(nodes, 1, 2)
+    assert nodes.run().values(b"a") == [b"51"] * 3 and counted == [(b"51", None)]
+
+
+def test_pipelines_keep_their_order_however_frames_and_hedges_come(nodes):
+    for seed in range(600):
+        random, last, values, writes = Random(seed), {}, {}, []
+        for step in range(40):
+            if not writes or (len(writes) < 5 and random.random() < 0.3):
+                number = random.randrange(3)
+                values[number] = b"%d.%d" % (seed, step)
+                last[number] = begin(nodes, number, values[number], last.get(number))
+                writes.append(last[number])
+            elif random.random() < 0.05:
+                for node in nodes:
+                    node.monotonic_ms += 25
+                    node.coordinator.tick(node.monotonic_ms)
+            elif nodes.queue:
+                deliver(nodes, *random.choice(nodes.queue)[:3])
+        [value] = set(nodes.run().values(b"a"))
+        assert value in values.values(), seed
+        assert all(write.succeeded and write.times == 1 for write in writes), seed
+        assert not any(node.coordinator.requests.under_way for node in nodes), seed
 
 
 def test_it_is_stamped_past_what_the_first_replica_has(nodes):

@@ -213,3 +213,12 @@ def test_plain_writes_wait_while_other_nodes_lag(nodes):
     traffic.slow_links = 0
     client.connection.resume()
     assert parsed(client.output()) == [b"OK", b"1"]
+
+
+def test_two_sets_of_a_key_keep_their_order_when_another_comes_between(nodes):
+    for number, value in (1, "one"), (0, "between"), (1, "two"):
+        for node in nodes:
+            node.clock.now_ms += 1
+        nodes.clients[number].send("SET", "a", value, go=False)
+    assert nodes.clients[1].output() == b"+OK\r\n+OK\r\n"
+    assert nodes.values(b"a") == [b"two"] * 3

@@ -17,6 +17,7 @@ import argparse
 import json
 import os
 import platform
+import re
 import sys
 import time
 from itertools import chain
@@ -45,10 +46,10 @@ class Sample:
 
 def main(arguments=None):
     options = parse(arguments)
-    chosen = {title: cases for title, cases in groups().items()
-              if not options.only or options.only.lower() in title.lower()}
+    chosen = {title: [case for case in cases if case.level in (None, options.level or case.level)]
+              for title, cases in groups().items() if re.search(options.only or "", title, re.I)}
     if not chosen:
-        sys.exit(f"no group's title contains {options.only!r}; there are: {', '.join(groups())}")
+        sys.exit(f"no group's title matches {options.only!r}; there are: {', '.join(groups())}")
     with Load(options.keys) as load, both(options.port, options.directives) as (ours, theirs):
         about = describe(options, ours, theirs)
         print("\n".join(f"{name:10} {text}" for name, text in about.items()), flush=True)
@@ -79,7 +80,8 @@ def parse(arguments):
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--port", type=int, default=7401,
                         help="the first of six; the bus of the nodes is 10000 above")
-    parser.add_argument("--only", help="groups whose title contains this, such as 'SET P=16'")
+    parser.add_argument("--only", help="groups whose title matches this, such as '^[SG]ET P=16'")
+    parser.add_argument("--level", help="this consistency level alone, such as QUORUM")
     parser.add_argument("--json", metavar="FILE", help="append one line with everything measured")
     parser.add_argument("directives", nargs="*", help="for resp-kv, after --: -- --directive value")
     return parser.parse_args(arguments)

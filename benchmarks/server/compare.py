@@ -16,6 +16,7 @@ import contextlib
 import json
 import os
 import platform
+import re
 import statistics
 import subprocess
 import sys
@@ -91,7 +92,7 @@ def main(arguments=None):
     options = parse(arguments)
     tests = SMALL_TESTS if options.small else TESTS | (MORE_TESTS if options.more else DEFAULT_TESTS)
     if options.only:
-        tests = {name: test for name, test in tests.items() if options.only.lower() in name.lower()}
+        tests = {name: test for name, test in tests.items() if re.search(options.only, name, re.I)}
     with (contextlib.ExitStack() as stack,
           Server("resp-kv", *with_tls(options, stack, resp_kv, *options.directives)) as ours,
           Server("redis", *with_tls(options, stack, redis, "--auto-aof-rewrite-percentage",
@@ -131,7 +132,7 @@ def parse(arguments):
     parser.add_argument("--more", action="store_true", help="collections with random members, other sizes")
     parser.add_argument("--small", action="store_true", help="small collections and scripts instead")
     parser.add_argument("--tls", action="store_true", help="both with TLS")
-    parser.add_argument("--only", help="tests whose name contains this")
+    parser.add_argument("--only", help="tests whose name matches this regular expression")
     parser.add_argument("--rewrite-percentage", default="0", metavar="P",
                         help="redis's auto-aof-rewrite-percentage (its default is 100): 0 keeps "
                              "its rewrites out of the measurement, in its favour")

@@ -106,7 +106,7 @@ class LiveView(ClusterView):
 
     def refresh(self):
         """Somebody went down or came back, or there is another document: slots have other masters."""
-        states = self.membership.detector.states
+        states = [line.state for line in self.membership.members_table()]
         partitions, is_near = self.document.partitions, [member.dc == self.dc for member in self.members]
         serves = [near and state != DOWN for near, state in zip(is_near, states)]
         self.masters = [replicas[0] if serves[replicas[0]] else master(replicas, states, is_near)

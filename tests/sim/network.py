@@ -14,6 +14,7 @@ What TCP promises is kept only in a mild form, so that the protocol rests on as 
 
 WATCH_MS = 80
 CLOCKS_MS = 2000                # between two comparisons of clocks that are right
+STUCK_US = 20_000_000           # behind a straggler on a slow link: such a connection does not heal
 HELD_MAX = 10_000
 
 
@@ -206,3 +207,6 @@ class Network:
         self.cut = [[0] * count for _ in range(count)]
         self.slow = [[1.0] * count for _ in range(count)]
         self.block([], 0)
+        for link in [link for row in self.links for link in row]:
+            if link.open and max(link.last_us) > self.loop.now_us + STUCK_US:
+                self.close(link)

@@ -79,7 +79,7 @@ def test_a_seed_is_a_history(name, seed):
 @pytest.mark.parametrize("canary, scenario, caught_by", [
     ("impatient", "away", 2), ("squeamish", "away", 2), ("amnesiac", "heir", 0), ("boastful", "lonely", 0),
     ("deaf", "bare", 0), ("generous", "minority", 0), ("credulous", "frozen", 7),
-    ("placid", "untold", 0), ("rash", "dawn", 1), ("nostalgic", "return", 35), ("lenient", "skewed", 24),
+    ("placid", "untold", 0), ("rash", "dawn", 1), ("nostalgic", "return", 35), ("lenient", "skewed", 34),
     ("offhand", "serial", 6),
 ])
 def test_a_canary_of_a_scenario_is_caught(canary, scenario, caught_by):

@@ -175,8 +175,8 @@ class World:
         self.faults.heal()
         self.loop.run(self.loop.now_ms + 120_000, lambda: all(c.done for c in self.clients))
         self.loop.run(self.loop.now_ms + SETTLE_MS)
-        self.epochs.check()
         self.moves.settle()
+        self.epochs.check()
         if self.options.fast_clock >= 0:
             check_poisoned(self)
             self.machines[self.options.fast_clock].offset_ms = 0

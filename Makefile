@@ -52,8 +52,8 @@ cluster: $(RUNNABLE)  ## run a cluster of NODES=3 on this machine, see also resp
 test: $(READY) lint  ## everything that CI runs; WORKERS=4 at a time
 	$(PYTEST) $(SIDE_BY_SIDE) tests
 
-sim: $(READY)  ## simulated clusters under faults: SEEDS=10000, SEED=1 the first; see python -m tests.sim --help
-	$(BIN)/python -m tests.sim --seed $(or $(SEED),1) --seeds $(or $(SEEDS),1000)
+sim: $(READY)  ## simulated clusters under faults: SEEDS=10000 SCENARIO=tempest, SEED=1 the first; see python -m tests.sim --help
+	$(BIN)/python -m tests.sim --seed $(or $(SEED),1) --seeds $(or $(SEEDS),1000) $(if $(SCENARIO),--scenario $(SCENARIO))
 
 test-fast: $(READY)  ## unit and tidy tests only, a minute
 	$(PYTEST) -n $$(nproc) --dist loadgroup -m "not slow and not long" tests --ignore=tests/e2e --ignore=tests/property \

@@ -15,6 +15,7 @@ writes, and a GET asks nobody at all.
 
 Without most of its replicas a command is refused, and nothing was done. One that ends in an error that leaves
 its outcome open may take effect later, but never after something that was built without it.
+Nobody stands in for a replica here: whoever has the lease next would not ask a stand-in.
 
 Strings are written blind here: nobody writes beside. EXPIRE is such a write, too. A deadline passes by the
 timestamps of the coordinators, which never go back from one to the next. Commands at other levels may write
@@ -27,6 +28,7 @@ log.
 
 from cluster.atomic.execution import MOVED_ON, Execution, Levels
 from cluster.atomic.view import version_of
+from cluster.bus.wire import STRICT
 from cluster.quorum import levels
 from cluster.requests.request import Sink
 from cluster.versions.state import from_record, winner
@@ -53,7 +55,7 @@ class Serial(Execution):
     def __init__(self, coordinator, locks, keys, run, asked, done, *more, **options):
         self.is_serial = True
         asked = Levels(levels.QUORUM, levels.SERIAL, asked.read_timeout_ms, asked.write_timeout_ms,
-                       asked.flags)
+                       asked.flags | STRICT)
         super().__init__(coordinator, locks, keys, run, asked, done, *more, **options)
         self.leases, self.settled = coordinator.leases, locks.settled
         self.beat, self.looks, self.is_waited_for = 0, 0, False

@@ -18,8 +18,8 @@ from functools import partial
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, BESIDE, BUNDLE, HINT, HINTED, INSISTS, OUTCOME, SOLE, SUPERSEDED, TOMBSTONE, WRITE,
-    Frame, Header, complaint_in, make_frame, version_frame, zero,
+    ACKNOWLEDGE, APPLIED, BESIDE, BUNDLE, HINT, HINTED, INSISTS, OUTCOME, SOLE, STRICT, SUPERSEDED, TOMBSTONE,
+    WRITE, Frame, Header, complaint_in, make_frame, version_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.leases cimport ANYBODY
@@ -77,7 +77,7 @@ cdef class Writes(Course):
         """Give replicas versions that they missed, or one of them, which `plan` has alone. OVERTAKEN: of some
         they have something newer, and they took the others."""
         cdef Request request = self.make(plan, sink, level, timeout_ms)
-        request.changes, request.key = versions, versions[0].key
+        request.changes, request.key, request.flags = versions, versions[0].key, STRICT
         request.hlc = greatest_hlc(versions)
         request.actor, request.stamped_elsewhere = versions[0].actor, True
         self.coordinate(request)

@@ -57,6 +57,11 @@ def test_what_was_found_once(name, seed):
     assert failure is None, failure
 
 
+def test_no_stand_in_counts_at_level_serial():
+    """One confirmed a write that most replicas never had: it was read, and vanished."""
+    assert failure_of(SCENARIOS["tempest"](4751)) is None
+
+
 @pytest.mark.parametrize("seed", [*range(12), 35])        # 35: an EXPIRE took that clock's time over
 def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):
     failure = failure_of(fast_clock(seed))

@@ -13,11 +13,13 @@ cdef class Errand(Sink):
     cdef Plan plan
     cdef int member                    # who runs it
     cdef bint was_declined             # by the one before that
+    cdef uint64_t began_ms
     cdef Execution execution           # while it runs here
     cdef int start(self) except -1
     cpdef int answer(self, reply, error) except -1
     cdef int choose(self) except -2
     cdef bint hand_over(self) except -1
+    cdef int chase(self) except -1
     cdef bint try_next(self) except -1
     cdef int run_here(self, locked, is_wanted=*) except -1
     cdef int failed(self, Execution execution, error) except -1

@@ -20,6 +20,7 @@ from resp_kv.replication.job import NOBODY
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
 
 REPLY_BYTES_MAX = 60 << 20         # between nodes, whose frames have an end
+CHASED_MS_MIN = 2000               # however short the time-out is
 
 
 cdef class Errand(Sink):
@@ -28,6 +29,7 @@ cdef class Errand(Sink):
     def __init__(self, replicator, Job job, then):
         self.replicator, self.job, self.then = replicator, job, then
         self.node, self.coordinator = replicator.node, replicator.coordinator
+        self.began_ms = self.coordinator.env.monotonic_ms
 
     cdef int start(self) except -1:
         """Run it wherever that has to be. Its keys are of one unit."""
@@ -74,10 +76,17 @@ cdef class Errand(Sink):
 
     cdef int done(self, Request request) except -1:
         if request.result == MOVED:
-            return self.start()
+            return self.chase()
         if request.result == DECLINED and not self.was_declined and self.try_next():
             return 0
         return pass_on(request, self.then)
+
+    cdef int chase(self) except -1:
+        """Its key has moved. Each try has a time-out of its own, so together they need an end."""
+        patience_ms = max(self.job.levels.write_timeout_ms, CHASED_MS_MIN)
+        if self.coordinator.env.monotonic_ms - self.began_ms > patience_ms:
+            return self.answer(None, MOVED_ON)
+        return self.start()
 
     cdef bint try_next(self) except -1:
         """A coordinator that has just been started, or is cut off, may reach fewer nodes than others do
@@ -123,7 +132,7 @@ cdef class Errand(Sink):
         if execution.must_lock and not execution.keys:
             self.job.must_lock = True
             return self.start()
-        return self.start() if execution.moved else self.answer(None, error)
+        return self.chase() if execution.moved else self.answer(None, error)
 
 
 cdef class Commission(Errand):

@@ -32,6 +32,7 @@ from tests.sim.history import NO, OK, UNKNOWN
 CODES = {"ONE": 1, "TWO": 2, "QUORUM": levels.QUORUM, "ALL": levels.ALL, "SERIAL": levels.SERIAL}
 LOCAL = SimpleNamespace(database=0)
 COUNT = b"count"
+CHASED_US = 2_000_000           # for so long a command follows its key from node to node
 
 
 class Reply(Sink):
@@ -130,7 +131,7 @@ def read(node, operation):
 def run_somewhere(node, operation, code):
     coordinator, key = node.coordinator, operation.key
     member = coordinator.roster.preferred(coordinator.roster.plan_for(key.stored), code)
-    if member < 0:
+    if member < 0 or node.world.loop.now_us - max(operation.start_us, node.machine.resumed_us) > CHASED_US:
         node.reply(operation, (NO, "CLUSTERDOWN", None))
     elif member == node.number:
         execute(node, operation, lambda reply, error: node.reply(

@@ -2,7 +2,9 @@
 
 import pytest
 
+from cluster.placement.assignment import FILLED, FILLING, Assignment
 from resp_kv.replication.line import TICKETS_MAX
+from tests.cluster.topology import changed
 from tests.resp_kv.replicated import nodes, parsed
 from tests.resp_kv.rig import ReplyError, encode
 
@@ -222,3 +224,16 @@ def test_two_sets_of_a_key_keep_their_order_when_another_comes_between(nodes):
         nodes.clients[number].send("SET", "a", value, go=False)
     assert nodes.clients[1].output() == b"+OK\r\n+OK\r\n"
     assert nodes.values(b"a") == [b"two"] * 3
+
+
+def test_a_command_follows_a_moving_key_but_not_for_ever(nodes):
+    nodes.pass_ms(5000).hold(1, 0)
+    nodes.clients[1].send("INCR", "a")
+    for stage in FILLING, FILLED:
+        assert nodes.clients[1].output() == b""
+        [sent] = nodes[1].coordinator.requests.pending
+        where = Assignment(nodes.document.epoch + 1, stage, (0, 1, 2), (0, 2, 1))
+        nodes.document = changed(nodes.document, assignments=(where,))
+        nodes.pass_ms(1500)[1].whole.use_document(nodes.document)
+        nodes[0].coordinator.executed(1, sent, b"-moved\r\n", True, True)
+    assert nodes.clients[1].output().startswith(b"-CLUSTERDOWN another node runs")

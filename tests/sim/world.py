@@ -129,8 +129,14 @@ class World:
     def watch_turn(self, node):
         """Before the replies of a turn leave: is it true what they say?"""
         for operation, outcome in node.replies:
-            if outcome[0] == OK and operation.dot != NOWHERE:
+            if outcome[0] == OK and operation.dot != NOWHERE and not self.has_robbed(operation):
                 check_taken(operation.key, operation, self.machines, self.loop.now_us)
+
+    def has_robbed(self, operation):
+        """Whether `heal` has thrown all hints away while it was under way, those that counted for it too."""
+        options = self.options
+        return (options.sloppy and options.final == "repair" and self.faults.healed
+                and operation.start_us <= options.heal_ms * 1000)
 
     def garbage(self, node):
         return self.canary.garbage(node)

@@ -21,6 +21,7 @@ from tests.sim.scenario import draw_options, fast_clock
 from tests.sim.world import World
 
 AROUND_MS = 400
+TASKS_A_PROCESS = 16            # of eight seeds; each seed leaves some megabytes and descriptors behind
 
 
 def options_of(seed, arguments):
@@ -73,7 +74,7 @@ def run_many(first, count, scenario="", processes=2):
     if processes == 1:
         yield from filter(None, map(run, seeds))
         return
-    with get_context("forkserver").Pool(processes, gc.set_threshold, (50_000, 2, 2)) as pool:
+    with get_context("forkserver").Pool(processes, gc.set_threshold, (50_000, 2, 2), TASKS_A_PROCESS) as pool:
         yield from filter(None, pool.imap_unordered(run, seeds, 8))
 
 

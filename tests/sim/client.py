@@ -33,7 +33,8 @@ class Client:
         if self.left == 0:
             return
         self.left -= 1
-        self.begin(self.draw(self.random.choice(self.world.keys)))
+        operation, write_at = self.draw(self.random.choice(self.world.keys)), self.world.options.write_at
+        self.begin(operation, self.random.choice(write_at) if write_at and operation.writes else None)
 
     def begin(self, operation, node=None):
         if node is None:

@@ -104,10 +104,7 @@ def failure(text):
 def begin(node, operation):
     key, code = operation.key, CODES[operation.level]
     if operation.kind == "GET" and key.mode not in ("bag", *elements.MODES):
-        if key.mode not in ("single", "plain") or not node.coordinator.consult(
-                key.stored, node.world.read_level(operation, code), operation.timeout_ms,
-                Consulted(node, operation)):
-            read(node, operation)
+        (get if key.mode in ("single", "plain") else read)(node, operation)
     elif operation.blind:
         sink = Reply(node, operation)
         deadline_ms = EPOCH_MS + operation.deadline_ms if operation.deadline_ms else 0
@@ -121,6 +118,16 @@ def begin(node, operation):
             node.writing[operation] = request
     else:
         run_somewhere(node, operation, code)
+
+
+def get(node, operation):
+    """In the server's order: alone by a lease, else from the key's coordinator, else from a quorum."""
+    stored, code = operation.key.stored, node.world.read_level(operation, CODES[operation.level])
+    state = node.coordinator.alone(stored, code, False)
+    if state is not None:
+        node.reply(operation, (OK, None, state))
+    elif not node.coordinator.consult(stored, code, operation.timeout_ms, Consulted(node, operation)):
+        read(node, operation)
 
 
 def read(node, operation):

@@ -36,6 +36,8 @@
     swept     FLUSHALL again and again, while partitions go to other nodes and two of these are killed or
               freeze
     serial    few keys, written and read at level SERIAL alone, by clients who hardly think, in any weather
+    sharer    all three replicas share a lease. Then the coordinator and the last one do not hear each other:
+              only the acknowledgements of the second say that the last one still answers reads alone
     tempest   partitions move in a storm, under strings, counters, hashes and a key at level SERIAL
 
 `python -m tests.sim --scenario away --seed 3`
@@ -279,6 +281,19 @@ def serial(seed):
     return options
 
 
+def sharer(seed):
+    options, random = begin("sharer", seed, nodes=3, sharing=True, sloppy=False, sticky=True, documents=0,
+                            heal_ms=3500, last_ms=3400, modes=("plain",), key_count=4, clients=6,
+                            expiring=0.0, deleting=0.1, annotating=0.0, burial=False, roaming=1.0)
+    first, second, last = order = random.sample(range(3), 3)
+    # A write at the last one would wait for the first in vain, and that may end the sharing.
+    options.places, options.write_at = [order] * PARTITIONS, (first, first, first, second)
+    at_ms = random.randint(1000, 1300)
+    options.schedule = [Fault(at_ms, "one way", pair, 2000) for pair in ((first, last), (last, first))]
+    options.hurry_ms, options.think_ms = 0, 80
+    return options
+
+
 def tempest(seed):
     random = stream(seed, "tempest")
     nodes = random.choice((4, 4, 4, 5))
@@ -302,4 +317,4 @@ SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lone
             "elements": elements,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
-            "swept": swept, "serial": serial, "tempest": tempest}
+            "swept": swept, "serial": serial, "sharer": sharer, "tempest": tempest}

@@ -63,14 +63,16 @@ def options_of_seed(scenario, seed):
     return SCENARIOS[scenario](seed) if scenario else draw_options(seed)
 
 
-def failure_of_seed(scenario, seed):
-    return failure_of(options_of_seed(scenario, seed))
+def failure_of_seed(scenario, canary, seed):
+    options = options_of_seed(scenario, seed)
+    options.canary = canary
+    return failure_of(options)
 
 
-def run_many(first, count, scenario="", processes=2):
+def run_many(first, count, scenario="", processes=2, canary=""):
     """Yields the failures of many seeds. One process alone is this one: whoever tests side by side has
     threads, and what is forked beside them may hang."""
-    run, seeds = partial(failure_of_seed, scenario), range(first, first + count)
+    run, seeds = partial(failure_of_seed, scenario, canary), range(first, first + count)
     if processes == 1:
         yield from filter(None, map(run, seeds))
         return
@@ -125,7 +127,8 @@ def main():
     if arguments.seeds is None:
         return replay(options_of(arguments.seed, arguments), arguments)
     began, failures = time.monotonic(), 0
-    for failure in run_many(arguments.seed, arguments.seeds, arguments.scenario, arguments.processes):
+    for failure in run_many(arguments.seed, arguments.seeds, arguments.scenario, arguments.processes,
+                            arguments.canary):
         failures += 1
         print(failure, flush=True)
     took = time.monotonic() - began

@@ -202,7 +202,7 @@ cdef class Replica:
         was. `beside` tells whether one met a causal version that its writer has not seen."""
         cdef Row row, there
         cdef Version change
-        cdef int answer = TAKEN
+        cdef int answer = TAKEN, applied
         cdef uint64_t newest_hlc = 0
         for change in changes:
             if self.look(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), change.hlc,
@@ -213,8 +213,10 @@ cdef class Replica:
         self.beside = False
         for change in changes:
             change.lend(&row)
-            if self.apply(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key),
-                          &row) == OLDER:
+            applied = self.apply(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), &row)
+            if applied == COLD:
+                raise StoreError("BUSY a block left the memory in the middle of a write")
+            if applied == OLDER:
                 answer = OLDER
                 newest_hlc = max(newest_hlc, self.newest_hlc)
         self.newest_hlc = newest_hlc

@@ -1,13 +1,16 @@
 """What a replica keeps of what it is sent: newest first, siblings merged, the same in any order."""
 
 import itertools
+from pathlib import Path
 from random import Random
 
 import pytest
 
 from cluster.bus.wire import frame_of, split_frame
+from cluster.errors import StoreError
 from cluster.placement.keys import stored_key
 from cluster.versions.state import State, annotate, blind, count_on, merge, put, to_record, winner
+from cluster.versions.version import Version
 from tests.cluster.nodes import START_MS, Nodes
 
 KEY = stored_key(0, b"a")
@@ -195,3 +198,22 @@ def test_quiet_writes_are_not_acknowledged(nodes):
     nodes[0].coordinator.receive_bytes(0, 0, frame_of("W", KEY, b"x", hlc=HLC, actor=ONE, flags=2))
     nodes.run()
     assert nodes.answers == [] and nodes.value(0, b"a") == b"x"
+
+
+def test_a_bundle_whose_blocks_leave_the_memory_half_way_is_not_taken(fresh):
+    """It is larger than the block cache, and the page cache is emptied at its first write."""
+    node, keys = fresh()[0], [stored_key(0, b"%d" % number) for number in range(300)]
+    for key in keys:
+        node.whole.replica.apply_all([Version(key, HLC, ONE, 0, 0, False, bytes(9000))])
+    node.engine.flush()
+    for table in node.engine.version.tables():
+        Path(table.path).read_bytes()
+    if node.whole.replica.known(keys[0]) is None:
+        pytest.skip("this file system has no reads that do not wait")
+
+    def forget_pages(operation, path, count):
+        node.disk.never_cached = node.disk.never_cached or operation == "reserve"
+
+    node.disk.fault = forget_pages
+    with pytest.raises(StoreError, match="BUSY"):
+        node.whole.replica.apply_all([Version(key, HLC, OTHER, 0, 0, False, bytes(9000)) for key in keys])

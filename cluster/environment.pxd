@@ -10,5 +10,6 @@ cdef class Environment:
     cdef object waiters                     # callbacks, oldest first
     cdef public uint64_t monotonic_ms       # of this turn, kept up to date by whoever runs the node
     cdef bint send(self, int member, bytes frame) except -1
+    cdef bint send_soon(self, int member, bytes frame) except -1
     cdef int answer(self, object link, bytes frame) except -1
     cpdef uint64_t steady_ms(self)

@@ -25,6 +25,10 @@ cdef class Environment:
         """False: there is no connection, the frame certainly did not leave."""
         return self.send_frame(member, frame)
 
+    cdef bint send_soon(self, int member, bytes frame) except -1:
+        """The same for a frame that no client waits for: it may wait some milliseconds for the next one."""
+        return self.send(member, frame)
+
     cdef int answer(self, object link, bytes frame) except -1:
         """Nothing happens if the connection is gone."""
         self.answer_frame(link, frame)

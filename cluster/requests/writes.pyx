@@ -40,6 +40,7 @@ cdef int SERIAL = levels.SERIAL
 cdef enum:
     SLOT_BYTES = 2         # of a stored key, at its beginning
     ROUNDS_MAX = 8
+    BUSY_REQUESTS = 8
     REFUSED_HERE = 3       # beside what Replica.apply answers: this node's own store takes no writes
     NOBODY = 1 << 15       # among the positions of those who are silent: no replica has it
 
@@ -177,6 +178,7 @@ cdef class Writes(Course):
         cdef Tally tally = request.tally
         cdef bytes frame = None
         cdef int i, answer
+        cdef bint is_spare = False                         # the pair is enough, and more frames will follow
         cdef bint is_serial = request.level == SERIAL      # then each replica has one of its own
         if plan.mine >= 0:
             answer = self.apply_mine(request)
@@ -187,11 +189,15 @@ cdef class Writes(Course):
                 return self.requests.finish(request, OVERTAKEN, None)
             if answer == REFUSED_HERE and must_be_stored(request):
                 return self.requests.finish(request, FAILED, request.text)
+            if answer == TAKEN and tally.acks and self.requests.under_way >= BUSY_REQUESTS:
+                self.unbind(request)
+                is_spare = not tally.bound
         for i in range(plan.count):
             if i != plan.mine and not tally.acks & (1 << i) and self.roster.alive[plan.members[i]]:
                 if frame is None or is_serial:
                     frame = self.frame_of(request, 0, self.leases.number_of(plan, i) if is_serial else 0)
-                if self.env.send(plan.members[i], frame):
+                if (self.env.send_soon(plan.members[i], frame) if is_spare
+                        else self.env.send(plan.members[i], frame)):
                     self.roster.silence.asked(plan.members[i], self.env.monotonic_ms)
                     tally.ask(1 << i)
         request.touched |= tally.open

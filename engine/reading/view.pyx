@@ -60,7 +60,8 @@ cdef class View:
         that are older as a whole are not asked. So a write learns what is newer without a read."""
         cdef uint64_t hash = key_hash(key, key_bytes)
         cdef Entry other
-        cdef bint found = self.active.lookup(key, key_bytes, hash, out)
+        cdef bint found = floor_hlc <= self.active.greatest_hlc and (
+            self.active.lookup(key, key_bytes, hash, out))
         if not found or out.hlc < floor_hlc:
             out.hlc, out.actor, out.annotation, out.kind = floor_hlc, 0, 0, 0
         if self.sealed is not None and floor_hlc <= self.sealed.greatest_hlc:

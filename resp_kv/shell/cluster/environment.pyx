@@ -14,14 +14,16 @@ cdef class ShellEnvironment(Environment):
         self.links, self.busy_time = [], BusyTime()
 
     cdef bint send(self, int member, bytes frame) except -1:
-        cdef Link link
-        if member >= len(self.links):
-            return False
-        link = self.links[member]
-        if link is None or not link.add(frame):
-            return False
-        self.driver.touch_link(link)
-        return True
+        cdef Link link = with_frame(self.links, member, frame)
+        if link is not None:
+            self.driver.touch_link(link)
+        return link is not None
+
+    cdef bint send_soon(self, int member, bytes frame) except -1:
+        cdef Link link = with_frame(self.links, member, frame)
+        if link is not None:
+            self.driver.unhurried.add(link)
+        return link is not None
 
     cdef int answer(self, object link, bytes frame) except -1:
         cdef Link to = link
@@ -65,3 +67,9 @@ cdef class ShellEnvironment(Environment):
 
     def walk(self, walk, done):
         self.walker.start(self.store.walk(walk), walk, done)
+
+
+cdef inline Link with_frame(list links, int member, bytes frame):
+    """The link to a member, if there is one and it has taken the frame."""
+    cdef Link link = links[member] if member < len(links) else None
+    return link if link is not None and link.add(frame) else None

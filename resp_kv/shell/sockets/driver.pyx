@@ -73,13 +73,12 @@ cdef class Driver(Links):
         self.connections = {}
         self.listeners = Listeners(self, node, loop)
         self.brake = Brake(store, loop, self.resume_writers)
-        self.touched = []
+        self.touched, self.unhurried = [], set()
         self.disk_waiters, self.room_waiters, self.pause_waiters = [], [], []
         self.turn_waiters, self.behind = [], deque()
         self.links, self.touched_links, self.sync_waiters, self.room_links = {}, [], [], []
         self.allow_unsent(0)
-        self.budget_ns, self.share_ns = 2_000_000, 1_000_000
-        self.linger_ms = LINGER_MS
+        self.budget_ns, self.share_ns, self.linger_ms = 2_000_000, 1_000_000, LINGER_MS
 
     def allow_unsent(self, limit_bytes):
         """client-output-buffer-limit: replies may pile up so far that it can be met."""
@@ -143,7 +142,8 @@ cdef class Driver(Links):
         return count
 
     cdef int note_turn(self, uint64_t now) except -1:
-        """Count a turn that ends now, by the time it was busy."""
+        """A turn ends now: count it, by the time it was busy."""
+        self.end_turn()
         return self.count_turn((now - self.turn_began - self.waited_ns) // 1000)
 
     cdef int begin(self) except -1:

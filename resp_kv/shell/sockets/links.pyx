@@ -1,6 +1,7 @@
 """The connections to other nodes in the driver's epoll set: reading, sending, ending them.
 
-Requests to other nodes leave at the end of the turn. Acknowledgements of versions leave when the log
+Requests to other nodes leave at the end of the batch. Those that no client waits for go with the next one,
+or at the end of the turn. Acknowledgements of versions leave when the log
 has them, with `sync_always` when it is synced: a link that owes one is held until then. A node whose
 memory is full reads no more versions until a flush is done, so TCP holds the others back. Answers to its own
 requests it always reads: its clients' reads must not wait for its disk.
@@ -138,6 +139,14 @@ cdef class Links(Turns):
             else:
                 self.flush_link(link)
             link.wrote = False
+        return 0
+
+    cdef int end_turn(self) except -1:
+        cdef Link link
+        while self.unhurried:
+            link = self.unhurried.pop()
+            if not link.closed:
+                self.flush_link(link)
         return 0
 
     def is_logged(self):

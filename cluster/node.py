@@ -137,6 +137,8 @@ class ClusterNode(membership.Events):
         self.connected += [False] * (count - len(self.connected))
         self.timekeeper.use_members(count, me, len(document.present))
         self.know_time()
+        self.coordinator.leases.gaps.is_new = (
+            self.membership.generation == 1 and not self.membership.founding.has_data)
         self.coordinator.use_members(list(document.members), me, actor, plans)
         gone = [member for member, standing in enumerate(document.standings) if standing.state == GONE]
         self.hints.use_members(count, gone)

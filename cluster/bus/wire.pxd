@@ -19,6 +19,8 @@ cdef enum Kind:
     COMPARED = 78          # N
     LEASE = 108            # l   let the sender answer reads alone         -> g
     GRANTED = 103          # g
+    GAPS = 109             # m   may a replica have missed a write?     -> n
+    GAPS_ARE = 110         # n
     CONSULT = 112          # p   answer these reads alone, if you can    -> q
     CONSULTED = 113        # q
 
@@ -32,6 +34,7 @@ cpdef enum:                # flags
     LAST_ROUND = 64        # a sweep that is not repeated: how new the replica's clock is does not matter
     HINTED = 128           # not of the replica itself: what is kept for `member`, which is down
     SHARED = 1             # of a lease: for reading only, beside the holder
+    TELLS_GAPS = 2         # of a grant: its sender answers GAPS
 
 cpdef enum:                # status
     APPLIED = 0

@@ -171,8 +171,9 @@ cdef int check_frame(const Frame* frame) except -1:
         need(frame.body_bytes != 0 and (status == APPLIED or status == NOT_BEGUN or status == STALE))
     elif kind == COMPARE or kind == COMPARED:
         need(frame.header.since == 0)
-    elif kind == LEASE or kind == GRANTED:
-        need(frame.header.since == 0 and frame.body_bytes != 0 and frame.body_bytes % 8 == 0)
+    elif kind == LEASE or kind == GRANTED or kind == GAPS or kind == GAPS_ARE:
+        need(frame.header.since == 0 and frame.body_bytes != 0
+             and frame.body_bytes % (16 if kind == GAPS_ARE else 8) == 0)
     elif kind == CONSULT or kind == CONSULTED:
         need(frame.header.since == 0 and frame.body_bytes != 0)
     else:

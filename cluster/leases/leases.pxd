@@ -2,6 +2,7 @@ from cluster.bus.roster cimport Roster
 from cluster.bus.silence cimport MEMBERS_MAX
 from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
+from cluster.leases.gaps cimport Gaps
 from cluster.leases.marks cimport Marks
 from cluster.quorum.plan cimport HOLDERS_MAX, Plan
 from cluster.storage.replica cimport Replica
@@ -65,11 +66,13 @@ cdef class Leases:
     cdef Given* given
     cdef Held* held
     cdef Marks marks
+    cdef readonly Gaps gaps
     cdef readonly uint32_t beat
     cdef uint32_t dropped_beat             # when this node last failed to store a write
     cdef uint32_t last_number
     cdef public uint64_t free_ms           # until then it may have promised what it has forgotten; 0: no more
     cdef uint64_t renew_ms
+    cdef uint64_t seen_writes              # the replica's count of them at the last renewal
     cdef uint8_t[MEMBERS_MAX] old          # members whose version shares no leases
     cdef public uint32_t reads_a_write     # so many more are read at a node that shares a lease ...
     cdef public uint32_t reads_min         # ... and these at least, within a second
@@ -89,6 +92,7 @@ cdef class Leases:
     cdef bint covers(self, Plan plan, const char* key, Py_ssize_t key_bytes, uint64_t now_ms) noexcept
     cdef bint suffice(self, Promises* promises, Plan plan, const char* key, Py_ssize_t key_bytes,
                       uint64_t now_ms) noexcept
+    cdef bint reaches_back(self, Promises* promises, int partition, int position) noexcept
     cdef bint is_shareable(self, Plan plan) noexcept
     cdef bint shares_with(self, Plan plan, int member) noexcept
     cdef bint holds(self, Plan plan) noexcept

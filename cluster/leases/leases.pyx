@@ -11,8 +11,8 @@ theirs names it; whoever counts them tells its client only when the holder has h
 
 That is about what is acknowledged from then on. Of what was before, the holder has all
 
-    of a partition   that was proved to be the same on all replicas since (repair/watermarks.py): within a
-                     minute of a start, or ten of anything else
+    of a partition   where no replica knows of a write that another has missed (gaps.pyx), or that was
+                     proved to be the same on all replicas since (repair/watermarks.py)
     of a key         that it has read from most of those who had given it a lease, or written to them: `marks`
 
 and reads each other key from a quorum, once.
@@ -34,7 +34,7 @@ Not promised while a partition moves. Levels that meet no majority know nothing 
 Sources: Gray and Cheriton, "Leases", 1989; Moraru et al., "Paxos Quorum Leases", 2014.
 """
 
-from cluster.bus.wire cimport GRANTED, LEASE, SHARED, Header, make_frame, zero
+from cluster.bus.wire cimport GAPS, GAPS_ARE, GRANTED, LEASE, SHARED, TELLS_GAPS, Header, make_frame, zero
 from cluster.leases.marks cimport BEATS_MAX, beat_of
 from cluster.quorum.need cimport bits
 from cluster.versions.hlc cimport LOGICAL_BITS
@@ -66,16 +66,17 @@ cdef class Leases:
         free(self.given)
         free(self.held)
 
-    def __init__(self, Environment env, Roster roster, Replica replica):
+    def __init__(self, Environment env, Roster roster, Replica replica, Gaps gaps):
         self.env, self.roster, self.replica, self.wanted = env, roster, replica, True
         self.marks, self.last_number = Marks(env.random.getrandbits(64)), env.random.getrandbits(32)
         self.free_ms = env.steady_ms() + LEASE_MS + LEASE_MS // 50
-        self.beat, self.doubted = 1, set()
+        self.gaps, self.beat, self.doubted = gaps, 1, set()
         self.reads_a_write, self.reads_min = 4, 8
 
     def use_plans(self, list plans):
         """What was given stays given, whoever holds the partition now."""
         cdef Plan plan
+        self.gaps.use_plans(plans)
         if self.partitions == 0:
             self.given = <Given*>calloc(len(plans), sizeof(Given))
             self.held = <Held*>calloc(len(plans), sizeof(Held))
@@ -100,6 +101,8 @@ cdef class Leases:
         cdef uint64_t now_ms
         cdef int named = 0
         self.held[partition].writes += 1
+        if plan.position(member) < 0:
+            self.gaps.note(partition)
         if silent:
             self.bar(plan, silent)
         if self.free_ms == 0 and given.shared_ms == 0 and (given.holder < 0 or given.holder == member):
@@ -271,7 +274,7 @@ cdef class Leases:
         for i in range(plan.count):
             if i != plan.mine and promises.until_ms[i] > now_ms:
                 given += 1
-                proved += promises.began_hlc[i] < self.replica.verified[plan.partition]
+                proved += self.reaches_back(promises, plan.partition, i)
         if 2 * proved <= plan.count:
             if 2 * given <= plan.count:
                 return False
@@ -283,6 +286,11 @@ cdef class Leases:
             if 2 * given <= plan.count:
                 return False
         return True
+
+    cdef bint reaches_back(self, Promises* promises, int partition, int position) noexcept:
+        """Whether this node has all that a replica had acknowledged before its promise."""
+        return promises.beats[position] <= self.gaps.accounts[partition].whole_beat or (
+            promises.began_hlc[position] < self.replica.verified[partition])
 
     cdef bint is_shareable(self, Plan plan) noexcept:
         """Whether writes may wait for all of its replicas: there are few, none is far, and all know that they
@@ -314,7 +322,7 @@ cdef class Leases:
         cdef Promises* promises = &held.beside if held.shares else &held.alone
         cdef int i
         for i in range(plan.count):
-            if i != plan.mine and promises.began_hlc[i] >= self.replica.verified[plan.partition]:
+            if i != plan.mine and not self.reaches_back(promises, plan.partition, i):
                 return False
         return True
 
@@ -350,7 +358,9 @@ cdef class Leases:
         self.beat += 1
         if self.beat == BEATS_MAX:
             self.marks.clear()
+            self.gaps.waiting.clear()
             for partition in range(self.partitions):
+                self.gaps.forget_answers(partition)
                 memset(&self.held[partition].alone, 0, sizeof(Promises))
                 memset(&self.held[partition].beside, 0, sizeof(Promises))
             self.beat, self.dropped_beat = 1, 0
@@ -369,14 +379,14 @@ cdef class Leases:
     cdef int drop(self, int partition) noexcept:
         """This node has not stored something that others may have: it knows of no key any more."""
         if partition >= 0 and self.partitions:
-            self.next_beat()
+            self.drop_shared(partition)
             self.begin_anew(&self.held[partition].alone)
-            self.begin_anew(&self.held[partition].beside)
         return 0
 
     cdef int drop_shared(self, int partition) noexcept:
         """The same of a write at level SERIAL: that is no news to the holder, who has sent it."""
         self.next_beat()
+        self.gaps.note(partition)
         return self.begin_anew(&self.held[partition].beside)
 
     cdef int begin_anew(self, Promises* promises) noexcept:
@@ -450,11 +460,12 @@ cdef class Leases:
         cdef dict asked = {}, asked_to_share = {}
         if now_ms < self.renew_ms or not self.partitions or self.given_back:
             return 0
-        self.renew_ms = now_ms + RENEW_MS
+        cdef bint is_calm = self.seen_writes == self.replica.writes        # a burst of writes is over
+        self.renew_ms, self.seen_writes = now_ms + RENEW_MS, self.replica.writes
         for plan in self.roster.plans:
             held = &self.held[plan.partition]
             held.reads -= (held.reads + 7) >> 3        # fades within a second
-            held.writes -= held.writes >> 3
+            held.writes -= held.writes if is_calm else (held.writes + 7) >> 3
             if held.used:
                 held.used, held.wanted_ms = False, now_ms + WANTED_MS
             if held.wanted_ms <= now_ms:
@@ -509,6 +520,8 @@ cdef class Leases:
     cdef int receive(self, int member, object link, const Frame* frame) except -1:
         if self.partitions == 0:
             return 0
+        if frame.kind == GAPS or frame.kind == GAPS_ARE:
+            return self.gaps.receive(member, link, frame, self.beat)
         return (self.receive_request(member, link, frame) if frame.kind == LEASE
                 else self.receive_grants(member, frame))
 
@@ -534,7 +547,7 @@ cdef class Leases:
         zero(&header)
         header.sent_hlc, header.annotation = self.env.clock.last, frame.header.annotation
         header.hlc, header.deadline_ms = floor_hlc, self.env.clock.last + LEASE_HLC
-        header.flags = frame.header.flags & SHARED
+        header.flags = frame.header.flags & SHARED | TELLS_GAPS
         return self.env.answer(link, make_frame(
             GRANTED, &header, b"", 0, PyBytes_AS_STRING(answer), PyBytes_GET_SIZE(answer)))
 
@@ -546,6 +559,8 @@ cdef class Leases:
         cdef Plan plan
         cdef Held* held
         cdef int position
+        cdef uint32_t beat
+        cdef list unproved = []
         while at < end:
             memcpy(pair, at, PAIR_BYTES)
             at += PAIR_BYTES
@@ -553,12 +568,19 @@ cdef class Leases:
                 plan = self.roster.plans[pair[0]]
                 position = plan.position(member)
                 if 0 <= position < HOLDERS_MAX and pair[1]:
-                    held = &self.held[pair[0]]
+                    held, beat = &self.held[pair[0]], self.beat
                     self.take(&held.beside if frame.header.flags & SHARED else &held.alone, position, pair[1],
                               asked_ms + HELD_MS, frame.header.sent_hlc)
                     if not frame.header.flags & SHARED:
                         held.floor_hlc = max(held.floor_hlc, frame.header.hlc)
                         held.limits_hlc[position] = max(held.limits_hlc[position], frame.header.deadline_ms)
+                    if self.beat != beat:
+                        self.gaps.begin(pair[0])
+                    if plan.may_lease and not self.is_proved(plan) and self.gaps.is_due(pair[0], held.reads):
+                        unproved.append(plan)
+        self.gaps.note_version(member, frame.header.flags & TELLS_GAPS)
+        if unproved:
+            self.gaps.ask(unproved, self.beat)
         return 0
 
     def stats(self):

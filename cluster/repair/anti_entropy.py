@@ -1,7 +1,7 @@
 """Anti-entropy: replicas of a partition compare what they hold, and make it the same. Always on.
 
     when      each partition once an interval; soon after a replica came back; at once when asked (KV.REPAIR)
-              or when this node's data of it was lost
+              or when this node's data of it was lost; soon where a gap makes reads dear (leases/gaps.pyx)
     who       the first replica that lives runs the round (round.py) of a partition, with one session
               (exchange.py) after the other; a node that is being refilled runs its own
     how fast  as rate.py permits; few rounds at a time; scans yield
@@ -55,6 +55,7 @@ FIRST_MS = 10_000          # after the start; scans of everything should not mee
 SPREAD_MS = 60_000
 HINTS_FIRST_MS = 1_000
 DOUBT_MS = 60_000          # until then the first replica has compared it, most often
+GAP_PAUSE_MS = 60_000      # between two rounds of a partition for the sake of readers
 DRIFT_MS = 1_000
 
 
@@ -208,6 +209,7 @@ class Repairer:
             self.next_schedule_ms = now_ms + SCHEDULE_MS
             self.questions.give_up(now_ms)
             self.look_for_returned(now_ms)
+            self.look_at_gaps(now_ms)
             self.tenures.tick(now_ms)
             self.schedule(now_ms)
 
@@ -244,6 +246,15 @@ class Repairer:
                     if member in part.others:
                         soon_ms = now_ms + self.env.random.random() * RETURN_MS
                         part.due_ms = min(part.due_ms, soon_ms)
+
+    def look_at_gaps(self, now_ms):
+        """A round is worth its cost once it can prove a partition past the gap."""
+        for partition, gap_hlc in self.coordinator.leases.gaps.take_hindering().items():
+            part = self.parts.get(partition)
+            if part is not None and part.round is None and now_ms >= part.next_gap_ms and (
+                    gap_hlc < self.safe_hlc(partition)):
+                part.insists, part.next_gap_ms = True, now_ms + GAP_PAUSE_MS
+                part.due_ms = min(part.due_ms, now_ms + self.env.random.random() * RETRY_MS)
 
     def schedule(self, now_ms):
         running = sum(part.round is not None for part in self.parts.values())

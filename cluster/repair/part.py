@@ -20,6 +20,7 @@ class Part:
         self.tree.use_line(self.line_hlc)
         self.bounds = leaf_start(first * LEAVES_OF_SLOT), leaf_start((last + 1) * LEAVES_OF_SLOT)
         self.due_ms = 0.0
+        self.next_gap_ms = 0           # before then no round is begun for the sake of readers
         self.asked = self.refilling    # for: by an operator, or because its data was lost
         self.tries = 0                 # rounds since it was asked for, all in vain
         self.round = None

@@ -13,9 +13,10 @@ the connection on which they came.
 from contextlib import suppress
 
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, COMPARE, COMPARED, CONSULT, CONSULTED, EXECUTE, FORWARD, GRANTED, LEASE, OUTCOME, REPLY,
-    VERSION, check_frame, take_frame,
+    ACKNOWLEDGE, COMPARE, COMPARED, CONSULT, CONSULTED, EXECUTE, FORWARD, GAPS, GAPS_ARE, GRANTED, LEASE,
+    OUTCOME, REPLY, VERSION, check_frame, take_frame,
 )
+from cluster.leases.gaps cimport Gaps
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.bus.behind import Behind
@@ -31,7 +32,7 @@ cdef class Coordinator:
         self.pace, self.behind, self.defaults = Pace(env.busy_share), Behind(env), Defaults()
         self.roster, self.commits = Roster(env, self.defaults), Commits(self.defaults)
         self.requests = Requests(env, self.roster, self.defaults, self.behind)
-        self.leases = Leases(env, self.roster, replica)
+        self.leases = Leases(env, self.roster, replica, Gaps(self.roster, replica, self.requests))
         self.reads = Reads(self.requests, replica, self.leases)
         self.consulting = Consulting(self.reads)
         self.writes = Writes(self.requests, replica, self.leases, self.commits)
@@ -126,7 +127,7 @@ cdef class Coordinator:
             return self.requests.receive(member, frame)
         if kind == CONSULT:
             return self.consulting.receive_questions(link, frame)
-        if kind == LEASE or kind == GRANTED:
+        if kind == LEASE or kind == GRANTED or kind == GAPS or kind == GAPS_ARE:
             return self.leases.receive(member, link, frame)
         if self.answers.is_fenced(frame):
             return self.answers.refuse_plan(member, link, frame)
@@ -167,6 +168,7 @@ cdef class Coordinator:
         if alive:
             self.hints.member_back(member)
         else:
+            self.leases.gaps.note_version(member, False)
             self.requests.member_lost(member)
 
     def tick(self, uint64_t monotonic_ms):
@@ -176,6 +178,7 @@ cdef class Coordinator:
         self.behind.tick()
         self.requests.tick()
         self.leases.tick()
+        self.leases.gaps.tick()
         self.writes.tick()
 
     def stats(self):

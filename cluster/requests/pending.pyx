@@ -56,6 +56,19 @@ cdef class Requests:
                 request = request.later
         return dict(sorted(found))
 
+    def oldest_write(self):
+        """The least number of a write that is under way; without any, that of the next request."""
+        cdef Queue queue
+        cdef Request request
+        cdef uint64_t oldest = self.next_id + 1
+        for queue in self.queues.values():
+            request = queue.first
+            while request is not None:
+                if request.heard_until_ms and request.plan.partition >= 0:     # no read, hint or sweep
+                    oldest = min(oldest, request.id)
+                request = request.later
+        return oldest
+
     cdef Request find(self, uint64_t number):
         """None: it is not under way."""
         cdef Request request = <Request>self.recent[<Py_ssize_t>(number % RECENT)]

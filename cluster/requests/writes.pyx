@@ -512,6 +512,8 @@ cdef class Writes(Course):
         if request.plan.partition < 0 or not request.tally.acks | request.tally.beside:
             return 0
         missed = request.tally.missing(request.plan.everywhere)
+        if missed or request.tally.hinted:
+            self.leases.gaps.note(request.plan.partition)
         if missed == 0:
             return 0
         versions = versions_of(request)

@@ -70,7 +70,7 @@ class Node(Environment):
 
     def open(self, folder):
         self.clock, self.disk = Clock(START_MS), FaultyDisk()
-        self.engine = Engine.open(str(folder), SMALL, START_MS, self.disk)
+        self.engine = Engine.open(str(folder), SMALL, disk=self.disk)
         self.store = EngineStore(self.engine)
 
     def fill_disk(self):
@@ -125,11 +125,12 @@ class Node(Environment):
 
 
 class Nodes:
-    """`replicas`: who has everything; or a list of those of each partition."""
+    """`replicas`: who has everything; or a list of those of each partition. Only in `generation` 1 do
+    the nodes know that none has missed a write (cluster/leases/gaps.pyx)."""
 
     node_class = Node
 
-    def __init__(self, folder, count, replicas=None, dcs=None, generation=1):
+    def __init__(self, folder, count, replicas=None, dcs=None, generation=2):
         self.queue, self.held, self.cut, self.holding = deque(), deque(), set(), set()
         dcs = dcs or ["dc1"] * count
         places = list(range(count) if replicas is None else replicas)

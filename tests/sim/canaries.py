@@ -13,6 +13,7 @@
     deaf         a keeper of hints is asked for one, and knows of none
     credulous    the failure detector sees no silence
     silent       acknowledgements do not say who answers reads alone
+    complacent   replicas say that nobody has missed a write
     offhand      SERIAL is taken for QUORUM
     generous     with strict quorums hints count all the same
     rewriting    EXPIRE and PERSIST write the value that they saw once more
@@ -42,6 +43,7 @@ from cluster.bus.wire import (
     split_frame,
     split_versions,
 )
+from cluster.leases.gaps import TOLD
 from cluster.quorum.plan import Plan
 from cluster.repair.format import EQUAL, ROOT
 from cluster.repair.part import Part
@@ -113,6 +115,16 @@ class Silent(Honest):
             return False
         header["member"] = 0
         node.coordinator.receive_bytes(member, link, frame_of("A", key, body, **header))
+        return True
+
+
+class Complacent(Honest):
+    def tampers(self, node, member, link, frame):
+        if frame[8:9] != b"n":
+            return False
+        _, _, header, key, body = split_frame(frame)
+        body = b"".join([TOLD.pack(partition, since, 0) for partition, since, _ in TOLD.iter_unpack(body)])
+        node.coordinator.receive_bytes(member, link, frame_of("n", key, body, **header))
         return True
 
 
@@ -311,7 +323,7 @@ def answer(node, link, header, kind="A", **fields):
 
 
 CANARIES = {"": Honest, "forgetful": Forgetful, "lenient": Lenient, "hasty": Hasty, "lazy": Lazy,
-            "sociable": Sociable, "silent": Silent, "offhand": Offhand,
+            "sociable": Sociable, "silent": Silent, "offhand": Offhand, "complacent": Complacent,
             "impatient": Impatient, "squeamish": Squeamish, "placid": Placid, "amnesiac": Amnesiac,
             "boastful": Boastful, "deaf": Deaf, "generous": Generous, "credulous": Credulous,
             "rewriting": Rewriting, "restless": Restless, "stubborn": Stubborn, "selfish": Selfish,

@@ -85,7 +85,7 @@ class Machine:
         for name in sorted(os.listdir(self.root)):
             with open(f"{self.root}/{name}", "rb") as file:
                 self.power.begin_with(f"{self.root}/{name}", file.read())
-        engine = Engine.open(self.root, ENGINE, self.wall_ms, self.disk)
+        engine = Engine.open(self.root, ENGINE, disk=self.disk)
         self.synced_us = self.world.loop.now_us
         self.powerless = False
         if DOCUMENT_FILE in self.files:

@@ -36,6 +36,7 @@
     swept     FLUSHALL again and again, while partitions go to other nodes and two of these are killed or
               freeze
     serial    few keys, written and read at level SERIAL alone, by clients who hardly think, in any weather
+    truant    a replica misses writes that no hint tells it of, and gets new leases before any repair
     sharer    all three replicas share a lease. Then the coordinator and the last one do not hear each other:
               only the acknowledgements of the second say that the last one still answers reads alone
     tempest   partitions move in a storm, under strings, counters, hashes and a key at level SERIAL
@@ -281,6 +282,17 @@ def serial(seed):
     return options
 
 
+def truant(seed):
+    options, random = begin("truant", seed, nodes=3, sharing=True, sloppy=False, hints=False,
+                            documents=0, heal_ms=3000, last_ms=2900, modes=("plain",), expiring=0.0,
+                            deleting=0.1, annotating=0.0, burial=False, roaming=1.0, resent=0.0,
+                            sticky=True, repair_interval_ms=6000, key_count=60)
+    away = random.randrange(3)
+    options.schedule = [Fault(100, "isolate", (away,), 1200)]
+    options.hurry_ms, options.think_ms, options.write_at = 0, 50, ((away + 1) % 3, (away + 2) % 3)
+    return options
+
+
 def sharer(seed):
     options, random = begin("sharer", seed, nodes=3, sharing=True, sloppy=False, sticky=True, documents=0,
                             heal_ms=3500, last_ms=3400, modes=("plain",), key_count=4, clients=6,
@@ -317,4 +329,4 @@ SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lone
             "elements": elements,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
-            "swept": swept, "serial": serial, "sharer": sharer, "tempest": tempest}
+            "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "tempest": tempest}

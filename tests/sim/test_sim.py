@@ -102,6 +102,10 @@ def test_acknowledgements_that_name_no_sharer_are_caught():
     assert any("write is not found" in failure for failure in run_many(0, 12, "sharer", 1, "silent"))
 
 
+def test_replicas_that_deny_their_gaps_are_caught():
+    assert any("write is not found" in failure for failure in run_many(0, 16, "truant", 1, "complacent"))
+
+
 def test_a_node_that_stands_in_for_two_is_caught(monkeypatch):
     """The last one of three took writes at QUORUM, with hints for both others in its own store."""
     def choose(plan, healthy, servers, dcs):

@@ -34,7 +34,9 @@ Not promised while a partition moves. Levels that meet no majority know nothing 
 Sources: Gray and Cheriton, "Leases", 1989; Moraru et al., "Paxos Quorum Leases", 2014.
 """
 
-from cluster.bus.wire cimport GAPS, GAPS_ARE, GRANTED, LEASE, SHARED, TELLS_GAPS, Header, make_frame, zero
+from cluster.bus.wire cimport (
+    GAPS, GAPS_ARE, GRANTED, INSISTS, LEASE, SHARED, TELLS_GAPS, Header, make_frame, zero,
+)
 from cluster.leases.marks cimport BEATS_MAX, beat_of
 from cluster.quorum.need cimport bits
 from cluster.versions.hlc cimport LOGICAL_BITS
@@ -42,6 +44,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy, memset
 
+from cluster.bus.wire import frame_of
 from cluster.quorum import levels
 
 cdef enum:
@@ -50,6 +53,7 @@ cdef enum:
     HURRY_MS = 20
     WANTED_MS = 1500           # after the last command a lease is renewed for so long
     BARRED_MS = 10_000         # for a holder that somebody had to wait for
+    SERIAL_BARRED_MS = 1000    # the most that is left of it, once commands at SERIAL wait
     PAIR_BYTES = 8
     DOUBTED_MAX = 10_000
 
@@ -457,7 +461,7 @@ cdef class Leases:
         cdef Held* held
         cdef uint32_t[2] pair
         cdef int i
-        cdef dict asked = {}, asked_to_share = {}
+        cdef dict asked = {}
         if now_ms < self.renew_ms or not self.partitions or self.given_back:
             return 0
         cdef bint is_calm = self.seen_writes == self.replica.writes        # a burst of writes is over
@@ -479,19 +483,19 @@ cdef class Leases:
             elif not self.is_worth_sharing(plan):
                 continue
             pair[0], pair[1] = plan.partition, plan.since
+            flags = SHARED if held.shares else INSISTS if held.is_serial else 0
             for i in range(plan.count):
                 if i != plan.mine and self.roster.alive[plan.members[i]]:
-                    (asked_to_share if held.shares else asked).setdefault(plan.members[i], []).append(
-                        (<char*>pair)[:PAIR_BYTES])
-        for member, pairs in asked.items():
-            self.ask(member, b"".join(pairs), now_ms, 0)
-        for member, pairs in asked_to_share.items():
-            self.ask(member, b"".join(pairs), now_ms, SHARED)
+                    asked.setdefault((plan.members[i], flags), []).append((<char*>pair)[:PAIR_BYTES])
+        for (member, flags), pairs in asked.items():
+            self.env.send(member, frame_of(chr(LEASE), body=b"".join(pairs), flags=flags, annotation=now_ms,
+                                           sent_hlc=self.env.clock.last))
         return 0
 
     cdef int grant_own(self, Plan plan, uint64_t now_ms) except -1:
         """This node's replica is one of those that promise."""
         cdef Held* held = &self.held[plan.partition]
+        shorten_bar(&self.given[plan.partition], held.is_serial, now_ms)
         cdef uint32_t number = self.grant(plan.partition, plan.since, self.roster.me, now_ms)
         held.floor_hlc = max(held.floor_hlc, self.given[plan.partition].floor_hlc)
         if number:
@@ -507,13 +511,6 @@ cdef class Leases:
     def note_version(self, int member, bint is_old):
         """What a member's version knows: whether it shares leases, and answers questions (consulting.pyx)."""
         self.old[member] = is_old
-
-    def ask(self, int member, bytes pairs, uint64_t now_ms, flags):
-        cdef Header header
-        zero(&header)
-        header.sent_hlc, header.annotation, header.flags = self.env.clock.last, now_ms, flags
-        self.env.send(member, make_frame(
-            LEASE, &header, b"", 0, PyBytes_AS_STRING(pairs), PyBytes_GET_SIZE(pairs)))
 
     # -- between nodes ------------------------------------------------------------------------
 
@@ -540,6 +537,7 @@ cdef class Leases:
             elif frame.header.flags & SHARED:
                 pair[1] = self.share(pair[0], pair[1], member, now_ms)
             else:
+                shorten_bar(&self.given[pair[0]], frame.header.flags & INSISTS, now_ms)
                 pair[1] = self.grant(pair[0], pair[1], member, now_ms)
                 floor_hlc = max(floor_hlc, self.given[pair[0]].floor_hlc if pair[1] else 0)
             memcpy(at, pair, PAIR_BYTES)
@@ -596,3 +594,7 @@ cdef class Leases:
 
 cdef inline bint is_among(int member, uint32_t positions, Plan plan) noexcept:
     return positions != 0 and plan.position(member) >= 0 and positions >> plan.position(member) & 1
+
+
+cdef inline void shorten_bar(Given* given, bint is_serial, uint64_t now_ms) noexcept:
+    given.barred_ms = min(given.barred_ms, now_ms + SERIAL_BARRED_MS if is_serial else ENDLESS)

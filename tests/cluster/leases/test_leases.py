@@ -377,3 +377,18 @@ def test_nothing_is_shared_while_one_replica_is_of_the_version_before(nodes):
     with_holder(nodes, b"a")
     read_much(nodes, 2, 1000)
     assert nodes[2].coordinator.stats()["leases_shared"] == 0
+
+
+def test_serial_comes_back_soon_after_its_holder_was_waited_for(nodes):
+    with_holder(nodes, b"a")
+    nodes.down(0, seen_by=[1, 2])
+    for number in (1, 2):
+        nodes[number].coordinator.leases.wanted = False
+    written = nodes.write(1, b"a", b"w")
+    while not written.done:
+        nodes.pass_ms(10)
+    nodes.up(0)
+    ended = at_serial(nodes, 0, b"a", b"x")
+    while not ended:
+        nodes.pass_ms(10)
+    assert ended == [(b"OK", None)]

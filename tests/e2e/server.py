@@ -26,6 +26,8 @@ ROOT = Path(__file__).parents[2]
 class Node:
     """`inside` is put in front of its command: it may run in another network namespace, at `host`."""
 
+    module = "resp_kv"
+
     def __init__(self, folder, *options, host="127.0.0.1", inside=()):
         self.folder = Path(folder)
         self.host, self.inside = host, inside
@@ -48,7 +50,7 @@ class Node:
     # -- the process --------------------------------------------------------------------------
 
     def command(self, *options):
-        return [*self.inside, sys.executable, "-m", "resp_kv", "serve", "--port", str(self.port),
+        return [*self.inside, sys.executable, "-m", self.module, "serve", "--port", str(self.port),
                 "--dir", str(self.data), *self.options, *options]
 
     def start(self, *options, wait=True, **popen):

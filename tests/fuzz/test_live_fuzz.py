@@ -10,75 +10,20 @@ FUZZ_SECONDS (20) is the time of all, FUZZ_SEED repeats the frames; a failure le
 import contextlib
 import os
 import select
-import selectors
-import socket
-import threading
 import time
 
 import pytest
 
-from cluster.bus.wire import BadFrame, split_frame
+from cluster.bus.wire import BadFrame
 from tests.e2e.bus import Caller
-from tests.e2e.cluster import SECRET, Cluster
+from tests.e2e.cluster import SECRET
+from tests.e2e.recorded import Recorded
 from tests.e2e.server import eventually
 from tests.fuzz.mutations import Mutator
 
 SECONDS = float(os.environ.get("FUZZ_SECONDS", "20")) / 2
 SEED = os.environ.get("FUZZ_SEED", "1")
-OF_A_KIND_MAX = 40
 FUZZED, SWEPT = 5, 9                 # databases that the recorded frames are about
-
-
-class Relay(threading.Thread):
-    """Passes on what comes to its port, and keeps some frames of each kind."""
-
-    def __init__(self, target, frames):
-        super().__init__(daemon=True)
-        self.target, self.frames = target, frames
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.port = self.listener.getsockname()[1]
-
-    def run(self):
-        with contextlib.suppress(OSError):
-            while True:
-                came, _ = self.listener.accept()
-                threading.Thread(target=self.join_two, args=[came], daemon=True).start()
-
-    def join_two(self, came):
-        with contextlib.suppress(OSError), came, socket.create_connection(self.target) as gone, \
-                selectors.DefaultSelector() as selector:
-            rests = {came: b"", gone: b""}
-            for one, other in (came, gone), (gone, came):
-                selector.register(one, selectors.EVENT_READ, other)
-            while True:
-                for key, _ in selector.select():
-                    piece = key.fileobj.recv(1 << 20)
-                    if not piece:
-                        return
-                    key.data.sendall(piece)
-                    rests[key.fileobj] = self.keep(rests[key.fileobj] + piece)
-
-    def keep(self, text):
-        while (found := split_frame(text)) is not None:
-            some = self.frames.setdefault(found[1], [])
-            if len(some) < OF_A_KIND_MAX:
-                some.append(text[:found[0]])
-            text = text[found[0]:]
-        return text
-
-
-class Recorded(Cluster):
-    def __init__(self, folder, *options):
-        self.frames = {}
-        super().__init__(folder, *options)
-
-    def make_node(self, place, number, options):
-        node = super().make_node(place, number, options)
-        relay = Relay((node.host, node.port + 10_000), self.frames)
-        relay.start()
-        node.options += ("--cluster-announce-bus-port", str(relay.port))
-        node.seed = f"{node.host}:{relay.port}"
-        return node
 
 
 @pytest.fixture(scope="module")

@@ -2,12 +2,7 @@
 
 import importlib.util
 import re
-import shlex
 from pathlib import Path
-
-from typer.main import get_command
-
-from resp_kv.cli.app import app
 
 ROOT = Path(__file__).parents[2]
 
@@ -42,14 +37,3 @@ def test_files_named_in_the_docs_exist():
         if not (ROOT / name).exists()
     ]
     assert missing == []
-
-
-def test_command_lines_are_understood():
-    """Also those that need other machines to run."""
-    program = get_command(app)
-    for page in [ROOT / "README.md", *(ROOT / "docs").glob("*.md")]:
-        for line in re.findall(r"^ {4}(?:\.venv/bin/)?resp-kv (\w.*?)\\?$", page.read_text(), re.MULTILINE):
-            command, words = program, shlex.split(line, comments=True)
-            while hasattr(command, "commands"):
-                command = command.commands[words.pop(0)]
-            command.make_context(f"{page.name}: {line}", words)

@@ -116,14 +116,15 @@ soak: $(READY)  ## real nodes under random faults for MINUTES=10, with SEED=n ag
 bench-engine: $(READY)  ## CPU time of the engine's parts
 	@for program in benchmarks/engine/[!_]*.py; do echo "== $$program"; $(BIN)/python $$program || exit 1; done
 
-wheels: $(INSTALLED)  ## wheels for the Pythons that are at hand, into dist/; PYTHONS="python3.12 python3.13"
+wheels: $(NEEDED)  ## wheels for the Pythons that are at hand, into dist/; PYTHONS="python3.12 python3.13"
 	@$(BIN)/python -m pip install -q --disable-pip-version-check auditwheel patchelf
 	@rm -rf build/wheels build/lib* build/temp*
 	@for python in $(PYTHONS); do \
 		$$python -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2> /dev/null || continue; \
-		echo "== $$($$python --version)"; \
+		echo "compiling for $$($$python --version), which takes a few minutes"; \
 		$$python -m pip wheel -q --disable-pip-version-check --no-deps -w build/wheels . || exit 1; \
 	done
+	@[ -d build/wheels ] || { echo "no Python 3.11 or newer among: $(PYTHONS); choose one: make wheels PYTHONS=python3"; exit 1; }
 	@PATH="$(BIN):$$PATH" $(BIN)/auditwheel repair -w dist build/wheels/*.whl
 	@ls dist
 

@@ -2,6 +2,7 @@
 
     Exception
       +- NeedsDisk       not an error: run the request again once the missing blocks are loaded
+           +- BeingCounted      the same for the number of keys, which takes long
       +- StoreError      the text goes to the client as it is
            +- WrongType         the key holds a value of another type than the command is for
            +- PairTooLarge      key plus value over max-pair-bytes: nothing was stored
@@ -13,6 +14,13 @@
 
 class NeedsDisk(Exception):
     pass
+
+
+class BeingCounted(NeedsDisk):
+    """The callbacks in `waiters` are called when the count is done. Asking before that starts another one."""
+
+    def __init__(self, waiters):
+        self.waiters = waiters
 
 
 class Stalled(Exception):

@@ -89,7 +89,7 @@ class Cluster(Store):
                 found += re.findall(rb"key:(\{\w+\}+):\d{12}", sock.recv(65536))
         if len(set(found)) != len(self.servers):
             raise RuntimeError(f"expected a key of redis-benchmark on each node, found {found}")
-        return sorted(found)
+        return sorted(set(found))
 
     def check(self):
         for server in self.servers:

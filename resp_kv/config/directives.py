@@ -308,6 +308,11 @@ cluster("cluster-redirect", Enum("auto", "yes", "no"), "auto",
         "Whether to answer MOVED for a key of which CLUSTER SLOTS names another node, instead of serving it "
         "here with one hop more. auto: only where the client goes by the map of slots, and they have "
         "moved since. A READONLY connection reads from any node.", mutable=True, ours=True)
+cluster("cluster-scan", Enum("auto", "all", "share"), "auto",
+        "What SCAN, KEYS, DBSIZE and RANDOMKEY cover in a database that is spread over the nodes. all: the "
+        "whole cluster, as plain clients expect. share: this node's slots, as cluster clients expect. auto: "
+        "share if a program on the client's host has read the map of slots with the same library, otherwise "
+        "all. A connection that has read the map itself always gets the share.", mutable=True, ours=True)
 cluster("cluster-unknown-outcome", Enum("disconnect", "error"), "disconnect",
         "What a client gets whose command was under way at a node that died or froze, so that nobody knows "
         "whether it was done. disconnect: as if its Redis had died, which every client and application is "

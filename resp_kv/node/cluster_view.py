@@ -6,7 +6,7 @@ what the cluster has agreed on (a member that is *down*), not by what one node s
 
 Each data centre is told of its own nodes alone, as masters of all slots: else half of what clients send would
 cross to the other side and back. Only of what it has no replica another one is the master. What SCAN and
-DBSIZE show on each node follows, so that the nodes of one data centre show every key once.
+DBSIZE show a cluster client follows, so that the nodes of one data centre show every key once.
 """
 
 from typing import NamedTuple

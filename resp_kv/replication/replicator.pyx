@@ -1,6 +1,7 @@
 """How each command gets to the replicas of its keys.
 
-    no keys                     runs here, on this node's own state (PING, SCAN, CONFIG, ...)
+    no keys                     runs here, on this node's own state (PING, CONFIG, ...)
+    SCAN KEYS RANDOMKEY DBSIZE  here for a cluster client; for a plain one at all nodes (surveys.py)
     reads                       here: a quorum read of each key, then the handler
     reads and writes            at the preferred coordinator: the whole command goes there
     MSET DEL UNLINK             there, too; at the next replica while that one owes answers for long
@@ -48,7 +49,8 @@ from resp_kv.replication.places cimport are_together, is_crossing, locked_by, na
 from resp_kv.replication.redirects import Redirects
 from resp_kv.replication.remote import may_go_without_keys
 from resp_kv.replication.remote cimport check_keys
-from resp_kv.replication.walks import Question, Walk
+from resp_kv.replication.surveys import QUESTION, Surveys
+from resp_kv.replication.walks import WALK_MS_MAX, Question, Walk
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.resp.values import BLOCKED, OK
 
@@ -56,12 +58,9 @@ log = logging.getLogger("resp_kv.replication.replicator")
 
 LOCAL, HERE, STARTED, WAIT = object(), object(), object(), object()
 CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
-PART_OF_THE_KEYS = ("SCAN, KEYS or DBSIZE showed a client only this node's share (cluster clients ask every "
-                    "node)")
 KEY_TOO_LONG = f"ERR a key has at most {KEY_BYTES_MAX} bytes"
 SWEEPING = frozenset(("flushdb", "flushall"))
 KEY_BY_KEY = frozenset(("mget", "exists"))
-WALK_MS_MAX = 600_000              # a walk over a large database takes its time
 
 
 class Replicator:
@@ -72,7 +71,7 @@ class Replicator:
         self.siblings_max, self.redirects = siblings_max, Redirects(node, coordinator)
         self.shared = node.keyspaces[0].shared
         self.searches = None             # of clients that wait for keys: a Searches
-        self.advised = set()
+        self.advised, self.surveys = set(), Surveys(node, coordinator, self.advise)
 
     def new_line(self, client):
         """A line of replies from replicas for a client."""
@@ -113,7 +112,7 @@ class Replicator:
             raise CommandError(KEY_TOO_LONG) from None
         if not stored:
             if row.name in WALKS:
-                self.advise(PART_OF_THE_KEYS)
+                return self.start_survey(client, row, args)
             return HERE if row.name == "multi" and not line.alone else LOCAL
         if row.blocks and (reply := self.searches.start(client, row, args, stored)) is not None:
             return reply
@@ -189,6 +188,8 @@ class Replicator:
         cdef Commission commission = Commission(self, link, request_id, header["timeout_ms"])
         cdef Job job
         try:
+            if body.startswith(QUESTION):
+                return self.surveys.answer(body, (<object>commission).answer, commission.is_wanted)
             commission.job = job = decoded_job(commission.node, body, header)
             job.prepare(commission.node)
             check_keys(job.stored, key)
@@ -270,6 +271,15 @@ class Replicator:
             None if error is not None else joined(name, parts, replies, job.resp == 3), error))
         for number, (part, _) in enumerate(parts):
             self.run(part, gathered.slot(number))
+        return STARTED
+
+    def start_survey(self, client, row, args):
+        if self.surveys.is_local(client, row, args):
+            return LOCAL
+        ticket = client.line.draw_alone(silent(client))
+        if ticket is None:
+            return WAIT
+        self.surveys.start(client, row, args, ticket.resolve)
         return STARTED
 
     def cross_slot(self):

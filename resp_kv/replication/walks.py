@@ -5,11 +5,12 @@ portions, as it does for its own clients (`Walk`). It shows what it has itself: 
 over from another, single keys may be missing until replicas have been made equal.
 """
 
-from cluster.errors import NeedsDisk, StoreError
+from cluster.errors import BeingCounted, NeedsDisk, StoreError
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import encoded_reply
 
 ASKED_MAX = 3
+WALK_MS_MAX = 600_000              # a walk over a large database takes its time
 NOBODY = "CLUSTERDOWN no replica of this database is alive"
 
 
@@ -38,22 +39,26 @@ class Question:
 class Walker:
     """The client of a walk, as far as its handlers look at one."""
 
-    def __init__(self, node, db, resp):
-        self.node, self.db, self.resp, self.keyspace = node, db, resp, node.keyspaces[db]
+    def __init__(self, node, db, resp, keyspace):
+        self.node, self.db, self.resp, self.keyspace = node, db, resp, keyspace
 
 
 class Walk:
-    """One for a client of another node. `is_wanted()`: whether that still waits."""
+    """One for a client of another node. `is_wanted()`: whether that still waits. `keyspace`: what it
+    walks over, if not all that this node shows of the job's database."""
 
-    def __init__(self, env, node, job, then, is_wanted):
+    def __init__(self, env, node, job, then, is_wanted, keyspace=None):
         self.env, self.job, self.then, self.is_wanted = env, job, then, is_wanted
-        self.walker, self.steps = Walker(node, job.db, job.resp), None
+        self.walker, self.steps = Walker(node, job.db, job.resp, keyspace or node.keyspaces[job.db]), None
 
     def begin(self):
         try:
             value = self.job.row.handler(self.walker, self.job.args)
+        except BeingCounted as counted:
+            counted.waiters.append(lambda: self.wait(self.begin))
+            self.env.load_soon()
         except NeedsDisk:
-            self.env.when_loaded(self.begin)
+            self.wait(self.begin)
         except (CommandError, StoreError) as error:
             self.then(None, error.text)
         else:
@@ -70,12 +75,18 @@ class Walk:
         except StopIteration as stop:
             self.end(stop.value)
         except NeedsDisk:
-            self.env.when_loaded(self.begin)
+            self.wait(self.begin)
         except (CommandError, StoreError) as error:
             self.then(None, error.text)
         else:
             if self.is_wanted():
-                self.env.when_loaded(self.go_on)
+                self.wait(self.go_on)
+
+    def wait(self, callback):
+        try:
+            self.env.when_loaded(callback)
+        except StoreError as error:
+            self.then(None, error.text)
 
     def end(self, value):
         self.then(encoded_reply(value, self.job.resp == 3), None)

@@ -63,7 +63,9 @@ def partitions(cluster, number):
 
 
 def keys_shown(cluster):
-    return sum(cluster.client(number).dbsize() for number in cluster.numbers)
+    """The sum of the nodes' shares, which a connection is shown that has read the map."""
+    pipes = [cluster.client(number).pipeline(transaction=False) for number in cluster.numbers]
+    return sum(pipe.cluster("SLOTS").dbsize().execute()[1] for pipe in pipes)
 
 
 def repaired(cluster, number):

@@ -9,6 +9,8 @@ import pytest
 import redis
 import redis.asyncio
 
+from tests.e2e.cluster import Cluster
+from tests.e2e.test_backup import run
 from tests.e2e.test_node_clients import FOLDER, node_js
 from tests.e2e.test_redis_benchmark import TESTS
 
@@ -119,6 +121,27 @@ def test_plain_redis_py_on_any_node(cluster, number, protocol):
     assert client.set("a lock", "mine", nx=True, ex=60)
     assert not other.set("a lock", "yours", nx=True, ex=60)
     assert client.readonly() and client.get(NAMES[0]) is not None and client.readwrite()
+
+
+def test_plain_and_cluster_clients_side_by_side_find_every_key_once(redis_cli, tmp_path):
+    """On a cluster of its own, which has not met the clients of other tests."""
+    with Cluster(tmp_path, "--cluster-partitions", "16") as cluster:
+        plain = cluster[1].client(decode_responses=True)
+        plain.mset(dict.fromkeys(NAMES, "v"))
+        cluster.catch_up()
+        for mode in "all", "share", "auto":
+            for client in cluster.clients():
+                client.config_set("cluster-scan", mode)
+            said = run("export", f"{tmp_path}/{mode}.rdb", "--from", f"redis://127.0.0.1:{cluster[0].port}")
+            assert said.startswith("300 keys")
+        assert sorted(plain.scan_iter()) == sorted(plain.keys()) == sorted(NAMES)
+        with cluster_client(cluster, decode_responses=True) as client:
+            assert sorted(client.scan_iter()) == sorted(NAMES)
+            assert client.dbsize(target_nodes=client.PRIMARIES) == 300
+            assert "300 keys in 3 masters" in cluster_tool(redis_cli, cluster, "info")
+            assert sorted(cli(redis_cli, cluster, "--scan").stdout.split()) == sorted(NAMES)
+        cluster.kill(2)
+        assert cli(redis_cli, cluster, "DBSIZE").stdout == "300\n"
 
 
 # -- Node.js --------------------------------------------------------------------------------------

@@ -283,6 +283,7 @@ def test_all_nodes_together_show_every_key_once(cluster, count):
     names = [b"name:%d" % number for number in range(900)]
     for number, client in enumerate(clients):
         client.mset({name: b"v" for name in names[number::3]})
+        client.cluster("SLOTS")              # as cluster clients do
     cluster.catch_up()
     walks = [walked(client, count=count) for client in clients]
     assert sorted(itertools.chain(*walks)) == sorted(names)

@@ -61,6 +61,8 @@ class Nodes:
     def __init__(self, cluster, seed):
         self.links = [Link(node.port) for node in cluster.nodes]
         self.random = random.Random(seed)
+        for link in self.links:
+            link.ask(b"CLUSTER", b"NODES")          # from now on each node shows its share
 
     def close(self):
         for link in self.links:

@@ -10,11 +10,12 @@ Payloads of two servers differ for the same value (packed or not, another order)
 what they hold.
 """
 
+from contextlib import suppress
 from itertools import count, repeat
 from typing import NamedTuple
 from urllib.parse import urlsplit
 
-from redis import ConnectionPool, Redis, RedisError
+from redis import ConnectionPool, Redis, RedisError, ResponseError
 from redis.cluster import RedisCluster
 
 from resp_kv.cli.failure import Failure
@@ -68,8 +69,19 @@ def servers_of(source, url, database):
     own = at(source, database)
     if not source.info("cluster").get("cluster_enabled") or is_whole(own):
         return [own]
-    primaries = RedisCluster.from_url(urlsplit(url)._replace(path="").geturl()).get_primaries()
-    return [at(node.redis_connection, database) for node in primaries]
+    greet = ask_for_shares if "resp_kv_version" in source.info("server") else None
+    cluster = RedisCluster.from_url(urlsplit(url)._replace(path="").geturl(), redis_connect_func=greet)
+    return [at(node.redis_connection, database) for node in cluster.get_primaries()]
+
+
+def ask_for_shares(connection):
+    """A connection that reads the map is shown its node's share, whatever `cluster-scan` says. It does so
+    under a name of its own, or plain redis-py clients on this host would be taken for cluster clients."""
+    connection.send_command("CLIENT", "SETINFO", "LIB-NAME", "resp-kv")
+    with suppress(ResponseError):          # its user may lack the right
+        connection.read_response()
+    connection.send_command("CLUSTER", "SLOTS")
+    connection.read_response()
 
 
 def is_whole(client):

@@ -10,6 +10,7 @@ import random
 from functools import partial
 
 from cluster.errors import NeedsDisk
+from cluster.placement.keys import SLOTS
 from resp_kv.commands.scan_words import ScanOptions, scan_cursor
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError
@@ -20,6 +21,7 @@ walking_command = partial(command, group="generic", flags="readonly")
 PAGE_KEYS = 2000            # keys between two pauses
 RANDOM_CHOICE_KEYS = 64     # RANDOMKEY picks among so many neighbours
 BUCKETS = 256               # of a slot; positions are counted through all slots
+SURVEY_CURSOR = SLOTS * BUCKETS     # added to the cursors of a SCAN over all nodes (replication/surveys.py)
 
 
 def check_complete(client):
@@ -89,6 +91,9 @@ def of_type(keyspace, names, type_name):
 def scan(client, args):
     cursor = scan_cursor(args[1])
     options = ScanOptions(args[2:])
+    if cursor // SURVEY_CURSOR == 1 and client.node.cluster is not None:
+        raise CommandError("ERR this cursor belongs to a SCAN over all nodes, which cannot go on in a "
+                           "transaction, a script or another database")
     check_complete(client)
     left, found = options.count, []
     for page in _pages(client.keyspace, cursor, min(left, PAGE_KEYS)):

@@ -13,7 +13,7 @@ from libc.string cimport memcmp
 
 from threading import Lock
 
-from cluster.errors import DamagedStore, NeedsDisk, WriteRefused
+from cluster.errors import BeingCounted, DamagedStore, NeedsDisk, WriteRefused
 from cluster.versions.version import Version
 from engine import errors as engine_errors
 from engine.entries.range_deletes import DROP
@@ -51,7 +51,7 @@ class Counting:
 
     def __init__(self, snapshot, database, now_ms, ranges):
         self.snapshot, self.database, self.now_ms = snapshot, database, now_ms
-        self.ranges = ranges
+        self.ranges, self.waiters = tuple(ranges), []
         self.count = self.error = None
 
     def run(self):
@@ -234,7 +234,9 @@ cdef class EngineStore(Store):
             walking.close()
         for counting in work.countings:
             counting.snapshot.close()
-            self.counts[counting.database] = counting
+            self.counts[counting.database, counting.ranges] = counting
+            for wake in counting.waiters:
+                wake()
 
     def forget_counts(self):
         """Countings hold for those who waited for them, not for whoever comes later."""
@@ -260,12 +262,12 @@ cdef class EngineStore(Store):
                 for r in records], following
 
     def count(self, database, now_ms, ranges):
-        counted = self.counts.get(database)
+        counted = self.counts.get((database, tuple(ranges)))
         if counted is None:
             counted = Counting(self.engine.snapshot(), database, now_ms, ranges)
             if self.entries() > COUNTED_AT_ONCE:
                 self.counting.append(counted)
-                raise NeedsDisk
+                raise BeingCounted(counted.waiters)
             counted.run()
             counted.snapshot.close()
         if counted.error is not None:

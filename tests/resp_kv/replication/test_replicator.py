@@ -540,11 +540,6 @@ def test_fields_that_come_anew_go_last_at_every_replica(nodes):
         assert [b"".join(client.run("HKEYS", "h")) for client in nodes.clients] == [order] * 3
 
 
-def test_the_log_says_once_that_a_scan_shows_a_share(nodes, caplog):
-    nodes.clients[0].pipeline("SCAN 0", "KEYS *")
-    assert caplog.text.count("only this node's share") == 1
-
-
 @pytest.mark.parametrize("number", [0, 1])
 @pytest.mark.parametrize("behind", [[], [2]])
 def test_a_script_without_an_end_ends_and_leaves_nothing(nodes, number, behind):

@@ -6,6 +6,7 @@ import sys
 import pytest
 import redis
 
+from resp_kv.cli.transfer import importing
 from resp_kv.cli.transfer.importing import content
 from tests.e2e.server import ROOT
 from tests.e2e.two_servers import redis_server, resp_kv_server
@@ -161,3 +162,14 @@ def test_a_cluster_into_another_one(cluster, servers, tmp_path):
     cluster.flush()
     assert run("import", str(file), "--to", f"redis://127.0.0.1:{cluster[2].port}").returncode == 0
     assert redis.Redis(port=cluster[0].port, db=1).mget(many) == list(many.values())
+
+
+def test_databases_that_the_asked_node_does_not_list(cluster, servers, monkeypatch):
+    """Its INFO leaves out those that only other nodes hold."""
+    info = redis.Redis.info
+    monkeypatch.setattr(redis.Redis, "info", lambda at, part: {} if part == "keyspace" else info(at, part))
+    for database in 0, 7:
+        cluster[0].client(db=database).set("unlisted", "1")
+    cluster.catch_up()
+    _, copied = importing.copy(f"redis://127.0.0.1:{cluster[0].port}", f"redis://127.0.0.1:{servers[1]}")
+    assert copied == 2

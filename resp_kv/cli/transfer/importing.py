@@ -61,7 +61,18 @@ def databases(source, url):
     """[(number, keys), ...]: the one that the address names, or all that hold something."""
     if url.partition("://")[2].partition("/")[2].partition("?")[0]:
         return [(source.connection_pool.connection_kwargs.get("db", 0), source.dbsize())]
-    return [(int(name[2:]), row["keys"]) for name, row in source.info("keyspace").items()]
+    if "resp_kv_version" in source.info("server"):         # its INFO may be old, and is of one node
+        numbers = list(range(int(source.config_get("databases")["databases"])))
+    elif source.info("cluster").get("cluster_enabled"):    # this node may be empty while others are not
+        numbers = sorted({0, *listed(source)})
+    else:
+        numbers = listed(source)
+    sizes = {db: sum(server.dbsize() for server in servers_of(source, url, db)) for db in numbers}
+    return [(db, keys) for db, keys in sizes.items() if keys]
+
+
+def listed(source):
+    return [int(name[2:]) for name in source.info("keyspace")]
 
 
 def servers_of(source, url, database):

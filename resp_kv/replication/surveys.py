@@ -141,7 +141,8 @@ class Surveys:
             case [[b"KNOWS", origin]]:
                 then(YES if self.map_readers.has_origin(origin) else NO, None)
             case [[b"WALK", *numbers], [_, *_] as args]:
-                self.walk(*decoded_walk(numbers, args, len(self.node.keyspaces)), then, is_wanted)
+                order, ranges = decoded_walk(numbers, args, len(self.node.keyspaces))
+                self.walk(order, ranges, then, is_wanted)
             case _:
                 raise BadFrame("a damaged question")
 

@@ -18,7 +18,7 @@ from resp_kv.cli import clock as clocks
 from resp_kv.cli import from_redis, inspection, pod, serving
 from resp_kv.cli.backups import commands as backups
 from resp_kv.cli.command_line import hide_secrets
-from resp_kv.cli.failure import told
+from resp_kv.cli.failure import Failure, told
 from resp_kv.cli.local import cluster as local_cluster
 from resp_kv.cli.local.layout import Wish
 from resp_kv.cli.output import tell
@@ -232,8 +232,10 @@ def import_(
 
     if "://" in source:
         importing.import_from(source, target, as_json)
-    else:
+    elif Path(source).exists():
         exporting.take_in(source, target, as_json)
+    else:
+        raise Failure(f"there is no file {source}. To copy from a running server, write redis://HOST:PORT")
 
 
 @app.command()

@@ -16,6 +16,7 @@ from typing import Any
 from resp_kv.cli.failure import Failure
 
 TIMEOUT_S = 30.0
+PORT_MAX = 65_535
 ATOMS: dict[bytes, Callable[[bytes], Any]] = {
     b"+": bytes.decode, b":": int, b",": float, b"(": int, b"#": b"t".__eq__, b"_": lambda line: None,
 }
@@ -38,6 +39,8 @@ class Connection:
 
     def __init__(self, address, password="", timeout_s=TIMEOUT_S):
         host, _, port = address.rpartition(":")
+        if "/" in address or not port.isdecimal() or int(port) > PORT_MAX:
+            raise Failure("write the address as HOST:PORT, such as 127.0.0.1:6379")
         self.address = address
         try:
             self.sock = secured(socket.create_connection(

@@ -18,6 +18,8 @@ def check(directory, as_json=False):
             report, damages = engine_check.check_directory(str(directory)).splitlines(), []
     except engine_check.DamagedDirectory as found:
         report, damages = found.report, found.damages
+    except errors.DirectoryInUse as error:
+        raise Failure(f"{error}: stop the node first") from None
     except (errors.EngineError, OSError) as error:
         raise Failure(error) from None
     tell(as_json, {"whole": not damages, "damages": damages, "report": report}, "\n".join(report))

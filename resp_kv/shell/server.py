@@ -272,7 +272,7 @@ class Server:
             sock = bound(address, port, "metrics-port")
             if sock is not None:
                 await self.pages.listen(sock)
-                log.info("metrics: http://%s:%d/metrics", plain_address(address), port)
+                log.info("metrics: http://%s/metrics", written((plain_address(address), port)))
 
     async def show_console(self):
         port, host = self.config.get("console-port"), self.node.host
@@ -286,7 +286,7 @@ class Server:
             sock = bound(address, port, "console-port")
             if sock is not None:
                 await self.console.listen(sock)
-                log.info("console: http://%s:%d", plain_address(address), port)
+                log.info("console: http://%s", written((plain_address(address), port)))
 
     def member_addresses(self):
         document = self.cluster.cluster_node.document if self.cluster is not None else None

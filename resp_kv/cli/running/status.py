@@ -70,7 +70,7 @@ def look(at, password, sections=SECTIONS):
             topology = node.ask("KV.TOPOLOGY", "STATUS")
         except Failure:                    # it has not met the others yet
             return Sight({at: {}}, {at: own}, False)
-    members = {member["address"]: member for member in topology["members"]}
+    members = {member["address"]: member for member in sorted(topology["members"], key=by_address)}
     told, hints = {}, []
     for address in members:
         try:
@@ -80,6 +80,11 @@ def look(at, password, sections=SECTIONS):
         except Failure:
             continue
     return Sight(members, told, serves, topology["moving"] + topology["waiting"], hints)
+
+
+def by_address(member):
+    """A sort key that puts 10.0.0.9 before 10.0.0.10."""
+    return len(member["address"]), member["address"]
 
 
 def info_of(node, *sections):

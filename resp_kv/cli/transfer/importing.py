@@ -44,6 +44,10 @@ def connected(url):
     if "://" not in url:
         raise Failure(f"write the address as a URL, such as redis://{url.rpartition('@')[2]}")
     try:
+        parts = urlsplit(url)
+        # redis-py would take anything else for database 0.
+        if parts.scheme != "unix" and not (parts.path.strip("/") or "0").isdecimal():
+            raise Failure(f"{shown(url)}: the database must be a number, as in redis://HOST:PORT/3")
         client = Redis(connection_pool=ConnectionPool.from_url(url, socket_timeout=60))
         client.ping()
     except (RedisError, OSError, ValueError) as error:

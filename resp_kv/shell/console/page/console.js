@@ -84,7 +84,7 @@ async function lookAtNodes() {
     showVerdict([...waits, ...complaints("this node", own)]);
     return;
   }
-  const members = topology.value.members;
+  const members = topology.value.members.sort((a, b) => a.address.localeCompare(b.address, "en", { numeric: true }));
   const told = await Promise.all(members.map((member) => member.state === "down" ? null
     : ask([SECTIONS], member.address).then(([answer]) => fieldsOf(answer.value), () => null)));
   const suspects = Object.fromEntries(nodes.value.map((node) => [node.id, node["suspected-by"]]));

@@ -121,6 +121,15 @@ cdef class Requests:
             self.behind.forget(request)
         return request.course.ended(request)
 
+    def abandon(self):
+        """Let go of all requests and tell nobody, for a node that ends before its process does. The garbage
+        collector does not see requests, so each would keep the whole node alive."""
+        cdef Request request
+        for request in (*self.pending.values(), *self.slow, *self.far_slow, *self.late):
+            if request.queue is not None:
+                request.queue.remove(request)
+            request.course = request.sink = request.successor = None
+
     # -- answers ------------------------------------------------------------------------------
 
     cdef int receive(self, int member, const Frame* frame) except -1:

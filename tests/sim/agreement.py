@@ -31,7 +31,7 @@ class Agreement:
 
     def reach(self):
         """Raises Violation."""
-        since_hlc = min(machine.wall_ms for machine in self.world.machines) - OLD_MS << 16
+        since_hlc = min(machine.wall_ms() for machine in self.world.machines) - OLD_MS << 16
         self.ask()
         end_ms = self.loop.now_ms + PATIENCE_MS
         while not self.is_proved(since_hlc) and self.loop.now_ms < end_ms:

@@ -359,11 +359,11 @@ def check_poisoned(world):
     """No clock was dragged further into the future than the permitted drift, and no proof reaches there."""
     for machine in world.machines:
         clock = machine.node.clock
-        ahead_ms = (clock.last >> 16) - machine.wall_ms
+        ahead_ms = (clock.last >> 16) - machine.wall_ms()
         if machine.number != world.options.fast_clock and ahead_ms > clock.drift_ms_max:
             raise Violation(f"the clock of node {machine.number} is {ahead_ms} ms ahead", world.keys[0],
                             [], world.loop.now_us)
         for part in machine.node.repairer.parts.values():
-            if (part.verified_hlc >> 16) - machine.wall_ms > clock.drift_ms_max:
+            if (part.verified_hlc >> 16) - machine.wall_ms() > clock.drift_ms_max:
                 raise Violation(f"node {machine.number} has a proof of what is yet to be written",
                                 world.keys[0], [], world.loop.now_us)

@@ -4,49 +4,49 @@ The cluster code is callbacks over an environment, so no coroutine and no asynci
 one microsecond happen in the order in which they were asked for; the seed spreads them by itself.
 """
 
-import heapq
 import random
+from heapq import heappop, heappush
 
 EPOCH_MS = 1_700_000_000_000    # the wall clock's reading at the beginning of a run
 
 
 class Timer:
-    __slots__ = ("callback", "args")
+    """Of an event that may be cancelled."""
 
-    def __init__(self, callback, args):
-        self.callback, self.args = callback, args
+    __slots__ = ("callback",)
+
+    def __init__(self, callback):
+        self.callback = callback
 
     def cancel(self):
         self.callback = None
 
 
 class Loop:
-    """`now_us` is the virtual time since the beginning of the run."""
+    """`now_us` and `now_ms` are the virtual time since the beginning of the run."""
 
     def __init__(self):
-        self.now_us = self.count = 0
+        self.now_us = self.now_ms = self.count = 0
         self.heap = []
 
-    @property
-    def now_ms(self):
-        return self.now_us // 1000
-
     def call_later(self, delay_ms, callback, *args):
-        timer = Timer(callback, args)
         self.count += 1
-        heapq.heappush(self.heap, (self.now_us + max(1, int(delay_ms * 1000)), self.count, timer))
-        return timer
+        heappush(self.heap, (self.now_us + (int(delay_ms * 1000) or 1), self.count, callback, args))
 
     def run(self, until_ms, enough=None):
         """Until that time, or until `enough()`."""
-        while self.heap and self.heap[0][0] <= until_ms * 1000:
+        heap, until_us = self.heap, int(until_ms * 1000)
+        while heap and heap[0][0] <= until_us:
             if enough is not None and enough():
                 return
-            self.now_us, _, timer = heapq.heappop(self.heap)
-            if timer.callback is not None:
-                timer.callback(*timer.args)
-        if enough is None:
-            self.now_us = max(self.now_us, int(until_ms * 1000))
+            now_us, _, callback, args = heappop(heap)
+            self.now_us, self.now_ms = now_us, now_us // 1000
+            if args:
+                callback(*args)
+            else:
+                callback()                 # most events, and much the cheaper call
+        if enough is None and until_us > self.now_us:
+            self.now_us, self.now_ms = until_us, until_us // 1000
 
 
 def stream(seed, purpose):

@@ -64,7 +64,6 @@ class Machine:
     def disk_name(self):
         return disk_name(self.number, len(self.wiped_us))
 
-    @property
     def wall_ms(self):
         now_ms = self.world.loop.now_us / 1000
         shown_ms = EPOCH_MS + int(now_ms * (1 + self.drift) + self.offset_ms)
@@ -85,7 +84,7 @@ class Machine:
         for name in sorted(os.listdir(self.root)):
             with open(f"{self.root}/{name}", "rb") as file:
                 self.power.begin_with(f"{self.root}/{name}", file.read())
-        engine = Engine.open(self.root, ENGINE, disk=self.disk)
+        engine = Engine.open(self.root, ENGINE, self.wall_ms(), self.disk)
         self.synced_us = self.world.loop.now_us
         self.powerless = False
         if DOCUMENT_FILE in self.files:

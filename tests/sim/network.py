@@ -48,14 +48,6 @@ class Network:
         link = self.links[source][target]
         return (link, link.epoch) if link.open else None
 
-    def send(self, token, frame):
-        link, epoch = token
-        self.transmit(link, epoch, False, frame)
-
-    def answer(self, token, frame):
-        link, epoch = token
-        self.transmit(link, epoch, True, frame)
-
     def transmit(self, link, epoch, back, frame):
         if not link.open or link.epoch != epoch:
             return

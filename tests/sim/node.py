@@ -21,6 +21,7 @@ from cluster.topology.voter import FILE as VOTES
 from cluster.versions.hlc import Clock
 from resp_kv.shell.storage.store import EngineStore
 from tests.sim import commands
+from tests.sim.clock import Timer
 from tests.sim.stored import record_of
 
 TICK_MS = 10
@@ -32,11 +33,17 @@ GOSSIP_MS = 200                 # a fifth of the product's period, since a run l
 
 
 class Node(Environment, membership.Events):
+    # Attributes in a dict are slow to reach in a subclass of a compiled class.
+    __slots__ = ("world", "loop", "machine", "engine", "number", "generation", "chance", "inbox", "frames",
+                 "answers", "replies", "held", "writing", "waking", "stopped", "syncing", "stepped", "whole",
+                 "coordinator")
+
     def __init__(self, world, machine, engine):
         self.world, self.machine, self.engine = world, machine, engine
         self.number, self.generation = machine.number, machine.generation
         self.random = world.stream(f"node {self.number} generation {self.generation}")
-        self.clock = Clock(machine.wall_ms, agreed=False)
+        self.loop, self.chance = world.loop, self.random.random
+        self.clock = Clock(machine.wall_ms(), agreed=False)
         self.store = EngineStore(engine)
         if machine.emptied:
             self.note_lost_disk()
@@ -89,6 +96,7 @@ class Node(Environment, membership.Events):
 
     def stop(self):
         self.stopped = True
+        self.coordinator.requests.abandon()
         self.world = self.store = self.replica = self.coordinator = self.engine = None
         self.whole = self.hints = self.repairer = None
         self.inbox, self.held, self.writing, self.locks, self.syncing = [], [], {}, None, None
@@ -106,7 +114,7 @@ class Node(Environment, membership.Events):
         self.answers.append((link, frame))
 
     def steady_ms(self):
-        return int(self.world.loop.now_ms * self.machine.pace)
+        return int(self.loop.now_ms * self.machine.pace)
 
     def load_soon(self):
         if not self.loading:
@@ -137,11 +145,17 @@ class Node(Environment, membership.Events):
             self.after(self.random.uniform(0.2, FILE_MS_MAX), self.write_file)
 
     def call_later(self, delay_ms, callback):
-        return self.after(delay_ms, self.deliver, callback)
+        timer = Timer(callback)
+        self.loop.call_later(delay_ms, self.fire, timer)
+        return timer
+
+    def fire(self, timer):
+        if timer.callback is not None and not self.stopped:
+            self.deliver(timer.callback)
 
     def after(self, delay_ms, callback, *args):
         """Not as a turn."""
-        return self.world.loop.call_later(delay_ms, self.guarded, callback, args)
+        self.loop.call_later(delay_ms, self.guarded, callback, args)
 
     def guarded(self, callback, args):
         if not self.stopped:
@@ -157,11 +171,11 @@ class Node(Environment, membership.Events):
     def wake(self):
         if not self.waking and not self.machine.paused and self.inbox:
             self.waking = True
-            self.after(self.random.uniform(0.01, 0.2), self.turn)
+            self.loop.call_later(0.01 + 0.19 * self.chance(), self.turn)
 
     def turn(self):
         self.waking = False
-        if self.machine.paused:
+        if self.stopped or self.machine.paused:
             return
         self.read_clock()
         inbox, self.inbox = self.inbox, []
@@ -171,8 +185,8 @@ class Node(Environment, membership.Events):
         self.end_turn()
 
     def read_clock(self):
-        self.monotonic_ms = self.world.loop.now_ms
-        self.clock.now_ms = self.whole.timekeeper.now_ms(self.machine.wall_ms, self.monotonic_ms)
+        now_ms = self.monotonic_ms = self.loop.now_ms
+        self.clock.now_ms = self.whole.timekeeper.now_ms(self.machine.wall_ms(), now_ms)
 
     def doubts_time(self):
         timekeeper = self.whole.timekeeper
@@ -183,18 +197,24 @@ class Node(Environment, membership.Events):
         self.whole.clock_is_heard(member, clock_ms)
 
     def end_turn(self):
+        engine = self.engine
         self.coordinator.depart()
-        self.engine.commit()
-        self.coordinator.commits.committed(self.engine.written_position, self.engine.synced_position)
-        if self.engine.dirty():            # a write that was stamped again: the next turn's
+        engine.commit()
+        self.coordinator.commits.committed(engine.written_position, engine.synced_position)
+        if engine.dirty():                 # a write that was stamped again: the next turn's
             self.deliver(self.nothing)
-        for operation, request in self.writing.items():
-            operation.stamped(request.hlc, request.actor)
-        self.world.watch_turn(self)
-        frames, self.frames = self.frames, []
-        for link, frame in frames:
-            self.world.network.send(link, frame)
-        self.let_answers_leave()
+        if self.writing:
+            for operation, request in self.writing.items():
+                operation.stamped(request.hlc, request.actor)
+        if self.replies:
+            self.world.watch_turn(self)
+        if self.frames:
+            frames, self.frames = self.frames, []
+            for (link, epoch), frame in frames:
+                self.world.network.transmit(link, epoch, False, frame)
+        if self.answers or self.replies or (
+                self.world.options.always and engine.synced_position < engine.written_position):
+            self.let_answers_leave()
         self.run_steps()
 
     def nothing(self):
@@ -203,22 +223,22 @@ class Node(Environment, membership.Events):
     def let_answers_leave(self):
         position = self.engine.written_position
         answers, self.answers, replies, self.replies = self.answers, [], self.replies, []
-        if self.world.options.always and self.world.answers_wait(self, position):
+        if self.world.options.always and self.world.canary.waits(self, position):
             self.held.append((position, answers, replies))
             self.begin_sync()
             return
         self.leave(answers, replies)
 
     def leave(self, answers, replies):
-        for link, frame in answers:
-            self.world.network.answer(link, frame)
+        for (link, epoch), frame in answers:
+            self.world.network.transmit(link, epoch, True, frame)
         for operation, outcome in replies:
             self.world.reply(self, operation, outcome)
 
     def run_steps(self):
         """Most turns write nothing, and leave the engine nothing new to do."""
         state = self.engine.written_position, self.monotonic_ms // STEPS_MS
-        if self.random.random() < self.world.options.seal_chance:
+        if self.chance() < self.world.options.seal_chance:
             self.engine.seal()
         elif state == self.stepped:
             return
@@ -228,15 +248,17 @@ class Node(Environment, membership.Events):
             self.engine.run_steps(*garbage)
 
     def tick(self):
+        if self.stopped:
+            return
         if not self.machine.paused:
             self.deliver(self.whole.tick)
         idle_ms = self.world.options.idle_tick_ms[self.world.faults.healed]
-        self.after(TICK_MS if self.coordinator.requests.under_way else idle_ms, self.tick)
+        self.loop.call_later(TICK_MS if self.coordinator.requests.under_way else idle_ms, self.tick)
 
     # -- what arrives --------------------------------------------------------------------------
 
     def frame_arrives(self, member, link, frame):
-        if self.world.tampers(self, member, link, frame):
+        if self.world.canary.tampers(self, member, link, frame):
             return
         self.coordinator.receive_bytes(member, link, frame)
 

@@ -21,7 +21,9 @@ from tests.sim.scenario import draw_options, fast_clock
 from tests.sim.world import World
 
 AROUND_MS = 400
-TASKS_A_PROCESS = 16            # of eight seeds; each seed leaves some megabytes and descriptors behind
+# Hash trees are megabytes of zeros that a run hardly touches. Left to itself glibc clears them byte by byte.
+MALLOC = {"MALLOC_MMAP_THRESHOLD_": str(1 << 20), "MALLOC_TRIM_THRESHOLD_": str(1 << 28)}
+TASKS_A_PROCESS = 16
 
 
 def options_of(seed, arguments):
@@ -76,6 +78,7 @@ def run_many(first, count, scenario="", processes=2, canary=""):
     if processes == 1:
         yield from filter(None, map(run, seeds))
         return
+    os.environ.update(MALLOC)
     with get_context("forkserver").Pool(processes, gc.set_threshold, (50_000, 2, 2), TASKS_A_PROCESS) as pool:
         yield from filter(None, pool.imap_unordered(run, seeds, 8))
 

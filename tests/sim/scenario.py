@@ -22,7 +22,7 @@ KINDS_OF = {
 }
 
 
-@dataclass
+@dataclass(slots=True)
 class Options:
     seed: int
     nodes: int = 3

@@ -141,12 +141,6 @@ class World:
     def garbage(self, node):
         return self.canary.garbage(node)
 
-    def answers_wait(self, node, position):
-        return self.canary.waits(node, position)
-
-    def tampers(self, node, member, link, frame):
-        return self.canary.tampers(node, member, link, frame)
-
     def read_level(self, operation, code):
         return self.canary.read_level(operation, code)
 

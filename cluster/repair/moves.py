@@ -18,7 +18,7 @@ stand in for; and who stands in hangs on where the partition is. So each step wo
 who knows of nothing, and a newcomer that has copied all replicas would not have all.
 
 Where nobody comes (a copy goes, replicas change places) the first of the new replicas that lives does all of
-it.
+it. Before a copy goes, it sees to it that most of the others have everything (shrinking.py).
 
 A step is a change of the topology document, proposed to those who decide; whether it was taken shows in the
 document that comes. Every node reads and writes down each of them, all at the same moment, and clients wait
@@ -31,6 +31,7 @@ from functools import partial
 from cluster.placement.assignment import AT_REST, FILLED, FILLING
 from cluster.placement.moving import begun, given_up, newcomers, next_replicas, stepped, went_on
 from cluster.repair.format import IDLE, KNOWN, KNOWN_MAX, KNOWS, encode_known
+from cluster.repair.shrinking import Shrinking, are_most, loses_majority
 from cluster.topology.upkeep import DEAD_AFTER_MS
 
 LOOK_MS = 250
@@ -48,6 +49,7 @@ class Moves:
     def __init__(self, repairer, propose):
         self.repairer, self.propose = repairer, propose
         self.dead_after_ms, self.pauses_ms = DEAD_AFTER_MS, (PAUSE_MS, BUSY_PAUSE_MS)
+        self.shrinking = Shrinking(repairer)
         self.document, self.me = None, -1
         self.look_ms = self.next_ms = 0
         self.is_proposing = False
@@ -132,12 +134,16 @@ class Moves:
             return went_on(where) if self.ends(where) and self.has_settled(partition, where) else None
         newcomer = where.newcomer
         if newcomer is None:
-            return went_on(where) if self.leads(where.new) else None
+            return went_on(where) if self.leads(where.new) and self.keeps_majority(partition, where) else None
         if newcomer == self.me:
             return went_on(where) if self.repairer.has_filled(partition) else None
         is_dead = newcomer in self.document.dead or (
             now_ms - self.absent.get(newcomer, now_ms) >= self.dead_after_ms)
         return given_up(where) if is_dead and self.leads(where.old) else None
+
+    def keeps_majority(self, partition, where):
+        return not loses_majority(where) or self.shrinking.prepare(
+            partition, where, list(filter(self.is_alive, self.knowing(partition, where))))
 
     def needs_nobody_else(self, where, then):
         """Whether most of those live that are read, before a step and after it; the dead are not counted."""
@@ -162,18 +168,21 @@ class Moves:
 
     def has_settled(self, partition, where):
         answers = self.seen.get((partition, where.since), {})
-        knowing = [member for member in where.old if answers.get(member, 0) & KNOWS]
-        is_known = 2 * len(knowing) > len(where.old) or all(
-            member in knowing or member in self.document.dead for member in where.old)
+        is_known = are_most(self.knowing(partition, where), where.old, self.document.dead)
         before = where.old[0]
         has_yielded = before == where.new[0] or answers.get(before, 0) & IDLE or not self.is_alive(before)
         return is_known and has_yielded
 
+    def knowing(self, partition, where):
+        """The old replicas that have this stage on their disks."""
+        answers = self.seen.get((partition, where.since), {})
+        return [member for member in where.old if answers.get(member, 0) & KNOWS]
+
     def ask_who_knows(self):
-        """Of all partitions whose end this node would propose."""
+        """Of all partitions whose next step waits for that, if this node would propose it."""
         asked = {}
         for partition, where in enumerate(self.document.assignments):
-            if where.stage == FILLED and self.ends(where):
+            if (where.stage == FILLED or loses_majority(where)) and self.ends(where):
                 for member in where.old:
                     asked.setdefault(member, []).append((partition, where.since))
         for member, places in asked.items():

@@ -322,6 +322,33 @@ def test_copies_are_added_and_taken_away(make):
     assert [len(cluster.held(number, 0)) for number in range(4)] == [0, 0, 300, 0]
 
 
+@pytest.mark.parametrize("copies, staying, down", [(5, (0, 1, 2), ()), (5, (0, 1, 2), (4,)), (3, (0,), ())])
+def test_what_most_copies_had_most_have_when_there_are_fewer(make, copies, staying, down):
+    """Long before those that go offer what they have."""
+    cluster = make(count=copies, copies=copies, partitions=1, delay_ms=10**9)
+    cluster.store(list(range(copies // 2, copies)), b"key", b"acknowledged")
+    for node in cluster.nodes:
+        node.repairer.schedule = lambda now_ms: None       # routine rounds are busy with other partitions
+    for number in down:
+        cluster.stop(number)
+    cluster.want(staying)
+    cluster.settle()
+    assert 2 * sum(bool(cluster.state(number, b"key").siblings) for number in staying) > len(staying)
+
+
+def test_no_copy_goes_while_all_who_have_a_write_are_down(make):
+    cluster = make(count=3, copies=3, partitions=1, delay_ms=10**9)
+    cluster.store([1, 2], b"key", b"acknowledged")
+    cluster.stop(1)
+    cluster.stop(2)
+    cluster.want((0,))
+    cluster.run_for(3000)
+    assert cluster.document.placement[0] == (0, 1, 2)
+    cluster.start(1)
+    cluster.settle()
+    assert winner(cluster.state(0, b"key")).value == b"acknowledged"
+
+
 def test_a_newcomer_that_stays_away_is_given_up(make):
     cluster = make(count=4, copies=3, partitions=4)
     fill(cluster, 0, [0, 1, 2])

@@ -20,7 +20,7 @@ class Agreement:
 
     @property
     def nodes(self):
-        return [machine.node for machine in self.world.machines]
+        return [machine.node for machine in self.world.in_service]
 
     def lose_hints(self):
         """Whatever hints tell is too old from now on."""

@@ -41,6 +41,9 @@ its deadline is one that may be in force for as long as no acknowledged annotati
 With a sloppy quorum quorums overlap only while everybody sees the same members as down. There `found` is
 demanded of the last reads, and both it and `order` in a `steady` time of a named scenario; OK at W says
 that W physical servers have it, as replicas or as keepers of hints, of which one at least is a replica.
+Where the number of copies changes, N, W and R are those of the first document: levels that meet there must
+go on meeting. Only `honesty` counts by the fewest copies that there have been.
+
 Not demanded: that R + W <= N sees anything; that concurrent blind writes keep an order.
 """
 
@@ -121,7 +124,7 @@ def check_found(key, read, acknowledged):
 
 def promised(key, write, read):
     """Whether the read's quorum meets the write's."""
-    if key.holders(write) + read.need <= len(key.replicas):
+    if key.holders(write) + read.need <= key.options.replicas:
         return False
     options = key.options
     return not options.sloppy or read.final or (options.is_steady(write) and options.is_steady(read))
@@ -139,7 +142,7 @@ def is_purged(key, write, read, gone):
 
 
 def check_order(key, read, acknowledged):
-    replicas = len(key.replicas)
+    replicas = key.options.replicas
     for _, old in read.siblings:
         if old.result != OK or old.kind == "FLUSH":
             continue
@@ -189,12 +192,12 @@ def came_before(key, one, later):
     """Whether the later annotation has seen this one."""
     options = key.options
     return (one.annotates and one is not later and one.result == OK and one.end_us < later.start_us
-            and key.holders(one) + quorum_of(key) > len(key.replicas)
+            and key.holders(one) + quorum_of(key) > key.options.replicas
             and (not options.sloppy or (options.is_steady(one) and options.is_steady(later))))
 
 
 def quorum_of(key):
-    return len(key.replicas) // 2 + 1
+    return key.options.replicas // 2 + 1
 
 
 def check_counted(key, read):
@@ -225,7 +228,7 @@ def check_bag(key):
         perhaps = {take.item for take in takes if take.result != NO and take.start_us < read.end_us}
         surely = [add for add in adds.values()
                   if add.result == OK and add.end_us < read.start_us and promised(key, add, read)]
-        if key.grown_us and 2 * read.need <= len(key.replicas):
+        if key.grown_us and 2 * read.need <= key.options.replicas:
             surely = []
         for add in surely:
             if add.item not in items and add.item not in perhaps:
@@ -290,14 +293,14 @@ def check_calm(key):
             raise Violation("nothing is wrong, and it is not accepted", key, [operation], operation.end_us)
 
 
-def check_taken(key, operation, machines, at_us):
+def check_taken(key, operation, need, machines, at_us):
     """At the moment of an OK: count the servers that have it. Those that went down since the operation
     began get the benefit of the doubt."""
     taken = {machine.server for machine in key.all_holders if has_it(machine, key.stored, operation)}
     keepers = {keeper.server for keeper in machines if key.options.sloppy and any(
         has_it(keeper, hint_key(machine.number, key.stored), operation) for machine in key.all_holders)}
-    if len(taken | keepers) < operation.need or not taken:
-        raise Violation(f"OK at {operation.need} replicas, but only {len(taken)} servers have taken it"
+    if len(taken | keepers) < need or not taken:
+        raise Violation(f"OK at {need} replicas, but only {len(taken)} servers have taken it"
                         + f", and {len(keepers - taken)} keep it for others" * key.options.sloppy,
                         key, [operation], at_us)
 
@@ -348,7 +351,7 @@ def check_sole(key):
     done = [w for w in key.writes if w.result == OK and w.kind == "INCR"]
     for number, one in enumerate(done):
         for other in done[number + 1:]:
-            if (key.holders(one) + other.need > len(key.replicas)
+            if (key.holders(one) + other.need > key.options.replicas
                     and not key.covers((other.dot, other), one.dot)
                     and not key.covers((one.dot, one), other.dot)):
                 raise Violation("two increments were acknowledged that did not see each other", key,

@@ -21,7 +21,7 @@ class Client:
         self.annotating = world.stream(f"client {number}, annotations")
         self.flushing = world.stream(f"client {number}, flushes")
         self.left = world.options.operations
-        self.home = self.random.randrange(world.options.nodes)
+        self.home = world.draw_node(self.random)
         self.operation = None
         self.contexts = {}                 # key -> [(context, what is in it)]
         self.met = {}                      # key -> fields of a hash that were there when it was read last
@@ -39,7 +39,7 @@ class Client:
     def begin(self, operation, node=None):
         if node is None:
             if self.random.random() < self.world.options.roaming:
-                self.home = self.random.randrange(self.world.options.nodes)
+                self.home = self.world.draw_node(self.random)
             node = self.home
         self.operation = operation
         for each in (operation, *operation.others):
@@ -170,7 +170,7 @@ class Client:
             each.result, each.text, each.end_us = result, text, self.world.loop.now_us
         self.operation = None
         if result != OK and not self.world.options.sticky and self.random.random() < 0.5:
-            self.home = self.random.randrange(self.world.options.nodes)
+            self.home = self.world.draw_node(self.random)
         self.world.trace.note(f"client {self.number}", repr(operation))
         options = self.world.options
         think_ms = options.think_ms if self.loop.now_ms >= options.hurry_ms else HURRY_MS

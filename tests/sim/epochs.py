@@ -25,6 +25,7 @@ class Epochs:
     def __init__(self, world):
         self.world, self.random = world, world.stream("epochs")
         self.known, self.newest, self.held = {}, world.document, {}
+        self.copies_min = world.options.replicas
         self.learn(world.document)
         for _ in range(world.options.documents):
             world.loop.call_later(self.random.uniform(200, world.options.heal_ms - 500), self.begin)
@@ -34,6 +35,7 @@ class Epochs:
         self.newest = max(document, self.newest, key=lambda one: one.epoch)
         for partition, where in enumerate(document.assignments):
             self.held.setdefault(partition, {}).update(dict.fromkeys(where.written))
+            self.copies_min = min(self.copies_min, len(where.new))
 
     def readable(self, partition):
         """Members that may be read now."""
@@ -122,13 +124,14 @@ class Epochs:
                 if ended != [""]:
                     self.violated(f"nothing is decided any more: {ended}")
             world.loop.run(world.loop.now_ms + 10 * LATE_MS)
-        if len({machine.document.version for machine in world.machines}) > 1:
+        if len({machine.document.version for machine in world.in_service}) > 1:
             self.violated("nodes go by different documents")
 
     def can_decide(self, disks):
         """Most of those who may be asked still have what they had promised."""
+        documents = [machine.document for machine in self.world.machines if machine.document is not None]
         return all(2 * sum(disks[number] == disk for number, disk in document.voters) > len(document.voters)
-                   for document in [machine.document for machine in self.world.machines] + [self.newest])
+                   for document in (*documents, self.newest))
 
     def violated(self, what):
         raise Violation(what, self.world.keys[0], [], self.world.loop.now_us)

@@ -4,6 +4,7 @@ A schedule is a list of Faults in the order of time, so that one may be left out
 violation needs it (`--without 3`). Each fault ends by itself; `World.heal` ends all of them.
 """
 
+from itertools import permutations
 from typing import NamedTuple
 
 KINDS = ("split", "divorce", "one way", "isolate", "mute", "kill", "power", "pause", "slow", "clock",
@@ -81,8 +82,7 @@ class Faults:
         """The first two replicas of a key do not hear each other, while all others hear both: it has
         two coordinators."""
         key = self.random.choice(self.world.keys)
-        one, other = [machine.number for machine in key.replicas[:2]]
-        self.cut(fault, [(one, other), (other, one)])
+        self.cut(fault, list(permutations([machine.number for machine in key.replicas[:2]], 2)))
 
     def do_slow(self, fault):
         one, other = fault.nodes

@@ -170,7 +170,7 @@ class Key:
         """How many replicas surely keep an acknowledged write. One that is refilled does: until it has
         everything again it answers no reads. While replicas move only quorums are promised to meet: what a
         single one was told goes with it if that is dead."""
-        if self.options.moves and 2 * operation.need <= self.options.replicas:
+        if (self.options.moves or self.options.changes) and 2 * operation.need <= self.options.replicas:
             return 0
         kept = operation.need - self.at_risk(operation)
         return kept if kept > self.wiped(operation) else 0

@@ -48,7 +48,8 @@ class Machine:
         os.makedirs(self.root)
         self.node = self.disk = self.power = None
         self.paused = False
-        self.document = world.document     # what it goes by
+        self.in_service = number < world.options.founders      # neither still to join, nor gone for good
+        self.document = world.document if self.in_service else None        # what it goes by
         self.files = {}                    # beside its data
         self.powerless = False             # it went down without a word to its peers
         self.synced_us = 0                 # all that was stored before is on the disk
@@ -74,8 +75,15 @@ class Machine:
         return self.node is not None and not self.paused
 
     def start(self):
-        if self.node is not None or self.dead:
+        if self.node is not None or self.dead or not self.in_service:
             return
+        if DOCUMENT_FILE in self.files:
+            self.document = from_json(self.files[DOCUMENT_FILE])
+            if self.number not in self.document.present:
+                self.retire()              # a removed node refuses to start
+                return
+        elif self.number >= self.world.options.founders:
+            self.document = None
         self.generation += 1
         self.disk = FaultyDisk()
         self.disk.instant, self.disk.journal = True, []
@@ -84,11 +92,9 @@ class Machine:
         for name in sorted(os.listdir(self.root)):
             with open(f"{self.root}/{name}", "rb") as file:
                 self.power.begin_with(f"{self.root}/{name}", file.read())
-        engine = Engine.open(self.root, ENGINE, self.wall_ms(), self.disk)
+        engine = Engine.open(self.root, ENGINE, disk=self.disk)
         self.synced_us = self.world.loop.now_us
         self.powerless = False
-        if DOCUMENT_FILE in self.files:
-            self.document = from_json(self.files[DOCUMENT_FILE])
         self.node = Node(self.world, self, engine)
         self.emptied = False
         self.world.trace.note(str(self), f"start generation {self.generation}")
@@ -115,6 +121,11 @@ class Machine:
         self.root = root
         self.world.network.stopped(self.number)
         self.world.clients_lose(node)
+
+    def retire(self, powerless=False):
+        """Down for good. What it had not synced is no excuse for a loss: nobody reads its disk again."""
+        self.crash(False)
+        self.in_service, self.powerless = False, powerless
 
     def wipe(self):
         """Down, and the disk with it: it will come back as a node that has nothing."""

@@ -49,10 +49,12 @@ class Moves:
             comer = where.newcomer
             if where.stage == FILLING and comer is not None and self.tried.get(partition) != where.since:
                 machine = self.world.machines[comer]
-                if machine.running and machine.document.assignments[partition] == where and (
-                        machine.node.repairer.has_filled(partition)):
+                if machine.running and machine.node.members and (
+                        machine.document.assignments[partition] == where
+                        and machine.node.repairer.has_filled(partition)):
                     self.tried[partition] = where.since
-                    self.cut_off(comer, self.random.choice([one for one in where.old if one in where.new]))
+                    staying = [one for one in where.old if one in where.new]
+                    self.cut_off(comer, self.random.choice(staying or where.old))
 
     def cut_off(self, *members):
         self.world.faults.cut(Fault(0, "trial", members, TRIAL_MS), [
@@ -64,7 +66,7 @@ class Moves:
     def settle(self):
         """Partitions get where they shall be, and nobody keeps what is elsewhere. Raises Violation."""
         world = self.world
-        if not world.options.moves or not world.epochs.can_decide(
+        if not (world.options.moves or world.options.changes) or not world.epochs.can_decide(
                 [machine.disk_name for machine in world.machines]):
             return
         end_ms = world.loop.now_ms + SETTLED_MS
@@ -73,12 +75,13 @@ class Moves:
         if not self.is_settled():
             newest = world.epochs.newest
             complaints = "; ".join(f"{machine}: {machine.node.repairer.tenures.complaint()}"
-                                   for machine in world.machines)
+                                   for machine in world.in_service)
+            states = [standing.state for standing in newest.standings]
             world.epochs.violated(f"moves stand still: {newest.assignments}, shall be {newest.target}; "
-                                  + complaints)
+                                  f"members are {states}, still to do {world.changes.left}; {complaints}")
 
     def is_settled(self):
         document = self.world.epochs.newest
-        return document.is_at_rest and not document.unsettled and all(
+        return document.is_at_rest and not document.unsettled and self.world.changes.are_over and all(
             machine.document == document and not machine.node.repairer.tenures.is_busy
-            for machine in self.world.machines)
+            for machine in self.world.in_service)

@@ -39,11 +39,14 @@
     truant    a replica misses writes that no hint tells it of, and gets new leases before any repair
     sharer    all three replicas share a lease. Then the coordinator and the last one do not hear each other:
               only the acknowledgements of the second say that the last one still answers reads alone
-    tempest   partitions move in a storm, under strings, counters, hashes and a key at level SERIAL
+    churn     nodes join, leave, are removed or replaced, weights and the number of copies change
+              (changes.py): in a storm, under strings, counters, hashes and a key at level SERIAL
+    tempest   every third seed is that of churn; in the others partitions move among fixed members
 
 `python -m tests.sim --scenario away --seed 3`
 """
 
+from tests.sim.changes import draw_changes
 from tests.sim.clock import stream
 from tests.sim.elements.scenario import elements
 from tests.sim.faults import Fault, draw_schedule
@@ -307,21 +310,46 @@ def sharer(seed):
 
 
 def tempest(seed):
+    if seed % 3 == 0:
+        return churn(seed, "tempest")
     random = stream(seed, "tempest")
     nodes = random.choice((4, 4, 4, 5))
-    options = draw_options(
-        seed, nodes=nodes, replicas=3, weather="storm", schedule=[], documents=0, heal_ms=4500, last_ms=4500,
+    options = stormy("tempest", seed, random, nodes, 3)
+    options.places, *aims = [[random.sample(range(nodes), 3) for _ in range(PARTITIONS)] for _ in range(3)]
+    options.moves = tuple(zip((random.randint(200, 1000), random.randint(1500, 3000)), aims))
+    options.schedule = draw_storm(options, random)
+    return options
+
+
+def churn(seed, name="churn"):
+    random = stream(seed, "churn")
+    founders, copies = random.choice(((3, 3), (3, 3), (4, 3), (4, 3), (4, 3), (5, 5)))
+    changes = draw_changes(random, founders, copies)
+    kinds = [change.kind for change in changes]
+    options = stormy(name, seed, random, founders + kinds.count("join"), copies)
+    options.changes, options.think_ms = changes, 160
+    options.gossip, options.gossip_ms = True, random.choice((400, 1000, 1000))
+    if options.sloppy and ("die" in kinds or "vanish" in kinds):
+        # A write may be on the dead node and in one hint. No store survives the loss of both.
+        options.final, options.hint_window_ms = "reads", 3_600_000
+    options.schedule = draw_storm(options, random)
+    return options
+
+
+def stormy(name, seed, random, nodes, replicas):
+    return draw_options(
+        seed, scenario=name, nodes=nodes, replicas=replicas, weather="storm", schedule=[], documents=0,
+        heal_ms=4500, last_ms=4500,
         modes=("serial", "single", "plain", "causal", "mixed", "counter", "bag"), first_mode="serial",
         key_count=random.choice((1, 2, 4)), operations=40, think_ms=100, idle_tick_ms=(50, 200),
         repair_interval_ms=random.choice((1500, 60_000)), trials=random.random() < 0.3,
         gossip=random.random() < 0.1, burial=random.random() < 0.25)
-    options.scenario = "tempest"
-    options.places, *aims = [[random.sample(range(nodes), 3) for _ in range(PARTITIONS)] for _ in range(3)]
-    options.moves = tuple(zip((random.randint(200, 1000), random.randint(1500, 3000)), aims))
-    # SERIAL outlasts a loss of power only where each write is synced.
+
+
+def draw_storm(options, random):
+    """SERIAL outlasts a loss of power only where each write is synced."""
     kinds = [kind for kind in KINDS_OF["storm"] if options.always or kind not in ("power", "outage")]
-    options.schedule = draw_schedule(random, nodes, kinds, random.randint(1, 8), 300, 4000, 400)
-    return options
+    return draw_schedule(random, options.nodes, kinds, random.randint(1, 8), 300, 4000, 400)
 
 
 SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lonely": lonely, "bare": bare,
@@ -329,4 +357,5 @@ SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lone
             "elements": elements,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
-            "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "tempest": tempest}
+            "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,
+             "tempest": tempest}

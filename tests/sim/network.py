@@ -124,12 +124,14 @@ class Network:
         reached = not self.cut[link.source][link.target] and not self.cut[link.target][link.source]
         now_ms = self.loop.now_ms
         if not link.open:
-            if reached and peer.node is not None and not peer.paused:
+            if reached and peer.node is not None and not peer.paused and self.are_members(link):
                 self.open(link, peer)
             return
         if reached and (peer.generation != link.peer or (
                 peer.node is None and not peer.powerless)):
             self.close(link)               # a reset came back
+        elif reached and peer.running and not self.are_members(link):
+            self.close(link)
         elif reached and peer.running:
             if now_ms >= link.compared_ms + CLOCKS_MS or peer.node.doubts_time() or (
                     self.world.machines[link.source].node.doubts_time()):
@@ -147,6 +149,11 @@ class Network:
                     self.tell(link, False)
             else:
                 self.close(link)
+
+    def are_members(self, link):
+        """Whether each end has the other in its document. Until then only gossip passes."""
+        source, target = self.world.machines[link.source].node, self.world.machines[link.target].node
+        return link.target in source.members and link.source in target.members
 
     def open(self, link, peer):
         link.open, link.peer, link.broken_at_ms, link.doubted = True, peer.generation, None, False

@@ -29,14 +29,13 @@ SYNC_MS = STEPS_MS = 1000
 WALK_MS = 5
 FILE_MS_MAX = 20
 PROPOSE_MS, ANSWER_MS = 100, 4000          # as much sooner as everything
-GOSSIP_MS = 200                 # a fifth of the product's period, since a run lasts seconds
 
 
 class Node(Environment, membership.Events):
     # Attributes in a dict are slow to reach in a subclass of a compiled class.
     __slots__ = ("world", "loop", "machine", "engine", "number", "generation", "chance", "inbox", "frames",
                  "answers", "replies", "held", "writing", "waking", "stopped", "syncing", "stepped", "whole",
-                 "coordinator")
+                 "coordinator", "members")
 
     def __init__(self, world, machine, engine):
         self.world, self.machine, self.engine = world, machine, engine
@@ -63,13 +62,16 @@ class Node(Environment, membership.Events):
 
     def build(self):
         options, document = self.world.options, self.machine.document
+        me = (self.world.members if document is None else document.members)[self.number]
+        self.members = () if document is None else document.present        # with whom it exchanges frames
         self.whole = ClusterNode(
-            self, document.members[self.number]._replace(disk=self.machine.disk_name), self.generation,
+            self, me._replace(disk=self.machine.disk_name), self.generation,
             self.options(), document=document, votes=self.machine.files.get(VOTES, b""),
-            gossip=membership.Options(period_ms=GOSSIP_MS), events=self)
+            seeds=list(self.world.numbers)[:options.founders] if options.changes else (),
+            gossip=membership.Options(period_ms=options.gossip_ms), events=self)
         self.replica, self.coordinator = self.whole.replica, self.whole.coordinator
         self.hints, self.repairer, self.locks = self.whole.hints, self.whole.repairer, self.whole.locks
-        self.actor, self.coordinator.remote.executor = self.coordinator.roster.actor, self
+        self.coordinator.remote.executor = self
         if options.sharing:
             self.coordinator.leases.reads_a_write = self.coordinator.leases.reads_min = 0
         self.whole.moves.pauses_ms = PROPOSE_MS, PROPOSE_MS
@@ -128,7 +130,7 @@ class Node(Environment, membership.Events):
         self.after(self.random.uniform(0.1, WALK_MS), self.deliver, done, walk)
 
     def send_gossip(self, address, payload):
-        self.world.network.gossip(self, self.world.at(address), payload)
+        self.world.network.gossip(self, self.world.numbers[address], payload)
         return True
 
     def keep(self, name, content, then):
@@ -258,24 +260,28 @@ class Node(Environment, membership.Events):
     # -- what arrives --------------------------------------------------------------------------
 
     def frame_arrives(self, member, link, frame):
-        if self.world.canary.tampers(self, member, link, frame):
+        if member not in self.members or self.world.canary.tampers(self, member, link, frame):
             return
         self.coordinator.receive_bytes(member, link, frame)
 
     def gossip_arrives(self, member, payload):
-        about = self.whole.membership
-        reply = about.receive(about.document.members[member].node_id, payload)
+        reply = self.whole.membership.receive(self.world.members[member].node_id, payload)
         if reply is not None:
             self.world.network.gossip(self, member, reply)
 
     def gossip_is_refused(self, member):
-        self.whole.membership.note_refused(member)
+        if member in self.members:
+            self.whole.membership.note_refused(member)
 
     def on_document(self, document):
-        self.machine.document = document
+        self.machine.document, self.members = document, document.present
         self.world.epochs.learnt(document)
         self.world.trace.note(f"node {self.number}", f"epoch {document.epoch}", document.digest)
         self.world.canary.has_document(self)
+
+    def on_removed(self, document):
+        self.world.epochs.learnt(document)
+        self.after(0, self.machine.retire)
 
     def on_change(self, member, before, now):
         self.world.trace.note(f"node {self.number}", f"member {member}: {now}, was {before}")
@@ -302,7 +308,10 @@ class Node(Environment, membership.Events):
 
     def command_arrives(self, operation):
         self.world.trace.note(f"node {self.number}", f"client: {operation}")
-        commands.begin(self, operation)
+        if self.members:
+            commands.begin(self, operation)
+        else:
+            self.reply(operation, commands.failure("CLUSTERDOWN the cluster is not formed yet"))
 
     def execute(self, member, link, request_id, header, key, body):
         """The executor's door: a command that another node sent here."""

@@ -88,6 +88,8 @@ def replay(options, arguments):
     print(options)
     for number, fault in enumerate(options.schedule):
         print(f"  fault {number}: {fault}")
+    for change in options.changes:
+        print(f"  {change}")
     violation = None
     try:
         world.run()

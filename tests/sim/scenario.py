@@ -61,8 +61,10 @@ class Options:
     sloppy: bool = False                   # hints count for W, and reads ask those who keep them
     sharing: bool = False                  # whoever reads a partition shares its lease
     gossip: bool = False                   # says who is alive; otherwise the network knows
+    gossip_ms: int = 200                   # a fifth of the product's period, since a run lasts seconds
     documents: int = 0                     # that come while clients work, see epochs.py
     moves: tuple = ()                      # (ms, where partitions shall be from then on), see moves.py
+    changes: tuple = ()                    # of members, weights and copies, see changes.py
     trials: bool = False                   # new replicas are cut off at the worst moment
     drop_delay_ms: int = 1000              # until a node forgets a partition that is elsewhere
     repair_interval_ms: int = 2000
@@ -88,6 +90,11 @@ class Options:
     down: tuple = ()                       # nodes that are down in the steady time
 
     steady: tuple = (0, 0)                 # ms from, to: all know who is down, quorums of any kind overlap
+
+    @property
+    def founders(self):
+        """How many of the nodes are members at first."""
+        return self.nodes - sum(change.kind == "join" for change in self.changes)
 
     def is_steady(self, operation):
         from_ms, to_ms = self.steady

@@ -4,17 +4,21 @@ SIM_SEEDS=32, SIM_TEMPESTS=300, SIM_SCENARIO_SEEDS=3 and SIM_FIRST=0 choose the 
 of them. A failing seed prints the command that replays it. What is demanded stands in checkers.py.
 """
 
+import gc
 import os
 import subprocess
 import sys
+import weakref
 from pathlib import Path
 
 import pytest
 
 from cluster.bus import roster
+from tests.sim.changes import KINDS, is_made
 from tests.sim.named import SCENARIOS
 from tests.sim.run import digest_of, failure_of, options_of_seed, run_many
 from tests.sim.scenario import draw_options, fast_clock
+from tests.sim.world import World
 
 ROOT = Path(__file__).parents[2]
 SEEDS = int(os.environ.get("SIM_SEEDS", "32"))
@@ -23,7 +27,7 @@ PARTS = 16
 PROCESSES = 1 if "PYTEST_XDIST_WORKER" in os.environ else 2      # tests run side by side already
 SCENARIO_SEEDS = int(os.environ.get("SIM_SCENARIO_SEEDS", "3"))
 LONG = ("astray", "frozen", "grow", "shrink", "swap", "return", "leaver", "receiver", "sleeper", "swept",
-        "serial")
+        "serial", "sharer", "churn")
 # Each failed before its repair: cold hints, hints of deletes that were purged, late siblings.
 REGRESSIONS = [("lonely", 1), ("lonely", 4), ("heir", 1), ("heir", 4), ("keeper", 3), ("keeper", 10)]
 FIRST = int(os.environ.get("SIM_FIRST", "0"))
@@ -57,6 +61,27 @@ def test_what_was_found_once(name, seed):
     assert failure is None, failure
 
 
+@pytest.mark.parametrize("kind", KINDS)
+def test_a_tempest_makes_each_kind_of_change(kind):
+    options, change = next((options, change) for options in map(SCENARIOS["tempest"], range(300))
+                           for change in options.changes if change.kind == kind)
+    world = World(options).run()
+    assert is_made(change, world.epochs.newest)
+    assert tuple(machine.number for machine in world.in_service) == world.epochs.newest.present
+
+
+def test_a_node_that_crashes_with_requests_under_way_is_freed():
+    world = World(SCENARIOS["sharer"](0))
+    for machine in world.machines:
+        machine.start()
+    world.loop.run(3000, lambda: machine.node.coordinator.requests.under_way > 1)
+    assert machine.node.coordinator.requests.under_way > 1
+    whole = weakref.ref(machine.node.whole)
+    world.close()
+    gc.collect()
+    assert whole() is None
+
+
 def test_no_stand_in_counts_at_level_serial():
     """One confirmed a write that most replicas never had: it was read, and vanished."""
     assert failure_of(SCENARIOS["tempest"](4751)) is None
@@ -69,7 +94,7 @@ def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):
 
 
 @pytest.mark.parametrize("name, seed", [("", 2), ("", 4), ("", 5), *[(name, 1) for name in (
-    "bare", "frozen", "dawn", "return", "swept", "serial")]])
+    "bare", "frozen", "dawn", "return", "swept", "serial", "churn")]])
 def test_a_seed_is_a_history(name, seed):
     """The same one in every process, whatever order its hashes give to sets; another seed has another."""
     words = ["--seed", str(seed), "--digest", *(["--scenario", name] if name else [])]

@@ -9,6 +9,7 @@ from cluster.placement.keys import stored_key
 from tests.cluster.topology import document_of, member_of
 from tests.sim import canaries
 from tests.sim.agreement import Agreement
+from tests.sim.changes import Changes
 from tests.sim.checkers import (
     Violation,
     check_answered,
@@ -50,9 +51,10 @@ class World:
         self.random = self.stream("world")
         self.servers = options.servers or tuple(range(options.nodes))
         self.places = options.places or [self.draw_places() for _ in range(PARTITIONS)]
-        self.document = document_of(
-            [member_of(i, server=f"server{server}", disk=disk_name(i, 0))
-             for i, server in enumerate(self.servers)], self.places)
+        self.members = [member_of(i, server=f"server{server}", disk=disk_name(i, 0))
+                        for i, server in enumerate(self.servers)]
+        self.numbers = {(member.ip, member.bus_port): i for i, member in enumerate(self.members)}
+        self.document = document_of(self.members[:options.founders], self.places)
         self.machines = [Machine(self, i, self.folder, self.draw_clock(i))
                          for i in range(options.nodes)]
         self.network = Network(self)
@@ -61,7 +63,7 @@ class World:
         client = ElementClient if options.elements_max else Client
         self.clients = [client(self, i) for i in range(options.clients)]
         self.faults, self.epochs, self.moves = Faults(self, options.schedule), Epochs(self), Moves(self)
-        self.agreement = Agreement(self)
+        self.agreement, self.changes = Agreement(self), Changes(self)
         self.canary = canaries.named(options.canary, self)
 
     def stream(self, purpose):
@@ -78,7 +80,7 @@ class World:
     def draw_places(self):
         """The replicas of a partition, on distinct servers."""
         while True:
-            chosen = self.random.sample(range(self.options.nodes), self.options.replicas)
+            chosen = self.random.sample(range(self.options.founders), self.options.replicas)
             if len({self.servers[node] for node in chosen}) == len(chosen):
                 return chosen
 
@@ -103,14 +105,17 @@ class World:
         members = self.epochs.holders(partition) if ever else self.epochs.readable(partition)
         return [self.machines[member] for member in members]
 
-    def need(self, level):
-        replicas = self.options.replicas
+    def need(self, level, replicas=None):
+        replicas = replicas or self.options.replicas
         most = replicas // 2 + 1
         return {"ONE": 1, "TWO": 2, "QUORUM": most, "SERIAL": most, "ALL": replicas}[level]
 
-    def at(self, address):
-        """The number of the node with this address."""
-        return self.document.at(address)
+    @property
+    def in_service(self):
+        return [machine for machine in self.machines if machine.in_service]
+
+    def draw_node(self, random):
+        return random.choice(self.in_service).number
 
     # -- what nodes and machines tell ----------------------------------------------------------
 
@@ -130,7 +135,8 @@ class World:
         """Before the replies of a turn leave: is it true what they say?"""
         for operation, outcome in node.replies:
             if outcome[0] == OK and operation.dot != NOWHERE and not self.has_robbed(operation):
-                check_taken(operation.key, operation, self.machines, self.loop.now_us)
+                need = self.need(operation.level, self.epochs.copies_min)
+                check_taken(operation.key, operation, need, self.machines, self.loop.now_us)
 
     def has_robbed(self, operation):
         """Whether `heal` has thrown all hints away while it was under way, those that counted for it too."""
@@ -191,7 +197,7 @@ class World:
                 read = Operation(client.number, len(self.operations), "GET", key, "ALL",
                                  self.options.replicas, 3000)
                 read.final = True
-                client.begin(read, self.random.randrange(self.options.nodes))
+                client.begin(read, self.draw_node(self.random))
                 self.loop.run(self.loop.now_ms + 10_000, lambda: client.done)
                 if read.result == OK:
                     break

@@ -289,9 +289,9 @@ class ClusterNode(membership.Events):
 def plans_of(document, me, older=None, plans=()):
     """A Plan of each partition, as one member sees it. Those of an `older` document hold where nothing that
     they say has changed: most documents move a few partitions."""
-    members = document.members
+    members, dcs = document.members, [member.dc for member in document.members]
     same = older is not None and (older.members, older.standings) == (members, document.standings)
     return [plans[partition] if same and where == older.assignments[partition] else
-            Plan(partition, where.written, partial(document.fallbacks, partition),
-                 [members[member].dc for member in where.written], me, members[me].dc, where)
+            Plan(partition, written := where.written, partial(document.fallbacks, partition),
+                 map(dcs.__getitem__, written), me, dcs[me], where)
             for partition, where in enumerate(document.assignments)]

@@ -32,7 +32,7 @@ from cluster.placement.document import (
     DocumentError,
     Member,
     check_member,
-    from_json,
+    from_wire,
 )
 from cluster.placement.member import MEMBERS_MAX
 
@@ -282,7 +282,7 @@ def unpacked(payload):
         text = reader.decompress(payload, DOCUMENT_BYTES_MAX + 1)
         if not reader.eof or reader.unused_data:
             raise BadGossip("a topology document ends too early, too late, or never")
-        return from_json(text)
+        return from_wire(text)
     except (zlib.error, DocumentError) as error:
         raise BadGossip(str(error)) from None
 

@@ -38,8 +38,7 @@ class Assignment(NamedTuple):
         """All that take writes, the readable ones first."""
         if self.stage == AT_REST:
             return self.old
-        return self.readable + tuple([member for member in (*self.old, *self.new)
-                                      if member not in self.readable])
+        return tuple(dict.fromkeys(self.readable + self.old + self.new))
 
 
 def at_rest(replicas, since=1):

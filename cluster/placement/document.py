@@ -24,7 +24,8 @@ import json
 from dataclasses import dataclass
 from functools import cached_property
 from hashlib import sha1
-from itertools import chain
+from itertools import chain, repeat
+from operator import itemgetter
 
 from mmh3 import hash64
 
@@ -48,7 +49,7 @@ from cluster.placement.member import (
 )
 from cluster.placement.voters import VOTERS_MAX, choose_voters
 
-__all__ = ["Document", "DocumentError", "Member", "check_member", "found", "from_json", "is_id"]
+__all__ = ["Document", "DocumentError", "Member", "check_member", "found", "from_json", "from_wire", "is_id"]
 
 FORMAT, FORMAT_WITH_DATABASES = 2, 3
 EPOCH_MAX = (1 << 32) - 1
@@ -204,26 +205,41 @@ def from_json(text):
         raise DocumentError(f"the topology document is damaged: {error}") from None
 
 
+def from_wire(text):
+    """The same for what another node has as its `json`: those bytes need not be made again."""
+    document = from_json(text)
+    vars(document)["json"] = text
+    return document
+
+
 def document_in(fields):
     rows = [dict(row) for row in fields["members"]]
     standings = tuple([Standing(*[row.pop(name) for name in Standing._fields]) for row in rows])
-    groups = {}
-
-    def same(numbers):
-        """Equal ones are one object: there are few, and each is checked once."""
-        group = tuple(numbers)
-        return groups.setdefault(group, group)
-
-    assignments = tuple([Assignment(since, stage, group := same(old), same(*new) if new else group)
-                         for since, stage, old, *new in fields["assignments"]])
-    wishes = {int(partition): same(replicas) for partition, replicas in fields["target"].items()}
+    assignments, target = placements_in(fields["assignments"], fields["target"])
     return Document(
         epoch=fields["epoch"], cluster_id=fields["cluster_id"], partitions=fields["partitions"],
         replication=fields["replication"], distinct_servers=fields["distinct_servers"],
         members=tuple([Member(**row) for row in rows]), standings=standings,
         voters=tuple([(number, disk) for number, disk in fields["voters"]]), assignments=assignments,
-        target=tuple([wishes.pop(partition, where.new) for partition, where in enumerate(assignments)]),
-        databases=tuple(fields.get("databases", SPREAD)))
+        target=target, databases=tuple(fields.get("databases", SPREAD)))
+
+
+def placements_in(rows, wishes):
+    """(assignments, target). Column by column, without a Python call for each partition: clients wait."""
+    groups = {}
+
+    def same(column):
+        """Equal ones are one object: there are few, and each is checked once."""
+        tuples = list(map(tuple, column))
+        return list(map(groups.setdefault, tuples, tuples))
+
+    if not set(map(len, rows)) <= {3, 4}:
+        raise ValueError("an assignment has three or four fields")
+    sinces, stages, olds, news = [map(itemgetter(at), rows) for at in (0, 1, 2, -1)]
+    olds, news = same(olds), same(news)
+    wished = dict(zip(map(int, wishes.keys()), same(wishes.values())))
+    return (tuple(map(tuple.__new__, repeat(Assignment), zip(sinces, stages, olds, news))),
+            tuple(map(wished.get, range(len(rows)), news)))
 
 
 def checked(document):
@@ -275,7 +291,7 @@ def are_placed(assignments, targets, document):
             and min(stages) >= AT_REST and max(stages) <= FILLED and set(numbers) <= set(document.present)
             and all(1 <= len(group) == len(set(group)) <= REPLICAS_MAX for group in groups)
             and all(stage != AT_REST and len({*old, *new}) <= REPLICAS_MAX
-                     for _, stage, old, new in assignments if old != new))
+                    for stage, old, new in zip(stages, olds, news) if old != new))
 
 
 def are_members(numbers, document):

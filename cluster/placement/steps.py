@@ -25,9 +25,9 @@ def check_follows(newer, older):
                or newer.standings[number].joined > older.epoch, f"member {number} is another node in it")
     if newer.epoch == older.epoch + 1:
         for partition, (then, now) in enumerate(zip(older.assignments, newer.assignments)):
-            if then != now:            # most are as they were, and the complaint takes long to write
-                demand(now.since == newer.epoch and is_step(then, now),
-                       f"partition {partition} cannot go from {then} to {now}")
+            # The complaint takes far longer to write than the step to check.
+            if then != now and not (now.since == newer.epoch and is_step(then, now)):
+                demand(False, f"partition {partition} cannot go from {then} to {now}")
 
 
 def demand(condition, complaint):

@@ -103,7 +103,7 @@ class Repairer:
             if plan is before[plan.partition]:
                 continue
             part = self.parts.get(plan.partition)
-            if self.coordinator.roster.me not in where.written:
+            if plan.mine < 0:
                 if part is not None:
                     part.use_plan(plan, where)
                     self.tenures.leave(self.parts.pop(plan.partition))

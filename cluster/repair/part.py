@@ -37,7 +37,7 @@ class Part:
     def use_plan(self, plan, where):
         """Whether others hold it with this node than before."""
         before, self.plan, self.where = self.others, plan, where
-        self.others = [member for member in where.written if member != self.me]
+        self.others = [member for member in plan.replicas if member != self.me]
         return sorted(before) != sorted(self.others)
 
     @property

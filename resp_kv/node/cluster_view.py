@@ -12,7 +12,6 @@ DBSIZE show a cluster client follows, so that the nodes of one data centre show 
 from typing import NamedTuple
 
 from cluster.placement.keys import SLOTS
-from cluster.placement.partitions import slots_of
 from resp_kv.config.kinds import Copies
 
 UP, SUSPECT, UNREACHABLE, DOWN = "up", "suspect", "unreachable", "down"
@@ -111,11 +110,11 @@ class LiveView(ClusterView):
         serves = [near and state != DOWN for near, state in zip(is_near, states)]
         self.masters = [replicas[0] if serves[replicas[0]] else master(replicas, states, is_near)
                         for replicas in self.document.placement]
-        self.ranges = [[] for _ in self.members]
+        self.ranges, width = [[] for _ in self.members], SLOTS // partitions
         for partition, member in enumerate(self.masters):
             if member is None:
                 continue
-            first, last = slots_of(partition, partitions)
+            first, last = partition * width, (partition + 1) * width - 1
             mine = self.ranges[member]
             if mine and mine[-1][1] == first - 1:
                 mine[-1] = (mine[-1][0], last)

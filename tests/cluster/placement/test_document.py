@@ -6,7 +6,14 @@ from random import Random
 import pytest
 
 from cluster.placement.databases import numbers_of, whole_in
-from cluster.placement.document import DocumentError, Member, cluster_id_of, found, from_json
+from cluster.placement.document import (
+    DocumentError,
+    Member,
+    cluster_id_of,
+    found,
+    from_json,
+    from_wire,
+)
 from cluster.placement.steps import check_follows
 from cluster.topology.changes import joined, left
 from tests.cluster.gossip_rig import member_of, place_in_turn
@@ -64,6 +71,7 @@ def test_round_trip(replication):
     again = from_json(document.json)
     assert again == document
     assert again.json == document.json
+    assert from_wire(document.json).version == document.version
     assert isinstance(again.members[0], Member)
 
 

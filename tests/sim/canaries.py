@@ -204,6 +204,8 @@ class Credulous(Honest):
     def started(self, node):
         node.whole.membership.detector.check = lambda now, expected_ms: None
 
+    has_document = started         # each has a detector of its own
+
 
 class Generous(Honest):
     def started(self, node):

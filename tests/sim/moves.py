@@ -8,6 +8,7 @@ with one of those that stay. So only joint quorums keep what is written then.
 from cluster.placement.assignment import FILLING
 from cluster.topology.changes import following_of
 from tests.sim.faults import Fault
+from tests.sim.stored import record_of
 
 AIM_MS = 1000                  # until it is said again: whoever was asked may be gone
 LOOK_MS = 30
@@ -38,6 +39,18 @@ class Moves:
             epochs.want(self.random.choice(running), lambda document: None if document.target == target else
                         following_of(document, target=target))
         self.world.loop.call_later(AIM_MS, self.aim, target)
+
+    def check_arrivals(self, node, document):
+        """Whoever is to receive a partition by this document has nothing left of an earlier tenure. Asked
+        only where nothing fails: else an old write may have just come in. Raises Violation."""
+        if self.world.options.schedule:
+            return
+        for key in self.world.keys:
+            part = node.repairer.parts.get(node.coordinator.roster.plan_for(key.stored).partition)
+            if part is not None and part.comes and part.where.since == document.epoch and not part.closed:
+                record = record_of(node.engine, key.stored)
+                if record is not None and record.hlc < node.repairer.settled_hlc():
+                    self.world.epochs.violated(f"{key.name} of an earlier tenure is on node {node.number}")
 
     # -- trials -------------------------------------------------------------------------------
 

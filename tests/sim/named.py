@@ -189,6 +189,10 @@ def skewed(seed):
                             modes=("plain",), key_count=1, clients=4, expiring=0.0)
     options.schedule = [Fault(at_ms, "divorce", (), 700) for at_ms in (400, 1200, 1900)]
     options.hurry_ms, options.think_ms = 0, 60
+    # With leases the two wait for each other, and each renewal tells the slow one the time.
+    options.lease_reads = seed % 4 == 3
+    order = random.sample(range(3), 3)
+    options.places, options.write_at = [order] * PARTITIONS, order[:2]
     return options
 
 

@@ -93,7 +93,7 @@ class Node(Environment, membership.Events):
         return Options(
             write_timeout_ms=options.write_ms, sloppy=options.sloppy, wait_for_sync=options.always,
             hint_window_ms=options.hint_window_ms, hint_bytes_max=1 << 30 if options.hints else 0,
-            repair=RepairOptions(
+            lease_reads=options.lease_reads, repair=RepairOptions(
                 options.repair_rate, options.repair_interval_ms, options.drop_delay_ms))
 
     def stop(self):
@@ -277,6 +277,7 @@ class Node(Environment, membership.Events):
         self.machine.document, self.members = document, document.present
         self.world.epochs.learnt(document)
         self.world.trace.note(f"node {self.number}", f"epoch {document.epoch}", document.digest)
+        self.world.moves.check_arrivals(self, document)
         self.world.canary.has_document(self)
 
     def on_removed(self, document):

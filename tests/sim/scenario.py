@@ -59,6 +59,7 @@ class Options:
     write_ms: int = 1000                   # for so long a write may be under way: no client waits longer
     hint_window_ms: int = 3 * 3_600_000
     sloppy: bool = False                   # hints count for W, and reads ask those who keep them
+    lease_reads: bool = True
     sharing: bool = False                  # whoever reads a partition shares its lease
     gossip: bool = False                   # says who is alive; otherwise the network knows
     gossip_ms: int = 200                   # a fifth of the product's period, since a run lasts seconds

@@ -106,21 +106,15 @@ def test_a_seed_is_a_history(name, seed):
     DIGESTS.add(digest)
 
 
-@pytest.mark.parametrize("canary, scenario, caught_by", [
-    ("impatient", "away", 2), ("squeamish", "away", 2), ("amnesiac", "heir", 0), ("boastful", "lonely", 0),
-    ("deaf", "bare", 0), ("generous", "minority", 0), ("credulous", "frozen", 7),
-    ("placid", "untold", 0), ("rash", "dawn", 1), ("nostalgic", "return", 35), ("lenient", "skewed", 34),
-    ("offhand", "serial", 6),
+@pytest.mark.parametrize("canary, scenario", [
+    ("impatient", "away"), ("squeamish", "away"), ("amnesiac", "heir"), ("boastful", "lonely"),
+    ("deaf", "bare"), ("generous", "minority"), ("credulous", "frozen"), ("placid", "untold"),
+    ("rash", "dawn"), ("nostalgic", "return"), ("lenient", "skewed"), ("offhand", "serial"),
 ])
-def test_a_canary_of_a_scenario_is_caught(canary, scenario, caught_by):
-    for seed in (caught_by, *range(24)):             # the first did it when this was written
-        options = SCENARIOS[scenario](seed)
-        options.canary = canary
-        failure = failure_of(options)
-        if failure is not None:
-            assert "replay:" in failure and f"--scenario {scenario} --canary {canary}" in failure
-            return
-    pytest.fail("24 seeds did not catch it")
+def test_a_canary_of_a_scenario_is_caught(canary, scenario):
+    """Every change to the cluster gives seeds other histories. About one in four catches the rarest."""
+    failure = next(run_many(0, 48, scenario, 1, canary), "48 seeds did not catch it")
+    assert f"--scenario {scenario} --canary {canary}" in failure
 
 
 def test_acknowledgements_that_name_no_sharer_are_caught():

@@ -12,6 +12,8 @@ What TCP promises is kept only in a mild form, so that the protocol rests on as 
     a pause                   breaks nothing; what arrives waits in the socket
 """
 
+from math import log
+
 WATCH_MS = 80
 CLOCKS_MS = 2000                # between two comparisons of clocks that are right
 STUCK_US = 20_000_000           # behind a straggler on a slow link: such a connection does not heal
@@ -64,7 +66,7 @@ class Network:
             self.depart(link, epoch, back, one, other, frame)
 
     def depart(self, link, epoch, back, one, other, frame):
-        delay_ms = self.options.delay_ms * self.random.expovariate(1.0) + 0.05
+        delay_ms = self.options.delay_ms * -log(1.0 - self.random.random()) + 0.05
         if self.lossy and self.random.random() < self.options.stragglers:
             delay_ms += self.random.uniform(10, self.options.straggler_ms)
         delay_ms *= self.slow[one][other]
@@ -81,7 +83,8 @@ class Network:
         node = self.world.machines[other].node
         if node is None or (not back and node.generation != link.peer):
             return
-        self.world.trace.note(f"node {other}", f"from {one}", frame)
+        if self.world.trace.lines is not None:
+            self.world.trace.note(f"node {other}", f"from {one}", frame)
         node.deliver(node.frame_arrives, one, (link, epoch), frame)
 
     def gossip(self, node, target, payload):

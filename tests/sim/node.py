@@ -183,7 +183,10 @@ class Node(Environment, membership.Events):
         inbox, self.inbox = self.inbox, []
         self.engine.write_room()
         for action, args in inbox:
-            action(*args)
+            if args:
+                action(*args)
+            else:
+                action()                   # the cheaper call
         self.end_turn()
 
     def read_clock(self):

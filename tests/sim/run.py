@@ -21,9 +21,9 @@ from tests.sim.scenario import draw_options, fast_clock
 from tests.sim.world import World
 
 AROUND_MS = 400
+TASKS_A_PROCESS = 64            # of eight seeds; now and then a crashed node is still not freed
 # Hash trees are megabytes of zeros that a run hardly touches. Left to itself glibc clears them byte by byte.
 MALLOC = {"MALLOC_MMAP_THRESHOLD_": str(1 << 20), "MALLOC_TRIM_THRESHOLD_": str(1 << 28)}
-TASKS_A_PROCESS = 16
 
 
 def options_of(seed, arguments):
@@ -58,7 +58,7 @@ def failure_of(options):
 
 def digest_of(options):
     """Of all that happens in a run; equal ones are one history."""
-    return World(options).run().trace.digest()
+    return World(options, keep_trace=True).run().trace.digest()
 
 
 def options_of_seed(scenario, seed):
@@ -79,8 +79,20 @@ def run_many(first, count, scenario="", processes=2, canary=""):
         yield from filter(None, map(run, seeds))
         return
     os.environ.update(MALLOC)
-    with get_context("forkserver").Pool(processes, gc.set_threshold, (50_000, 2, 2), TASKS_A_PROCESS) as pool:
-        yield from filter(None, pool.imap_unordered(run, seeds, 8))
+    with get_context("forkserver").Pool(processes, begin_worker, (), TASKS_A_PROCESS) as pool:
+        yield from filter(None, pool.imap_unordered(partial(run_and_collect, run), seeds, 8))
+
+
+def begin_worker():
+    """Garbage is collected once for each seed, and modules are not searched for it."""
+    gc.disable()
+    gc.freeze()
+
+
+def run_and_collect(run, seed):
+    failure = run(seed)
+    gc.collect()
+    return failure
 
 
 def replay(options, arguments):

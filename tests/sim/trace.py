@@ -15,6 +15,8 @@ STATUS = ("APPLIED", "SUPERSEDED", "REFUSED", "NOTHING", "DRIFTED", "NOT_BEGUN",
 
 
 class Trace:
+    """Notes nothing without `keep`: a seed that fails is run again."""
+
     def __init__(self, loop, keep=False):
         self.loop, self.hash = loop, blake2b(digest_size=16)
         self.lines = deque(maxlen=LINES_KEPT) if keep else None
@@ -22,11 +24,12 @@ class Trace:
 
     def note(self, who, what, content=b""):
         """`content` is bytes, a frame or a value; the rest is text."""
+        if self.lines is None:
+            return
         self.count += 1
         self.hash.update(f"{self.loop.now_us} {who} {what} {len(content)} ".encode())
         self.hash.update(content)
-        if self.lines is not None:
-            self.lines.append((self.loop.now_us, who, what, content))
+        self.lines.append((self.loop.now_us, who, what, content))
 
     def digest(self):
         return self.hash.hexdigest()

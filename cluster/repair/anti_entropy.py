@@ -21,7 +21,7 @@ a repair in which all replicas took part, not after a grace time).
 from typing import NamedTuple
 
 from cluster.bus.wire import frame_of
-from cluster.placement.assignment import FILLING
+from cluster.placement.assignment import AT_REST, FILLING
 from cluster.repair.absorption import Absorption
 from cluster.repair.answers import Answers
 from cluster.repair.format import (
@@ -248,8 +248,11 @@ class Repairer:
                         part.due_ms = min(part.due_ms, soon_ms)
 
     def look_at_gaps(self, now_ms):
-        """A round is worth its cost once it can prove a partition past the gap."""
-        for partition, gap_hlc in self.coordinator.leases.gaps.take_hindering().items():
+        """A round is worth its cost once it can prove a partition past the gap. Moves come first."""
+        hindering = self.coordinator.leases.gaps.take_hindering()
+        if hindering and any(where.stage != AT_REST for where in self.assignments):
+            return
+        for partition, gap_hlc in hindering.items():
             part = self.parts.get(partition)
             if part is not None and part.round is None and now_ms >= part.next_gap_ms and (
                     gap_hlc < self.safe_hlc(partition)):

@@ -4,16 +4,17 @@ from benchmarks.cluster.cases import PIPELINES
 from benchmarks.server.compare import latency, median, ratio
 from benchmarks.server.load import PERCENTILES
 
-THROUGHPUT_WANTED = 1.0       # of Redis with WAIT 1, or more
-CPU_WANTED = 1.5              # of Redis's three processes, or less
+# (command, what is compared, ours, theirs, the least ratio of rates or the greatest of CPU)
 GOALS = (
-    ("rate", "resp-kv QUORUM generator", "redis SET + WAIT 1 generator"),
-    ("rate", "resp-kv QUORUM generator", "redis SET one WAIT 1 generator"),
-    ("rate", "resp-kv QUORUM routed", "redis SET + WAIT 1 generator"),
-    ("rate", "resp-kv QUORUM routed", "redis SET one WAIT 1 generator"),
-    ("cpu_usec", "resp-kv QUORUM", "redis SET"),
-    ("cpu_usec", "resp-kv QUORUM generator", "redis SET generator"),
-    ("cpu_usec", "resp-kv QUORUM routed", "redis SET generator"),
+    ("set", "rate", "resp-kv QUORUM generator", "redis SET + WAIT 1 generator", 1.0),
+    ("set", "rate", "resp-kv QUORUM generator", "redis SET one WAIT 1 generator", 1.3),
+    ("set", "rate", "resp-kv QUORUM routed", "redis SET + WAIT 1 generator", 1.0),
+    ("set", "rate", "resp-kv QUORUM routed", "redis SET one WAIT 1 generator", 1.3),
+    ("set", "cpu_usec", "resp-kv QUORUM", "redis SET", 1.3),
+    ("set", "cpu_usec", "resp-kv QUORUM generator", "redis SET generator", 1.3),
+    ("set", "cpu_usec", "resp-kv QUORUM routed", "redis SET generator", 1.3),
+    ("get", "cpu_usec", "resp-kv QUORUM", "redis GET", 1.5),
+    ("get", "cpu_usec", "resp-kv QUORUM --cluster", "redis GET", 1.1),
 )
 WIDTHS = tuple(zip(PERCENTILES, (9, 9, 10)))
 
@@ -50,20 +51,19 @@ def complaint(found):
 
 def wanted(samples):
     """One line for each goal that these samples can tell of."""
-    sets = {(case.pipeline, case.name): found for by_case in samples.values()
-            for case, found in by_case.items() if case.kind == "set"}
+    cases = {(case.kind, case.pipeline, case.name): found for by_case in samples.values()
+             for case, found in by_case.items()}
     for pipeline in PIPELINES:
-        for field, mine, other in GOALS:
-            a, b = sets.get((pipeline, mine)), sets.get((pipeline, other))
+        for kind, field, mine, other, limit in GOALS:
+            a, b = cases.get((kind, pipeline, mine)), cases.get((kind, pipeline, other))
             if a and b:
-                yield goal(f"P={pipeline}: {mine} / {other}", field, ratio(a, b, field))
+                yield goal(f"P={pipeline}: {mine} / {other}", field, ratio(a, b, field), limit)
 
 
-def goal(what, field, value):
+def goal(what, field, value, limit):
     if field == "rate":
-        return line(value >= THROUGHPUT_WANTED, f"throughput at {what}", value,
-                    f">= {THROUGHPUT_WANTED}")
-    return line(value <= CPU_WANTED, f"CPU at {what}", value, f"<= {CPU_WANTED}")
+        return line(value >= limit, f"throughput at {what}", value, f">= {limit}")
+    return line(value <= limit, f"CPU at {what}", value, f"<= {limit}")
 
 
 def line(is_met, what, value, limit):

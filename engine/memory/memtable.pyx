@@ -24,6 +24,9 @@ snapshot: a version above it is invisible to all of them, so even under a snapsh
 most one version more per snapshot. A thread that reads while such a version is overwritten sees the old or
 the new sequence, both above its own, and goes on to the older version.
 
+A recent key whose value outgrows its node moves to a larger one, unless a snapshot is open. The old node goes
+to the next key of that size. So a hash that is written and then given a deadline takes its memory once.
+
 Memory per entry beyond key and value: node 20 and its padding, slot 8 / (3/5..3/4), address 6 and its run's
 slack: about 43 bytes, and 64 more with a Write. benchmarks/engine/memtable.py measures it.
 docs/decisions/0002-memtable.md says why not a skip list, 0028-small-entries.md why these forms.
@@ -35,7 +38,7 @@ from engine.entries.record cimport Record, make_record
 from engine.memory.nodes cimport (
     ADDRESS_BYTES, PREFIXES, Node, Run, Shard, address_in, key_of, prefix_of, publish_word, read_version,
 )
-from engine.memory.versions cimport make_node, replace_version
+from engine.memory.versions cimport SPARE_SIZES, make_node, outgrows, replace_version, spare_node
 from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp, memcpy
@@ -46,6 +49,7 @@ cdef enum:
     TAG_AT = 45
     RUN_ROOM_FIRST = 4
     RUN_ROOM_MAX = 16
+    RECENT_RUNS = 4            # searched for a node that is to move
 cdef uint64_t EVERYTHING = ~<uint64_t>0
 
 
@@ -54,7 +58,7 @@ cdef class Memtable:
 
     def __cinit__(self, size_t chunk_bytes=2 << 20):
         self.arena = Arena(chunk_bytes)
-        self.heads = <uint64_t*>calloc(PREFIXES, sizeof(uint64_t))
+        self.heads = <uint64_t*>calloc(<size_t>PREFIXES + SPARE_SIZES, sizeof(uint64_t))
         if self.heads == NULL:
             raise MemoryError
         self.table_bytes = 0
@@ -67,7 +71,7 @@ cdef class Memtable:
         """Stores `e`, which supersedes what is here. `node` is what find() said of its key."""
         if node == NULL:
             self.insert(e, hash, sequence)
-        else:
+        elif self.pins or not outgrows(node, e) or not move(self, node, e, hash, sequence):
             replace_version(self.arena, &self.legend, node, e, sequence, self.pinned_sequence)
         if e.hlc > self.greatest_hlc or (
             e.hlc == self.greatest_hlc and e.actor > self.greatest_actor
@@ -119,7 +123,7 @@ cdef class Memtable:
             self.grow(shard)
         if self.count == 0:
             self.legend.first_sequence = sequence
-        node = make_node(self.arena, &self.legend, e, sequence)
+        node = make_node(self.arena, spares_of(self), &self.legend, e, sequence)
         self.refer(node, e.key, e.key_bytes)
         place(shard, hash << TAG_AT | <uint64_t>node >> 3)
         self.count += 1
@@ -230,6 +234,43 @@ cdef class Memtable:
         self.heads = NULL
         if self.arena is not None:
             self.arena.release()
+
+
+cdef inline uint64_t* spares_of(Memtable memtable) noexcept:
+    """The lists of spare nodes share the allocation of the heads."""
+    return memtable.heads + PREFIXES
+
+
+cdef bint move(Memtable memtable, Node* node, const Entry* e, uint64_t hash, uint64_t sequence) except -1:
+    """Stores `e` in a new node in place of `node`, which no cursor may know. False: it is not recent."""
+    cdef char* address = recent_address(memtable.heads[prefix_of(e.key, e.key_bytes)], node)
+    if address == NULL:
+        return False
+    cdef Node* larger = make_node(memtable.arena, spares_of(memtable), &memtable.legend, e, sequence)
+    cdef Shard* shard = &memtable.shards[hash >> 56]
+    cdef uint64_t slot = hash << TAG_AT | <uint64_t>node >> 3
+    cdef uint32_t at = home_of(shard, slot >> TAG_AT)
+    while shard.slots[at] != slot:
+        at = following(shard, at)
+    shard.slots[at] = hash << TAG_AT | <uint64_t>larger >> 3
+    memcpy(address, &larger, ADDRESS_BYTES)
+    spare_node(spares_of(memtable), node)
+    return True
+
+
+cdef char* recent_address(uint64_t head, Node* node) noexcept:
+    """Where the newest runs of a prefix refer to the node, or NULL."""
+    cdef Run* run
+    cdef size_t at, _
+    for _ in range(RECENT_RUNS):
+        if head == 0:
+            break
+        run = <Run*>(head >> 16)
+        for at in range(head & 0xff):
+            if memcmp(address_in(run, at), &node, ADDRESS_BYTES) == 0:
+                return address_in(run, at)
+        head = run.older
+    return NULL
 
 
 cdef inline uint32_t home_of(const Shard* shard, uint64_t tag) noexcept:

@@ -16,14 +16,16 @@ from libc.string cimport memcpy, memmove
 cdef enum:
     ACTOR_PROBES = 8
     WRITE_ROOM_MAX = 0xffffff          # a larger value is never overwritten in place
+    SPARE_SIZES = 160                  # lists of spare nodes, one for each multiple of 8 bytes
 
 
-cdef inline Node* make_node(Arena arena, Legend* legend, const Entry* e, uint64_t sequence) except NULL:
+cdef inline Node* make_node(Arena arena, uint64_t* spares, Legend* legend, const Entry* e,
+                            uint64_t sequence) except NULL:
     """For a new key. What alignment would waste is room for the value to grow."""
     cdef size_t front = NODE_BYTES + <size_t>e.key_bytes
     cdef size_t room = aligned(front + room_needed(e)) - front
     cdef uint64_t brief = brief_of(legend, e, sequence, room)
-    cdef Node* node = <Node*>arena.allocate(front + room if brief else front)
+    cdef Node* node = allocate_node(arena, spares, front + room if brief else aligned(front))
     node.key_bytes = e.key_bytes
     memcpy(key_of(node), e.key, e.key_bytes)
     if brief:
@@ -56,6 +58,33 @@ cdef inline int replace_version(Arena arena, Legend* legend, Node* node, const E
 
 cdef inline size_t aligned(size_t count) noexcept:
     return (count + 7) & ~<size_t>7
+
+
+# -- spare nodes: those that their keys have left, linked through `version` -------------------
+
+cdef inline bint outgrows(Node* node, const Entry* e) noexcept:
+    """Whether the value needs a larger node, and this one could serve another key."""
+    return (node.version & BRIEF and e.value_bytes > node.version >> ROOM_AT & ROOM_MAX
+            and node_bytes(node) >> 3 < SPARE_SIZES)
+
+
+cdef inline size_t node_bytes(Node* node) noexcept:
+    """Of one that has a brief."""
+    return NODE_BYTES + node.key_bytes + (node.version >> ROOM_AT & ROOM_MAX)
+
+
+cdef inline void spare_node(uint64_t* spares, Node* node) noexcept:
+    cdef size_t size = node_bytes(node)
+    node.version = spares[size >> 3]
+    spares[size >> 3] = <uint64_t>node
+
+
+cdef inline Node* allocate_node(Arena arena, uint64_t* spares, size_t size) except NULL:
+    cdef Node* node = <Node*>spares[size >> 3] if size >> 3 < SPARE_SIZES else NULL
+    if node == NULL:
+        return <Node*>arena.allocate(size)
+    spares[size >> 3] = node.version
+    return node
 
 
 # -- briefs -----------------------------------------------------------------------------------

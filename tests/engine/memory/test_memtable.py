@@ -96,6 +96,21 @@ def test_a_deadline_that_comes_later_does_not_copy_the_value():
     assert memtable.get(b"k") == expiring and memtable.bytes - before < 100
 
 
+@pytest.mark.parametrize("behind", [0, 50])
+def test_a_value_that_grows_leaves_its_memory_to_later_keys(behind):
+    """As with HSET and EXPIRE from one client, or from many at once."""
+    memtable, keys = Memtable(), [bytes([i % 64]) + b"%017d" % i for i in range(5000)]
+    grown = [Record(key, key * 14, 2, deadline_ms=99) for key in keys]
+    for i in range(len(keys) + behind):
+        if i < len(keys):
+            memtable.store(Record(keys[i], b"v" * 200, 1), 2 * i + 1)
+        if i >= behind:
+            memtable.store(grown[i - behind], 2 * i + 2)
+    assert [memtable.get(key) for key in keys] == grown
+    assert list(records(memtable)) == sorted(grown, key=lambda record: record.key)
+    assert memtable.bytes / len(keys) - 18 * 15 < 80
+
+
 @pytest.mark.parametrize(("actors", "stride"), [(3, 1), (1000, 1), (3, 1 << 20)])
 def test_versions_on_both_sides_of_what_a_brief_can_say(actors, stride):
     """Sizes around its greatest, more actors than it can name, sequences further than it counts."""

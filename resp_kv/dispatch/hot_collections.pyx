@@ -11,6 +11,7 @@ from cluster.collections.set cimport Set
 from cluster.collections.sorted_set cimport SortedSet
 from cluster.collections.stream import Stream
 from cluster.collections.tree cimport Place, item_at, step
+from cluster.storage.pushing cimport push_again
 from cluster.storage.store cimport ABSENT
 from cluster.versions.packed cimport Packed, find_item
 from cluster.versions.row cimport Row
@@ -222,10 +223,16 @@ cdef int fast_zpopmin(object connection) except -1:
 
 
 cdef int push(Connection c, bint left) except -1:
-    cdef bytes key = word(c, 1)
+    cdef Py_ssize_t length = 0
+    if c.argc == 3:
+        length = push_again(c.keyspace, c.argv[1].text, c.argv[1].size, c.argv[2].text, c.argv[2].size, left)
+    if length:
+        c.reply.integer(length)
+        return DONE
     cdef int outcome = small.push(c, left)
     if outcome != small.OTHER:
         return outcome
+    cdef bytes key = word(c, 1)
     cdef List found = opened(c, key, List)
     cdef Py_ssize_t i
     if found is None:

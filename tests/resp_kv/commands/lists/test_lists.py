@@ -1,3 +1,6 @@
+import pytest
+
+
 def test_a_queue(rig):
     assert rig.run("RPUSH", "queue", "a", "b", "c") == 3
     assert rig.run("LPUSH", "queue", "0") == 4
@@ -42,3 +45,28 @@ def test_a_long_list(rig):
     assert rig.run("LRANGE", "l", 2498, 2501) == [b"2498", b"2499", b"2500", b"2501"]
     assert rig.run("LPOP", "l", 4000) == [b"%d" % number for number in range(4000)]
     assert (rig.run("LLEN", "l"), rig.run("LINDEX", "l", 0)) == (1000, b"4000")
+
+
+@pytest.mark.parametrize("between, length", [
+    ("PING", 1004), ("DEL l", 1), ("PEXPIRE l 1", 1), ("EXPIRE l 100", 1004), ("FLUSHALL", 1),
+    ("SELECT 1", 1), ("SWAPDB 0 1", 1), ("RENAME l m", 1), ("COPY m l REPLACE", 901), ("LPOP l 1003", 1)])
+def test_pushes_in_a_row_notice_what_happens_to_their_list(rig, between, length):
+    rig.run("RPUSH", "m", *range(900))
+    rig.run("RPUSH", "l", *range(1000))
+    assert [rig.run("RPUSH", "l", value) for value in "abc"] == [1001, 1002, 1003]
+    rig.run(*between.split())
+    rig.advance(1)
+    assert rig.run("LPUSH", "l", "z") == length
+    rig.run("COPY", "l", "stored")             # made from the records, not from memory
+    assert (rig.run("LLEN", "stored"), rig.run("LINDEX", "stored", 0)) == (length, b"z")
+
+
+def test_pushes_in_a_row_are_limited_and_watched(rig):
+    watcher = rig.new_client()
+    for values in (range(1000), "a", "b"):
+        rig.run("RPUSH", "l", *values)
+    watcher.run("WATCH", "l")
+    assert "max-pair-bytes" in str(rig.run("RPUSH", "l", "x" * 10_000))
+    assert rig.run("RPUSH", "l", "c") == 1003
+    watcher.run("MULTI")
+    assert watcher.run("EXEC") is None

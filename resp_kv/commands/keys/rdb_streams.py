@@ -16,6 +16,7 @@ from struct import pack
 from cluster.collections.stream import ID, LEAST, UNKNOWN, Stream
 from resp_kv.commands.keys.rdb_packed import END, backwards_bytes, listpack
 from resp_kv.commands.keys.rdb_reader import written_length, written_string
+from resp_kv.commands.streams.groups import entries_up_to
 
 PLAIN, WITH_COUNTS, WITH_ACTIVITY = 15, 19, 21
 ENTRIES_IN_A_NODE = 100
@@ -149,8 +150,9 @@ def text(item):
 
 def read_group(reader, kind, stream):
     name, last_id = reader.string(), read_id(reader)
-    entries_read = UNKNOWN
-    if kind != PLAIN:
+    if kind == PLAIN:
+        entries_read = entries_up_to(stream, last_id)
+    else:
         entries_read = reader.count()
         entries_read = UNKNOWN if entries_read == UINT64 else entries_read
     stream.create_group(name, last_id, entries_read)

@@ -3,6 +3,8 @@ import random
 import pytest
 
 from resp_kv.commands.keys.rdb_bytes import crc64, lzf_decompressed
+from resp_kv.commands.keys.rdb_reader import written_string
+from resp_kv.commands.keys.rdb_streams import written_node
 
 WRONG = "ERR DUMP payload version or checksum are wrong"
 BAD = "ERR Bad data format"
@@ -178,3 +180,11 @@ def test_copies_of_every_type(rig):
         assert rig.run("RESTORE", "copy", 100_000, rig.run("DUMP", key), "REPLACE") == b"OK"
         assert rig.run("DUMP", "copy") == rig.run("DUMP", key) and rig.run("TTL", "copy") == 100
         assert rig.run("TYPE", "copy") == key.encode()
+
+
+def test_a_group_from_redis_6_gets_its_count_of_entries_read(rig):
+    entry = bytes(7) + b"\x01" + bytes(8), (b"f", b"v")
+    nodes = b"\x01" + written_string(entry[0]) + written_string(written_node([entry]))
+    length_and_last_id, groups = b"\x01\x01\x00", b"\x01\x01g\x01\x00\x00\x00"
+    assert rig.run("RESTORE", "x", 0, sealed(b"\x0f" + nodes + length_and_last_id + groups, 9)) == b"OK"
+    assert rig.run("XINFO", "GROUPS", "x")[0][-4:] == [b"entries-read", 1, b"lag", 0]

@@ -31,6 +31,9 @@ cdef class Ids:
     def __len__(self):
         return self.tree.size
 
+    def __contains__(self, bytes id):
+        return self.tree.find(number_in(id), id) != NULL
+
     def put(self, bytes id, value):
         """Whether the id is new."""
         return self.tree.put(number_in(id), id, value) == 1

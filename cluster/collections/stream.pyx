@@ -4,17 +4,23 @@ An id is 16 bytes, milliseconds and a counter, so that its bytes have the order 
 
     i                       last id, entries ever added, greatest id that was deleted
     x id                    fields and values by turns
-    g group                 last id delivered, entries read (-1: unknown)
+    g group                 last id delivered, entries read (-1: unknown), [floor, if that is another id]
     p group id              consumer, when it was delivered, how often      what is not acknowledged
     c group consumer        when it last asked, when it last got something
+    r group name            ids that the group has finished                 see receipts.py
 
 `group` is its length and its name. A stream may be without entries; one that never was has no "i".
+
+On a cluster an entry may turn up behind a group, when two sides of a cut meet. So there a group remembers its
+*floor*, the id at which it began. An entry between floor and last id that is neither pending nor in a receipt
+was *missed*, and is delivered next. On a single node the floor follows the last id: there are no receipts.
 """
 
 from struct import Struct
 
 from cluster.collections.collection cimport Collection
 from cluster.collections.ids import Ids
+from cluster.collections.receipts import Receipts
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport INT64_MAX, uint64_t
 from libc.string cimport memcpy
@@ -101,13 +107,14 @@ class Consumer:
 
 
 class Group:
-    """`pending` of all its consumers."""
+    """`pending` of all its consumers. `missed`: None until Stream.missed has looked for them."""
 
-    __slots__ = ("name", "last_id", "entries_read", "pending", "consumers")
+    __slots__ = ("name", "last_id", "entries_read", "pending", "consumers", "floor", "receipts", "missed")
 
     def __init__(self, name, last_id=LEAST, entries_read=UNKNOWN):
         self.name, self.last_id, self.entries_read = name, last_id, entries_read
         self.pending, self.consumers = Ids(), {}
+        self.floor, self.receipts, self.missed = last_id, Receipts(), None
 
 
 cdef class Stream(Collection):
@@ -170,12 +177,16 @@ cdef class Stream(Collection):
                 self.last_id, self.entries_added, self.deleted_id = STATE.unpack(value)
             elif kind == b"g":
                 group = self.group_named(rest)
-                group.last_id, group.entries_read = READ.unpack(value)
+                group.last_id, group.entries_read = READ.unpack_from(value)
+                group.floor = value[READ.size:] or group.last_id
             else:
                 self.take_part_of_group(kind, rest, value)
         if len(self.entries):              # after a cut "i" is that of one side, and entries are of both
             self.last_id = max(self.last_id, self.entries.last()[0])
             self.entries_added = max(self.entries_added, len(self.entries))
+        for group in self.groups.values():
+            if group.floor < group.last_id:        # it has read that entry, which may be deleted by now
+                self.last_id = max(self.last_id, group.last_id)
 
     def take_part_of_group(self, kind, rest, value):
         (size,) = LENGTH.unpack_from(rest)
@@ -183,6 +194,8 @@ cdef class Stream(Collection):
         if kind == b"c":
             consumer = self.consumer_named(group, rest)
             consumer.seen_ms, consumer.active_ms = SEEN.unpack(value)
+        elif kind == b"r":
+            group.receipts.stored.put(rest, value)
         else:
             delivered_ms, count = DELIVERED.unpack_from(value)
             consumer = self.consumer_named(group, value[DELIVERED.size:])
@@ -210,7 +223,13 @@ cdef class Stream(Collection):
 
     def note_group(self, group):
         self.replaced = None
-        self.changed[b"g" + group.name] = READ.pack(group.last_id, group.entries_read)
+        floor = b"" if group.floor == group.last_id else group.floor
+        self.changed[b"g" + group.name] = READ.pack(group.last_id, group.entries_read) + floor
+
+    def note_receipts(self, group, dict changes):
+        self.replaced = None
+        for name, receipt in changes.items():
+            self.changed[b"r" + packed([group.name]) + name] = receipt
 
     def note_consumer(self, group, consumer):
         self.replaced = None
@@ -263,6 +282,9 @@ cdef class Stream(Collection):
             self.changed[b"x" + id] = None
 
     def set_id(self, last_id, entries_added=None, deleted_id=None):
+        for group in self.groups.values():
+            if max(group.floor, last_id) < group.last_id:      # as in Redis, it skips what is added there
+                self.move_group(group, group.last_id, group.entries_read)
         self.last_id = last_id
         if entries_added is not None:
             self.entries_added = entries_added
@@ -281,12 +303,54 @@ cdef class Stream(Collection):
         group = self.groups.pop(name)
         for consumer in list(group.consumers.values()):
             self.remove_consumer(group, consumer)
+        self.note_receipts(group, group.receipts.clear())
         self.changed[b"g" + name] = None
 
     def move_group(self, group, last_id, entries_read):
         """What it reads next stands behind `last_id`."""
+        group.floor, group.missed = last_id, None
+        self.note_receipts(group, group.receipts.clear())
+        self.advance_group(group, last_id, entries_read, False)
+
+    def advance_group(self, group, last_id, entries_read, is_alone):
+        """It has read up to `last_id`. `is_alone`: no other node adds entries."""
+        if is_alone and group.floor == group.last_id:
+            group.floor = last_id
         group.last_id, group.entries_read = last_id, entries_read
         self.note_group(group)
+
+    def missed(self, group, count=0):
+        """[(id, words), ...] that a group has passed without seeing them: the first `count`, 0 for all."""
+        cdef list found = []
+        if group.floor == group.last_id:
+            return found
+        if group.missed is None:
+            self.find_missed(group)
+        while len(found) < min(count or len(group.missed), len(group.missed)):
+            [(id, _)] = group.missed.slice(len(found), 1)
+            if id in self.entries and id not in group.pending:
+                found.append((id, self.entries.get(id)))
+            else:
+                self.replaced = None
+                group.missed.remove(id)
+        return found
+
+    cdef find_missed(self, group):
+        """Once is enough: what another node has written comes with a new load."""
+        cdef set finished = group.receipts.ids()
+        start, end = self.entries.rank(group.floor, True), self.entries.rank(group.last_id, True)
+        self.replaced, group.missed = None, Ids()
+        for id, _ in Ids.slice(self.entries, start, end - start):
+            if id not in finished and id not in group.pending:
+                group.missed.put(id, True)
+
+    def finish(self, group, ids, stamp):
+        """The group is done with these entries. `stamp` gives (timestamp, actor), another one each time."""
+        for id in ids:
+            if group.floor < id <= group.last_id:
+                self.note_receipts(group, group.receipts.add(id, stamp(), self.entries))
+                if group.missed:
+                    group.missed.remove(id)
 
     def see_consumer(self, group, name, now_ms, *, active=False):
         """The consumer of this name, which is made if need be: it has just asked for something."""

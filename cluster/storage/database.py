@@ -97,7 +97,7 @@ class Database(Protocol):
         """(a new timestamp, who gives it): for positions in lists."""
 
     def rank(self, key):
-        """This node's place among the replicas of a key, from 0: for ids in streams."""
+        """This node's place among the replicas of a key, from 0; None on a single node. For streams."""
 
     # -- with versions ------------------------------------------------------------------------
 

@@ -403,7 +403,7 @@ cdef class Keyspace:
         return self.shared.clock.tick(), self.shared.actor
 
     def rank(self, key):
-        return 0
+        return None
 
     cdef int write_items(self, bytes key, Head head, value, dict changes, uint64_t deadline_ms) except -1:
         cdef uint64_t hlc = self.shared.clock.tick(), actor = self.shared.actor

@@ -164,7 +164,7 @@ def new_id(stream, text, now_ms):
 def own_id(id, rank):
     """The first id from this one on that no other replica makes, should two take entries at once. The first
     replica counts as Redis does; the counter of the second ends in 0100000, that of the third in 0200000."""
-    if rank == 0:
+    if not rank:
         return id
     milliseconds, counter = ID.unpack(id)
     counter += (rank * RANK_STEP - counter) % (RANKS_MAX * RANK_STEP)

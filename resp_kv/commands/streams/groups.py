@@ -124,6 +124,7 @@ def delconsumer(client, args):
     if consumer is None:
         return 0
     pending = len(consumer.pending)
+    stream.finish(group, [id for id, _ in consumer.pending.slice(0, pending)], client.keyspace.stamp)
     stream.remove_consumer(group, consumer)
     client.keyspace.keep(args[2], stream)
     return pending
@@ -141,10 +142,11 @@ def xack(client, args):
     if group is None:
         return 0
     wanted = list(map(ids.parsed, args[3:]))
-    done = sum([stream.acknowledge(group, id) for id in wanted])
+    done = [id for id in wanted if stream.acknowledge(group, id)]
     if done:
+        stream.finish(group, done, client.keyspace.stamp)
         client.keyspace.keep(args[1], stream)
-    return done
+    return len(done)
 
 
 # -- how far a group is -------------------------------------------------------------------------
@@ -175,6 +177,8 @@ def lag(stream, group):
     """Entries that a group has still to read; None: nobody knows."""
     if not stream.entries_added:
         return 0
+    if missed := stream.missed(group):
+        return len(missed) + len(stream) - stream.entries.rank(group.last_id, True)
     read_so_far = group.entries_read
     if read_so_far == UNKNOWN or read_so_far > stream.entries_added or gap_behind(stream, group.last_id):
         read_so_far = entries_up_to(stream, group.last_id)

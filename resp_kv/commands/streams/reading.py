@@ -139,9 +139,11 @@ def xreadgroup(client, args):
         if id is not None:
             found.append((key, again(stream, group, consumer, id, options.count, now_ms)))
             continue
-        entries = entries_behind(stream, group.last_id, options.count)
+        entries = undelivered(stream, group, options.count)
         if entries:
-            deliver(stream, group, consumer, entries, options, now_ms)
+            new_ids = [id for id, _ in entries]
+            advance(stream, group, new_ids, is_alone=client.keyspace.rank(key) is None)
+            deliver(client, stream, group, new_ids, options)
             found.append((key, list(map(shown_entry, entries))))
     for key, stream in streams.items():
         client.keyspace.keep(key, stream)
@@ -163,15 +165,28 @@ def again(stream, group, consumer, id, count, now_ms):
     return shown
 
 
-def deliver(stream, group, consumer, entries, options, now_ms):
-    """New entries go to a consumer, and the group goes on behind them."""
-    entries_read = group.entries_read
-    for id, _ in entries:
-        if entries_read != UNKNOWN and not gap_behind(stream, id):
+def undelivered(stream, group, count):
+    """The next `count` entries for a group, 0 for all. Those that it has missed come first."""
+    entries = stream.missed(group, count) + entries_behind(stream, group.last_id, count)
+    return entries[:count or None]
+
+
+def advance(stream, group, new_ids, *, is_alone):
+    """The group goes on behind these entries."""
+    entries_read, last_id = group.entries_read, max(group.last_id, new_ids[-1])
+    for id in new_ids:
+        if entries_read != UNKNOWN and id > group.last_id and not gap_behind(stream, id):
             entries_read += 1
         else:
-            entries_read = entries_up_to(stream, id)
-        if not options.without_pending:
-            stream.deliver(group, id, consumer, now_ms, 1)
-    stream.move_group(group, entries[-1][0], entries_read)
-    stream.see_consumer(group, consumer.name, now_ms, active=True)
+            entries_read = entries_up_to(stream, max(id, group.last_id))
+    stream.advance_group(group, last_id, entries_read, is_alone)
+
+
+def deliver(client, stream, group, new_ids, options):
+    now_ms = client.node.now_ms
+    consumer = stream.see_consumer(group, options.consumer, now_ms, active=True)
+    if options.without_pending:
+        stream.finish(group, new_ids, client.keyspace.stamp)
+        return
+    for id in new_ids:
+        stream.deliver(group, id, consumer, now_ms, 1)

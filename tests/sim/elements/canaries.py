@@ -1,6 +1,7 @@
 """Bugs of collections, made on purpose: each is a keyspace that breaks one rule."""
 
 from cluster.atomic.view import KeyspaceView
+from cluster.collections.stream import READ
 
 
 class Thorough(KeyspaceView):
@@ -38,4 +39,14 @@ class Uniform(KeyspaceView):
         return 0
 
 
-KEYSPACES = {"thorough": Thorough, "peeking": Peeking, "counting": Counting, "uniform": Uniform}
+class Skipping(KeyspaceView):
+    """A group knows only its last delivered id."""
+
+    def keep(self, key, value):
+        value.changed = {subkey: text[:READ.size] if subkey[:1] == b"g" else text
+                         for subkey, text in value.changed.items()}
+        super().keep(key, value)
+
+
+KEYSPACES = {"thorough": Thorough, "peeking": Peeking, "counting": Counting, "uniform": Uniform,
+             "skipping": Skipping}

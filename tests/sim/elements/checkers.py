@@ -3,7 +3,8 @@
     honest         whatever is read or popped was added
     at least once  an acknowledged element is there until a command has removed just this one. A plain pop
                    whose reply is lost takes its element along, as in Redis. Jobs have no such excuse: in the
-                   end each is in one of its two lists, or a client that was given it has finished it
+                   end each is in one of its two lists, or a client that was given it has finished it. Nor
+                   has a group: each entry is still to be delivered, pending, or acknowledged
     removed        what was removed is neither read nor popped afterwards, unless a coordinator that had not
                    seen the removal has written all elements anew (cluster/atomic/leaves.pyx)
     order          in a list or stream an element stands behind those that were acknowledged before its
@@ -13,18 +14,19 @@
 """
 
 from tests.sim.checkers import Violation, promised, quorum_of
+from tests.sim.elements.commands import CONFIRMED
 from tests.sim.history import NO, OK
 
 
 def check_elements(key):
     adds = {element: write for write in key.writes if write.kind == "ADD" for element in write.items}
     removals = [write for write in key.writes if write.result != NO and (
-        write.kind == "TAKE" or (write.kind == "POP" and key.mode != "jobs"))]
+        write.kind == "TAKE" or (write.kind == "POP" and key.mode not in CONFIRMED))]
     reads = [read for read in key.reads if read.result == OK]
     pops = [write for write in key.writes if write.kind == "POP" and write.result == OK and write.reply]
     for look in reads + pops:
         check_honest(key, look, adds)
-        if key.mode != "jobs":             # one that two clients were given is finished twice
+        if key.mode not in CONFIRMED:      # one that two clients were given is finished twice
             check_removed(key, look, removals)
     for read in reads:
         check_kept(key, read, adds, removals)
@@ -72,7 +74,7 @@ def check_order(key, read, adds):
     shown = read.reply.split()
     for one, following in zip(shown, shown[1:]):
         if key.mode == "ranking" or adds[one] is adds[following]:
-            is_wrong = key.mode != "jobs" and float(one) >= float(following)
+            is_wrong = key.mode not in CONFIRMED and float(one) >= float(following)
         else:
             is_wrong = key.mode in ("queue", "stream") and must_see(key, adds[following], adds[one])
         if is_wrong:
@@ -82,9 +84,10 @@ def check_order(key, read, adds):
 def check_once(key, pops):
     first = {}
     for pop in pops:
-        if first.setdefault(pop.reply, pop) is not pop:
-            raise Violation("nothing fails, and an element is delivered twice", key,
-                            [first[pop.reply], pop], pop.end_us)
+        for element in pop.reply.split():
+            if first.setdefault(element, pop) is not pop:
+                raise Violation("nothing fails, and an element is delivered twice", key,
+                                [first[element], pop], pop.end_us)
 
 
 def check_settled(key, finals):

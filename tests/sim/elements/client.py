@@ -1,7 +1,7 @@
 """Clients of the keys in commands.py. An element is a number: that of its command, and a digit."""
 
 from tests.sim.client import Client
-from tests.sim.elements.commands import POPPED
+from tests.sim.elements.commands import CONFIRMED, POPPED
 from tests.sim.history import OK, Operation
 
 
@@ -27,7 +27,7 @@ class ElementClient(Client):
         result, text, reply = outcome
         if operation.result != "open":
             return                         # too late
-        if result == OK and operation.kind == ("POP" if operation.key.mode == "jobs" else "GET"):
+        if result == OK and operation.kind == ("POP" if operation.key.mode in CONFIRMED else "GET"):
             self.met[operation.key.name] = reply.split()
         operation.reply = reply
         self.end(operation, result, text)

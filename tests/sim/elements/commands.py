@@ -6,16 +6,21 @@
     set        SADD     -          SREM
     ranking    ZADD     ZPOPMIN    ZREM
     stream     XADD *   -          XDEL
+    group      XADD *   XREADGROUP XACK of an entry that this client was given
 
-A GET reads all elements, in their order. A reply is the elements that were read or removed.
+A GET reads all elements, in their order; of a group, those that are pending or that it would still get.
+A reply is the elements that were read or removed.
 """
 
 from types import SimpleNamespace
 
+from cluster.collections.stream import Stream
 from resp_kv import commands
+from resp_kv.resp.values import NULL_ARRAY
 
-MODES = ("queue", "jobs", "set", "ranking", "stream")
-POPPED = ("queue", "jobs", "ranking")
+MODES = ("queue", "jobs", "set", "ranking", "stream", "group")
+POPPED = ("queue", "jobs", "ranking", "group")
+CONFIRMED = ("jobs", "group")          # a popped element stays until its client has finished it
 
 
 def run(operation, keyspace):
@@ -40,9 +45,9 @@ def answer(operation, keyspace):
     if operation.kind == "TAKE":
         [element] = operation.items
         return element if caller.take(mode, element) else b""
-    element = caller.pop(mode)
-    operation.items = {element: None} if element else {}
-    return element or b""
+    popped = caller.pop(mode) or b""
+    operation.items = dict.fromkeys(popped.split())
+    return popped
 
 
 class Caller:
@@ -62,12 +67,14 @@ class Caller:
             return sorted(self.call(b"smembers").items)
         if mode == "stream":
             return list(self.ids())
+        if mode == "group":
+            return self.unfinished()
         found = self.call(b"zrange" if mode == "ranking" else b"lrange", b"0", b"-1")
         return found + self.call(b"lrange", b"0", b"-1", key=self.begun) if mode == "jobs" else found
 
     def add(self, mode, elements):
         for element in elements:
-            if mode == "stream":
+            if mode in ("stream", "group"):
                 self.call(b"xadd", b"*", b"element", element)
             elif mode == "ranking":
                 self.call(b"zadd", element, element)
@@ -75,11 +82,15 @@ class Caller:
                 self.call(b"sadd" if mode == "set" else b"rpush", element)
 
     def pop(self, mode):
+        if mode == "group":
+            return b" ".join(self.consume(b">", b"8"))       # more than an ADD brings: the group keeps up
         if mode == "ranking":
             return next(iter(self.call(b"zpopmin")), None)
         return self.call(b"lmove", self.begun, b"LEFT", b"RIGHT") if mode == "jobs" else self.call(b"lpop")
 
     def take(self, mode, element):
+        if mode == "group":
+            return self.call(b"xack", b"g", self.ids().get(element, b"0-1"))
         if mode == "stream":
             return self.call(b"xdel", self.ids().get(element, b"0-1"))
         if mode in ("queue", "jobs"):
@@ -88,3 +99,19 @@ class Caller:
 
     def ids(self):
         return {element: id for id, (_, element) in self.call(b"xrange", b"-", b"+")}
+
+    def consume(self, id, count=b"0"):
+        if not self.keyspace.collection(self.key, Stream).groups:
+            create = commands.load()[b"xgroup"].subcommands[b"create"]
+            create.handler(self, [b"xgroup", b"create", self.key, b"g", b"0", b"MKSTREAM"])
+        reply = self.call(b"xreadgroup", b"g", b"c", b"COUNT", count, b"STREAMS", self.key, id, key=b"GROUP")
+        return [] if reply is NULL_ARRAY else [
+            words[1] for _, words in reply.pairs[0][1] if words is not NULL_ARRAY]
+
+    def unfinished(self):
+        """Consumes a copy of the stream, so that nothing is written."""
+        record = self.keyspace.record(self.key)
+        copy = Stream.load(record.items() if record else ())
+        reader = Caller(SimpleNamespace(view=self.keyspace.view, rank=self.keyspace.rank, need=len,
+                                        collection=lambda *_: copy, keep=lambda *_: None), self.key)
+        return reader.consume(b"0") + reader.consume(b">")

@@ -4,11 +4,12 @@ Where elements come one at a time their keys run empty again and again; else the
 """
 
 from tests.sim.clock import stream
-from tests.sim.elements.commands import MODES
 from tests.sim.scenario import draw_options
+
+TURNS = ("queue", "jobs", "set", "ranking", "stream", "queue", "jobs", "group", "ranking", "group")
 
 
 def elements(seed):
     random = stream(seed, "elements")
-    return draw_options(seed, scenario="elements", modes=(MODES[seed % len(MODES)],), annotating=0.0,
+    return draw_options(seed, scenario="elements", modes=(TURNS[seed % len(TURNS)],), annotating=0.0,
                         key_count=random.choice((1, 1, 2)), elements_max=random.choice((1, 1, 3, 6)))

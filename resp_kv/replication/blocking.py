@@ -75,6 +75,11 @@ def undoing(row, args, taken):
     return [b"ZADD", key, b"NX", *[word for member, score in pairs for word in (b"%r" % score, member)]]
 
 
+def last_id_in(reply):
+    """Of the encoded reply to XREVRANGE, whose lines are: count of entries, 2, length of an id, the id."""
+    return b"0-0" if reply.startswith(b"*0") else reply.split(b"\r\n", 4)[3]
+
+
 def joined(replies):
     """Encoded maps, or arrays, as one."""
     parts = [reply.split(b"\r\n", 1) for reply in replies]

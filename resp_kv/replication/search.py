@@ -7,7 +7,8 @@
 
 Most take at once, stand, and take from the key for which they are called. Who waits for keys of several slots
 looks first, since only one of them may be taken from; so do consumers that are called, since their taking
-writes even where it finds nothing.
+writes even where it finds nothing. A look stops at a large collection, which it would have to read in full:
+the coordinator has that in memory, so the command goes there.
 
 So nothing is popped before its client can have it, and what was popped is given back if that client is gone,
 or if nobody knows what became of it (escrow.py). BLMOVE and XREADGROUP leave what they take in a key, so
@@ -18,12 +19,14 @@ from functools import partial
 
 from cluster.placement.keys import PREFIX_BYTES, stored_key, unit_of
 from cluster.quorum.outcome import is_open, may_pass
+from resp_kv.commands.streams import ids
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
 from resp_kv.replication.blocking import (
     MOVING,
     READING,
     joined,
+    last_id_in,
     pops,
     source_keys,
     turn_of,
@@ -54,22 +57,33 @@ class Looker(Guest):
 
 class Look(Job):
     """What a command would do now. `found`: its reply value or BLOCKED; `touched`: the stored keys that it
-    would write; `seen`: {stored key: how new it is}."""
+    would write; `seen`: {stored key: how new it is}; `is_large`: it was not run, and `touched` is why."""
 
     guest_class, gathers = Looker, True
 
     def __init__(self, usual, memo):
         super().__init__(usual.row, usual.args, usual.db, usual.resp, usual.home, usual.levels)
         self.memo = memo
-        self.found, self.touched, self.seen = None, [], {}
+        self.found, self.touched, self.seen, self.is_large = None, [], {}, False
 
     def run_for(self, guest, view):
-        guest.waits_with = self.memo
-        self.found = self.row.handler(guest, self.args)
-        self.memo, self.touched = guest.memo, list(view.written)
+        self.touched = self.large_keys(guest.keyspace, view)
+        self.is_large = bool(self.touched)
+        if not self.is_large:
+            guest.waits_with = self.memo
+            self.found = self.row.handler(guest, self.args)
+            self.memo, self.touched = guest.memo, list(view.written)
         self.seen = {key: state.seen.hlc_max for key, state in view.states.items()}
         view.begin()
         return OK
+
+    def large_keys(self, keyspace, view):
+        """The stored keys with leaves that the command would open. A pop opens the first key that exists."""
+        keys = source_keys(self.row, self.args)
+        keyspace.need(keys)
+        opened = [stored_key(keyspace.database, key) for key in keys if keyspace.exists(key)]
+        return [key for key in opened[:1 if pops(self.row) else None]
+                if (head := view.state(key).head) is not None and head.spread]
 
 
 class Search:
@@ -133,17 +147,56 @@ class Search:
         self.busy = False
         if self.gone:
             return
+        seen = {key: max(seen_hlc, news.get(key, 0)) for key, seen_hlc in look.seen.items()}
         if error is not None:
             self.failed(error, news, may_pass(error))
-        elif look.found is BLOCKED:
-            self.searches.waiting.remember(self.client, 0, look.memo)
-            self.found_nothing({key: max(seen_hlc, news.get(key, 0)) for key, seen_hlc in look.seen.items()})
+        elif look.found is BLOCKED or (look.is_large and self.row.name in READING):
+            if look.is_large:
+                self.read_large(seen, look.memo)
+            else:
+                self.searches.waiting.remember(self.client, 0, look.memo)
+                self.found_nothing(seen)
             if any(look.seen.get(key, 0) < newest_hlc for key, newest_hlc in news.items()):
                 self.later(self.renew)               # the replicas that it has read did not have that yet
         elif self.row.is_write:
             self.take(look.touched if pops(self.row) else self.keys)
         else:
             self.finish(look.found)
+
+    def read_large(self, seen, known_ids):
+        """Let the coordinators read. They cannot know what $ stood for, so ids are put in its place."""
+        self.seen.update(seen)
+        keys = source_keys(self.row, self.args)
+        if self.row.name != "xread" or b"$" not in self.args[-len(keys):]:
+            self.take(self.keys)
+        elif known_ids is not None:
+            self.read_behind(list(map(ids.shown, known_ids)))
+        else:
+            self.ask([[b"XREVRANGE", key, b"+", b"-", b"COUNT", b"1"] for key in keys], self.found_ends)
+
+    def found_ends(self, replies, error):
+        if error is None:
+            self.read_behind(list(map(last_id_in, replies)))
+        else:
+            self.finish(CommandError(error))
+
+    def read_behind(self, last_ids):
+        at = len(self.args) - len(last_ids)
+        self.args = [*self.args[:at], *[
+            last if word == b"$" else word for word, last in zip(self.args[at:], last_ids, strict=True)]]
+        self.take(self.keys)
+
+    def ask(self, commands, then):
+        """Run commands that only read: `then(replies, first error)`, unless the client is gone."""
+        def answered(replies, error):
+            self.busy = False
+            if not self.gone:
+                then(replies, error)
+
+        self.busy, replicator, gathered = True, self.searches.replicator, Gathered(len(commands), answered)
+        for number, words in enumerate(commands):
+            job = replicator.job_of(self.client, COMMANDS[words[0].lower()], words)
+            replicator.run(job, gathered.slot(number))
 
     def found_nothing(self, seen):
         """There was nothing while keys were as new as `seen` says."""
@@ -188,7 +241,7 @@ class Search:
         elif is_open(error) and pops(self.row):
             self.later(self.begin if self.is_new else self.renew)
         else:
-            self.failed(error, seen, may_pass(error) and not is_open(error))
+            self.failed(error, seen, may_pass(error) and not (is_open(error) and self.row.is_write))
 
     def failed(self, error, seen, may_pass):
         """`may_pass`: it has changed nothing, and may do better in a while."""
@@ -202,9 +255,6 @@ class Search:
     def met_other_type(self, error, seen):
         """It goes on waiting, unless it has something to move and no list to put it in."""
         def told(types, _):
-            self.busy = False
-            if self.gone:
-                return
             if types[0] == b"+list\r\n" and types[1] in NO_LISTS:
                 self.finish(CommandError(error))
             else:
@@ -213,10 +263,7 @@ class Search:
         if self.row.name not in MOVING:
             self.found_nothing(seen)
             return
-        self.busy, replicator, both = True, self.searches.replicator, Gathered(2, told)
-        for number, key in enumerate(self.args[1:3]):
-            job = replicator.job_of(self.client, COMMANDS[b"type"], [b"TYPE", key])
-            replicator.run(job, both.slot(number))
+        self.ask([[b"TYPE", key] for key in self.args[1:3]], told)
 
     def later(self, act):
         self.searches.env.call_later(AGAIN_MS, lambda: self.gone or self.busy or act())
@@ -244,7 +291,7 @@ class Search:
     @property
     def taking(self):
         """Whether it may have something in a moment, which counts though the time is over."""
-        return self.is_new or self.is_taking
+        return self.is_new or (self.is_taking and self.row.is_write)
 
     def hurry(self):
         """The time of its client is over while it is taking."""

@@ -17,6 +17,7 @@ LAST_OF_GROUP = (
 NEW_WITHOUT_GROUP = ("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> "
                      "<consumer> option.")
 BAD_TIMEOUT = "ERR timeout is not an integer or out of range"
+SEEN_EVERY_MS = 1000
 
 
 class ReadOptions:
@@ -135,19 +136,28 @@ def xreadgroup(client, args):
     for key, id in zip(options.keys, wanted, strict=True):
         stream = streams[key]
         group = stream.groups[options.group]
-        consumer = stream.see_consumer(group, options.consumer, now_ms)
         if id is not None:
+            consumer = stream.see_consumer(group, options.consumer, now_ms)
             found.append((key, again(stream, group, consumer, id, options.count, now_ms)))
             continue
-        entries = undelivered(stream, group, options.count)
+        entries, is_alone = undelivered(stream, group, options.count), client.keyspace.rank(key) is None
         if entries:
             new_ids = [id for id, _ in entries]
-            advance(stream, group, new_ids, is_alone=client.keyspace.rank(key) is None)
+            advance(stream, group, new_ids, is_alone=is_alone)
             deliver(client, stream, group, new_ids, options)
             found.append((key, list(map(shown_entry, entries))))
+        elif is_alone or not is_still_waiting(group, options, now_ms):
+            stream.see_consumer(group, options.consumer, now_ms)
     for key, stream in streams.items():
         client.keyspace.keep(key, stream)
     return reply(client, options, wanted, found)
+
+
+def is_still_waiting(group, options, now_ms):
+    """On a cluster each write wakes a blocked consumer. If it wrote its time whenever it found nothing, it
+    would wake itself without end."""
+    consumer = group.consumers.get(options.consumer)
+    return options.block_ms is not None and consumer is not None and now_ms - consumer.seen_ms < SEEN_EVERY_MS
 
 
 def again(stream, group, consumer, id, count, now_ms):

@@ -285,6 +285,12 @@ cdef class Execution:
     cpdef step(self):
         """Run it, as far as what is read allows."""
         cdef uint64_t read_ms = self.coordinator.env.steady_ms() - self.began_ms
+        if self.view.used is not None:
+            if self.view.used.loading is not None:
+                self.load()
+                return
+            if self.view.used.has_loaded:
+                read_ms = 0                # that counts as a long run
         self.runs += 1
         if self.keys and self.view.states:
             self.view.guessing = self.coordinator.replica
@@ -295,7 +301,11 @@ cdef class Execution:
             if not self.view.lacks():
                 self.view.finish()
         except NeedsDisk:
-            self.read_wanted()
+            if self.view.used is not None and self.view.used.loading is not None:
+                self.view.begin()
+                self.load()
+            else:
+                self.read_wanted()
             return
         except StoreError as error:
             failure, self.must_lock = error.text, isinstance(error, MustLock)
@@ -394,6 +404,23 @@ cdef class Execution:
             self.read_copies(key)
         for key in wanted:
             self.read_key(key)
+
+    def load(self):
+        """One step of reading a large collection (loading.pyx); the next one has a turn of its own."""
+        try:
+            self.view.used.load()
+        except NeedsDisk:
+            self.read_wanted()
+        except StoreError as error:
+            self.end(error.text)
+        except ValueError as error:
+            self.end(f"ERR {error}")
+        else:
+            self.coordinator.env.call_later(0, self.go_on)
+
+    def go_on(self):
+        if self.done is not None:
+            self.step()
 
     def read_key(self, key):
         try:

@@ -12,25 +12,31 @@ costs one quorum read of the head. Where the head has changed, or another node t
 anew. Who only reads, without the lock of the key, uses what is known or has the command run under the lock
 (MustLock).
 
+**The head decides what is dead.** DEL, EXPIRE and PERSIST write no leaf: an item counts only if its head does
+not cover it, and leaves have no deadlines. A leaf takes over the cover when it is written next, by a command
+or by repair/reaper.py. A key that is created over dead leaves keeps their level and does not read them.
+
 **Gathering anew.** When a collection gets too large for its head or its level, all items are written again,
-with the dot of that write, and all that is older is covered. Leaves that an earlier collection of the same
-key has left, since a plain SET does not look at what it replaces, are deleted then: leaf MARK says up to
-which level there may be some. Items that another side of a cut has written to the head, or to a lower level,
-stay there until they are removed.
+with the dot of that write, and all that is older is covered. Leaf MARK says up to which level an earlier
+collection of the same key may have left leaves. If the new head does not cover them, since the old one has
+been purged, they are deleted then. Items that another side of a cut has written to the head, or to a lower
+level, stay there until they are removed.
 """
 
-from collections import OrderedDict
+from collections import OrderedDict, deque
+from functools import partial
 
 from mmh3 import hash as hash32
 
+from cluster.atomic.loading import Loading
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport leaf_key
-from cluster.versions.head import gathered
-from cluster.versions.head cimport Head
-from cluster.versions.joining import begun, over_text, spread, with_leaves, without
-from cluster.versions.joining cimport change, delete, expire
+from cluster.versions.head import EVERYBODY, gathered
+from cluster.versions.head cimport Head, cover_at, exists
+from cluster.versions.joining import begun, over_text, spread, under, with_leaves, without
+from cluster.versions.joining cimport change, delete, expire, join
 from cluster.versions.sibling cimport Sibling
-from cluster.versions.state cimport digest, from_record, live, state_of_head, to_record, winner
+from cluster.versions.state cimport State, digest, from_record, live, state_of_head, to_record
 from libc.stdint cimport uint32_t, uint64_t
 
 COUNTS = (16, 256, 4096)             # leaves of each level
@@ -42,6 +48,7 @@ COMMAND_BYTES_MAX = 32 << 20         # that one command writes: frames have an e
 KNOWN_BYTES_MAX = 256 << 20
 LOOSE_MS = 10_000                   # what was read of too few replicas is read anew after so long
 VALUE_COST = 4                       # a value takes about so much more memory than its bytes
+SHED_ITEMS, SHED_MAX = 5000, 16      # freed in one step; values that wait for it
 TOO_MUCH = (f"ERR on a cluster one command writes at most {COMMAND_BYTES_MAX >> 20} MB of a hash, set, "
             "sorted set, list or stream; nothing was stored")
 
@@ -66,10 +73,9 @@ def bytes_in(changes):
     return sum([len(subkey) + len(value or b"") for subkey, value in changes.items()])
 
 
-cdef uint64_t deadline_of(Head head, uint64_t now_ms):
-    """When a collection ends; 0: never, or it is none any more."""
-    cdef Sibling sibling = live(state_of_head(head), now_ms)
-    return 0 if sibling is None else sibling.deadline_ms
+cdef tuple name_of(State state, uint64_t now_ms):
+    """Equal for heads that show the same items."""
+    return digest(state), state.head is not None and 0 < state.head.deadline_ms <= now_ms
 
 
 cpdef int leaf_of(bytes subkey, int level, int tag) except -1:
@@ -85,30 +91,34 @@ cpdef int leaf_of(bytes subkey, int level, int tag) except -1:
 
 
 cdef class Large:
-    """One collection. `leaves`: {number: its record, as versions.to_record has it}; `digest`: of the head
+    """One collection. `leaves`: {number: its record, as versions.to_record has it}; `name`: of the head
     with which these were read; `value`: what commands use, None until one asks; `until_ms`: 0, or, if some
     leaves may be missing since fewer than a majority of the replicas were read, when to read them anew.
+    `fetched`: None, or, if it began over dead leaves without reading them, those that were read since.
+    `is_of_all`: every replica was read, so it also has what was acknowledged by fewer than a majority.
 
     Of the run under way: `changes`, {subkey: value, or None for gone}, not yet in leaves, and those of them
-    that are numbers which were `added` to; `written`, {number: Head}; and `now`, the State of a new head.
+    that are numbers which were `added` to; `written`, {number: Head}.
     `read`: the Heads of `leaves` that were looked into, until the command ends."""
 
     cdef readonly dict leaves, changes, written, read
-    cdef readonly set added
+    cdef readonly set added, fetched
     cdef int empty_below             # all of `leaves` below this number are known to be empty
-    cdef readonly object digest, now
+    cdef readonly object name
     cdef public uint64_t until_ms
+    cdef bint is_of_all
     cdef public object value
     cdef readonly Py_ssize_t bytes
 
-    def __init__(self, dict leaves, digest_of_head, uint64_t until_ms=0):
-        self.leaves, self.digest, self.until_ms = leaves, digest_of_head, until_ms
+    def __init__(self, dict leaves, name, view, set fetched=None):
+        self.leaves, self.name, self.fetched, self.is_of_all = leaves, name, fetched, view.reads_all
+        self.until_ms = 0 if view.whole else view.clock.now_ms + LOOSE_MS
         self.read = {}
         self.bytes = sum([len(record[-1]) for record in leaves.values()])
         self.begin()
 
     def begin(self):
-        self.changes, self.added, self.written, self.now = {}, set(), {}, None
+        self.changes, self.added, self.written = {}, set(), {}
         if self.value is not None:
             self.value.begin()
 
@@ -159,21 +169,24 @@ cdef class Large:
         heads = [(number, self.head_of(number)) for number in sorted({*self.leaves, *self.written})]
         return [(number, head) for number, head in heads if head is not None]
 
-    def settle(self, records):
+    cdef int keep(self, int number, tuple record) except -1:
+        self.bytes += len(record[-1]) - len(self.leaves[number][-1] if number in self.leaves else b"")
+        self.leaves[number], self.empty_below = record, min(self.empty_below, number)
+        self.read.pop(number, None)
+        return 0
+
+    def settle(self, records, name):
         """The run has ended with these records, {number: as in `leaves`}; if they are not stored nobody will
         find an equal head."""
         for number, record in records.items():
-            self.bytes += len(record[-1]) - len(self.leaves[number][-1] if number in self.leaves else b"")
-            self.leaves[number], self.empty_below = record, min(self.empty_below, number)
-            self.read.pop(number, None)
-        if self.now is not None:
-            self.digest = digest(self.now)
+            self.keep(number, record)
+        self.name = name
         self.begin()
 
-    def serves(self, digest_of_head, whole, now_ms):
-        """Whether it is what a command is to see that has read this head; `whole`: of a majority."""
-        return self.digest == digest_of_head and (
-            self.until_ms == 0 or (not whole and now_ms < self.until_ms))
+    def serves(self, name, view):
+        """Whether it is what a command is to see that has read this head."""
+        return self.name == name and (self.is_of_all or not view.reads_all) and (
+            self.until_ms == 0 or (not view.whole and view.clock.now_ms < self.until_ms))
 
 
 class Known:
@@ -181,6 +194,7 @@ class Known:
 
     def __init__(self):
         self.larges, self.bytes, self.bytes_max = OrderedDict(), 0, KNOWN_BYTES_MAX
+        self.dropped = deque(maxlen=SHED_MAX)
 
     def take(self, stored):
         """Out of here, for a command that may change it; None if there is none."""
@@ -194,11 +208,22 @@ class Known:
         return self.larges.get(stored)
 
     def give_back(self, stored, large):
-        self.take(stored)
+        self.drop(self.take(stored))
         self.larges[stored] = large
         self.bytes += VALUE_COST * large.bytes
         while self.bytes > self.bytes_max and self.larges:
-            self.bytes -= VALUE_COST * self.larges.popitem(last=False)[1].bytes
+            self.drop(self.take(next(iter(self.larges))))
+
+    def drop(self, large):
+        """Nobody will use this one, or None, again. Freeing a million items at once would hold the loop."""
+        if large is not None and large.value is not None and len(large.value) > SHED_ITEMS:
+            self.dropped.append(large.value)
+
+    def shed(self):
+        """Free some of what was dropped; more, the more of it waits."""
+        for _ in range(len(self.dropped)):
+            if not self.dropped[0].shed(SHED_ITEMS):
+                self.dropped.popleft()
 
 
 cdef class Leaves:
@@ -206,16 +231,25 @@ cdef class Leaves:
     meanwhile, or None where a reader may put together for itself what is there."""
 
     cdef object view, known, locked
-    cdef dict open                   # stored key -> Large
+    cdef dict found                  # stored key -> the Large of the head that was read, for all runs
+    cdef dict open                   # stored key -> the Large that this run works on: that, or a new one
+    cdef readonly tuple loading      # (stored key, name, Loading) for which the next run has to wait
+    cdef readonly bint has_loaded
 
     def __init__(self, view, known, locked):
-        self.view, self.known, self.locked, self.open = view, known, locked, {}
+        self.view, self.known, self.locked, self.found, self.open = view, known, locked, {}, {}
 
     def begin(self):
         """A new run."""
         cdef Large large
-        for large in self.open.values():
+        for large in self.found.values():
             large.forget_run()
+        self.open = {}
+
+    def forget_read(self):
+        """Heads are read anew. What no head vouches for is of no use then."""
+        self.found = {stored: large for stored, large in self.found.items() if large.name is not None}
+        self.loading = None
 
     def end(self, changes):
         """The command has ended, and writes these Versions; [] for none, or if it has failed."""
@@ -225,52 +259,88 @@ cdef class Leaves:
             if stored in versions:
                 found = {number: versions[leaf_key(stored, number)] for number in large.written}
                 large.settle({number: (one.hlc, one.actor, one.deadline_ms, one.tombstone, one.value)
-                              for number, one in found.items()})
-            else:
-                large.forget_run()
+                              for number, one in found.items()},
+                             name_of(self.view.written[stored], self.view.clock.now_ms))
+                self.use(stored, large)
+        for stored, large in self.found.items():
+            large.forget_run()
             large.read.clear()
             if self.locked is not None and stored in self.locked:
                 self.known.give_back(stored, large)
-        self.open = {}
+            else:
+                self.known.drop(large)
+        self.found, self.open = {}, {}
+
+    cdef Large use(self, stored, Large large):
+        if self.found.get(stored) is not large:
+            self.known.drop(self.found.get(stored))
+            self.found[stored] = large
+        return large
 
     # -- reading ------------------------------------------------------------------------------
 
     def of(self, stored):
-        """The Large of a stored key. Raises NeedsDisk, MustLock."""
-        state = self.view.state(stored)
-        cdef Large large = self.open.get(stored)
-        if large is not None and large.now is state:
+        """The Large of a stored key whose head has leaves. Raises NeedsDisk, MustLock."""
+        cdef Large large = self.at_hand(stored)
+        if large is not None:
             return large
-        name = digest(state)
-        if large is not None and name == (large.digest if large.now is None else digest(large.now)):
-            return large
-        is_guess = not self.view.is_read(stored)       # the run is thrown away: no leaves are read for it
-        large = self.find_known(stored, name, is_guess)
-        if is_guess and large is None:
+        cdef State state = self.view.states.get(stored)
+        if state is None:                  # a guess: the run is thrown away, and no leaves are read for it
             raise NeedsDisk
-        if is_guess or self.locked is None or stored in self.locked:
-            self.open[stored] = large = large or self.read(stored, name, state.head.spread)
-        elif large is None:
+        if self.locked is not None and stored not in self.locked:
             raise MustLock
+        if not exists(state.head, self.view.clock.now_ms):
+            return self.begin_empty(stored)
+        return self.read(stored, name_of(state, self.view.clock.now_ms), state.head, state.head.spread)
+
+    cdef Large at_hand(self, stored):
+        """The same if no leaves have to be read for it, else None."""
+        cdef Large large = self.open.get(stored)
+        if large is not None:
+            return large
+        view = self.view
+        name = name_of(view.states.get(stored) or view.state(stored), view.clock.now_ms)
+        large = self.found.get(stored)
+        if large is None or large.name != name:
+            large = None if self.locked is None else self.known.look(stored)
+            if large is None or not large.serves(name, view):
+                return None
+            if stored in view.states and stored not in self.locked:
+                return large               # only to be read
+            self.use(stored, self.known.take(stored))
+        self.open[stored] = large
         return large
 
-    def find_known(self, stored, name, is_guess):
-        """What a command need not read, or None."""
-        if self.locked is None:
-            return None
-        may_change = is_guess or stored in self.locked
-        large = self.known.take(stored) if may_change else self.known.look(stored)
-        is_fit = large is not None and large.serves(name, self.view.whole, self.view.clock.now_ms)
-        return large if is_fit else None
+    cdef Large begin_empty(self, stored):
+        """For a head that covers whatever lies in its leaves."""
+        self.open[stored] = large = Large({}, None, self.view, set())
+        return large
 
-    def read(self, stored, digest_of_head, level):
-        """All leaves up to a level, of a quorum each. Raises NeedsDisk."""
-        numbers = range(FIRST[level])
+    def read(self, stored, name, head, level):
+        """All leaves up to a level. Raises NeedsDisk; above the first level always, since `load` does it."""
+        if level > 1:
+            self.loading = stored, name, Loading(head, FIRST[level - 1], FIRST[level], self.view.clock.now_ms)
+            raise NeedsDisk
+        states = enumerate(self.states_of(stored, range(FIRST[1])))
+        records = {number: to_record(state) for number, state in states if state.siblings}
+        self.open[stored] = large = self.use(stored, Large(records, name, self.view))
+        return large
+
+    def load(self):
+        """One step of `loading`, between two runs. Raises NeedsDisk."""
+        stored, name, loading = self.loading
+        if loading.step(partial(self.states_of, stored, once=True)):
+            self.use(stored, Large(loading.records, name, self.view)).value = loading.value
+            self.loading, self.has_loaded = None, True
+
+    def states_of(self, stored, numbers, once=False):
+        """Of leaves, from a quorum each. `once`: the view need not keep them. Raises NeedsDisk."""
         keys = [leaf_key(stored, number) for number in numbers]
         self.view.follows.update(dict.fromkeys(keys, stored))
         states = self.view.all_certain(keys)
-        return Large({number: to_record(state) for number, state in zip(numbers, states) if state.siblings},
-                     digest_of_head, 0 if self.view.whole else self.view.clock.now_ms + LOOSE_MS)
+        if once:
+            self.view.forget(keys)
+        return states
 
     def value(self, stored, head, kind):
         """The collection as commands use it."""
@@ -299,13 +369,17 @@ cdef class Leaves:
         hlc, actor = self.dot()
         large.note(changes, added)
         head = begun(state.head, tag, now_ms, hlc, actor)
+        if head is not state.head:
+            head = join(state.head, head)              # as replicas will have it, so that it is known again
+            self.write_mark(stored, head.spread)
+        head = under(head, cover_at(head, now_ms))
         strays = [subkey for subkey, _ in changes if subkey in head.parts.get(tag, ())]
         if strays:
             head = without(head, strays, hlc)
         head = with_leaves(head, hlc, actor)
         if len(value) == 0 and value.tag != b"x":
             head = delete(head, now_ms, hlc, actor)
-        self.write_head(stored, large, head)
+        self.write_head(stored, head)
         large.value = value
 
     def prepare(self, stored):
@@ -314,7 +388,7 @@ cdef class Leaves:
         self.view.certain(stored)
         mark, first = leaf_key(stored, MARK), [leaf_key(stored, number) for number in range(FIRST[1])]
         self.view.follows.update(dict.fromkeys(first, stored))
-        return winner(self.view.all_certain([mark, *first])[0])
+        return live(self.view.all_certain([mark, *first])[0], self.view.clock.now_ms)
 
     def spread(self, stored, Head head):
         """Take the items out of a head that has got too large; its dot is that of the write under way.
@@ -322,8 +396,16 @@ cdef class Leaves:
         Leaves may lie there already: from before the collection was created, which count for nothing, or of
         another coordinator, which does the same just now."""
         cdef Sibling mark = self.prepare(stored)
-        cdef Large large = self.read(stored, None, 1 if mark is None else max(1, len(mark.value)))
-        self.open[stored] = large
+        cdef Large large = self.found.get(stored)
+        cdef int level = 1 if mark is None else len(mark.value)
+        if level > 1 and mark.hlc <= head.cover.get(EVERYBODY, 0):
+            large = self.begin_empty(stored)
+            large.changes = gathered(head, (), self.view.clock.now_ms)
+            self.gather(stored, large, head, level)
+            return
+        if level == 1 or large is None or large.name is not None:
+            large = self.read(stored, None, over_text(head, head.hlc), level)      # records, and no items
+        self.open[stored], large.value = large, None
         leaves = [over_text(leaf, head.birth_hlc - 1) for _, leaf in large.heads()]
         large.changes = gathered(head, leaves, self.view.clock.now_ms)
         self.gather(stored, large, head, 1)
@@ -337,7 +419,7 @@ cdef class Leaves:
 
     cdef int write_out(self, bytes stored, Large large) except -1:
         cdef Head head = self.view.written[stored].head
-        if head is None:                               # a string by now
+        if head is None or not head.spread:            # something else has taken its place
             large.changes = {}
             return 0
         count = 0 if large.value is None else len(large.value)
@@ -358,14 +440,14 @@ cdef class Leaves:
         for number, leaf in large.heads():
             if not large.is_empty(number):
                 self.write_leaf(stored, large, number, delete(leaf, now_ms, hlc, actor))
-        self.write_mark(stored, level, deadline_of(head, now_ms))
+        self.write_mark(stored, level)
         self.write_items(stored, large, head, level, None)
-        self.write_head(stored, large, spread(head, level))
+        self.write_head(stored, spread(head, level))
         return 0
 
     cdef int write_items(self, bytes stored, Large large, Head head, int level, list below) except -1:
         """Write `changes` to leaves of a level, with the head's dot; no leaf `below` it shall have them."""
-        cdef uint64_t now_ms = self.view.clock.now_ms, deadline_ms = deadline_of(head, now_ms)
+        cdef uint64_t now_ms = self.view.clock.now_ms
         cdef uint64_t hlc = head.hlc, actor = head.actor & ~<uint64_t>1
         cdef dict groups = {}
         cdef list some
@@ -378,55 +460,56 @@ cdef class Leaves:
             for lower in range(1, level if below else 1):
                 if leaf_of(subkey, lower, head.tag) in below:
                     groups.setdefault(leaf_of(subkey, lower, head.tag), []).append((subkey, None))
+        if large.fetched is not None and large.added:
+            self.fetch(stored, large, {leaf_of(subkey, level, head.tag) for subkey in large.added})
         for number, some in groups.items():
-            leaf = change(large.head_of(number), head.tag, some, now_ms, hlc, actor, large.added)
-            if leaf.deadline_ms != deadline_ms:
-                leaf = expire(leaf, deadline_ms, hlc, actor)
-            self.write_leaf(stored, large, number, leaf)
+            leaf = large.head_of(number)
+            leaf = change(None if leaf is None else under(leaf, head.cover), head.tag, some, now_ms, hlc,
+                          actor, large.added)
+            self.write_leaf(stored, large, number, under(leaf, head.cover))
         large.changes, large.added = {}, set()
         return 0
 
-    def write_mark(self, stored, level, deadline_ms=0):
-        """`level` 0: there are no leaves any more."""
-        self.view.put_blind(leaf_key(stored, MARK), b"*" * level, level == 0, deadline_ms)
+    cdef int fetch(self, bytes stored, Large large, set numbers) except -1:
+        """A number that is added to has to know a dead one of its name, or replicas would add the two up
+        (versions/count.pyx). Raises NeedsDisk."""
+        missing = sorted(numbers - large.fetched)
+        for number, state in zip(missing, self.states_of(stored, missing)):
+            if state.head is not None:
+                large.keep(number, to_record(state))
+        large.fetched.update(missing)
+        return 0
+
+    def write_mark(self, stored, level):
+        self.view.put_blind(leaf_key(stored, MARK), b"*" * level)
 
     cdef int write_leaf(self, bytes stored, Large large, int number, Head leaf) except -1:
         large.written[number] = leaf
         self.view.written[leaf_key(stored, number)] = state_of_head(leaf)
         return 0
 
-    cdef int write_head(self, bytes stored, Large large, Head head) except -1:
-        self.view.written[stored] = large.now = state_of_head(head)
+    cdef int write_head(self, bytes stored, Head head) except -1:
+        self.view.written[stored] = state_of_head(head)
         return 0
 
     def delete(self, stored, head):
-        """All that is there now."""
-        cdef Large large = self.of(stored)
-        cdef int number
-        cdef Head leaf
-        cdef uint64_t now_ms = self.view.clock.now_ms
+        """All that the head knows of. The mark is renewed: of two sides of a cut, the one with the lower
+        level may have written it last."""
         hlc, actor = self.dot()
-        for number, leaf in large.heads():
-            if not large.is_empty(number):
-                self.write_leaf(stored, large, number, delete(leaf, now_ms, hlc, actor))
-        self.write_mark(stored, 0)
-        self.write_head(stored, large, delete(with_leaves(head, hlc, actor), now_ms, hlc, actor))
-        large.value, large.changes = None, {}
+        self.begin_empty(stored)
+        self.write_mark(stored, head.spread)
+        self.write_head(stored, delete(with_leaves(head, hlc, actor), self.view.clock.now_ms, hlc, actor))
 
     def expire(self, stored, head, deadline_ms):
-        """Give it another deadline, 0 for none: the leaves as well, or they would stay on the disk."""
-        cdef Large large = self.of(stored)
-        cdef int number
-        cdef Head leaf
-        if large.changes:
-            self.write_out(stored, large)
-            head = self.view.written[stored].head
+        """Give it another deadline, 0 for none. What has expired already stays dead."""
+        cdef Large large = self.at_hand(stored)
         hlc, actor = self.dot()
-        for number, leaf in large.heads():
-            if not large.is_empty(number):
-                self.write_leaf(stored, large, number, expire(leaf, deadline_ms, hlc, actor))
-        self.write_mark(stored, head.spread, deadline_ms)
-        self.write_head(stored, large, with_leaves(expire(head, deadline_ms, hlc, actor), hlc, actor))
+        if large is not None and large.changes:        # they are written with the head's last dot
+            head = with_leaves(head, hlc, actor)
+        if head.deadline_ms == 0:
+            self.write_mark(stored, head.spread)
+        head = under(head, cover_at(head, self.view.clock.now_ms))
+        self.write_head(stored, expire(head, deadline_ms, hlc, actor))
 
     def dot(self):
         return self.view.clock.stamp(), self.view.actor

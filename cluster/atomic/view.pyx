@@ -23,6 +23,7 @@ from cluster.collections.collection cimport Collection
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
 from cluster.placement.keys cimport KEY_BYTES_MAX, stored_key
+from cluster.quorum.levels import ALL
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.limits cimport check_pair
 from cluster.versions.causal import LateContext, observe, observe_annotations, observe_state
@@ -82,6 +83,10 @@ cdef class View:
         if self.used is None:
             self.used = Leaves(self, self.known or Known(), self.locked)
         return self.used
+
+    @property
+    def reads_all(self):
+        return self.level == ALL
 
     cpdef int begin(self) except -1:
         """Before each run: what an earlier one wrote is forgotten."""
@@ -146,6 +151,14 @@ cdef class View:
         self.states.clear()
         self.alone.clear()
         self.wanted = {key: True for key in self.wanted if key not in self.follows}
+        if self.used is not None:
+            self.used.forget_read()
+
+    def forget(self, leaves):
+        """The States of these stored keys are not needed any more."""
+        for key in leaves:
+            for noted in (self.states, self.alone, self.wanted, self.follows):
+                noted.pop(key, None)
 
     def all_certain(self, keys):
         """[State, ...]. Raises NeedsDisk, with all that are missing wanted."""
@@ -169,10 +182,6 @@ cdef class View:
         if state is None:
             raise NeedsDisk
         return state
-
-    def is_read(self, key):
-        """Whether its state is more than a guess, or this run's own."""
-        return key in self.states or key in self.written
 
     @property
     def unread(self):

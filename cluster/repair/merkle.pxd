@@ -10,6 +10,7 @@ cdef enum:
 cdef class Summary(Walk):
     cdef int first_slot, slots
     cdef readonly uint64_t line_hlc, records
+    cdef readonly dict large       # stored keys of collections of which it has met leaves (reaper.py)
     cdef uint64_t* leaves
     cdef uint64_t* ripe
     cdef uint64_t* found           # one bit a leaf: it has records

@@ -29,6 +29,7 @@ on, finer leaves would send less (docs/decisions/0011-anti-entropy.md has the nu
 Sources: DeCandia et al., "Dynamo", 2007, section 4.7; Riak's hashtree (digests of clocks, not of values).
 """
 
+from cluster.placement.keys cimport LEAF_BYTES, is_leaf, owner_of
 from cluster.versions.digest cimport KEY_BITS, Digested, digest_row
 from cluster.versions.fields cimport fold
 from cluster.versions.parcels cimport pack, reserve
@@ -40,6 +41,7 @@ cdef uint64_t NEVER = ~<uint64_t>0
 cdef uint64_t ALL_LEAVES = ~<uint64_t>0
 
 LEAVES_OF_SLOT = LEAVES
+LARGE_MAX = 10_000             # large collections of a partition that are kept in mind
 GAP_LEAVES = 4                 # clean leaves that a walk rather reads than seeks over
 
 
@@ -257,6 +259,7 @@ cdef class Summary(Walk):
 
     def __cinit__(self, int first_slot, int slots, uint64_t line_hlc):
         self.first_slot, self.slots, self.line_hlc = first_slot, slots, line_hlc
+        self.large = {}
         self.leaves = <uint64_t*>malloc(slots * LEAVES * 8)    # only those in `found` are set
         self.found = <uint64_t*>calloc(slots, 8)
         self.ripe = <uint64_t*>calloc(slots, 8)
@@ -277,6 +280,9 @@ cdef class Summary(Walk):
         cdef Digested found
         digest_row(key, key_bytes, row, self.line_hlc, &found)
         self.records += 1
+        if is_leaf(<uint8_t>key[3]) and not row.tombstone and not row.deadline_ms:
+            with gil:
+                note_large(self.large, key[:key_bytes - LEAF_BYTES])
         if found.ripe_hlc >= self.line_hlc:
             if not self.found[slot] >> leaf & 1:
                 self.found[slot] |= <uint64_t>1 << leaf
@@ -284,6 +290,13 @@ cdef class Summary(Walk):
             self.leaves[slot * LEAVES + leaf] += found.digest
             self.ripe[slot] = min(self.ripe[slot], found.ripe_hlc, found.next_hlc)
         return 1
+
+
+cdef int note_large(dict large, bytes start) except -1:
+    """`start`: what the keys of a collection's leaves begin with."""
+    if len(large) < LARGE_MAX:
+        large[b"%b%c%b" % (start[:3], owner_of(<uint8_t>start[3]), start[4:])] = None
+    return 0
 
 
 cdef class Gather(Walk):

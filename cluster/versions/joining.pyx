@@ -107,8 +107,18 @@ cpdef Head join(Head one, Head other):
         if is_newer and tag == ord("h"):
             joined.parts[tag] = {**items, **joined.parts[tag]}         # the order of the latest write
     if joined.spread:
+        keep_expired(joined, one, other)
+        keep_expired(joined, other, one)
         drop_covered(joined)
     return joined
+
+
+cdef int keep_expired(Head joined, Head old, Head new) except -1:
+    """A collection with leaves has expired, and a replica that had purged its head has created the key anew.
+    That makes the expiry final, as `born` does: a later deadline must not bring back what lies in leaves."""
+    if old.spread and not new.spread and 0 < old.deadline_ms <= new.birth_hlc >> 16:
+        joined.cover = join_clocks(joined.cover, cover_at(old, old.deadline_ms))
+    return 0
 
 
 cdef int drop_covered(Head head) except -1:
@@ -278,6 +288,21 @@ cpdef Head with_leaves(Head head, uint64_t hlc, uint64_t actor):
     return written
 
 
+def dead_at(Head head, uint64_t now_ms):
+    """`cover_at`, for Python."""
+    return cover_at(head, now_ms)
+
+
+def under(Head head, dict cover):
+    """The same in which these adds are dead, too."""
+    cdef Head covered
+    if head.cover == cover:
+        return head
+    covered = copy_of(head)
+    covered.cover = join_clocks(head.cover, cover)
+    return covered
+
+
 # -- purging -----------------------------------------------------------------------------------------
 
 cdef uint64_t ripe_hlc(dict cover, int tag, Item item) noexcept:
@@ -302,6 +327,24 @@ cpdef Head without_ripe(Head head, uint64_t line_hlc):
     if head.hlc < line_hlc and not is_alone(head) and not exists(purged, line_hlc >> 16):
         return None
     return purged
+
+
+def reaped(Head leaf, dict cover, uint64_t line_hlc, uint64_t hlc, uint64_t actor):
+    """A leaf under the cover of its head, written with that dot. None where this gives no space back."""
+    cdef Head left = copy_of(under(leaf, cover))
+    cdef Item item
+    cdef bint lives = False, is_ripe = False
+    left.hlc, left.actor = hlc, actor | 1
+    for items in leaf.parts.values():
+        for item in items.values():
+            if is_covered(left.cover, item.hlc, item.actor):
+                is_ripe = is_ripe or item.hlc < line_hlc
+            elif not item.gone:
+                lives = True
+    if exists(left, 0):
+        return without_ripe(left, line_hlc) if is_ripe else None
+    # A leaf of a stream whose birth is covered would be a tombstone, whatever lives in it.
+    return None if lives else without_ripe(left, line_hlc)
 
 
 cdef uint64_t next_ripe_hlc(Head head, uint64_t line_hlc):

@@ -211,11 +211,16 @@ class Nodes:
             node.clock.now_ms += ms
             node.monotonic_ms += ms
             node.coordinator.tick(node.monotonic_ms)
+        self.call_due()
+        return self.run()
+
+    def call_due(self):
+        """Whether any timers were."""
         due = [timer for timer in self.timers if timer[0] <= self.nodes[0].monotonic_ms]
         self.timers = [timer for timer in self.timers if timer not in due]
         for _, callback in due:
             callback()
-        return self.run()
+        return bool(due)
 
     # -- requests -----------------------------------------------------------------------------
 

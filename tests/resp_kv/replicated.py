@@ -112,7 +112,7 @@ class Replicated(plain.Nodes):
             for node in self.nodes:
                 if node.coordinator.replica.changed:
                     node.searches.heed()
-            if self.depart() or self.queue or self.tell():
+            if self.depart() or self.queue or self.tell() or self.call_due():
                 continue
             woken = [connection for node in self.nodes for connection in node.rig.node.traffic.woken]
             if not woken:

@@ -109,6 +109,8 @@ class Key:
         self.judged = 0                      # so many of the reads
         self.grown_us = []                   # when all fields of a hash were written anew, to more leaves
         self.rewritten = []                  # by which commands, of the other collections
+        self.ran = {}                        # their commands -> a number that grows with each run
+        self.endings = []                    # the DELs, EXPIREs and PERSISTs among them
         self.bits, self.owners = {}, {}      # dot -> its bit, dot -> its Operation
         self.annotated = {}                  # dot -> what may have set its deadline, or removed it
 

@@ -12,7 +12,7 @@ from cluster.atomic.leaves import MARK, bytes_in, leaf_of, level_for
 from cluster.placement.keys import leaf_key, stored_key
 from cluster.storage.residents import items_prefix
 from cluster.storage.sweeper import END_OF_ITEMS, FIRST_ITEM
-from cluster.versions.head import change_alone, create_alone, decode_head, expire_alone, head_record
+from cluster.versions.head import change_alone, create_alone, decode_head, head_record
 from engine.entries.record import DELETE, PUT, Record
 
 log = logging.getLogger("resp_kv.server")
@@ -61,11 +61,9 @@ def write_anew(engine, keyspace, stored, head):
     for number, some in groups.items():
         leaf = create_alone(bytes([head.tag]), *birth)
         change_alone(leaf, some, *birth)
-        if head.deadline_ms:
-            expire_alone(leaf, head.deadline_ms, *birth)
         put(engine, leaf_key(stored, number), leaf)
     hlc, actor = birth
-    engine.put_record(Record(leaf_key(stored, MARK), b"*" * level, hlc, actor & ~1, head.deadline_ms))
+    engine.put_record(Record(leaf_key(stored, MARK), b"*" * level, hlc, actor & ~1))
     head.adds, head.spread = {actor >> 32: hlc}, level
     put(engine, stored, head)
 

@@ -36,6 +36,20 @@ def leaves_there(nodes, number, key):
     return sum(bool(state.siblings) and not state.siblings[0].tombstone for state in states)
 
 
+def repair(nodes, rounds=1):
+    """Each with the clean-up behind it. After two the line is above all that was written before."""
+    repairer = nodes[0].whole.repairer
+    for _ in range(rounds):
+        nodes.pass_ms(10_000)
+        repairer.repair()
+        for _ in range(1000):
+            for node in nodes:
+                node.whole.repairer.tick()
+            nodes.pass_ms(100)
+            if not repairer.parts[0].asked and repairer.reaper.work is None:
+                break
+
+
 def known(nodes, number):
     return nodes[number].locks.known
 
@@ -171,6 +185,24 @@ def test_another_node_takes_over_and_gives_back(nodes):
     assert nodes.clients[0].run("SISMEMBER", "s", "1") == 0
 
 
+def test_a_read_at_all_finds_what_a_single_replica_has(nodes):
+    """Later heads include that of the missed write, so an equal head does not tell."""
+    first, other = nodes.clients[0], nodes.clients[1]
+    first.run("SADD", "s", *range(300))
+    first.run("KV.CONSISTENCY", "READ", "ONE", "WRITE", "ONE")
+    nodes.down(1, 2, seen_by=[0])
+    assert first.run("SADD", "s", "missed") == 1
+    nodes.up(1, 2)
+    assert first.run("SADD", "s", "later") == 1
+    nodes.lose(0)
+    assert other.run("SCARD", "s") == 301
+    nodes.up(0)
+    stored = stored_key(0, b"s")
+    known(nodes, 0).give_back(stored, known(nodes, 1).take(stored))    # as if that node still ran the key
+    first.run("KV.CONSISTENCY", "READ", "ALL", "WRITE", "ALL")
+    assert first.run("SCARD", "s") == 302
+
+
 def test_both_sides_of_a_cut_add(nodes):
     """At level ONE each side goes on; afterwards all is there."""
     for client in nodes.clients:
@@ -265,7 +297,9 @@ def test_levels(nodes):
     assert client.run("SMEMBERS", "s") == [b"0"]
     for node in nodes:
         node.rig.flush_to_tables()
-    assert client.run("DEL", "s") == 1 and leaves_there(nodes, 2, b"s") == 0
+    assert client.run("DEL", "s") == 1
+    repair(nodes)
+    assert leaves_there(nodes, 2, b"s") == 0
 
 
 def test_what_a_node_has_collected_alone_can_be_shared(tmp_path):
@@ -291,6 +325,8 @@ def test_what_a_node_has_collected_alone_can_be_shared(tmp_path):
     def value(key, kind):
         while True:
             try:
+                while made.leaves.loading:
+                    made.leaves.load()
                 return shown.collection(key, kind)
             except view.NeedsDisk:
                 made.states.update({stored: state_of(stored) for stored in made.unread})

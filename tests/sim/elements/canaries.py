@@ -48,5 +48,21 @@ class Skipping(KeyspaceView):
         super().keep(key, value)
 
 
+class Shallow(KeyspaceView):
+    """DEL of a collection in leaves writes nothing."""
+
+    def delete(self, key):
+        if not self.record(key).head.spread:
+            super().delete(key)
+
+
+class Sticky(KeyspaceView):
+    """A collection in leaves keeps its deadline after PERSIST."""
+
+    def annotate(self, key, record, deadline_ms):
+        if deadline_ms or not record.head.spread:
+            super().annotate(key, record, deadline_ms)
+
+
 KEYSPACES = {"thorough": Thorough, "peeking": Peeking, "counting": Counting, "uniform": Uniform,
-             "skipping": Skipping}
+             "skipping": Skipping, "shallow": Shallow, "sticky": Sticky}

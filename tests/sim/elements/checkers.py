@@ -7,14 +7,16 @@
                    has a group: each entry is still to be delivered, pending, or acknowledged
     removed        what was removed is neither read nor popped afterwards, unless a coordinator that had not
                    seen the removal has written all elements anew (cluster/atomic/leaves.pyx)
+    ended          the same two rules hold for DEL and for deadlines, unless PERSIST came in time (endings.py)
     order          in a list or stream an element stands behind those that were acknowledged before its
                    command began; a sorted set is in the order of its scores
     exactly once   while nothing fails no element is given to two clients
     settled        purging and compaction change nothing that was read at the end
 """
 
-from tests.sim.checkers import Violation, promised, quorum_of
+from tests.sim.checkers import Violation, quorum_of
 from tests.sim.elements.commands import CONFIRMED
+from tests.sim.elements.endings import has_ended, may_have_ended, may_hit, must_see
 from tests.sim.history import NO, OK
 
 
@@ -26,6 +28,7 @@ def check_elements(key):
     pops = [write for write in key.writes if write.kind == "POP" and write.result == OK and write.reply]
     for look in reads + pops:
         check_honest(key, look, adds)
+        check_ended(key, look, adds)
         if key.mode not in CONFIRMED:      # one that two clients were given is finished twice
             check_removed(key, look, removals)
     for read in reads:
@@ -42,32 +45,37 @@ def check_honest(key, look, adds):
             raise Violation(f"nobody has added {element.decode()}", key, [look], look.end_us)
 
 
-def must_see(key, write, look):
-    """Commands that write read a quorum, whatever their level."""
-    if write.result != OK or write.end_us >= look.start_us:
-        return False
-    if look.writes:
-        return not key.options.sloppy and key.holders(write) + quorum_of(key) > len(key.replicas)
-    return promised(key, write, look)
-
-
 def check_kept(key, read, adds, removals):
     """Two lists are not read in one instant, and who reads a minority may miss what was written anew."""
     if not read.final and (key.mode == "jobs" or (key.rewritten and read.need < quorum_of(key))):
         return
     known = {*read.reply.split(),
              *[element for one in removals if one.start_us < read.end_us for element in one.items]}
+    endings = [ending for ending in reversed(key.endings) if may_have_ended(key, ending, read)]
     for element, add in adds.items():
-        if element not in known and must_see(key, add, read):
+        if element not in known and add.result == OK and not any(
+                may_hit(key, ending, add) for ending in endings) and must_see(key, add, read):
             raise Violation(f"element {element.decode()} is lost", key, [add, read], read.end_us)
 
 
 def check_removed(key, look, removals):
     shown = set(look.reply.split())
     for removal in removals:
-        if removal.reply in shown and must_see(key, removal, look) and all(
-                must_see(key, removal, growth) or must_see(key, growth, removal) for growth in key.rewritten):
+        if removal.reply in shown and must_see(key, removal, look) and is_lasting(key, removal):
             raise Violation(f"element {removal.reply.decode()} is back", key, [removal, look], look.end_us)
+
+
+def check_ended(key, look, adds):
+    shown = {adds[element]: element for element in look.reply.split()}
+    for ending in key.endings:
+        for add, element in shown.items():
+            if must_see(key, add, ending) and has_ended(key, ending, look) and is_lasting(key, ending):
+                raise Violation(f"element {element.decode()} outlives its key", key, [add, ending, look],
+                                look.end_us)
+
+
+def is_lasting(key, removal):
+    return all(must_see(key, removal, growth) or must_see(key, growth, removal) for growth in key.rewritten)
 
 
 def check_order(key, read, adds):

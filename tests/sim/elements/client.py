@@ -1,13 +1,15 @@
 """Clients of the keys in commands.py. An element is a number: that of its command, and a digit."""
 
 from tests.sim.client import Client
-from tests.sim.elements.commands import CONFIRMED, POPPED
+from tests.sim.elements.commands import CONFIRMED, ENDINGS, POPPED
 from tests.sim.history import OK, Operation
 
 
 class ElementClient(Client):
     def draw(self, key):
         kind = self.random.choice(("GET", "ADD", "ADD", "POP", "POP", "TAKE"))
+        if self.world.options.leaf_level and self.random.random() < 0.08:
+            kind = self.random.choice(ENDINGS)
         if kind == "POP" and key.mode not in POPPED:
             kind = "TAKE"
         met = self.met.get(key.name)
@@ -21,6 +23,8 @@ class ElementClient(Client):
             operation.items = {b"%d.%d" % (operation.number, digit): None for digit in range(count)}
         elif kind == "TAKE":
             operation.items = {met.pop(self.random.randrange(len(met))): None}
+        elif kind == "LIMIT":
+            operation.deadline_ms = self.loop.now_ms + self.random.choice((100, 700, 2500))
         return operation
 
     def answered(self, operation, outcome):

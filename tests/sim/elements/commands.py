@@ -10,24 +10,38 @@
 
 A GET reads all elements, in their order; of a group, those that are pending or that it would still get.
 A reply is the elements that were read or removed.
+DROP, LIMIT and KEEP are DEL, PEXPIREAT and PERSIST of the key.
 """
 
 from types import SimpleNamespace
+from unittest.mock import patch
 
+from cluster.atomic import leaves, view
 from cluster.collections.stream import Stream
 from resp_kv import commands
 from resp_kv.resp.values import NULL_ARRAY
+from tests.sim.clock import EPOCH_MS
 
 MODES = ("queue", "jobs", "set", "ranking", "stream", "group")
 POPPED = ("queue", "jobs", "ranking", "group")
 CONFIRMED = ("jobs", "group")          # a popped element stays until its client has finished it
+ENDINGS = ("DROP", "LIMIT", "KEEP")
+EARLY = {1: 4, 2: 16}              # level of leaves -> so many items stay in a head
 
 
 def run(operation, keyspace):
     """The reply. The key is told of commands that have written all its elements anew."""
     key = operation.key
     before = keyspace.view.state(key.stored).head
-    reply = answer(operation, keyspace)
+    key.ran[operation] = max(key.ran.values(), default=0) + 1
+    if operation.kind in ENDINGS and operation not in key.endings:
+        key.endings.append(operation)
+    if key.options.leaf_level:
+        with (patch.object(view, "PACKED_ITEMS_MAX", EARLY[key.options.leaf_level]),
+              patch.object(leaves, "ITEMS_PER_LEAF", 1)):
+            reply = answer(operation, keyspace)
+    else:
+        reply = answer(operation, keyspace)
     after = keyspace.view.state(key.stored).head
     if after is not None and after.spread > (before.spread if before is not None else 0):
         key.rewritten.append(operation)
@@ -45,6 +59,10 @@ def answer(operation, keyspace):
     if operation.kind == "TAKE":
         [element] = operation.items
         return element if caller.take(mode, element) else b""
+    if operation.kind == "LIMIT":
+        return b"1" * caller.call(b"pexpireat", b"%d" % (EPOCH_MS + operation.deadline_ms))
+    if operation.kind in ("DROP", "KEEP"):
+        return b"1" * caller.call(b"del" if operation.kind == "DROP" else b"persist")
     popped = caller.pop(mode) or b""
     operation.items = dict.fromkeys(popped.split())
     return popped

@@ -1,6 +1,7 @@
 """`python -m tests.sim --scenario elements --seeds 1000`: collections in any weather.
 
 Where elements come one at a time their keys run empty again and again; else they grow, and go to leaves.
+With some seeds they do so early, and clients also send DEL, EXPIRE and PERSIST.
 """
 
 from tests.sim.clock import stream
@@ -11,5 +12,9 @@ TURNS = ("queue", "jobs", "set", "ranking", "stream", "queue", "jobs", "group", 
 
 def elements(seed):
     random = stream(seed, "elements")
-    return draw_options(seed, scenario="elements", modes=(TURNS[seed % len(TURNS)],), annotating=0.0,
+    mode = TURNS[seed % len(TURNS)]
+    if seed % 4 == 1 and mode != "group":
+        return draw_options(seed, scenario="elements", modes=("queue", "set", "ranking"), annotating=0.0,
+                            key_count=1, elements_max=9, leaf_level=random.choice((1, 1, 2)))
+    return draw_options(seed, scenario="elements", modes=(mode,), annotating=0.0,
                         key_count=random.choice((1, 1, 2)), elements_max=random.choice((1, 1, 3, 6)))

@@ -22,6 +22,7 @@ from functools import partial
 from typing import NamedTuple
 
 from cluster.atomic.execution import Locks
+from cluster.atomic.late_leaves import WatchedReplica
 from cluster.members import membership
 from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
@@ -36,7 +37,6 @@ from cluster.repair.moves import Moves
 from cluster.repair.watermarks import note_lost_disk
 from cluster.requests.coordinator import Coordinator
 from cluster.requests.journal import Journal
-from cluster.storage.replica import Replica
 from cluster.topology.admission import Admission
 from cluster.topology.register import Register
 from cluster.topology.upkeep import Upkeep
@@ -76,9 +76,9 @@ class ClusterNode(membership.Events):
         self.env, self.events = env, events or membership.Events()
         self.is_sure, self.is_asking = document is not None, False
         self.timekeeper = Timekeeper(0, -1, env.clock.drift_ms_max)
-        self.replica = Replica(env.store, env.clock)
+        self.replica = WatchedReplica(env.store, env.clock)
         self.coordinator = Coordinator(env, self.replica)
-        self.locks = Locks(self.coordinator)
+        self.locks = self.replica.locks = Locks(self.coordinator)
         self.hints = Hints(self.coordinator, window_ms=0, bytes_max=0)
         self.repairer = Repairer(self.coordinator, lambda partition: self.hints.oldest_hlc())
         self.moves = Moves(self.repairer, self.change_topology)
@@ -166,6 +166,7 @@ class ClusterNode(membership.Events):
         if self.membership.document is None:
             return
         self.register.tick()
+        self.replica.tick()
         if not self.is_sure:
             return
         self.upkeep.tick(now_ms)

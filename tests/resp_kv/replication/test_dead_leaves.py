@@ -73,6 +73,15 @@ def test_a_new_key_over_dead_leaves(nodes, client, line):
     assert sum(len(state.head.parts[ord("s")]) for state in heads if live(state, 0)) == 250
 
 
+def test_the_clean_up_does_not_make_a_node_load_the_key_again(nodes, client):
+    client.pipeline("DEL s", "SADD s 7")
+    assert members(nodes) == [7]
+    large = known(nodes, 0).look(KEY)
+    repair(nodes, 2)
+    assert leaves_there(nodes, 0, b"s") == 1
+    assert large is not None and known(nodes, 0).look(KEY) is large
+
+
 @pytest.mark.parametrize("is_created", [False, True])
 def test_leaves_whose_head_was_purged_first(nodes, client, monkeypatch, is_created):
     client.run("DEL", "s")

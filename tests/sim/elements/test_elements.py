@@ -6,15 +6,15 @@ from tests.sim.elements.scenario import elements
 from tests.sim.run import failure_of
 
 
-@pytest.mark.parametrize("seed", [30, 55, 109, 121, 165, 444])   # 55: commands waited for a key without end
+@pytest.mark.parametrize("seed", [30, 55, 109, 165, 1853, 3214])  # 55: commands waited without end
 def test_no_element_is_lost(seed):
     assert failure_of(elements(seed)) is None
 
 
 @pytest.mark.parametrize("canary, caught_by, what", [
     ("peeking", 875, "delivered twice"), ("peeking", 48, "is back"), ("thorough", 30, "is lost"),
-    ("counting", 30, "is lost"), ("uniform", 444, "is lost"), ("skipping", 109, "is lost"),
-    ("shallow", 165, "outlives its key"), ("sticky", 121, "is lost")])
+    ("counting", 30, "is lost"), ("uniform", 3214, "is lost"), ("skipping", 109, "is lost"),
+    ("shallow", 165, "outlives its key"), ("sticky", 1853, "is lost")])
 def test_a_canary_is_caught(canary, caught_by, what):
     """By the seed that did it when this was written, or by a later one of the same kind."""
     wanted = kind_of(elements(caught_by))

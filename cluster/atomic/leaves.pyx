@@ -289,7 +289,7 @@ cdef class Leaves:
             raise NeedsDisk
         if self.locked is not None and stored not in self.locked:
             raise MustLock
-        if not exists(state.head, self.view.clock.now_ms):
+        if state.head.adds and not exists(state.head, self.view.clock.now_ms):
             return self.begin_empty(stored)
         return self.read(stored, name_of(state, self.view.clock.now_ms), state.head, state.head.spread)
 

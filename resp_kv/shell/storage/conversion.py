@@ -2,8 +2,8 @@
 
 Alone, each item of a large collection is a record outside of all partitions (cluster/storage/residents.py),
 where other nodes would never see it. On a cluster the items lie in leaves (cluster/atomic/leaves.pyx). So
-before such a node serves anybody, all collections that have such records are written anew. They keep their
-dots: nothing is newer than before.
+before such a node serves anybody, all collections that have such records are written anew. Items keep their
+dots. A head gets the next timestamp, or the store could take the old one for just as new.
 """
 
 import logging
@@ -65,6 +65,7 @@ def write_anew(engine, keyspace, stored, head):
     hlc, actor = birth
     engine.put_record(Record(leaf_key(stored, MARK), b"*" * level, hlc, actor & ~1))
     head.adds, head.spread = {actor >> 32: hlc}, level
+    head.hlc += 1
     put(engine, stored, head)
 
 

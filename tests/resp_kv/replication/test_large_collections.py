@@ -302,7 +302,8 @@ def test_levels(nodes):
     assert leaves_there(nodes, 2, b"s") == 0
 
 
-def test_what_a_node_has_collected_alone_can_be_shared(tmp_path):
+@pytest.mark.parametrize("is_flushed", [True, False])
+def test_what_a_node_has_collected_alone_can_be_shared(tmp_path, is_flushed):
     """Its items are where no other node would look for them."""
     rig = Rig(tmp_path)
     rig.run("HSET", "h", *[word for i in range(500) for word in (i, f"v{i}")])
@@ -310,7 +311,8 @@ def test_what_a_node_has_collected_alone_can_be_shared(tmp_path):
     rig.run("EXPIRE", "z", 1000)
     rig.run("SET", "text", "x")
     rig.run("SADD", "few", "a")
-    rig.flush_to_tables()
+    if is_flushed:
+        rig.flush_to_tables()
     give_leaves(rig.engine, rig.node.keyspaces)
     assert next(iter(rig.engine.scan(FIRST_ITEM, END_OF_ITEMS)), None) is None
     made = view.View(rig.clock, 2, pair_bytes_max=10_000, siblings_max=100)

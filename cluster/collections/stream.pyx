@@ -123,6 +123,7 @@ cdef class Stream(Collection):
     cdef public uint64_t entries_added
     cdef readonly object entries, groups
     cdef object before, replaced
+    cdef dict orphans                  # name -> Receipts of a group that is not loaded yet, or was destroyed
 
     name, tag = "stream", b"x"
 
@@ -130,7 +131,7 @@ cdef class Stream(Collection):
         self.exists = False
         self.last_id = self.deleted_id = LEAST
         self.entries_added = 0
-        self.entries, self.groups = Entries(), {}
+        self.entries, self.groups, self.orphans = Entries(), {}, {}
         self.before, self.replaced = None, None
 
     def __len__(self):
@@ -190,7 +191,11 @@ cdef class Stream(Collection):
 
     def take_part_of_group(self, kind, rest, value):
         (size,) = LENGTH.unpack_from(rest)
-        group, rest = self.group_named(rest[4:4 + size]), rest[4 + size:]
+        name, rest = rest[4:4 + size], rest[4 + size:]
+        if kind == b"r" and name not in self.groups:
+            self.orphans.setdefault(name, Receipts()).stored.put(rest, value)
+            return
+        group = self.group_named(name)
         if kind == b"c":
             consumer = self.consumer_named(group, rest)
             consumer.seen_ms, consumer.active_ms = SEEN.unpack(value)
@@ -205,7 +210,8 @@ cdef class Stream(Collection):
 
     def group_named(self, name):
         if name not in self.groups:
-            self.groups[name] = Group(name)
+            self.groups[name] = group = Group(name)
+            group.receipts = self.orphans.pop(name, group.receipts)
         return self.groups[name]
 
     def consumer_named(self, group, name):
@@ -297,6 +303,8 @@ cdef class Stream(Collection):
     def create_group(self, name, last_id, entries_read):
         self.groups[name] = Group(name, last_id, entries_read)
         self.note_group(self.groups[name])
+        if name in self.orphans:
+            self.note_receipts(self.groups[name], self.orphans.pop(name).clear())
 
     def destroy_group(self, name):
         self.replaced = None

@@ -74,3 +74,14 @@ def test_what_both_sides_have_acknowledged_stays_so(nodes):
     with cut(nodes) as (near, far):
         assert near.run("XACK", "x", "g", second) == far.run("XACK", "x", "g", third) == 1
     assert read(client) == [] and client.run("XPENDING", "x", "g")[0] == 0
+
+
+def test_a_receipt_does_not_bring_a_destroyed_group_back(nodes):
+    add(nodes.clients[0], 1, 2)
+    nodes.clients[0].pipeline("XGROUP CREATE x g 0", "XREADGROUP GROUP g c STREAMS x >")
+    with cut(nodes) as (near, far):
+        far.pipeline("XACK x g 1")
+        near.pipeline("XGROUP DESTROY x g")
+    assert near.run("XINFO", "GROUPS", "x") == []
+    near.pipeline("XGROUP CREATE x g 0")
+    assert read(near) == [b"1-0", b"2-0"]

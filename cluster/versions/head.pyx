@@ -192,8 +192,8 @@ cdef bint exists(Head head, uint64_t now_ms):
     that no delete has seen."""
     cdef dict cover = cover_at(head, now_ms)
     cdef Item item
-    if head.tag == c"x":
-        return not is_covered(cover, head.birth_hlc, head.birth_actor)
+    if head.tag == c"x" and not is_covered(cover, head.birth_hlc, head.birth_actor):
+        return True
     if head.spread:
         for node, hlc in head.adds.items():
             if not is_covered(cover, hlc, node << 32):

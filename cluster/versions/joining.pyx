@@ -333,18 +333,13 @@ def reaped(Head leaf, dict cover, uint64_t line_hlc, uint64_t hlc, uint64_t acto
     """A leaf under the cover of its head, written with that dot. None where this gives no space back."""
     cdef Head left = copy_of(under(leaf, cover))
     cdef Item item
-    cdef bint lives = False, is_ripe = False
+    cdef bint is_ripe = False
     left.hlc, left.actor = hlc, actor | 1
     for items in leaf.parts.values():
         for item in items.values():
             if is_covered(left.cover, item.hlc, item.actor):
                 is_ripe = is_ripe or item.hlc < line_hlc
-            elif not item.gone:
-                lives = True
-    if exists(left, 0):
-        return without_ripe(left, line_hlc) if is_ripe else None
-    # A leaf of a stream whose birth is covered would be a tombstone, whatever lives in it.
-    return None if lives else without_ripe(left, line_hlc)
+    return without_ripe(left, line_hlc) if is_ripe or not exists(left, 0) else None
 
 
 cdef uint64_t next_ripe_hlc(Head head, uint64_t line_hlc):

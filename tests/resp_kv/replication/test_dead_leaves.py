@@ -10,6 +10,7 @@ from cluster.versions.joining import change, expire, join, spread
 from cluster.versions.state import live
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.replication.test_large_collections import known, leaves_there, repair, small
+from tests.resp_kv.replication.test_two_sides import cut
 
 __all__ = ["nodes", "small"]
 
@@ -162,3 +163,21 @@ def test_memory_is_freed_in_steps(nodes, client, monkeypatch):
     for _ in range(10):
         known(nodes, 0).shed()
     assert not known(nodes, 0).dropped
+
+
+def adding(first, end):
+    return [f"XADD s {number} f v" for number in range(first, end)]
+
+
+@pytest.mark.parametrize("lines, length", [(adding(21, 150), 159), (["DEL s"], 10)], ids=["grows", "deleted"])
+def test_a_stream_keeps_the_entries_of_the_other_side(nodes, lines, length):
+    nodes.clients[0].pipeline(*adding(1, 21))
+    assert nodes.state(0, b"s").head.spread == 1
+    with cut(nodes) as (near, far):
+        far.pipeline(*adding(5000, 5010))
+        nodes.pass_ms(5)
+        near.pipeline(*lines)
+    repair(nodes, 4)
+    purge(nodes)
+    known(nodes, 0).take(KEY)
+    assert near.run("XLEN", "s") == length

@@ -34,7 +34,7 @@ from benchmarks.failure.fill import VALUE_BYTES, name_of
 from benchmarks.server.load import value
 from cluster.bus.pace import FULL, RECORD_BYTES
 from cluster.node import plans_of
-from cluster.placement.document import found, from_json
+from cluster.placement.document import found, from_wire
 from cluster.placement.keys import SLOTS, stored_key
 from cluster.placement.steps import check_follows
 from cluster.repair.anti_entropy import Options as RepairOptions
@@ -116,7 +116,7 @@ def busiest(document):
 
 def adoption_s(document, plans):
     text, began = following_of(document).json, time.process_time()
-    newer = from_json(text)
+    newer = from_wire(text)
     assert newer.version > document.version
     check_follows(newer, document)
     plans_of(newer, 0, document, plans)

@@ -44,7 +44,8 @@ that W physical servers have it, as replicas or as keepers of hints, of which on
 Where the number of copies changes, N, W and R are those of the first document: levels that meet there must
 go on meeting. Only `honesty` counts by the fewest copies that there have been.
 
-Not demanded: that R + W <= N sees anything; that concurrent blind writes keep an order.
+Not demanded: that R + W <= N sees anything; that concurrent blind writes keep an order; that a read at ONE
+sees anything on a node which has not heard that it is no replica any more, since it asks nobody.
 """
 
 from cluster.placement.keys import hint_key
@@ -124,7 +125,7 @@ def check_found(key, read, acknowledged):
 
 def promised(key, write, read):
     """Whether the read's quorum meets the write's."""
-    if key.holders(write) + read.need <= key.options.replicas:
+    if key.holders(write) + read.need <= key.options.replicas or (read.need == 1 and read.at_former_replica):
         return False
     options = key.options
     return not options.sloppy or read.final or (options.is_steady(write) and options.is_steady(read))

@@ -34,7 +34,7 @@ class Operation:
     __slots__ = ("client", "number", "kind", "key", "level", "need", "timeout_ms", "context", "past",
                  "value", "dots", "dot", "siblings", "node", "generation", "start_us", "end_us",
                  "result", "text", "tombstone", "reply", "taken", "deadline_ms", "final", "annotation",
-                 "deadlines", "others", "shown", "item", "items", "shows_nothing")
+                 "deadlines", "others", "shown", "item", "items", "shows_nothing", "at_former_replica")
 
     def __init__(self, client, number, kind, key, level, need, timeout_ms):
         self.client, self.number, self.kind, self.key = client, number, kind, key
@@ -51,6 +51,7 @@ class Operation:
         self.items = {}                    # of a read of a hash: field -> value
         self.shown = b""                   # of a read: what GET would answer
         self.shows_nothing = False         # another node was consulted, and says that there is no value
+        self.at_former_replica = False     # its node has not heard that the key has moved away
         self.others = ()                   # of a FLUSH: the same for all other keys
 
     @property

@@ -313,6 +313,9 @@ class Node(Environment, membership.Events):
     def command_arrives(self, operation):
         self.world.trace.note(f"node {self.number}", f"client: {operation}")
         if self.members:
+            plan = self.coordinator.roster.plan_for(operation.key.stored)
+            operation.at_former_replica = plan.is_read_here and (
+                self.number not in self.world.epochs.newest.assignments[plan.partition].written)
             commands.begin(self, operation)
         else:
             self.reply(operation, commands.failure("CLUSTERDOWN the cluster is not formed yet"))

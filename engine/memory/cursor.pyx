@@ -58,7 +58,8 @@ cdef class MemtableCursor(Cursor):
 
     cdef int seek(self, const char* key, uint32_t key_bytes) except -1 nogil:
         cdef int prefix = prefix_of(key, key_bytes)
-        self.load(prefix)
+        if self.prefix != prefix:
+            self.load(prefix)
         self.at = self.place_of(key, key_bytes) if self.prefix == prefix else 0
         return self.settle()
 

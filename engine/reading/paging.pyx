@@ -19,6 +19,10 @@ from engine.errors import NeedsDisk
 
 # Entries that a page looks at, wanted or not: about a millisecond.
 cdef Py_ssize_t PAGE_ENTRIES_MAX = 4096
+cdef enum:
+    ENTRY_BYTES = 256          # in a page of names, so much of a value counts as one more entry
+    RUN_MAX = 32               # after so many keys in a row that are not chosen, it jumps
+    JUMP_ENTRIES = 64          # what a jump counts as
 
 
 cdef inline bint below(const Entry* e, const char* bound, uint32_t bound_bytes) noexcept nogil:
@@ -38,6 +42,15 @@ cdef int seek(MergeCursor cursor, bytes start, bytes end) except -1:
         if end and isinstance(source, MemtableCursor):
             (<MemtableCursor>source).last_prefix = prefix_of(end, len(end))
     return cursor.seek(start, len(start))
+
+
+cdef int jump(MergeCursor cursor, int offset, int byte) except -1:
+    """From a key that is not chosen, past all that agree with it up to and including `offset`."""
+    cdef Entry* e = &cursor.entry
+    if e.key_bytes <= <uint32_t>offset or <uint8_t>e.key[offset] == 0xFF:
+        return cursor.advance()
+    cdef bytes target = e.key[:offset] + bytes([max(byte, <uint8_t>e.key[offset] + 1)])
+    return cursor.seek(target, len(target))
 
 
 def page_records(MergeCursor cursor, Loads loads, bytes start, bytes end, Py_ssize_t limit, int offset,
@@ -71,7 +84,8 @@ def page_names(MergeCursor cursor, Loads loads, bytes start, bytes end, Py_ssize
     cdef Entry* e = &cursor.entry
     cdef const char* bound = end
     cdef uint32_t bound_bytes = len(end)
-    cdef Py_ssize_t looked_at = 0, complete = 0
+    cdef Py_ssize_t looked_at = 0, complete = 0, run = 0
+    cdef int step
     cdef bytes group = b""
     cdef list found = []
     if seek(cursor, start, end) == NEEDS_DISK:
@@ -84,11 +98,16 @@ def page_names(MergeCursor cursor, Loads loads, bytes start, bytes end, Py_ssize
             group = e.key[:min(whole, e.key_bytes)]
             if complete >= limit or looked_at >= PAGE_ENTRIES_MAX:
                 return found, group
-        looked_at += 1
+        looked_at += 1 + e.value_bytes // ENTRY_BYTES
+        run = 0 if chosen(e, offset, byte) else run + 1
         if (e.kind == PUT and chosen(e, offset, byte) and e.key_bytes >= skip
                 and (e.deadline_ms == 0 or e.deadline_ms > now_ms)):
             found.append(e.key[skip:e.key_bytes])
-        if cursor.advance() == NEEDS_DISK:
+        if run < RUN_MAX:
+            step = cursor.advance()
+        else:
+            step, run, looked_at = jump(cursor, offset, byte), 0, looked_at + JUMP_ENTRIES
+        if step == NEEDS_DISK:
             if complete:
                 return found[:complete], group
             cursor.hold(loads)

@@ -20,6 +20,7 @@ from engine.entries.range_deletes import DROP
 
 DATABASE_OFFSET = 3           # where a stored key has its database number (cluster/placement/keys.pyx)
 COUNTED_AT_ONCE = 20_000      # records that may be counted on the loop
+RECORD_BYTES = 64             # of a table: they take as long as one more record
 
 cdef enum:
     DEAD_BYTES_MAX = 4 << 20           # in a memtable after FLUSHALL
@@ -265,7 +266,7 @@ cdef class EngineStore(Store):
         counted = self.counts.get((database, tuple(ranges)))
         if counted is None:
             counted = Counting(self.engine.snapshot(), database, now_ms, ranges)
-            if self.entries() > COUNTED_AT_ONCE:
+            if self.effort() > COUNTED_AT_ONCE:
                 self.counting.append(counted)
                 raise BeingCounted(counted.waiters)
             counted.run()
@@ -274,11 +275,11 @@ cdef class EngineStore(Store):
             raise DamagedStore(f"IOERR {counted.error}")
         return counted.count
 
-    def entries(self):
-        """How many versions the engine holds, in memory and in tables; more than there are keys."""
+    def effort(self):
+        """Of counting all that the engine holds, in records."""
         stats = self.engine.stats()
-        return stats["entries"] + stats["memtable_keys"] + (COUNTED_AT_ONCE + 1) * bool(
-            stats["sealed_bytes"])
+        return (stats["entries"] + stats["table_bytes"] // RECORD_BYTES + stats["memtable_keys"]
+                + (COUNTED_AT_ONCE + 1) * bool(stats["sealed_bytes"]))
 
     def walk(self, walk):
         return Walking(self.engine.snapshot(), walk)

@@ -36,8 +36,9 @@ SHARED = "engine._cython"
 FLAGS = ["-g0", "-fno-plt", "-Wno-sign-compare", "-Wno-all"]
 # Where every command passes, each optimization counts. Elsewhere the compiler takes half the time for code
 # that measures the same.
-HOT = ("engine.", "cluster.bus.wire", "cluster.versions.fields", "cluster.versions.packed",
-       "resp_kv.commands.strings.registers", "resp_kv.dispatch.", "resp_kv.resp.", "resp_kv.shell.")
+HOT = ("engine.", "cluster.bus.wire", "cluster.versions.fields", "cluster.versions.opened",
+       "cluster.versions.packed", "resp_kv.commands.strings.registers", "resp_kv.dispatch.", "resp_kv.resp.",
+       "resp_kv.shell.")
 FAST = ["-O3"]
 LEAN = ["-O1", "-finline-small-functions", "-finline-functions", "-fpartial-inlining", "-fstrict-aliasing"]
 # An object that is missing where a type promises one is then an exception, not the end of the process: what

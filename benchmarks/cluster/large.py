@@ -3,8 +3,7 @@
     python -m benchmarks.cluster.large [--elements N] [--port PORT] [TYPE ...]
 
 The cells are those of benchmarks.server.large, taken at the node that runs the key's commands. Behind them,
-in brackets, stands how long the whole step took, in milliseconds too. The fields of a hash and the members
-of a set or sorted set are added leaf by leaf: in any other order each one rewrites a leaf of its own.
+in brackets, stands how long the whole step took, in milliseconds too.
 """
 
 import argparse
@@ -14,10 +13,8 @@ from contextlib import contextmanager
 from benchmarks.cluster.stores import Cluster, founded, wait_until
 from benchmarks.server.large import AFTERMATH_S, TYPES, Watch
 from benchmarks.server.servers import Server, resp_kv
-from cluster.atomic.leaves import leaf_of
 
 REPAIR_S = 30
-UNSORTED = 20_000                      # by then the key has all its leaves
 # Long time-outs, so that a slow step is measured instead of refused.
 DIRECTIVES = ("--write-request-timeout", "20000", "--read-request-timeout", "20000")
 
@@ -38,10 +35,9 @@ def main():
 def measure(nodes, count, add, look, whole):
     """Yields (step, cell)."""
     node = nodes[Cluster("resp-kv", nodes).owners()[int(nodes[0].ask("CLUSTER KEYSLOT large")[1:])]]
-    numbers = in_order(look, count)
     with watched(node) as watch:
         began_s = time.monotonic()
-        watch.send_all(add, "large", numbers)
+        watch.send_all(add, "large", range(count))
         yield "load", cell_of(watch, began_s)
     with restarted(node) as again, watched(again) as watch:
         for step, line in (("restart", whole), ("lookup", look.format(key="large", n=5)),
@@ -53,14 +49,6 @@ def measure(nodes, count, add, look, whole):
             yield step, cell_of(watch, began_s, AFTERMATH_S * (step == "DEL"))
         watch.send("KV.REPAIR")
         yield f"{REPAIR_S} s of repair and clean-up", watch.held(REPAIR_S)
-
-
-def in_order(look, count):
-    name = look.split()[-1]
-    if name == "{n}":
-        return range(count)
-    rest = sorted(range(UNSORTED, count), key=lambda n: leaf_of(name.format(n=n).encode(), 3, 0))
-    return [*range(min(count, UNSORTED)), *rest]
 
 
 def cell_of(watch, began_s, more_s=0):

@@ -33,7 +33,8 @@ from collections import deque
 from functools import partial
 
 from cluster.atomic.handover import LEASE_MS, Handover
-from cluster.atomic.leaves import Known, MustLock
+from cluster.atomic.known import Known
+from cluster.atomic.leaves import MustLock
 from cluster.atomic.renewal import Renewal
 from cluster.atomic.settled import Settled
 from cluster.atomic.view import state_of_nothing
@@ -299,7 +300,7 @@ cdef class Execution:
         try:
             self.reply = self.run(self.view)
             if not self.view.lacks():
-                self.view.finish()
+                self.view.finish(self.coordinator.replica.lines[self.plan.partition] if self.keys else 0)
         except NeedsDisk:
             if self.view.used is not None and self.view.used.loading is not None:
                 self.view.begin()
@@ -397,7 +398,8 @@ cdef class Execution:
         if not (wanted or copied) or self.runs > RUNS_MAX:
             self.end("ERR internal error: a command asks for nothing and cannot go on")
             return
-        if self.keys and not self.lock_more([*self.view.alone, *wanted]):
+        if self.keys and not self.lock_more(       # the lock of a head is that of its leaves
+                [key for key in (*self.view.alone, *wanted) if key not in self.view.follows]):
             return                         # (what this node had was read without a lock: others come next)
         self.outstanding = len(wanted) + len(copied)
         for key in copied:
@@ -449,12 +451,13 @@ cdef class Execution:
         plan = request.plan
         cdef uint32_t seen = request.tally.acks, wanted = 0
         cdef int position
-        if key in self.keys and plan.mine >= 0:
+        head = self.view.follows.get(key)
+        if (head or key) in self.keys and plan.mine >= 0:
             wanted = 1 << plan.mine
-        if self.view.follows:
-            head = self.view.follows.get(key)
+        if head is None:
+            self.answered[key] = seen | wanted
+        else:
             wanted |= 1 << plan.mine if head in self.view.alone else <uint32_t>self.answered.get(head, 0)
-        self.answered[key] = seen | wanted
         wanted &= ~seen
         if not wanted:
             return ()

@@ -40,7 +40,7 @@ cdef class WatchedReplica(Replica):
             return 0
         record = large.leaves.get(number_of(leaf))
         if (record is None or record[-1] != row.value[:row.value_bytes]) and self.has_news(large, leaf):
-            self.locks.known.drop(self.locks.known.take(stored))
+            self.locks.known.forget(stored)
         return 0
 
     def tick(self):
@@ -50,7 +50,7 @@ cdef class WatchedReplica(Replica):
             if large is not None or stored not in self.locks.held:
                 del self.waiting[stored]
             if large is not None and any([self.has_news(large, leaf) for leaf in leaves]):
-                self.locks.known.drop(self.locks.known.take(stored))
+                self.locks.known.forget(stored)
 
     cdef bint has_news(self, large, bytes leaf) except -1:
         """Whether the copy would show other items with this replica's leaf; also if that cannot be told."""

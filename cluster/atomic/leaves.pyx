@@ -3,11 +3,11 @@
 A leaf is a record of its own (placement/keys.pyx) with the items whose names hash to its number, and is
 itself a small packed collection: it is merged, compared and purged by the rules of any other
 (versions/head.pyx). The cut is the same on every node, so two sides that write meanwhile agree on it. There
-are levels, of 16, 256 and 4096 leaves; a collection goes to the next one when its leaves have many items,
-since each write of an item writes its leaf.
+are levels, of 16 to 16,384 leaves. Each write of an item writes its leaf, so when these have many items, new
+ones go to the next level. **The others stay where they are**: growing costs nothing.
 
 Every write of a leaf also writes the head, which notes who has written last. So **an equal head means equal
-leaves**: the node that runs the commands of a key keeps the whole value in memory (`Known`), and a command
+leaves**: the node that runs the commands of a key keeps the whole value in memory (known.py), and a command
 costs one quorum read of the head. Where the head has changed, or another node takes over, the leaves are read
 anew. Who only reads, without the lock of the key, uses what is known or has the command run under the lock
 (MustLock).
@@ -16,39 +16,39 @@ anew. Who only reads, without the lock of the key, uses what is known or has the
 not cover it, and leaves have no deadlines. A leaf takes over the cover when it is written next, by a command
 or by repair/reaper.py. A key that is created over dead leaves keeps their level and does not read them.
 
-**Gathering anew.** When a collection gets too large for its head or its level, all items are written again,
-with the dot of that write, and all that is older is covered. Leaf MARK says up to which level an earlier
-collection of the same key may have left leaves. If the new head does not cover them, since the old one has
-been purged, they are deleted then. Items that another side of a cut has written to the head, or to a lower
-level, stay there until they are removed.
+**Gathering anew.** When a collection gets too large for its head, all items are written again, with the dot
+of that write, and all that is older is covered. Leaf MARK says up to which level an earlier collection of the
+same key may have left leaves. If the new head does not cover them, since the old one has been purged, they
+are deleted then. Items that another side of a cut has written to the head stay there until they are changed.
 """
 
-from collections import OrderedDict, deque
 from functools import partial
 
 from mmh3 import hash as hash32
 
 from cluster.atomic.loading import Loading
+from cluster.collections.collection cimport Collection
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport leaf_key
+from cluster.versions.editing cimport edit, living_since
 from cluster.versions.head import EVERYBODY, gathered
-from cluster.versions.head cimport Head, cover_at, exists
-from cluster.versions.joining import begun, over_text, spread, under, with_leaves, without
-from cluster.versions.joining cimport change, delete, expire, join
+from cluster.versions.head cimport Head, cover_at, exists, head_record
+from cluster.versions.hlc cimport Clock
+from cluster.versions.joining import at_level, begun, over_text, spread, under, with_leaves, without
+from cluster.versions.joining cimport change, delete, expire, join, without_ripe
+from cluster.versions.opened cimport lent
 from cluster.versions.sibling cimport Sibling
 from cluster.versions.state cimport State, digest, from_record, live, state_of_head, to_record
+from cluster.versions.version cimport version_from
 from libc.stdint cimport uint32_t, uint64_t
 
-COUNTS = (16, 256, 4096)             # leaves of each level
-FIRST = (0, 16, 272, 4368)           # their numbers; the last is behind all
+COUNTS = (16, 256, 4096, 16_384)     # leaves of each level
+FIRST = (0, 16, 272, 4368, 20_752)   # their numbers; the last is behind all
 MARK = 65_535
 ITEMS_PER_LEAF, BYTES_PER_LEAF = 64, 8 << 10         # on average, then comes the next level
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10    # of a head
 COMMAND_BYTES_MAX = 32 << 20         # that one command writes: frames have an end
-KNOWN_BYTES_MAX = 256 << 20
-LOOSE_MS = 10_000                   # what was read of too few replicas is read anew after so long
-VALUE_COST = 4                       # a value takes about so much more memory than its bytes
-SHED_ITEMS, SHED_MAX = 5000, 16      # freed in one step; values that wait for it
+LOOSE_MS = 10_000                    # for each MB: then what was read of too few replicas is read anew
 TOO_MUCH = (f"ERR on a cluster one command writes at most {COMMAND_BYTES_MAX >> 20} MB of a hash, set, "
             "sorted set, list or stream; nothing was stored")
 
@@ -69,8 +69,20 @@ def level_for(Py_ssize_t count, Py_ssize_t size):
     return level
 
 
-def bytes_in(changes):
-    return sum([len(subkey) + len(value or b"") for subkey, value in changes.items()])
+cpdef Py_ssize_t bytes_in(dict changes) except -1:
+    cdef bytes subkey, value
+    cdef Py_ssize_t total = 0
+    for subkey, value in changes.items():
+        total += len(subkey) + (0 if value is None else len(value))
+    return total
+
+
+cdef Py_ssize_t limited_bytes(dict changes) except -1:
+    """The same. Raises StoreError where they are too many for one command."""
+    cdef Py_ssize_t total = bytes_in(changes)
+    if total > COMMAND_BYTES_MAX:
+        raise StoreError(TOO_MUCH)
+    return total
 
 
 cdef tuple name_of(State state, uint64_t now_ms):
@@ -79,15 +91,22 @@ cdef tuple name_of(State state, uint64_t now_ms):
 
 
 cpdef int leaf_of(bytes subkey, int level, int tag) except -1:
-    """The number of the leaf that has an item.
+    """The number of the leaf that an item has at a level."""
+    return leaf_at(hash_of(subkey, tag), level)
 
-    Values that are pushed together are mostly popped together, so those of 32 timestamps in a row share a
+
+cdef uint32_t hash_of(bytes subkey, int tag) except? 0:
+    """Values that are pushed together are mostly popped together, so those of 32 timestamps in a row share a
     leaf. Their positions have an odd actor; others, such as those from a node's time alone, go one by one."""
     cdef const unsigned char* text = subkey
     if tag == c"l" and len(subkey) == 16 and text[15] & 1:
         subkey = b"%b%c" % (subkey[:7], text[7] >> 5)
     cdef int folded = hash32(subkey)
-    return <int>FIRST[level - 1] + <int>(<uint32_t>folded % <uint32_t>COUNTS[level - 1])
+    return <uint32_t>folded
+
+
+cdef int leaf_at(uint32_t folded, int level) except -1:
+    return <int>FIRST[level - 1] + <int>(folded % <uint32_t>COUNTS[level - 1])
 
 
 cdef class Large:
@@ -98,31 +117,30 @@ cdef class Large:
     `is_of_all`: every replica was read, so it also has what was acknowledged by fewer than a majority.
 
     Of the run under way: `changes`, {subkey: value, or None for gone}, not yet in leaves, and those of them
-    that are numbers which were `added` to; `written`, {number: Head}.
+    that are numbers which were `added` to; `written`, {number: Head}; `edited`, {number: record}.
     `read`: the Heads of `leaves` that were looked into, until the command ends."""
 
-    cdef readonly dict leaves, changes, written, read
+    cdef readonly dict leaves, changes, written, edited, read
     cdef readonly set added, fetched
-    cdef int empty_below             # all of `leaves` below this number are known to be empty
     cdef readonly object name
     cdef public uint64_t until_ms
     cdef bint is_of_all
-    cdef public object value
+    cdef public Collection value
     cdef readonly Py_ssize_t bytes
 
     def __init__(self, dict leaves, name, view, set fetched=None):
         self.leaves, self.name, self.fetched, self.is_of_all = leaves, name, fetched, view.reads_all
-        self.until_ms = 0 if view.whole else view.clock.now_ms + LOOSE_MS
         self.read = {}
         self.bytes = sum([len(record[-1]) for record in leaves.values()])
+        self.until_ms = 0 if view.whole else view.clock.now_ms + LOOSE_MS * (1 + (self.bytes >> 20))
         self.begin()
 
     def begin(self):
-        self.changes, self.added, self.written = {}, set(), {}
+        self.changes, self.added, self.written, self.edited = {}, set(), {}, {}
         if self.value is not None:
             self.value.begin()
 
-    def note(self, changes, added):
+    cdef note(self, list changes, added):
         """What a run sets stays set, whatever it adds later."""
         for subkey, value in changes:
             if subkey not in added:
@@ -133,7 +151,7 @@ cdef class Large:
 
     def forget_run(self):
         """What it has changed in the value is taken back."""
-        if self.value is not None and (self.changes or self.written or self.value.changed) and (
+        if self.value is not None and (self.changes or self.written or self.edited or self.value.changed) and (
                 not self.value.restore()):
             self.value = None
         self.begin()
@@ -153,15 +171,43 @@ cdef class Large:
         """Whether nothing lives in a leaf, as far as that shows without a look inside."""
         return number not in self.written and (number not in self.leaves or self.leaves[number][3])
 
-    cdef list below(self, int level):
-        """The leaves of lower levels that are not empty."""
-        cdef int first = FIRST[level - 1]
-        if first <= self.empty_below and not self.written:
-            return []
-        found = [number for number in range(first) if not self.is_empty(number)]
-        if not found:
-            self.empty_below = first
-        return found
+    cdef uint64_t added_at(self, int number, int tag, bytes subkey, dict cover) except? 0:
+        """The timestamp of an item that lives in a leaf, above the cover; 0 if none does."""
+        if self.is_empty(number):
+            return 0
+        record = head_record(self.written[number]) if number in self.written else self.leaves[number]
+        return living_since(record, tag, subkey, cover)
+
+    cdef dict grouped(self, Head head, int lowest):
+        """`changes` by their leaves, {number: [(subkey, value), ...]}. An item stays at the level where it
+        lives, `lowest` or above. Where two sides have put it at two levels, the older one is removed."""
+        cdef dict groups = {}
+        cdef uint64_t hlc, latest_hlc
+        cdef uint32_t folded
+        cdef int level, number, home
+        for subkey, value in self.changes.items():
+            folded, latest_hlc = hash_of(subkey, head.tag), 0
+            home = leaf_at(folded, head.spread)
+            cover = {} if value is None else head.cover        # removing the last item has covered it
+            is_new = self.value is not None and self.value.was_missing(subkey)
+            for level in range(head.spread if is_new else lowest, head.spread + 1):
+                number = leaf_at(folded, level)
+                hlc = 0 if number == home else self.added_at(number, head.tag, subkey, cover)
+                if hlc and latest_hlc:
+                    groups.setdefault(home if hlc > latest_hlc else number, []).append((subkey, None))
+                if hlc > latest_hlc:
+                    home, latest_hlc = number, hlc
+            groups.setdefault(home, []).append((subkey, value))
+        return groups
+
+    cdef bint edit(self, int number, Head head, list changes, uint64_t line_hlc) except -1:
+        """Write the changes of a leaf in its bytes. False: it has to be decoded for that."""
+        if number in self.written or number not in self.leaves:
+            return False
+        record = edit(self.leaves[number], head, changes, self.added, line_hlc)
+        if record is not None:
+            self.edited[number] = record
+        return record is not None
 
     def heads(self):
         """[(number, Head), ...] of all that are there."""
@@ -171,17 +217,23 @@ cdef class Large:
 
     cdef int keep(self, int number, tuple record) except -1:
         self.bytes += len(record[-1]) - len(self.leaves[number][-1] if number in self.leaves else b"")
-        self.leaves[number], self.empty_below = record, min(self.empty_below, number)
+        self.leaves[number] = record
         self.read.pop(number, None)
         return 0
 
     def settle(self, records, name):
-        """The run has ended with these records, {number: as in `leaves`}; if they are not stored nobody will
-        find an equal head."""
-        for number, record in records.items():
+        """The run has ended with these records, {number: as in `leaves`}, beside those that it has edited.
+        If they are not stored nobody will find an equal head."""
+        for number, record in (records | self.edited).items():
             self.keep(number, record)
         self.name = name
         self.begin()
+
+    def shed(self, Py_ssize_t count):
+        """As Collection.shed."""
+        for _ in range(min(len(self.leaves), count // 16)):
+            self.leaves.popitem()
+        return self.value.shed(count)
 
     def serves(self, name, view):
         """Whether it is what a command is to see that has read this head."""
@@ -189,48 +241,12 @@ cdef class Large:
             self.until_ms == 0 or (not view.whole and view.clock.now_ms < self.until_ms))
 
 
-class Known:
-    """The large collections whose commands a node runs, those that were used lately."""
-
-    def __init__(self):
-        self.larges, self.bytes, self.bytes_max = OrderedDict(), 0, KNOWN_BYTES_MAX
-        self.dropped = deque(maxlen=SHED_MAX)
-
-    def take(self, stored):
-        """Out of here, for a command that may change it; None if there is none."""
-        large = self.larges.pop(stored, None)
-        if large is not None:
-            self.bytes -= VALUE_COST * large.bytes
-        return large
-
-    def look(self, stored):
-        """The same to be read and left there."""
-        return self.larges.get(stored)
-
-    def give_back(self, stored, large):
-        self.drop(self.take(stored))
-        self.larges[stored] = large
-        self.bytes += VALUE_COST * large.bytes
-        while self.bytes > self.bytes_max and self.larges:
-            self.drop(self.take(next(iter(self.larges))))
-
-    def drop(self, large):
-        """Nobody will use this one, or None, again. Freeing a million items at once would hold the loop."""
-        if large is not None and large.value is not None and len(large.value) > SHED_ITEMS:
-            self.dropped.append(large.value)
-
-    def shed(self):
-        """Free some of what was dropped; more, the more of it waits."""
-        for _ in range(len(self.dropped)):
-            if not self.dropped[0].shed(SHED_ITEMS):
-                self.dropped.popleft()
-
-
 cdef class Leaves:
     """Those of one View. `known` is the node's Known; `locked` the stored keys that nobody else uses
     meanwhile, or None where a reader may put together for itself what is there."""
 
     cdef object view, known, locked
+    cdef Clock clock
     cdef dict found                  # stored key -> the Large of the head that was read, for all runs
     cdef dict open                   # stored key -> the Large that this run works on: that, or a new one
     cdef readonly tuple loading      # (stored key, name, Loading) for which the next run has to wait
@@ -238,6 +254,7 @@ cdef class Leaves:
 
     def __init__(self, view, known, locked):
         self.view, self.known, self.locked, self.found, self.open = view, known, locked, {}, {}
+        self.clock = view.clock
 
     def begin(self):
         """A new run."""
@@ -260,7 +277,7 @@ cdef class Leaves:
                 found = {number: versions[leaf_key(stored, number)] for number in large.written}
                 large.settle({number: (one.hlc, one.actor, one.deadline_ms, one.tombstone, one.value)
                               for number, one in found.items()},
-                             name_of(self.view.written[stored], self.view.clock.now_ms))
+                             name_of(self.view.written[stored], self.clock.now_ms))
                 self.use(stored, large)
         for stored, large in self.found.items():
             large.forget_run()
@@ -279,7 +296,7 @@ cdef class Leaves:
 
     # -- reading ------------------------------------------------------------------------------
 
-    def of(self, stored):
+    cpdef Large of(self, stored):
         """The Large of a stored key whose head has leaves. Raises NeedsDisk, MustLock."""
         cdef Large large = self.at_hand(stored)
         if large is not None:
@@ -289,9 +306,9 @@ cdef class Leaves:
             raise NeedsDisk
         if self.locked is not None and stored not in self.locked:
             raise MustLock
-        if state.head.adds and not exists(state.head, self.view.clock.now_ms):
+        if state.head.adds and not exists(state.head, self.clock.now_ms):
             return self.begin_empty(stored)
-        return self.read(stored, name_of(state, self.view.clock.now_ms), state.head, state.head.spread)
+        return self.read(stored, name_of(state, self.clock.now_ms), state.head, state.head.spread)
 
     cdef Large at_hand(self, stored):
         """The same if no leaves have to be read for it, else None."""
@@ -319,7 +336,7 @@ cdef class Leaves:
     def read(self, stored, name, head, level):
         """All leaves up to a level. Raises NeedsDisk; above the first level always, since `load` does it."""
         if level > 1:
-            self.loading = stored, name, Loading(head, FIRST[level - 1], FIRST[level], self.view.clock.now_ms)
+            self.loading = stored, name, Loading(head, COUNTS[:level], self.clock.now_ms)
             raise NeedsDisk
         states = enumerate(self.states_of(stored, range(FIRST[1])))
         records = {number: to_record(state) for number, state in states if state.siblings}
@@ -355,7 +372,7 @@ cdef class Leaves:
         return list(self.items_of(self.of(stored), head).items())
 
     cdef dict items_of(self, Large large, Head head):
-        cdef dict items = gathered(head, [leaf for _, leaf in large.heads()], self.view.clock.now_ms)
+        cdef dict items = gathered(head, [leaf for _, leaf in large.heads()], self.clock.now_ms)
         items.update(large.changes)
         return {subkey: value for subkey, value in items.items() if value is not None}
 
@@ -365,15 +382,18 @@ cdef class Leaves:
         """Write items of a collection: [(subkey, value, or None for gone), ...]; those in `added` as numbers
         that were added to. `value` has them already; an empty one is deleted, unless it is a stream."""
         cdef Large large = self.of(stored)
-        state, now_ms, tag = self.view.state(stored), self.view.clock.now_ms, value.tag[0]
+        cdef State state = self.view.state(stored)
+        cdef Head head
+        now_ms, tag = self.clock.now_ms, value.tag[0]
         hlc, actor = self.dot()
         large.note(changes, added)
         head = begun(state.head, tag, now_ms, hlc, actor)
         if head is not state.head:
             head = join(state.head, head)              # as replicas will have it, so that it is known again
             self.write_mark(stored, head.spread)
-        head = under(head, cover_at(head, now_ms))
-        strays = [subkey for subkey, _ in changes if subkey in head.parts.get(tag, ())]
+        if head.deadline_ms:
+            head = under(head, cover_at(head, now_ms))
+        strays = head.parts.get(tag) and [subkey for subkey, _ in changes if subkey in head.parts[tag]]
         if strays:
             head = without(head, strays, hlc)
         head = with_leaves(head, hlc, actor)
@@ -388,7 +408,7 @@ cdef class Leaves:
         self.view.certain(stored)
         mark, first = leaf_key(stored, MARK), [leaf_key(stored, number) for number in range(FIRST[1])]
         self.view.follows.update(dict.fromkeys(first, stored))
-        return live(self.view.all_certain([mark, *first])[0], self.view.clock.now_ms)
+        return live(self.view.all_certain([mark, *first])[0], self.clock.now_ms)
 
     def spread(self, stored, Head head):
         """Take the items out of a head that has got too large; its dot is that of the write under way.
@@ -400,75 +420,83 @@ cdef class Leaves:
         cdef int level = 1 if mark is None else len(mark.value)
         if level > 1 and mark.hlc <= head.cover.get(EVERYBODY, 0):
             large = self.begin_empty(stored)
-            large.changes = gathered(head, (), self.view.clock.now_ms)
+            large.changes = gathered(head, (), self.clock.now_ms)
             self.gather(stored, large, head, level)
             return
         if level == 1 or large is None or large.name is not None:
             large = self.read(stored, None, over_text(head, head.hlc), level)      # records, and no items
         self.open[stored], large.value = large, None
         leaves = [over_text(leaf, head.birth_hlc - 1) for _, leaf in large.heads()]
-        large.changes = gathered(head, leaves, self.view.clock.now_ms)
+        large.changes = gathered(head, leaves, self.clock.now_ms)
         self.gather(stored, large, head, 1)
 
-    def finish(self):
-        """A run has ended: write into leaves what it has changed. Raises StoreError."""
+    def finish(self, uint64_t line_hlc):
+        """A run has ended: write into leaves what it has changed. These forget what lies below the line of
+        their partition, as replicas do. Raises StoreError, NeedsDisk."""
         cdef Large large
         for stored, large in self.open.items():
             if large.changes:
-                self.write_out(stored, large)
+                self.write_out(stored, large, line_hlc)
 
-    cdef int write_out(self, bytes stored, Large large) except -1:
+    def edited(self):
+        """[Version, ...] of the leaves that `finish` has changed in their bytes; the view has all others."""
+        cdef Large large
+        cdef list versions = []
+        for stored, large in self.open.items():
+            for number, record in large.edited.items():
+                row = lent(record)
+                versions.append(version_from(leaf_key(stored, number), &row))
+        return versions
+
+    cdef int write_out(self, bytes stored, Large large, uint64_t line_hlc) except -1:
         cdef Head head = self.view.written[stored].head
-        if head is None or not head.spread:            # something else has taken its place
-            large.changes = {}
-            return 0
-        count = 0 if large.value is None else len(large.value)
-        if level_for(count, large.bytes) > head.spread:
-            large.changes, large.added = self.items_of(large, head), set()
-            self.gather(stored, large, head, head.spread + 1)
-        else:
-            self.write_items(stored, large, head, head.spread, large.below(head.spread))
+        cdef dict groups
+        if head is not None and head.spread:           # else something else has taken its place
+            head = self.grown(stored, large, head)
+            groups = large.grouped(head, 1)
+            if large.fetched is not None and large.added:
+                self.fetch(stored, large, {leaf_of(subkey, head.spread, head.tag) for subkey in large.added})
+            for number, some in groups.items():
+                if not large.edit(number, head, some, line_hlc):
+                    self.write_items(stored, large, head, number, some, line_hlc)
+        large.changes, large.added = {}, set()
         return 0
+
+    cdef Head grown(self, bytes stored, Large large, Head head):
+        """The head at the level that its `changes` call for. Raises StoreError."""
+        count = 0 if large.value is None else len(large.value)
+        cdef int level = level_for(count, large.bytes + limited_bytes(large.changes))
+        if level > head.spread:
+            head = at_level(head, level)
+            self.write_mark(stored, level)
+            self.write_head(stored, head)
+        return head
 
     cdef int gather(self, bytes stored, Large large, Head head, int level) except -1:
         """Write all items anew, which are in `changes`, to leaves of this level or a higher one."""
         cdef int number
         cdef Head leaf
-        cdef uint64_t hlc = head.hlc, actor = head.actor & ~<uint64_t>1, now_ms = self.view.clock.now_ms
-        cdef dict changes = large.changes
-        level = max(level, level_for(len(changes), bytes_in(changes)))
+        cdef uint64_t hlc = head.hlc, actor = head.actor & ~<uint64_t>1, now_ms = self.clock.now_ms
+        level = max(level, level_for(len(large.changes), limited_bytes(large.changes)))
         for number, leaf in large.heads():
             if not large.is_empty(number):
                 self.write_leaf(stored, large, number, delete(leaf, now_ms, hlc, actor))
         self.write_mark(stored, level)
-        self.write_items(stored, large, head, level, None)
-        self.write_head(stored, spread(head, level))
-        return 0
-
-    cdef int write_items(self, bytes stored, Large large, Head head, int level, list below) except -1:
-        """Write `changes` to leaves of a level, with the head's dot; no leaf `below` it shall have them."""
-        cdef uint64_t now_ms = self.view.clock.now_ms
-        cdef uint64_t hlc = head.hlc, actor = head.actor & ~<uint64_t>1
-        cdef dict groups = {}
-        cdef list some
-        cdef int number, lower
-        cdef Head leaf
-        if bytes_in(large.changes) > COMMAND_BYTES_MAX:
-            raise StoreError(TOO_MUCH)
-        for subkey, value in large.changes.items():
-            groups.setdefault(leaf_of(subkey, level, head.tag), []).append((subkey, value))
-            for lower in range(1, level if below else 1):
-                if leaf_of(subkey, lower, head.tag) in below:
-                    groups.setdefault(leaf_of(subkey, lower, head.tag), []).append((subkey, None))
-        if large.fetched is not None and large.added:
-            self.fetch(stored, large, {leaf_of(subkey, level, head.tag) for subkey in large.added})
-        for number, some in groups.items():
-            leaf = large.head_of(number)
-            leaf = change(None if leaf is None else under(leaf, head.cover), head.tag, some, now_ms, hlc,
-                          actor, large.added)
-            self.write_leaf(stored, large, number, under(leaf, head.cover))
+        for number, some in large.grouped(at_level(head, level), level).items():
+            self.write_items(stored, large, head, number, some, 0)
         large.changes, large.added = {}, set()
-        return 0
+        return self.write_head(stored, spread(head, level))
+
+    cdef int write_items(self, bytes stored, Large large, Head head, int number, list changes,
+                         uint64_t line_hlc) except -1:
+        """Those of one leaf, with the head's dot."""
+        cdef Head leaf = large.head_of(number)
+        if leaf is not None:
+            leaf = under(leaf, head.cover)
+            leaf = (line_hlc and without_ripe(leaf, line_hlc)) or leaf
+        leaf = change(leaf, head.tag, changes, self.clock.now_ms, head.hlc, head.actor & ~<uint64_t>1,
+                      large.added)
+        return self.write_leaf(stored, large, number, under(leaf, head.cover))
 
     cdef int fetch(self, bytes stored, Large large, set numbers) except -1:
         """A number that is added to has to know a dead one of its name, or replicas would add the two up
@@ -498,7 +526,7 @@ cdef class Leaves:
         hlc, actor = self.dot()
         self.begin_empty(stored)
         self.write_mark(stored, head.spread)
-        self.write_head(stored, delete(with_leaves(head, hlc, actor), self.view.clock.now_ms, hlc, actor))
+        self.write_head(stored, delete(with_leaves(head, hlc, actor), self.clock.now_ms, hlc, actor))
 
     def expire(self, stored, head, deadline_ms):
         """Give it another deadline, 0 for none. What has expired already stays dead."""
@@ -508,8 +536,8 @@ cdef class Leaves:
             head = with_leaves(head, hlc, actor)
         if head.deadline_ms == 0:
             self.write_mark(stored, head.spread)
-        head = under(head, cover_at(head, self.view.clock.now_ms))
+        head = under(head, cover_at(head, self.clock.now_ms))
         self.write_head(stored, expire(head, deadline_ms, hlc, actor))
 
-    def dot(self):
-        return self.view.clock.stamp(), self.view.actor
+    cdef tuple dot(self):
+        return self.clock.stamp(), self.view.actor

@@ -41,7 +41,7 @@ cdef class View:
     cpdef list changes(self)
     cpdef settle(self, changes)
     cdef int close(self) except -1
-    cdef int finish(self) except -1
+    cdef int finish(self, uint64_t line_hlc) except -1
     cdef int end(self, list changes) except -1
 
 

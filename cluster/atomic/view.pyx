@@ -18,7 +18,8 @@ that has seen everything that was read, so later commands of a transaction see t
 
 from functools import partial
 
-from cluster.atomic.leaves import PACKED_BYTES_MAX, PACKED_ITEMS_MAX, Known, Leaves
+from cluster.atomic.known import Known
+from cluster.atomic.leaves import PACKED_BYTES_MAX, PACKED_ITEMS_MAX, Leaves
 from cluster.collections.collection cimport Collection
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
@@ -97,10 +98,10 @@ cdef class View:
             self.used.begin()
         return 0
 
-    cdef int finish(self) except -1:
+    cdef int finish(self, uint64_t line_hlc) except -1:
         """After each run: write into leaves what it has changed. Raises StoreError."""
         if self.used is not None:
-            self.used.finish()
+            self.used.finish(line_hlc)
         return 0
 
     cdef int end(self, list changes) except -1:
@@ -271,7 +272,8 @@ cdef class View:
 
     cpdef list changes(self):
         """What there is to write, as Versions."""
-        return [version_of(key, state) for key, state in self.written.items()]
+        versions = [version_of(key, state) for key, state in self.written.items()]
+        return versions if self.used is None else versions + self.used.edited()
 
 
 cdef class KeyspaceView:

@@ -34,6 +34,11 @@ cdef class Collection:
         """More stored items; they count as unchanged. For a large one that comes in portions."""
         raise NotImplementedError
 
+    def prepare(self, count):
+        """It has all its items: work out what a command would else have to, all at once. An iterator that
+        gives None after about `count` items each."""
+        return iter(())
+
     def changes(self):
         """[(subkey, bytes, or None for gone), ...] since it was loaded or this was last asked."""
         changed, self.changed, self.added = self.changed, {}, None
@@ -62,6 +67,10 @@ cdef class Collection:
     def begin(self):
         """From now on note what was there before each change, if this type can."""
         self.originals = {} if self.can_restore else None
+
+    def was_missing(self, bytes subkey):
+        """Whether it is known that there was no such item at `begin`."""
+        return self.originals is not None and self.originals.get(subkey, b"") is None
 
     def restore(self):
         """Take back all changes since `begin`. False: nobody has noted what was there."""

@@ -25,8 +25,11 @@ class Receipts:
     def __init__(self):
         self.stored = Ids()
 
-    def ids(self):
-        return {id for _, receipt in self.stored.slice(0, len(self.stored)) for id in ids_in(receipt)}
+    def portions(self, count):
+        """Yields all ids, in lists of about `count`."""
+        receipts = count * ID_BYTES // RECEIPT_BYTES_MAX + 1
+        for start in range(0, len(self.stored), receipts):
+            yield [id for _, receipt in self.stored.slice(start, receipts) for id in ids_in(receipt)]
 
     def add(self, id, stamp, entries):
         """`stamp`: a new (timestamp, actor). `entries`: the ids that the stream still has."""

@@ -147,6 +147,9 @@ cdef class Stream(Collection):
         self.before = self.exists, self.last_id, self.deleted_id, self.entries_added
         self.replaced = {}                 # id -> words of an entry before it changed; None: there was none
 
+    def was_missing(self, bytes subkey):
+        return self.before is not None and subkey.startswith(b"x") and subkey[1:] > self.before[1]
+
     def restore(self):
         replaced, self.replaced = self.replaced, None
         if replaced is None:
@@ -333,7 +336,7 @@ cdef class Stream(Collection):
         if group.floor == group.last_id:
             return found
         if group.missed is None:
-            self.find_missed(group)
+            list(self.find_missed(group, len(self.entries) + 1))
         while len(found) < min(count or len(group.missed), len(group.missed)):
             [(id, _)] = group.missed.slice(len(found), 1)
             if id in self.entries and id not in group.pending:
@@ -343,14 +346,26 @@ cdef class Stream(Collection):
                 group.missed.remove(id)
         return found
 
-    cdef find_missed(self, group):
-        """Once is enough: what another node has written comes with a new load."""
-        cdef set finished = group.receipts.ids()
-        start, end = self.entries.rank(group.floor, True), self.entries.rank(group.last_id, True)
+    def prepare(self, count):
+        for group in self.groups.values():
+            if group.floor != group.last_id:
+                yield from self.find_missed(group, count)
+
+    def find_missed(self, group, Py_ssize_t count):
+        """In steps, as `prepare`. Once is enough: what another node has written comes with a new load."""
+        cdef bytearray finished = bytearray(len(self.entries))         # by rank
+        cdef Py_ssize_t start, rank, end = self.entries.rank(group.last_id, True)
         self.replaced, group.missed = None, Ids()
-        for id, _ in Ids.slice(self.entries, start, end - start):
-            if id not in finished and id not in group.pending:
-                group.missed.put(id, True)
+        for ids in group.receipts.portions(count):
+            for id in ids:
+                if id in self.entries:
+                    finished[self.entries.rank(id)] = True
+            yield
+        for start in range(self.entries.rank(group.floor, True), end, count):
+            for rank, (id, _) in enumerate(Ids.slice(self.entries, start, min(count, end - start)), start):
+                if not finished[rank] and id not in group.pending:
+                    group.missed.put(id, True)
+            yield
 
     def finish(self, group, ids, stamp):
         """The group is done with these entries. `stamp` gives (timestamp, actor), another one each time."""

@@ -221,19 +221,19 @@ def shown(Head head, now_ms):
 
 def gathered(Head head, leaves, uint64_t now_ms):
     """{subkey: value} of a collection with leaves, [Head, ...]. Some items may still be in its own head,
-    where two sides have written it; of two for one subkey the later counts."""
+    where two sides have written it; of two that live under one subkey the later counts."""
     cdef dict cover = cover_at(head, now_ms), own, latest = {}
     cdef Head one
     cdef Item item, known
     for one in (head, *leaves):
         own = cover_at(one, now_ms)
         for subkey, item in one.parts.get(head.tag, {}).items():
-            if is_covered(cover, item.hlc, item.actor) or is_covered(own, item.hlc, item.actor):
+            if item.gone or is_covered(cover, item.hlc, item.actor) or is_covered(own, item.hlc, item.actor):
                 continue
             known = latest.get(subkey)
-            if known is None or (known.hlc, known.actor, known.gone) < (item.hlc, item.actor, item.gone):
+            if known is None or (known.hlc, known.actor) < (item.hlc, item.actor):
                 latest[subkey] = item
-    return {subkey: item.value for subkey, item in latest.items() if not item.gone}
+    return {subkey: item.value for subkey, item in latest.items()}
 
 
 # -- bytes -------------------------------------------------------------------------------------------

@@ -267,6 +267,13 @@ cpdef Head spread(Head head, uint8_t level):
     return emptied
 
 
+def at_level(Head head, uint8_t level):
+    """The same collection, whose new items go to leaves of this level."""
+    cdef Head grown = copy_of(head)
+    grown.spread = level
+    return grown
+
+
 cpdef Head without(Head head, subkeys, uint64_t hlc):
     """A collection with leaves of which another side has written some items into the head, without these."""
     cdef Head left = copy_of(head)

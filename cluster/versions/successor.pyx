@@ -4,63 +4,15 @@ Most writes build on just what the replicas have: one item more, or another valu
 the newcomer itself, and no replica needs to make objects of sixty items to find that out. Yes is certain; no
 means that the rules of joining.pyx have to say what comes of the two.
 
-An item that is gone or covered may have to be forgotten one day (`line_hlc`, joining.pyx), which is left to
-them as well, and so are numbers that two sides have added to.
+A newcomer with an item that is to be forgotten by now (`line_hlc`, joining.pyx) is left to them as well, and
+so are numbers that two sides have added to.
 """
 
 from cluster.versions.count cimport has_counted
 from cluster.versions.fields import Malformed
-from cluster.versions.fields cimport (
-    Dot, Input, below, pass_text, same, same_text, take_byte, take_count, take_dot, take_number, take_u64)
-from cluster.versions.head cimport ALL, COUNTED, FRESH, HAS_TTL, HEAD_VERSION, LEVEL_AT, LEVELS_MAX, SPREAD
-from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
-from libc.stdint cimport uint8_t, uint32_t
+from cluster.versions.fields cimport below, same, same_text
+from cluster.versions.opened cimport Clock, Item, Opened, at_node, covers, is_ripe, lent, open_head, take_item
 from libc.string cimport memset
-
-cdef enum:
-    WRITERS_MAX = 16           # of a clock; more are rare
-    KNOWN_FLAGS = SPREAD | HAS_TTL | FRESH | COUNTED | (LEVELS_MAX - 1) << LEVEL_AT
-
-cdef struct Clock:
-    Py_ssize_t count
-    uint64_t[WRITERS_MAX] nodes
-    uint64_t[WRITERS_MAX] hlcs
-
-cdef struct Opened:            # a head with items of one type
-    Dot newest, birth, ttl
-    uint64_t deadline_ms
-    uint8_t tag, level
-    bint counted
-    Clock adds, cover
-    Input actors, items
-    Py_ssize_t size
-
-cdef struct Item:
-    Dot dot
-    uint64_t gone
-    Input subkey, count
-
-
-cdef bint take_clock(Input* source, Clock* out) except -1:
-    cdef Py_ssize_t i
-    cdef int shift
-    out.count = take_count(source, 12)
-    if out.count > WRITERS_MAX:
-        return False
-    for i in range(out.count):
-        out.nodes[i] = 0
-        for shift in range(0, 32, 8):
-            out.nodes[i] |= <uint64_t>take_byte(source) << shift
-        out.hlcs[i] = take_u64(source)
-    return True
-
-
-cdef uint64_t at_node(const Clock* clock, uint64_t node) noexcept:
-    cdef Py_ssize_t i
-    for i in range(clock.count):
-        if clock.nodes[i] == node:
-            return clock.hlcs[i]
-    return 0
 
 
 cdef bint is_within(const Clock* one, const Clock* other) noexcept:
@@ -72,79 +24,18 @@ cdef bint is_within(const Clock* one, const Clock* other) noexcept:
     return True
 
 
-cdef bint is_covered(const Clock* cover, Dot dot) noexcept:
-    return dot.hlc <= at_node(cover, ALL) or dot.hlc <= at_node(cover, dot.actor >> 32)
-
-
-cdef bint open_head(const Row* row, Opened* out) except -1:
-    """False: it is one for others to judge."""
-    cdef Input source
-    cdef uint8_t flags
-    cdef Py_ssize_t actors_bytes
-    cdef Dot birth_seen
-    source.at = <const uint8_t*>row.value
-    source.end = source.at + row.value_bytes
-    if take_byte(&source) != HEAD_VERSION:
-        return False
-    flags, out.tag = take_byte(&source), take_byte(&source)
-    if flags & ~KNOWN_FLAGS:
-        return False
-    out.level = (flags >> LEVEL_AT & LEVELS_MAX - 1) + 1 if flags & SPREAD else 0
-    out.newest, out.counted = Dot(row.hlc, row.actor), flags & COUNTED != 0
-    take_dot(&source, &out.birth)
-    if not take_clock(&source, &out.adds):
-        return False
-    if flags & FRESH:
-        out.cover.count, out.cover.nodes[0], out.cover.hlcs[0] = 1, ALL, out.birth.hlc - 1
-    elif not take_clock(&source, &out.cover):
-        return False
-    out.ttl, out.deadline_ms = Dot(0, 0), 0
-    if flags & HAS_TTL:
-        take_dot(&source, &out.ttl)
-        take_dot(&source, &birth_seen)
-        out.deadline_ms = take_u64(&source)
-    actors_bytes = 8 * take_count(&source, 8)
-    out.actors.at = source.at
-    out.actors.end = source.at = source.at + actors_bytes
-    if take_byte(&source) != out.tag:
-        return False
-    out.size = take_count(&source, 3)
-    out.items = source
-    return True
-
-
-cdef int take_item(Opened* head, Item* out) except -1:
-    cdef Input* source = &head.items
-    cdef Input actor, value
-    cdef uint64_t first = take_number(source), age = take_number(source)
-    cdef uint64_t writer = first >> (1 + head.counted)
-    out.dot.hlc = head.birth.hlc - (age >> 1) if age & 1 else head.birth.hlc + (age >> 1)
-    out.dot.actor, out.gone = head.birth.actor, 0
-    if first & 1:
-        out.gone = take_u64(source)
-    if writer:
-        if writer > <uint64_t>(head.actors.end - head.actors.at) >> 3:
-            raise Malformed("an item of an unknown actor")
-        actor.at, actor.end = head.actors.at + 8 * (writer - 1), head.actors.end
-        out.dot.actor = take_u64(&actor)
-    pass_text(source, &out.subkey)
-    if not out.gone:
-        pass_text(source, &value)
-    out.count.at = out.count.end = source.at
-    if head.counted and first & 2:
-        pass_text(source, &out.count)
-    head.size -= 1
-    return 0
-
-
-cdef bint is_lasting(const Opened* head, const Item* item, uint64_t line_hlc) noexcept:
-    """Whether it stays as it is above this line (joining.ripe_hlc), and in a head of this kind."""
-    cdef bint covered = is_covered(&head.cover, item.dot)
+cdef inline bint is_lasting(const Opened* head, const Item* item, uint64_t line_hlc) noexcept:
+    """Whether it stays as it is above this line, and in a head of this kind."""
     if head.level:
-        return not (item.gone or covered)
-    if covered and line_hlc and (head.tag == c"l" or item.dot.hlc < line_hlc):
-        return False
-    return not item.gone or max(item.dot.hlc, item.gone) >= line_hlc
+        return not (item.gone or covers(&head.cover, item.dot))
+    return not is_ripe(head, item, line_hlc)
+
+
+cdef bint may_lack(const Opened* head, const Item* old, uint64_t line_hlc) noexcept:
+    """Whether the merge leaves nothing of an item that the newer head does not have."""
+    if head.tag == c"l" and covers(&head.cover, old.dot):
+        return True
+    return old.count.at == old.count.end and is_ripe(head, old, line_hlc)
 
 
 cdef bint replaces(const Item* new, const Item* old) except -1:
@@ -168,8 +59,8 @@ cdef bint items_succeed(Opened* there, Opened* here, uint64_t line_hlc) except -
             if not replaces(&new, &old) or not is_lasting(here, &new, line_hlc):
                 return False
             has_new = False
-        elif here.tag != c"l" or not is_covered(&here.cover, old.dot):
-            return False                           # only what a list has let go leaves nothing behind
+        elif not may_lack(here, &old, line_hlc):
+            return False
     while has_new or here.size:
         if not has_new:
             take_item(here, &new)
@@ -209,12 +100,3 @@ def is_successor(tuple there, tuple row, line_hlc):
         return succeeds(NULL, &other, line_hlc)
     one = lent(there)
     return succeeds(&one, &other, line_hlc)
-
-
-cdef Row lent(tuple record) except *:
-    cdef Row row
-    cdef bytes value = record[2]
-    memset(&row, 0, sizeof(row))
-    row.hlc, row.actor, row.value, row.value_bytes = (
-        record[0], record[1], PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value))
-    return row

@@ -190,7 +190,8 @@ memory("memtable-bytes", Memory(MIB, ENGINE_BYTES_MAX), "512mb",
        "Memory for new writes before they become tables.", ours=True)
 memory("collection-cache-bytes", Memory(MIB), "256mb",
        "Large hashes, sets, sorted sets, lists and streams that are in use are held in memory as a whole, "
-       "all together up to here. A single one that needs more cannot be used.", mutable=True, ours=True)
+       "all together up to here. One that needs more by itself is held beside them.",
+       mutable=True, ours=True)
 memory("block-cache-bytes", Memory(MIB, ENGINE_BYTES_MAX), "256mb",
        "Memory for blocks of tables that were read, and for records that were read lately.", ours=True)
 memory("maxmemory", Only(Memory(), 0,

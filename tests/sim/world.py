@@ -28,6 +28,7 @@ from tests.sim.client import Client
 from tests.sim.clock import Loop, stream
 from tests.sim.elements.checkers import check_elements
 from tests.sim.elements.client import ElementClient
+from tests.sim.elements.growth import tiny_levels
 from tests.sim.epochs import Epochs
 from tests.sim.faults import Faults
 from tests.sim.history import NOWHERE, OK, Key, Operation
@@ -154,6 +155,10 @@ class World:
 
     def run(self):
         """Raises Violation."""
+        with tiny_levels(self.options.items_per_leaf):
+            return self.run_phases()
+
+    def run_phases(self):
         try:
             self.live()
             self.heal()

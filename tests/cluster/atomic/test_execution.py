@@ -13,7 +13,7 @@ from cluster.atomic.execution import (
     Levels,
     Locks,
 )
-from cluster.atomic.leaves import Known
+from cluster.atomic.known import Known
 from cluster.atomic.view import KeyspaceView
 from cluster.collections.hash import Hash
 from cluster.errors import StoreError

@@ -10,5 +10,5 @@ def test_receipts_go_when_their_entries_have_gone(stuck):
     for at, id in enumerate(ids):
         entries = {*ids[:stuck], *ids[max(at - 159, 0):at + 1]}
         stored.update(receipts.add(id, (at, 7), entries))
-    assert entries <= receipts.ids()
+    assert entries <= {id for ids in receipts.portions(40) for id in ids}
     assert len(list(filter(None, stored.values()))) == len(receipts.stored) <= 30

@@ -157,7 +157,7 @@ def test_leaves_are_loaded_in_steps_for_however_long_it_takes(nodes, client, mon
 
 
 def test_memory_is_freed_in_steps(nodes, client, monkeypatch):
-    monkeypatch.setattr(leaves, "SHED_ITEMS", 50)
+    monkeypatch.setattr("cluster.atomic.known.SHED_ITEMS", 50)
     assert client.run("SCARD", "s") == 300 and client.run("DEL", "s") == 1
     assert known(nodes, 0).dropped and known(nodes, 0).bytes == 0
     for _ in range(10):

@@ -32,7 +32,7 @@ def leaves_there(nodes, number, key):
             node.store.load()
         return state
 
-    states = [state_of(leaf) for leaf in range(leaves.FIRST[-1])]
+    states = [state_of(leaf) for leaf in range(leaves.FIRST[3])]
     return sum(bool(state.siblings) and not state.siblings[0].tombstone for state in states)
 
 
@@ -283,7 +283,7 @@ def test_one_command_has_an_end(nodes, monkeypatch):
 
 @pytest.mark.slow
 def test_levels(nodes):
-    """More leaves where there is more, and none of the fewer ones is left."""
+    """More leaves where there is more, and each member stays at the level at which it came."""
     client = nodes.clients[1]
     for end, level in (110, 1), (1000, 2), (5000, 3):
         client.run("SADD", "s", *range(end))
@@ -291,8 +291,9 @@ def test_levels(nodes):
         assert client.run("SREM", "s", end) == 1
         state = nodes[0].coordinator.replica.known(stored_key(0, b"s"))
         assert state.head.spread == level and client.run("SCARD", "s") == end + 1
-    assert leaves_there(nodes, 2, b"s") == sum(leaf >= leaves.FIRST[2] for leaf in {
-        leaves.leaf_of(b"%d" % i, 3, ord("s")) for i in range(5000)} | {leaves.leaf_of(b"x", 3, ord("s"))})
+    ranges = range(110), range(110, 1000), range(1000, 5000)
+    assert leaves_there(nodes, 2, b"s") == len({
+        leaves.leaf_of(b"%d" % i, level, ord("s")) for level, some in enumerate(ranges, 1) for i in some})
     assert nodes.clients[2].run("SREM", "s", "x", *range(1, 5000)) == 5000
     assert client.run("SMEMBERS", "s") == [b"0"]
     for node in nodes:

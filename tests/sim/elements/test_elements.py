@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.sim.elements.growth import growth
 from tests.sim.elements.scenario import elements
 from tests.sim.run import failure_of
 
@@ -23,6 +24,11 @@ def test_a_canary_is_caught(canary, caught_by, what):
         if kind_of(options) == wanted and what in (failure_of(options) or ""):
             return
     pytest.fail("no seed has caught it")
+
+
+@pytest.mark.parametrize("seed", range(4))
+def test_nothing_is_lost_or_comes_back_at_a_new_level(seed):
+    assert failure_of(growth(seed)) is None
 
 
 def kind_of(options):

@@ -1,0 +1,130 @@
+"""Walking through the items of a head (head.pyx) in its bytes, without making an object of any.
+
+It knows the usual heads: few writers, and the items of its own type first. Whoever has taken all of those and
+finds bytes left has met items of another type. Bytes that break the grammar raise Malformed.
+"""
+
+from cluster.versions.fields import Malformed
+from cluster.versions.fields cimport pass_text, take_byte, take_count, take_dot, take_number, take_u64
+from cluster.versions.head cimport COUNTED, FRESH, HAS_TTL, HEAD_VERSION, LEVEL_AT, LEVELS_MAX, SPREAD
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from libc.stdint cimport uint32_t
+from libc.string cimport memcpy, memset
+
+cdef extern from "<endian.h>" nogil:
+    uint64_t le64toh(uint64_t number)
+
+cdef enum:
+    KNOWN_FLAGS = SPREAD | HAS_TTL | FRESH | COUNTED | (LEVELS_MAX - 1) << LEVEL_AT
+
+
+cdef bint open_head(const Row* row, Opened* out) except -1:
+    """False: it is one for others to judge."""
+    cdef Input source
+    cdef uint8_t flags
+    cdef Py_ssize_t actors_bytes
+    cdef Dot birth_seen
+    source.at = <const uint8_t*>row.value
+    source.end = source.at + row.value_bytes
+    if take_byte(&source) != HEAD_VERSION:
+        return False
+    flags, out.tag = take_byte(&source), take_byte(&source)
+    if flags & ~KNOWN_FLAGS:
+        return False
+    out.level = (flags >> LEVEL_AT & LEVELS_MAX - 1) + 1 if flags & SPREAD else 0
+    out.newest, out.counted = Dot(row.hlc, row.actor), flags & COUNTED != 0
+    take_dot(&source, &out.birth)
+    if not take_clock(&source, &out.adds):
+        return False
+    if flags & FRESH:
+        out.cover.count, out.cover.nodes[0], out.cover.hlcs[0] = 1, ALL, out.birth.hlc - 1
+    elif not take_clock(&source, &out.cover):
+        return False
+    out.ttl, out.deadline_ms = Dot(0, 0), 0
+    if flags & HAS_TTL:
+        take_dot(&source, &out.ttl)
+        take_dot(&source, &birth_seen)
+        out.deadline_ms = take_u64(&source)
+    actors_bytes = 8 * take_count(&source, 8)
+    out.actors.at = source.at
+    out.actors.end = source.at = source.at + actors_bytes
+    if take_byte(&source) != out.tag:
+        return False
+    out.size = take_count(&source, 3)
+    out.items = source
+    return True
+
+
+cdef bint take_clock(Input* source, Clock* out) except -1:
+    cdef Py_ssize_t i
+    out.count = take_count(source, PAIR_BYTES)
+    out.text = source.at
+    if out.count > WRITERS_MAX:
+        return False
+    for i in range(out.count):
+        out.nodes[i], out.hlcs[i] = <uint32_t>u64_at(source.at), u64_at(source.at + 4)
+        source.at += PAIR_BYTES
+    return True
+
+
+cdef int take_item(Opened* head, Item* out) except -1:
+    """The next one, while `head.size` says that there is any."""
+    cdef Input* source = &head.items
+    out.text.at = source.at
+    cdef uint64_t first = take_short_number(source), age = take_short_number(source)
+    out.writer = first >> (1 + head.counted)
+    if out.writer > <uint64_t>(head.actors.end - head.actors.at) >> 3:
+        raise Malformed("an item of an unknown actor")
+    out.dot.hlc = head.birth.hlc - (age >> 1) if age & 1 else head.birth.hlc + (age >> 1)
+    out.dot.actor = u64_at(head.actors.at + 8 * (out.writer - 1)) if out.writer else head.birth.actor
+    out.gone = take_u64(source) if first & 1 else 0
+    pass_short_text(source, &out.subkey)
+    out.value.at = out.value.end = out.count.at = out.count.end = source.at
+    if not out.gone:
+        pass_short_text(source, &out.value)
+    if head.counted and first & 2:
+        pass_short_text(source, &out.count)
+    out.text.end = source.at
+    head.size -= 1
+    return 0
+
+
+cdef inline uint64_t take_short_number(Input* source) except? 1:
+    """`take_number`, without a call for those of up to eight bytes."""
+    cdef uint64_t number = 0
+    cdef const uint8_t* at = source.at
+    cdef int i
+    if source.end - at >= 8:
+        for i in range(8):
+            if i and not at[i]:
+                break
+            number |= <uint64_t>(at[i] & 0x7F) << 7 * i
+            if at[i] < 0x80:
+                source.at += i + 1
+                return number
+    return take_number(source)
+
+
+cdef inline int pass_short_text(Input* source, Input* text) except -1:
+    """`pass_text`, without a call for those of up to 127 bytes."""
+    if source.at == source.end or source.at[0] >= min(0x80, source.end - source.at):
+        return pass_text(source, text)
+    text.at = source.at + 1
+    text.end = source.at = text.at + source.at[0]
+    return 0
+
+
+cdef inline uint64_t u64_at(const uint8_t* at) noexcept:
+    cdef uint64_t number
+    memcpy(&number, at, 8)
+    return le64toh(number)
+
+
+cdef Row lent(tuple record) except *:
+    """The Row of (hlc, actor, ..., value), which borrows the value."""
+    cdef Row row
+    cdef bytes value = record[-1]
+    memset(&row, 0, sizeof(row))
+    row.hlc, row.actor, row.value, row.value_bytes = (
+        record[0], record[1], PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value))
+    return row

@@ -162,7 +162,7 @@ class ClusterNode(membership.Events):
         """Every 10 ms or so, in a turn; less often while nothing is under way."""
         now_ms = self.env.monotonic_ms
         self.coordinator.tick(now_ms)
-        self.locks.known.shed()
+        self.locks.known.tick(now_ms)
         if self.membership.document is None:
             return
         self.register.tick()

@@ -8,6 +8,7 @@ from collections import OrderedDict, deque
 
 BYTES_MAX = 256 << 20
 ITEM_OVERHEAD_BYTES = 120
+IDLE_MS = 600_000                    # then the oversized one goes
 SHED_ITEMS, SHED_MAX = 5000, 16      # freed in one step; values that wait for it
 
 
@@ -17,6 +18,7 @@ class Known:
     def __init__(self):
         self.larges, self.bytes, self.bytes_max = OrderedDict(), 0, BYTES_MAX
         self.costs, self.oversized = {}, {}
+        self.now_ms = self.oversized_used_ms = 0
         self.dropped = deque(maxlen=SHED_MAX)
 
     def take(self, stored):
@@ -26,6 +28,8 @@ class Known:
 
     def look(self, stored):
         """The same to be read and left there."""
+        if stored in self.oversized:
+            self.oversized_used_ms = self.now_ms
         return self.larges.get(stored) or self.oversized.get(stored)
 
     def give_back(self, stored, large):
@@ -33,7 +37,7 @@ class Known:
         cost = cost_of(large)
         if cost > self.bytes_max:
             self.forget(next(iter(self.oversized), None))
-            self.oversized[stored] = large
+            self.oversized[stored], self.oversized_used_ms = large, self.now_ms
         else:
             self.larges[stored], self.costs[stored] = large, cost
             self.bytes += cost
@@ -47,6 +51,12 @@ class Known:
         """Nobody will use this one, or None, again. Freeing a million items at once would hold the loop."""
         if large is not None and large.value is not None and len(large.value) > SHED_ITEMS:
             self.dropped.append(large)
+
+    def tick(self, now_ms):
+        self.now_ms = now_ms
+        if self.oversized and now_ms - self.oversized_used_ms > IDLE_MS:
+            self.forget(*self.oversized)
+        self.shed()
 
     def shed(self):
         """Free some of what was dropped; more, the more of it waits."""

@@ -30,12 +30,12 @@ from cluster.atomic.loading import Loading
 from cluster.collections.collection cimport Collection
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport leaf_key
-from cluster.versions.editing cimport edit, living_since
+from cluster.versions.editing cimport DEAD, added_at, edit
 from cluster.versions.head import EVERYBODY, gathered
 from cluster.versions.head cimport Head, cover_at, exists, head_record
 from cluster.versions.hlc cimport Clock
-from cluster.versions.joining import at_level, begun, over_text, spread, under, with_leaves, without
-from cluster.versions.joining cimport change, delete, expire, join, without_ripe
+from cluster.versions.joining import at_level, begun, change_items, over_text, spread, under, with_leaves, without
+from cluster.versions.joining cimport delete, expire, join, without_ripe
 from cluster.versions.opened cimport lent
 from cluster.versions.sibling cimport Sibling
 from cluster.versions.state cimport State, digest, from_record, live, state_of_head, to_record
@@ -46,6 +46,7 @@ COUNTS = (16, 256, 4096, 16_384)     # leaves of each level
 FIRST = (0, 16, 272, 4368, 20_752)   # their numbers; the last is behind all
 MARK = 65_535
 ITEMS_PER_LEAF, BYTES_PER_LEAF = 64, 8 << 10         # on average, then comes the next level
+SHORT_BYTES = BYTES_PER_LEAF // ITEMS_PER_LEAF
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10    # of a head
 COMMAND_BYTES_MAX = 32 << 20         # that one command writes: frames have an end
 LOOSE_MS = 10_000                    # for each MB: then what was read of too few replicas is read anew
@@ -88,6 +89,14 @@ cdef Py_ssize_t limited_bytes(dict changes) except -1:
 cdef tuple name_of(State state, uint64_t now_ms):
     """Equal for heads that show the same items."""
     return digest(state), state.head is not None and 0 < state.head.deadline_ms <= now_ms
+
+
+def by_leaves(items, int level, int tag):
+    """{number of a leaf of this level: [(subkey, value), ...]}"""
+    groups = {}
+    for subkey, value in items:
+        groups.setdefault(leaf_of(subkey, level, tag), []).append((subkey, value))
+    return groups
 
 
 cpdef int leaf_of(bytes subkey, int level, int tag) except -1:
@@ -171,34 +180,46 @@ cdef class Large:
         """Whether nothing lives in a leaf, as far as that shows without a look inside."""
         return number not in self.written and (number not in self.leaves or self.leaves[number][3])
 
-    cdef uint64_t added_at(self, int number, int tag, bytes subkey, dict cover) except? 0:
-        """The timestamp of an item that lives in a leaf, above the cover; 0 if none does."""
-        if self.is_empty(number):
-            return 0
-        record = head_record(self.written[number]) if number in self.written else self.leaves[number]
-        return living_since(record, tag, subkey, cover)
+    cdef dict grouped(self, Head head):
+        """`changes` by their leaves: {number: [(subkey, value), ...]}.
 
-    cdef dict grouped(self, Head head, int lowest):
-        """`changes` by their leaves, {number: [(subkey, value), ...]}. An item stays at the level where it
-        lives, `lowest` or above. Where two sides have put it at two levels, the older one is removed."""
-        cdef dict groups = {}
-        cdef uint64_t hlc, latest_hlc
-        cdef uint32_t folded
-        cdef int level, number, home
+        A value takes the place of the one that is shown, so that both sides of a cut write to one leaf. A
+        removal goes to every leaf that knows the name: an earlier one may have reached too few replicas."""
+        cdef dict groups = {}, places
         for subkey, value in self.changes.items():
-            folded, latest_hlc = hash_of(subkey, head.tag), 0
-            home = leaf_at(folded, head.spread)
-            cover = {} if value is None else head.cover        # removing the last item has covered it
-            is_new = self.value is not None and self.value.was_missing(subkey)
-            for level in range(head.spread if is_new else lowest, head.spread + 1):
-                number = leaf_at(folded, level)
-                hlc = 0 if number == home else self.added_at(number, head.tag, subkey, cover)
-                if hlc and latest_hlc:
-                    groups.setdefault(home if hlc > latest_hlc else number, []).append((subkey, None))
-                if hlc > latest_hlc:
-                    home, latest_hlc = number, hlc
+            home = leaf_of(subkey, head.spread, head.tag)
+            if head.spread > 1 and (value is None or not self.value.was_missing(subkey)):
+                places = self.places_of(subkey, head, DEAD if value is None else DEAD + 1)
+                latest = max(places, key=places.get) if places else home
+                if value is None or subkey in self.added or self.has_room(latest, value):
+                    home = latest
+                for number in places:
+                    if number != home:
+                        groups.setdefault(number, []).append((subkey, None))
             groups.setdefault(home, []).append((subkey, value))
         return groups
+
+    cdef dict places_of(self, bytes subkey, Head head, uint64_t least_hlc):
+        """{number of a leaf: editing.added_at} of an item. The last level counts only beside another."""
+        cdef uint32_t folded = hash_of(subkey, head.tag)
+        cdef dict places = {}
+        cdef uint64_t hlc
+        cdef int level
+        for level in range(1, head.spread + 1):
+            number = leaf_at(folded, level)
+            record = self.record_of(number) if places or level < head.spread else None
+            hlc = 0 if record is None else added_at(record, head.tag, subkey, head.cover)
+            if hlc >= least_hlc:
+                places[number] = hlc
+        return places
+
+    cdef tuple record_of(self, number):
+        return head_record(self.written[number]) if number in self.written else self.leaves.get(number)
+
+    cdef bint has_room(self, number, bytes value) except -1:
+        """A leaf that has filled with short values does not keep them all when they get long."""
+        record = self.record_of(number) if len(value) > SHORT_BYTES else None
+        return record is None or len(record[-1]) <= 2 * BYTES_PER_LEAF
 
     cdef bint edit(self, int number, Head head, list changes, uint64_t line_hlc) except -1:
         """Write the changes of a leaf in its bytes. False: it has to be decoded for that."""
@@ -453,7 +474,7 @@ cdef class Leaves:
         cdef dict groups
         if head is not None and head.spread:           # else something else has taken its place
             head = self.grown(stored, large, head)
-            groups = large.grouped(head, 1)
+            groups = large.grouped(head)
             if large.fetched is not None and large.added:
                 self.fetch(stored, large, {leaf_of(subkey, head.spread, head.tag) for subkey in large.added})
             for number, some in groups.items():
@@ -482,7 +503,7 @@ cdef class Leaves:
             if not large.is_empty(number):
                 self.write_leaf(stored, large, number, delete(leaf, now_ms, hlc, actor))
         self.write_mark(stored, level)
-        for number, some in large.grouped(at_level(head, level), level).items():
+        for number, some in by_leaves(large.changes.items(), level, head.tag).items():
             self.write_items(stored, large, head, number, some, 0)
         large.changes, large.added = {}, set()
         return self.write_head(stored, spread(head, level))
@@ -494,8 +515,8 @@ cdef class Leaves:
         if leaf is not None:
             leaf = under(leaf, head.cover)
             leaf = (line_hlc and without_ripe(leaf, line_hlc)) or leaf
-        leaf = change(leaf, head.tag, changes, self.clock.now_ms, head.hlc, head.actor & ~<uint64_t>1,
-                      large.added)
+        leaf = change_items(leaf, head.tag, changes, self.clock.now_ms, head.hlc, head.actor & ~<uint64_t>1,
+                            large.added)
         return self.write_leaf(stored, large, number, under(leaf, head.cover))
 
     cdef int fetch(self, bytes stored, Large large, set numbers) except -1:

@@ -21,27 +21,30 @@ cdef enum:
     CHANGES_MAX = 64           # each is compared with every item
 
 
-cpdef uint64_t living_since(tuple record, uint8_t tag, bytes subkey, dict cover) except? 0:
-    """The timestamp of an item; 0 if there is none, or it is gone, or its leaf or `cover` covers it."""
+cpdef uint64_t added_at(tuple record, uint8_t tag, bytes subkey, dict cover) except? 0:
+    """The timestamp of an item; 0 if there is none; DEAD if it is gone, or its leaf or `cover` covers it."""
     cdef Row row = lent(record)
     cdef Opened leaf
     cdef Item item
     if not is_head(&row):
         return 0
     if not open_head(&row, &leaf) or leaf.tag != tag:
-        return decoded_since(read_head(&row), tag, subkey, cover)
+        return decoded_added_at(read_head(&row), tag, subkey, cover)
     while leaf.size:
         take_item(&leaf, &item)
-        if is_named(&item, subkey) and lives(&leaf, &item):
-            return 0 if is_covered(cover, item.dot.hlc, item.dot.actor) else item.dot.hlc
+        if is_named(&item, subkey):
+            is_dead = not lives(&leaf, &item) or is_covered(cover, item.dot.hlc, item.dot.actor)
+            return DEAD if is_dead else item.dot.hlc
     return 0
 
 
-cdef uint64_t decoded_since(Head leaf, uint8_t tag, bytes subkey, dict cover) except? 0:
+cdef uint64_t decoded_added_at(Head leaf, uint8_t tag, bytes subkey, dict cover) except? 0:
     item = leaf.parts.get(tag, {}).get(subkey)
-    if item is None or item.gone or is_covered(leaf.cover, item.hlc, item.actor):
+    if item is None:
         return 0
-    return 0 if is_covered(cover, item.hlc, item.actor) else item.hlc
+    if item.gone or is_covered(leaf.cover, item.hlc, item.actor) or is_covered(cover, item.hlc, item.actor):
+        return DEAD
+    return item.hlc
 
 
 cpdef tuple edit(tuple record, Head head, list changes, set added, uint64_t line_hlc):

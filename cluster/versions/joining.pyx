@@ -36,11 +36,13 @@ cdef dict join_clocks(dict one, dict other):
     return joined
 
 
-cdef inline Item later(Item one, Item other):
-    """Of two items of one subkey: the greater (dot, gone)."""
+cdef inline Item later(Item one, Item other, dict cover):
+    """Of two items of one subkey: the greater (dot, gone). A number that was deleted adds nothing to a new
+    one, whose writer may have purged it already."""
     if one is None:
         return other
-    if one.count and other.count and one.count != other.count:
+    if one.count and other.count and one.count != other.count and (
+            is_covered(cover, one.hlc, one.actor) == is_covered(cover, other.hlc, other.actor)):
         return with_both(one, other)
     if one.hlc == other.hlc and one.actor == other.actor:
         return other if other.gone > one.gone else one
@@ -58,12 +60,12 @@ cdef Item with_both(Item one, Item other):
     return joined
 
 
-cdef dict join_items(dict one, dict other):
+cdef dict join_items(dict one, dict other, dict cover):
     """In the order of `one`."""
     cdef dict joined = dict(one)
     cdef Item item
     for subkey, item in other.items():
-        joined[subkey] = later(joined.get(subkey), item)
+        joined[subkey] = later(joined.get(subkey), item, cover)
     return joined
 
 
@@ -103,7 +105,7 @@ cpdef Head join(Head one, Head other):
     joined.spread = max(one.spread, other.spread)
     joined.parts = dict(one.parts)
     for tag, items in other.parts.items():
-        joined.parts[tag] = join_items(joined.parts[tag], items) if tag in joined.parts else items
+        joined.parts[tag] = join_items(one.parts[tag], items, joined.cover) if tag in one.parts else items
         if is_newer and tag == ord("h"):
             joined.parts[tag] = {**items, **joined.parts[tag]}         # the order of the latest write
     if joined.spread:
@@ -180,6 +182,13 @@ cpdef Head change(Head head, uint8_t tag, list changes, uint64_t now_ms, uint64_
     """`head` (or None) after [(subkey, value, or None for gone), ...], written with that dot. The values of
     the subkeys in `added` are numbers that came about by adding. Who removes the last item has deleted the
     key, unless it is a stream."""
+    head = change_items(head, tag, changes, now_ms, hlc, actor, added)
+    return head if exists(head, now_ms) else delete(head, now_ms, hlc, actor)
+
+
+cpdef Head change_items(Head head, uint8_t tag, list changes, uint64_t now_ms, uint64_t hlc, uint64_t actor,
+                        added):
+    """The same without deleting the key, so that the marks of removals stay up to the line: for leaves."""
     cdef Item seen, item
     cdef dict items
     cdef bint adds = False, removes = False
@@ -204,8 +213,6 @@ cpdef Head change(Head head, uint8_t tag, list changes, uint64_t now_ms, uint64_
     head.parts[tag] = items
     if adds:
         head.adds = join_clocks(head.adds, {actor >> 32: hlc})
-    if not exists(head, now_ms):
-        return delete(head, now_ms, hlc, actor)
     if tag == c"l" and removes:
         settle_list(head, tag)
     return head

@@ -5,7 +5,7 @@ from struct import pack
 
 import pytest
 
-from cluster.versions.editing import edit, living_since
+from cluster.versions.editing import edit, added_at
 from cluster.versions.head import EVERYBODY, decode_head, head_record, shown
 from cluster.versions.joining import change, delete, join, under, without_ripe
 from cluster.versions.successor import is_successor
@@ -20,7 +20,8 @@ def decoded(record):
 
 def told(head):
     """All of it but the order of its items."""
-    items = {(tag, name): (item, item.value) for tag, part in head.parts.items() for name, item in part.items()}
+    items = {(tag, name): (item, item.value)
+             for tag, part in head.parts.items() for name, item in part.items()}
     return head_record(head)[:4], head.adds, head.cover, head.birth_hlc, head.tag, items
 
 
@@ -62,11 +63,13 @@ def check_write(record, head, changes, added, line_hlc):
     """(the next record, whether it was made in the bytes)"""
     leaf = under(decoded(record), head.cover)
     leaf.tag, own_tag = head.tag, leaf.tag
+    dead = dict.fromkeys(leaf.parts.get(head.tag, ()), 1)
     living = {name: leaf.parts[head.tag][name].hlc for name in shown(leaf, 0)}
     for name in NAMES:
-        assert living_since(record, head.tag, name, head.cover) == living.get(name, 0)
+        assert added_at(record, head.tag, name, head.cover) == (dead | living).get(name, 0)
     leaf.tag = own_tag
-    expected = change(without_ripe(leaf, line_hlc) or leaf, head.tag, changes, 0, head.hlc, head.actor - 1, added)
+    leaf = without_ripe(leaf, line_hlc) or leaf
+    expected = change(leaf, head.tag, changes, 0, head.hlc, head.actor - 1, added)
     found = edit(record, head, changes, added, line_hlc)
     if found is None:
         return head_record(expected), False

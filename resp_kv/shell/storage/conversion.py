@@ -8,7 +8,7 @@ dots. A head gets the next timestamp, or the store could take the old one for ju
 
 import logging
 
-from cluster.atomic.leaves import MARK, bytes_in, leaf_of, level_for
+from cluster.atomic.leaves import MARK, by_leaves, bytes_in, level_for
 from cluster.placement.keys import leaf_key, stored_key
 from cluster.storage.residents import items_prefix
 from cluster.storage.sweeper import END_OF_ITEMS, FIRST_ITEM
@@ -52,13 +52,11 @@ def convert(engine, keyspace):
 
 
 def write_anew(engine, keyspace, stored, head):
-    shared, groups, birth = keyspace.shared, {}, (head.birth_hlc, head.birth_actor)
+    shared, birth = keyspace.shared, (head.birth_hlc, head.birth_actor)
     prefix = items_prefix(stored, bytes([head.tag]))
     items = shared.on_the_spot(keyspace.settled, shared.residents.copy_of, prefix, head).changes()
     level = level_for(len(items), bytes_in(dict(items)))
-    for subkey, value in items:
-        groups.setdefault(leaf_of(subkey, level, head.tag), []).append((subkey, value))
-    for number, some in groups.items():
+    for number, some in by_leaves(items, level, head.tag).items():
         leaf = create_alone(bytes([head.tag]), *birth)
         change_alone(leaf, some, *birth)
         put(engine, leaf_key(stored, number), leaf)

@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.atomic.known import IDLE_MS
 from cluster.atomic.leaves import COUNTS, FIRST
 from cluster.atomic.loading import depth_first
 from cluster.placement.keys import stored_key
@@ -82,8 +83,50 @@ def test_one_collection_beyond_the_cache_is_not_read_for_each_command(nodes, cli
     client.run("HSET", "h", 1, 2)
     assert large is not None and known(nodes, 0).look(KEY) is large
     fill(client, range(120), "{h}other")
-    assert known(nodes, 0).look(KEY) is None
+    assert known(nodes, 0).look(KEY) is None and known(nodes, 0).oversized
+    known(nodes, 0).tick(known(nodes, 0).now_ms + IDLE_MS + 1)
+    assert not known(nodes, 0).oversized
 
 
 def test_loading_comes_to_each_leaf_once():
     assert sorted(number for _, number in depth_first(COUNTS)) == list(range(FIRST[-1]))
+
+
+@pytest.mark.parametrize("others", [0, 120])
+@pytest.mark.parametrize("away", [(), (1,)])
+def test_a_deleted_counter_does_not_come_back(nodes, others, away):
+    """A replica may still have it when the coordinator has forgotten it."""
+    client = nodes.clients[0]
+    fill(client, range(others))
+    for _ in range(3):
+        client.run("HINCRBY", "h", "x", 100)
+    repair(nodes, 2)
+    fill(client, range(others))
+    nodes.down(*away)
+    client.run("DEL", "h")
+    assert client.run("HINCRBY", "h", "x", 1) == 1
+    nodes.up(*away)
+    repair(nodes, 2)
+    assert read_anew(nodes, "HGET", "h", "x") == b"1"
+
+
+@pytest.mark.parametrize("others", [(), range(1, 120)])
+def test_a_removal_does_not_rely_on_an_earlier_one_that_only_its_coordinator_has(nodes, client, others):
+    fill(client, range(200, 300))
+    client.run("HDEL", "h", "none", *others)
+    repair(nodes, 2)
+    nodes.down(1, 2, seen_by=[0])
+    assert client.pipeline("KV.CONSISTENCY READ ONE WRITE ONE", "HDEL h 0")[1] == 1
+    nodes.up(1, 2)
+    client.run("KV.CONSISTENCY", "READ", "QUORUM", "WRITE", "QUORUM")
+    assert client.run("HSET", "h", 0, "new") == client.run("HDEL", "h", 0) == 1
+    nodes.lose(0)
+    assert nodes.clients[1].run("HGET", "h", 0) is None
+
+
+def test_values_that_have_grown_leave_a_full_leaf(nodes, client, monkeypatch):
+    monkeypatch.setattr("cluster.atomic.leaves.BYTES_PER_LEAF", 300)
+    for name in range(120):
+        client.run("HSET", "h", name, "v" * 200)
+    assert max(len(record[-1]) for record in known(nodes, 0).look(KEY).leaves.values()) < 1200
+    assert read_anew(nodes, "HVALS", "h") == [b"v" * 200] * 120

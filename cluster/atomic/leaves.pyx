@@ -471,15 +471,14 @@ cdef class Leaves:
 
     cdef int write_out(self, bytes stored, Large large, uint64_t line_hlc) except -1:
         cdef Head head = self.view.written[stored].head
-        cdef dict groups
-        if head is not None and head.spread:           # else something else has taken its place
-            head = self.grown(stored, large, head)
-            groups = large.grouped(head)
-            if large.fetched is not None and large.added:
-                self.fetch(stored, large, {leaf_of(subkey, head.spread, head.tag) for subkey in large.added})
-            for number, some in groups.items():
-                if not large.edit(number, head, some, line_hlc):
-                    self.write_items(stored, large, head, number, some, line_hlc)
+        if head is None or not head.spread:            # it was replaced; `changes` stay for `forget_run`
+            return 0
+        head = self.grown(stored, large, head)
+        if large.fetched is not None and large.added:
+            self.fetch(stored, large, {leaf_of(subkey, head.spread, head.tag) for subkey in large.added})
+        for number, some in large.grouped(head).items():
+            if not large.edit(number, head, some, line_hlc):
+                self.write_items(stored, large, head, number, some, line_hlc)
         large.changes, large.added = {}, set()
         return 0
 

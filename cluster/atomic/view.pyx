@@ -29,7 +29,7 @@ from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.limits cimport check_pair
 from cluster.versions.causal import LateContext, observe, observe_annotations, observe_state
 from cluster.versions.head import EVERYBODY
-from cluster.versions.head cimport items_in, live_items, packed_bytes
+from cluster.versions.head cimport exists, items_in, live_items, packed_bytes
 from cluster.versions.joining import over_text
 from cluster.versions.joining cimport change, delete, expire
 from cluster.versions.sibling cimport Sibling
@@ -253,7 +253,8 @@ cdef class View:
         if state.head is None and state.siblings:
             head = over_text(head, winner(state).hlc)
         self.written[key] = state_of_head(head)
-        if packed_bytes(head) > PACKED_BYTES_MAX or len(items_in(head)) > PACKED_ITEMS_MAX:
+        is_full = packed_bytes(head) > PACKED_BYTES_MAX or len(items_in(head)) > PACKED_ITEMS_MAX
+        if is_full and exists(head, self.clock.now_ms):    # spreading is a birth
             self.leaves.spread(key, head)
         return 0
 

@@ -1,0 +1,75 @@
+"""A healthy cluster answers as a single node does, while keys are replaced, renamed, purged and read anew.
+
+Leaves are tiny here, so that a few commands take a collection through all its forms.
+"""
+
+from contextlib import closing
+from random import Random
+
+import pytest
+
+from cluster.placement.keys import stored_key
+from tests.resp_kv.replicated import Replicated
+from tests.resp_kv.replication.test_dead_leaves import purge
+from tests.resp_kv.replication.test_large_collections import known, repair
+from tests.resp_kv.rig import Rig
+from tests.sim.elements.growth import tiny_levels
+
+KEYS, NAMES = ("{a}1", "{a}2"), 16
+# K and O: the two keys; N: a number; ID: a growing one; SOME, PAIRS, ALL: several numbers.
+OF_KEYS = ("DEL K", "RENAME K O", "COPY K O REPLACE", "EXPIRE K 5", "PERSIST K", "SET K 1 EX 5", "EXISTS K")
+OF_TYPES = {
+    "h": ("HSET K PAIRS", "HSET K PAIRS", "HDEL K SOME", "HDEL K ALL", "HINCRBY K N 3", "HINCRBY K 0 3"),
+    "s": ("SADD K SOME", "SADD K SOME", "SREM K SOME", "SMOVE K O N", "SDIFFSTORE K K O"),
+    "z": ("ZADD K PAIRS", "ZADD K PAIRS", "ZREM K SOME", "ZPOPMIN K 5", "ZINCRBY K 2 0",
+          "ZUNIONSTORE K 2 K O"),
+    "l": ("RPUSH K SOME", "LPUSH K SOME", "LPOP K 4", "LSET K 1 q", "LREM K 0 N", "LMOVE K O LEFT RIGHT"),
+    "x": ("XADD K ID a b", "XADD K ID a b", "XDEL K SOME", "XTRIM K MAXLEN N", "XGROUP CREATE K g 0",
+          "XREADGROUP GROUP g c COUNT 2 STREAMS K >", "XACK K g SOME")}
+READS = ("TYPE K", "TTL K", "HMGET K ALL", "SMISMEMBER K ALL", "ZRANGE K 0 -1 WITHSCORES", "LRANGE K 0 -1",
+         "XRANGE K - +")
+EVENTS = {"repair": lambda nodes: repair(nodes, 2), "purge": purge, "wait": lambda nodes: nodes.pass_ms(6000),
+          "forget": lambda nodes: [known(nodes, 0).forget(stored_key(0, key.encode())) for key in KEYS]}
+
+
+@pytest.mark.parametrize("seed", [*range(4), 32, 217, 289, 294])
+def test_any_history(tmp_path, seed):
+    assert difference(tmp_path, history(seed)) is None
+
+
+def difference(folder, steps):
+    """The first one, or None. A step is one of EVENTS, or the lines of a transaction."""
+    with tiny_levels(2), closing(Replicated(folder)) as nodes, closing(Rig(folder / "one")) as one:
+        for step in steps:
+            before_ms = nodes[0].clock.now_ms
+            if isinstance(step, str):
+                EVENTS[step](nodes)
+                one.advance(nodes[0].clock.now_ms - before_ms)
+                continue
+            lines = step if len(step) == 1 else ["MULTI", *step, "EXEC"]
+            found = nodes.clients[0].pipeline(*lines)[-1]
+            expected = [one.run(*line.split()) for line in lines][-1]
+            if repr(found) != repr(expected):
+                return step, found, expected
+    return None
+
+
+def history(seed):
+    random = Random(seed)
+    forms = [form for tag in random.choice((*OF_TYPES, "hszlx", "hz")) for form in OF_TYPES[tag]]
+    for id in range(1, 100):
+        if random.random() < 0.3:
+            yield random.choices(list(EVENTS), (2, 1, 3, 14))[0]
+        if random.random() < 0.3:
+            keys = random.sample(KEYS, 2)
+            yield [filled(random, form, keys, id) for form in READS]
+        yield [filled(random, random.choice(OF_KEYS if random.random() < 0.25 else forms),
+                      KEYS if random.random() < 0.7 else KEYS[::-1], id)
+               for _ in range(random.choice((1, 1, 1, 3, 6)))]
+
+
+def filled(random, form, keys, id):
+    numbers = random.choices(range(NAMES), k=2 * random.choice((1, 1, 2, 4, 8)))
+    words = {"K": keys[:1], "O": keys[1:], "N": numbers[:1], "ID": [id], "SOME": numbers[::2],
+             "PAIRS": numbers, "ALL": range(NAMES)}
+    return " ".join([str(word) for place in form.split() for word in words.get(place, [place])])

@@ -225,7 +225,9 @@ cdef class View:
         self.builds_on_value = True
         if len(state.siblings) > 1:
             self.overruled += [(key, sibling) for sibling in overruled(state, now_ms)]
-        return self.put_causal(key, state.seen, value, tombstone, deadline_ms,
+        # A collection has replaced all older strings, and a replica may still have one of them.
+        seen = state.seen if state.head is None else blind(state.head.hlc, 0, b"").seen
+        return self.put_causal(key, seen, value, tombstone, deadline_ms,
                                count_on(state, value, self.actor | 1, now_ms) if adds else b"")
 
     cpdef State put_blind(self, key, bytes value, bint tombstone=False, uint64_t deadline_ms=0):

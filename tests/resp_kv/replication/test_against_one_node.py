@@ -1,4 +1,4 @@
-"""A healthy cluster answers as a single node does, while keys are replaced, renamed, purged and read anew.
+"""At QUORUM three nodes answer as one does, while keys are replaced, renamed and purged, and nodes go away.
 
 Leaves are tiny here, so that a few commands take a collection through all its forms.
 """
@@ -28,38 +28,63 @@ OF_TYPES = {
           "XREADGROUP GROUP g c COUNT 2 STREAMS K >", "XACK K g SOME")}
 READS = ("TYPE K", "TTL K", "HMGET K ALL", "SMISMEMBER K ALL", "ZRANGE K 0 -1 WITHSCORES", "LRANGE K 0 -1",
          "XRANGE K - +")
-EVENTS = {"repair": lambda nodes: repair(nodes, 2), "purge": purge, "wait": lambda nodes: nodes.pass_ms(6000),
-          "forget": lambda nodes: [known(nodes, 0).forget(stored_key(0, key.encode())) for key in KEYS]}
+EVENTS = {"repair": 2, "purge": 1, "wait": 3, "forget": 14}
+FAILURES = {"lose 0": 8, "lose 1": 5, "lose 2": 5, "heal": 4}
 
 
 @pytest.mark.parametrize("seed", [*range(4), 32, 217, 289, 294])
 def test_any_history(tmp_path, seed):
-    assert difference(tmp_path, history(seed)) is None
+    assert difference(tmp_path, history(seed, EVENTS)) is None
+
+
+@pytest.mark.parametrize("seed", [0, 1, 126, 293])
+def test_with_one_node_away_at_a_time(tmp_path, seed):
+    assert difference(tmp_path, history(seed, EVENTS | FAILURES)) is None
 
 
 def difference(folder, steps):
-    """The first one, or None. A step is one of EVENTS, or the lines of a transaction."""
+    """The first one, or None. A step is an event, or the lines of a transaction."""
     with tiny_levels(2), closing(Replicated(folder)) as nodes, closing(Rig(folder / "one")) as one:
+        away = None
         for step in steps:
             before_ms = nodes[0].clock.now_ms
             if isinstance(step, str):
-                EVENTS[step](nodes)
+                away = happen(nodes, step, away)
                 one.advance(nodes[0].clock.now_ms - before_ms)
                 continue
             lines = step if len(step) == 1 else ["MULTI", *step, "EXEC"]
-            found = nodes.clients[0].pipeline(*lines)[-1]
+            found = nodes.clients[int(away == 0)].pipeline(*lines)[-1]
             expected = [one.run(*line.split()) for line in lines][-1]
             if repr(found) != repr(expected):
                 return step, found, expected
     return None
 
 
-def history(seed):
+def happen(nodes, event, away):
+    """The node that is away afterwards, or None."""
+    if event == "wait":
+        nodes.pass_ms(6000)
+    elif event == "purge":
+        purge(nodes)
+    elif event == "forget":
+        for key in KEYS:
+            known(nodes, int(away == 0)).forget(stored_key(0, key.encode()))
+    else:
+        nodes.up(0, 1, 2)
+        away = int(event[-1]) if event.startswith("lose") else None
+        if away is not None:
+            nodes.lose(away)
+        nodes.pass_ms(1000)
+        repair(nodes, 2 * (event == "repair"))
+    return away
+
+
+def history(seed, events):
     random = Random(seed)
     forms = [form for tag in random.choice((*OF_TYPES, "hszlx", "hz")) for form in OF_TYPES[tag]]
     for id in range(1, 100):
         if random.random() < 0.3:
-            yield random.choices(list(EVENTS), (2, 1, 3, 14))[0]
+            yield random.choices(list(events), events.values())[0]
         if random.random() < 0.3:
             keys = random.sample(KEYS, 2)
             yield [filled(random, form, keys, id) for form in READS]

@@ -211,7 +211,7 @@ cdef class Execution:
     keys        stored keys that it locks, all of one unit, of which this node has a replica; in a dict
     reads       those that it will certainly ask for: they are read before its first run
     is_wanted   whether somebody still waits for the reply; if not, nothing is written
-    before_write    is told the reply before anything of it is stored or sent
+    before_write    is told the reply before anything of it is stored or sent; may raise StoreError
     gathers     whether it may put large collections together without their lock, as they may never have been
     waits       for keys that others use; if not, it ends at once
     """
@@ -508,9 +508,9 @@ cdef class Execution:
 
     cpdef write(self, changes):
         self.view.end(changes)
-        if self.before_write is not None:
-            self.before_write(self.reply)
         try:
+            if self.before_write is not None:
+                self.before_write(self.reply)
             request = self.coordinator.write_changes(
                 changes, self.levels.write, self.levels.write_timeout_ms, WriteSink(self),
                 self.levels.flags | (SOLE if self.view.builds_on_value else 0))

@@ -10,6 +10,7 @@ from resp_kv.commands.lists.moving import is_left, several
 from resp_kv.commands.streams.reading import ReadOptions
 from resp_kv.commands.waiting.popping import timeout_ms
 from resp_kv.errors import CommandError
+from resp_kv.resp.encoding import elements_of
 
 MOVING = frozenset(("blmove", "brpoplpush"))
 READING = frozenset(("xread", "xreadgroup"))
@@ -73,6 +74,22 @@ def undoing(row, args, taken):
         return [b"LPUSH" if several(args, 2, is_left)[1] else b"RPUSH", key, *reversed(rest[0])]
     pairs = rest[0] if row.name == "bzmpop" else [rest]
     return [b"ZADD", key, b"NX", *[word for member, score in pairs for word in (b"%r" % score, member)]]
+
+
+def asking_scores(undo):
+    """The command that asks for the members in the ZADD of `undoing`."""
+    return [b"ZMSCORE", undo[1], *undo[4::2]]
+
+
+def adding_anew(undo, scores):
+    """That ZADD, so that it also writes the members that are there: the pop may not have arrived yet, and
+    would remove them then. They keep their `scores`, the encoded reply to `asking_scores`. ZADD writes only
+    what changes, so each gets another score first."""
+    words = undo[:2]
+    for popped, member, found in zip(undo[3::2], undo[4::2], elements_of(scores), strict=True):
+        score = found.split(b"\r\n")[1] or popped
+        words += [b"0" if float(score) else b"1", member, score, member]
+    return words
 
 
 def last_id_in(reply):

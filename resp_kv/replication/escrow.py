@@ -8,21 +8,24 @@ before, over the same connection, for whom it is and the command that undoes it:
     RETURNED   the same: the client is gone, or nobody knows what became of the pop. Undo it
 
 These come over different connections, so the end may be heard before the beginning. What belongs to a node
-that is lost, or that says nothing for HELD_MS, is undone as well.
+that is lost, or that says nothing for HELD_MS, is undone as well. The coordinator may die when the pop is in
+its log and nothing has left, so it writes HELD down (ledger.py), and undoes what it finds there at a start.
 
 Undoing is a command like any other, and wakes the next client. The first replica that lives runs it and says
 DELIVERED; each one behind it waits TURN_MS more for that. So an element reaches somebody at least once
-whichever node dies, and twice only where one died or was cut off around the reply. Two that die at the same
-moment may take it with them.
+whichever nodes die, and twice only where one died or was cut off around the reply. It can be lost only if the
+coordinator's disk forgets HELD while another one keeps the pop, and that node dies, too.
 """
 
 from collections import OrderedDict
+from functools import partial
 
-from cluster.bus.wire import BadFrame, frame_of
+from cluster.bus.wire import BadFrame, frame_of, split_frame
 from resp_kv.errors import CommandError
-from resp_kv.replication.blocking import UNDOING, undoing
+from resp_kv.replication.blocking import UNDOING, adding_anew, asking_scores, undoing
 from resp_kv.replication.gathered import Gathered
 from resp_kv.replication.job import Job, decoded_job, known_row
+from resp_kv.replication.ledger import Ledger
 from resp_kv.replication.remote import check_keys
 
 HELD, DELIVERED, RETURNED = 0, 1, 2
@@ -34,13 +37,14 @@ EARLY_MAX = 100_000
 
 
 class Pop:
-    """One that may have to be undone by `job`; `due_ms`: from when on, None: there is no reason yet."""
+    """One that may have to be undone by `job`; `due_ms`: from when on, None: there is no reason yet.
+    `is_orphan`: the node of its client is lost. `line`: in the ledger, None if another node has run it."""
 
-    __slots__ = ("job", "bytes", "came_ms", "due_ms", "is_running")
+    __slots__ = ("job", "bytes", "came_ms", "due_ms", "is_running", "is_orphan", "line")
 
-    def __init__(self, job, size, came_ms):
+    def __init__(self, job, size, came_ms, line):
         self.job, self.bytes, self.came_ms = job, size + POP_BYTES, came_ms
-        self.due_ms, self.is_running = None, False
+        self.due_ms, self.is_running, self.is_orphan, self.line = None, False, False, line
 
 
 class Escrow:
@@ -51,21 +55,33 @@ class Escrow:
         self.node, self.env = replicator.node, replicator.coordinator.env
         self.pops, self.bytes = {}, 0    # taker -> Pop, the oldest in front
         self.early = OrderedDict()       # taker -> (how a pop has ended of which nothing is known yet, when)
+        self.ledger = Ledger(self.env.store, self.env.clock)
 
     # -- the coordinator ----------------------------------------------------------------------
 
     def keep(self, job, taken):
-        """Before anything leaves that a job pops for `job.taker`: its reply value is `taken`."""
+        """Before anything is stored that a job pops for `job.taker`: its reply value is `taken`. Raises
+        StoreError."""
         words = undoing(job.row, job.args, taken)
         if words is None:
             return
         undo = Job(known_row(words), words, job.db, 2, None, job.levels)
         undo.prepare(self.node)
         key, body, (member, number) = undo.stored[0], undo.encoded(), job.taker
-        self.tell(key, frame_of("P", key, body, request=number, member=member, status=HELD,
-                                flags=undo.flags(), level=job.levels.write,
-                                timeout_ms=job.levels.write_timeout_ms))
-        self.hold(job.taker, undo, len(body))
+        frame = frame_of("P", key, body, request=number, member=member, status=HELD, flags=undo.flags(),
+                         level=job.levels.write, timeout_ms=job.levels.write_timeout_ms)
+        line = self.ledger.enter(frame)
+        self.tell(key, frame)
+        self.hold(job.taker, undo, len(body), line)
+
+    def recover(self):
+        """Nobody knows what became of the pops that the last run has left in the ledger."""
+        while self.ledger.found:
+            line, frame = self.ledger.found.popitem()
+            _, _, header, key, body = split_frame(frame)
+            taker = header["member"], header["request"]
+            self.hold(taker, self.undo_in(header, key, body), len(body), line)
+            self.settled(taker, RETURNED)
 
     def tell(self, key, frame):
         """All other replicas of a stored key."""
@@ -78,7 +94,7 @@ class Escrow:
     def settle(self, taker, key, status):
         """Say what has become of a pop."""
         self.tell(key, frame_of("P", key, request=taker[1], member=taker[0], status=status))
-        if self.coordinator.roster.plan_for(key).mine >= 0:
+        if taker in self.pops or self.coordinator.roster.plan_for(key).mine >= 0:
             self.settled(taker, status)
 
     # -- a replica ----------------------------------------------------------------------------
@@ -105,22 +121,22 @@ class Escrow:
             raise BadFrame("a pop that nothing undoes")
         return undo
 
-    def hold(self, taker, undo, size):
+    def hold(self, taker, undo, size, line=None):
         end, _ = self.early.pop(taker, (HELD, 0))
         self.forget(taker)
-        if end == DELIVERED:
-            return
-        pop = self.pops[taker] = Pop(undo, size, self.env.monotonic_ms)
+        pop = self.pops[taker] = Pop(undo, size, self.env.monotonic_ms, line)
         self.bytes += pop.bytes
+        if end != HELD:
+            self.settled(taker, end)
         while self.bytes > BYTES_MAX:
             self.forget(next(iter(self.pops)))
-        if end == RETURNED:
-            self.give_back(taker, pop)
 
     def forget(self, taker):
         pop = self.pops.pop(taker, None)
         if pop is not None:
             self.bytes -= pop.bytes
+            if pop.line is not None:
+                self.ledger.strike(pop.line)
 
     def settled(self, taker, end):
         if taker not in self.pops:
@@ -136,9 +152,13 @@ class Escrow:
         """The node of these clients is gone."""
         for taker, pop in list(self.pops.items()):
             if taker[0] == member:
+                pop.is_orphan = True
                 self.give_back(taker, pop)
 
     def tick(self):
+        if self.coordinator.roster.plans:
+            self.recover()
+        self.ledger.clear()
         now_ms = self.env.monotonic_ms
         while self.early and next(iter(self.early.values()))[1] + HELD_MS <= now_ms:
             del self.early[next(iter(self.early))]
@@ -151,19 +171,32 @@ class Escrow:
         if pop.due_ms is None:
             pop.due_ms = self.env.monotonic_ms
         key = pop.job.stored[0]
-        turn_ms = pop.due_ms + TURN_MS * self.count_ahead(taker, key)
+        turn_ms = pop.due_ms + TURN_MS * self.count_ahead(key, taker[0] if pop.is_orphan else -1)
         if not pop.is_running and turn_ms <= self.env.monotonic_ms:
             pop.is_running = True
-            ended = Gathered(1, lambda _, error: self.given_back(taker, pop, error))
-            self.replicator.run(pop.job, ended.slot(0))
+            if pop.job.row.name == "zadd":
+                self.run(pop, asking_scores(pop.job.args), partial(self.add_anew, taker, pop))
+            else:
+                self.run(pop, pop.job.args, partial(self.given_back, taker, pop))
 
-    def count_ahead(self, taker, key):
-        """How many replicas live that are to undo it before this one."""
+    def add_anew(self, taker, pop, replies, error):
+        if error is None:
+            self.run(pop, adding_anew(pop.job.args, replies[0]), partial(self.given_back, taker, pop))
+        else:
+            self.given_back(taker, pop, replies, error)
+
+    def run(self, pop, words, then):
+        """A command about the key of a pop: `then([reply], error)`."""
+        job = Job(known_row(words), words, pop.job.db, 2, None, pop.job.levels)
+        self.replicator.run(job, Gathered(1, then).slot(0))
+
+    def count_ahead(self, key, lost):
+        """How many replicas live that are to undo it before this one, the member `lost` apart."""
         plan = self.coordinator.roster.plan_for(key)
         before = plan.replicas[:plan.mine] if plan.mine >= 0 else plan.replicas
-        return sum([replica != taker[0] and self.coordinator.roster.is_alive(replica) for replica in before])
+        return sum([replica != lost and self.coordinator.roster.is_alive(replica) for replica in before])
 
-    def given_back(self, taker, pop, error):
+    def given_back(self, taker, pop, _, error):
         """It is over as well where something of another type is there now."""
         pop.is_running = False
         if error is None or error.startswith("WRONGTYPE"):

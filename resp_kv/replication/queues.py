@@ -12,6 +12,7 @@ costs no more than time. So
     called, and gone meanwhile          the next one is called
     called, and silent for SILENT_MS    the next one, too; and until that node speaks again one of another
                                         node beside each of its clients
+    renews its place beside something   the first one is called: those in front may be gone without a word
 
 Those who only read (XREAD) are called all at once. The consumers of each group of a stream, those who pop
 from lists and those who pop from sorted sets are called by turns, each kind apart.
@@ -111,8 +112,9 @@ class Queues:
         queue, place = self.queue_for(member, number, key, turn), (member, number)
         if queue is not None:
             self.came += 1
+            is_renewal = place in queue.numbers and not seen_hlc
             queue.stand(place, self.came)
-            if queue.turn != TOGETHER and (queue.called or queue.first() != place):
+            if queue.turn != TOGETHER and not is_renewal and (queue.called or queue.first() != place):
                 return
         self.compare(member, number, key, turn, seen_hlc)
 
@@ -141,8 +143,10 @@ class Queues:
                 queue = self.places.get(member, {}).get((number, key))
                 if queue is None:
                     self.call(member, number, key, there[0])
-                else:
+                elif queue.turn == TOGETHER:
                     self.call_one(queue, (member, number), there[0])
+                else:
+                    self.call_next(queue, there[0])
 
     def leave(self, member, number, key, served=False):
         """`served`: what it has taken there shows as a change of the key."""

@@ -126,12 +126,14 @@ class Search:
             self.take([next(iter(self.news))])
 
     def renew(self):
-        """Now and then, and when other nodes are there than before."""
+        """Now and then, and when other nodes are there than before. What it has seen counts no more then:
+        elements that repair brings need not make a key newer."""
         if self.busy or self.is_new:
             return
         if self.row.name in READING:
             self.look()
         else:
+            self.seen.clear()
             self.stand(self.keys)
 
     # -- look ---------------------------------------------------------------------------------

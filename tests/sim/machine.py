@@ -20,7 +20,6 @@ from engine.files.disk_faulty import FaultyDisk
 from engine.options import Options
 from tests.engine.power_loss import VARIANTS, PowerLoss
 from tests.sim.clock import EPOCH_MS
-from tests.sim.node import Node
 
 # As small as the engine permits, so that a history of some kilobytes meets flushes and compactions.
 ENGINE = Options(
@@ -95,7 +94,7 @@ class Machine:
         engine = Engine.open(self.root, ENGINE, disk=self.disk)
         self.synced_us = self.world.loop.now_us
         self.powerless = False
-        self.node = Node(self.world, self, engine)
+        self.node = self.world.node_class(self.world, self, engine)
         self.emptied = False
         self.world.trace.note(str(self), f"start generation {self.generation}")
         self.world.network.started(self.number)

@@ -53,6 +53,7 @@ from tests.sim.elements.growth import growth
 from tests.sim.elements.scenario import elements
 from tests.sim.faults import Fault, draw_schedule
 from tests.sim.scenario import KINDS_OF, PARTITIONS, draw_options
+from tests.sim.waiting.scenario import waiting
 
 SUSPECTED_MS = 4000             # by then gossip has told everybody
 DETECTED_MS = 2500              # by then everybody has noticed, and what was under way has timed out
@@ -360,7 +361,7 @@ def draw_storm(options, random):
 
 SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lonely": lonely, "bare": bare,
             "astray": astray, "mates": mates, "minority": minority, "frozen": frozen, "untold": untold,
-            "elements": elements, "growth": growth,
+            "elements": elements, "waiting": waiting, "growth": growth,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,

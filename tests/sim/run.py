@@ -18,6 +18,7 @@ from multiprocessing import get_context
 from tests.sim.checkers import Violation
 from tests.sim.named import SCENARIOS
 from tests.sim.scenario import draw_options, fast_clock
+from tests.sim.waiting.world import WaitingWorld
 from tests.sim.world import World
 
 AROUND_MS = 400
@@ -37,6 +38,10 @@ def options_of(seed, arguments):
     return options
 
 
+def world_of(options, keep_trace=False):
+    return (WaitingWorld if options.scenario == "waiting" else World)(options, keep_trace)
+
+
 def command_of(options):
     """The one command that replays a run."""
     return (f".venv/bin/python -m tests.sim --seed {options.seed}"
@@ -48,7 +53,7 @@ def command_of(options):
 def failure_of(options):
     """None, or the sentence about what is wrong and how to see it again."""
     try:
-        World(options).run()
+        world_of(options).run()
     except Violation as violation:
         return f"{violation}\n  {options}\n  replay: {command_of(options)}"
     except Exception as error:
@@ -58,7 +63,7 @@ def failure_of(options):
 
 def digest_of(options):
     """Of all that happens in a run; equal ones are one history."""
-    return World(options, keep_trace=True).run().trace.digest()
+    return world_of(options, keep_trace=True).run().trace.digest()
 
 
 def options_of_seed(scenario, seed):
@@ -96,7 +101,7 @@ def run_and_collect(run, seed):
 
 
 def replay(options, arguments):
-    world = World(options, keep_trace=True)
+    world = world_of(options, keep_trace=True)
     print(options)
     for number, fault in enumerate(options.schedule):
         print(f"  fault {number}: {fault}")

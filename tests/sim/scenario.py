@@ -86,6 +86,7 @@ class Options:
     idle_tick_ms: tuple = (50, 50)         # while no request is under way: before the healing, and after
     fast_clock: int = -1                   # a node whose clock is ten seconds ahead
     schedule: list = field(default_factory=list)
+    ambushes: tuple = ()                   # faults that wait for a pop, see waiting/ambush.py
     canary: str = ""
     scenario: str = ""                     # see named.py
     places: list = ()                      # replicas of each partition; drawn if there are none

@@ -35,6 +35,7 @@ from tests.sim.history import NOWHERE, OK, Key, Operation
 from tests.sim.machine import Machine, disk_name
 from tests.sim.moves import Moves
 from tests.sim.network import Network
+from tests.sim.node import Node
 from tests.sim.scenario import PARTITIONS
 from tests.sim.trace import Trace
 
@@ -45,6 +46,8 @@ MEMORY = "/dev/shm"
 
 
 class World:
+    node_class = Node
+
     def __init__(self, options, keep_trace=False):
         self.options, self.loop = options, Loop()
         self.trace = Trace(self.loop, keep_trace)
@@ -61,11 +64,13 @@ class World:
         self.network = Network(self)
         self.operations = []
         self.keys = [self.draw_key(i) for i in range(options.key_count)]
-        client = ElementClient if options.elements_max else Client
-        self.clients = [client(self, i) for i in range(options.clients)]
+        self.clients = [self.new_client(i) for i in range(options.clients)]
         self.faults, self.epochs, self.moves = Faults(self, options.schedule), Epochs(self), Moves(self)
         self.agreement, self.changes = Agreement(self), Changes(self)
         self.canary = canaries.named(options.canary, self)
+
+    def new_client(self, number):
+        return (ElementClient if self.options.elements_max else Client)(self, number)
 
     def stream(self, purpose):
         return stream(self.options.seed, purpose)

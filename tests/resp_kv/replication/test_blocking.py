@@ -6,8 +6,13 @@ import pytest
 
 from cluster.bus.wire import BadFrame
 from cluster.placement.keys import stored_key
+from resp_kv.commands.table import row_of
 from resp_kv.replication import queues
+from resp_kv.replication.escrow import RETURNED
+from resp_kv.replication.searches import RENEW_MS
 from tests.resp_kv.replicated import Replicated, nodes, parsed
+from tests.resp_kv.replication.test_large_collections import repair
+from tests.resp_kv.replication.test_two_sides import cut
 from tests.resp_kv.rig import ReplyError
 
 __all__ = ["nodes"]
@@ -264,6 +269,61 @@ def test_a_lost_call_costs_time_and_nothing_else(nodes):
     for _ in range(60):
         nodes.pass_ms(100)
     assert heard(client) == [[b"q", b"1"]]
+
+
+def test_a_lost_call_for_something_older_than_what_the_client_has_seen(nodes):
+    """Repair brings such elements, and the key is no newer for them."""
+    client = nodes.clients[1]
+    client.send("BLPOP", "q", "0")
+    nodes[0].searches.call(1, next(iter(nodes[1].searches.searches)), stored_key(0, b"q"), 1 << 63)
+    assert heard(client) == []
+    push_unheard(nodes)
+    assert heard(client) == [[b"q", b"1"]]
+
+
+def test_one_whose_leaving_was_lost_holds_nobody_up(nodes):
+    client = nodes.clients[1]
+    nodes[0].searches.queues.heard(1, queues.STANDS, 7, stored_key(0, b"q"), b"list", 0)
+    client.send("BLPOP", "q", "0")
+    push_unheard(nodes)
+    assert heard(client) == [[b"q", b"1"]]
+
+
+def push_unheard(nodes):
+    """No call reaches node 1, whose clients renew themselves some time later."""
+    nodes.pass_ms(100)
+    nodes.hold(0, 1)
+    nodes.clients[2].send("RPUSH", "q", "1")
+    for _ in range(5):
+        nodes.pass_ms(queues.SILENT_MS)
+    nodes.lose_held()
+    nodes.pass_ms(RENEW_MS)
+
+
+@pytest.mark.parametrize("number", NUMBERS)
+def test_one_node_alone_puts_back_what_is_returned(nodes, number):
+    return_pop(nodes, number, "BLPOP q 0", [b"q", b"1"])
+    assert nodes.clients[0].run("LRANGE", "q", 0, -1) == [b"1"]
+
+
+def test_a_member_that_is_put_back_outlives_a_pop_that_arrives_later(nodes):
+    client = nodes.clients[0]
+    client.run("ZADD", "q", 1, "a", 5, "b")
+    with cut(nodes) as (_, far):
+        far.run("ZPOPMIN", "q", 2)
+        return_pop(nodes, 1, "BZMPOP 0 1 q MIN COUNT 2", [b"q", [[b"a", 1.0], [b"b", 2.0]]])
+    repair(nodes, 2)
+    assert client.run("ZRANGE", "q", 0, -1, "WITHSCORES") == [b"a", b"1", b"b", b"5"]
+
+
+def return_pop(nodes, number, line, taken):
+    """As if node 0 had popped that for a client of node `number`, which is gone."""
+    words = line.encode().split()
+    job = nodes[0].replicator.job_of(nodes.clients[0].connection, row_of(words), words)
+    job.taker = number, 1
+    nodes[0].searches.escrow.keep(job, taken)
+    nodes[number].searches.escrow.settle(job.taker, stored_key(0, b"q"), RETURNED)
+    nodes.run()
 
 
 @pytest.mark.parametrize(("status", "key", "turn"), [

@@ -1,0 +1,103 @@
+"""One run with clients that wait. After the healing none sends anything new, and who waits goes on."""
+
+from resp_kv.replication.escrow import HELD_MS
+from resp_kv.replication.searches import RENEW_MS
+from tests.sim.checkers import Violation
+from tests.sim.waiting.ambush import Ambush
+from tests.sim.waiting.checkers import check_awake, check_delivered, check_once
+from tests.sim.waiting.client import BEGUN, FRESH, Call, Client
+from tests.sim.waiting.holders import Holders
+from tests.sim.waiting.node import ServingNode
+from tests.sim.world import REPAIR_ROUNDS, SETTLE_MS, World
+
+FOUNDED_MS = 250
+CALM_MS = 1500                  # longer than any time-out of a client, shorter than a renewal
+
+
+class WaitingWorld(World):
+    node_class = ServingNode
+
+    def __init__(self, options, keep_trace=False):
+        super().__init__(options, keep_trace)
+        self.calls, self.ambush, self.holders = [], Ambush(self), Holders(self)
+        self.is_calm = options.weather == "calm" and all(kind == "hang up" for kind, *_ in options.ambushes)
+
+    def new_client(self, number):
+        return Client(self, number)
+
+    def clients_lose(self, node):
+        self.holders.died(node)
+        for call in self.calls:
+            if call.node is node:
+                call.answered(b"")
+
+    def run(self):
+        """Raises Violation."""
+        try:
+            self.live()
+            self.heal()
+            self.judge()
+        finally:
+            self.close()
+        return self
+
+    def live(self):
+        for machine in self.machines:
+            machine.start()
+        self.loop.run(FOUNDED_MS)
+        for key in self.keys:
+            if key.mode == "group":
+                self.ask("XGROUP CREATE {key} g 0 MKSTREAM", key)
+        for client in self.clients:
+            client.begin()
+        self.loop.run(self.options.heal_ms)
+
+    def heal(self):
+        self.faults.heal()
+        if self.is_calm:
+            self.pass_ms(CALM_MS)
+        else:
+            self.pass_ms(SETTLE_MS)
+            self.agreement.reach()
+            self.let_pops_end()
+            self.pass_ms(2 * RENEW_MS + CALM_MS)
+
+    def pass_ms(self, ms):
+        self.loop.run(self.loop.now_ms + ms)
+
+    def let_pops_end(self):
+        end_ms = self.loop.now_ms + 3 * HELD_MS
+        while any(node.pops for node in self.agreement.nodes):
+            if self.loop.now_ms > end_ms:
+                raise Violation("a pop is held for ever", self.keys[0], [], self.loop.now_us)
+            self.pass_ms(100)
+
+    def judge(self):
+        sleepers = [call for call in self.calls if call.reply is None]
+        for call in sleepers:
+            call.hang_up()
+        self.pass_ms(100)
+        self.let_pops_end()
+        fresh = {key: self.read(FRESH, key) for key in self.keys}
+        if self.is_calm:
+            check_once(self.calls)
+        for key in self.keys:
+            if key.mode in BEGUN:
+                self.read(BEGUN, key)
+        check_delivered(self.calls, self.holders.excused())
+        check_awake(sleepers, fresh)
+
+    def read(self, lines, key):
+        call = self.ask(lines[key.mode], key)
+        if not call.succeeded:
+            raise Violation("a healed cluster does not answer", key, [call], self.loop.now_us)
+        return call
+
+    def ask(self, line, key):
+        """The first call that succeeds, or the last of several."""
+        for _ in range(REPAIR_ROUNDS):
+            call = Call(self, line.format(key=key.name), [key])
+            self.loop.run(self.loop.now_ms + SETTLE_MS, lambda call=call: call.reply is not None)
+            if call.succeeded:
+                break
+        return call

@@ -502,7 +502,21 @@ cdef class Execution:
         if self.reads_anew:
             self.reads_anew, self.has_read_anew = False, True
             self.forget_read()
+        if not self.is_serial:
+            self.catch_up()
         self.step()
+
+    def catch_up(self):
+        """A plain SET takes no lock. What this node has stored of one while others were read is seen, too:
+        else the command would replace it under a newer dot."""
+        cdef State read, own
+        for key in self.keys:
+            read = self.view.states.get(key)
+            own = None if read is None else self.coordinator.replica.known(key)
+            if own is not None and own.head is None and own.seen.horizon.hlc > (
+                    read.seen.horizon.hlc if read.head is None else read.head.hlc):
+                self.coordinator.clock.follow(own.seen.hlc_max)
+                self.view.states[key] = merge(read, own)
 
     # -- writing, and the end -----------------------------------------------------------------
 

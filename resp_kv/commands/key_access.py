@@ -38,16 +38,17 @@ class KeySpec(NamedTuple):
 # Options that have words behind them: what stands there is no further option, whatever it looks like.
 WORDS_BEHIND = {**dict.fromkeys((b"BLOCK", b"BY", b"COUNT", b"GET", b"STORE", b"STOREDIST"), 1),
                 b"GROUP": 2, b"LIMIT": 2}
+LOGINS = {b"AUTH": 1, b"AUTH2": 2}       # the same of MIGRATE
 
 
-def places_of(option, args, start):
+def places_of(option, args, start, words_behind=WORDS_BEHIND):
     """Where an option stands among those of a command."""
     at = start
     while at < len(args):
         word = args[at].upper()
         if word == option:
             yield at
-        at += 1 + WORDS_BEHIND.get(word, 0)
+        at += 1 + words_behind.get(word, 0)
 
 
 class CountedKeys(NamedTuple):
@@ -118,6 +119,27 @@ class KeysOfSort(NamedTuple):
         return {"begin_search": {"type": "unknown", "spec": {}}, "find_keys": {"type": "unknown", "spec": {}}}
 
 
+class KeysOfMigrate(NamedTuple):
+    """Those that are `listed` behind KEYS, or the single one, which is no key where there is such a list."""
+
+    flags: tuple
+    listed: bool
+
+    def keys_of(self, args):
+        at = next(places_of(b"KEYS", args, 6, LOGINS), None)
+        if at is None:
+            return [] if self.listed else [args[3]]
+        return args[at + 1:] if self.listed and not args[3] else []
+
+    def as_reply(self):
+        if not self.listed:
+            return KeySpec(self.flags, 3, 3, 1).as_reply()
+        return {
+            "begin_search": {"type": "keyword", "spec": {"keyword": "KEYS", "startfrom": -2}},
+            "find_keys": {"type": "range", "spec": {"lastkey": -1, "keystep": 1, "limit": 0}},
+        }
+
+
 READ = ("RO", "access")
 LOOK = ("RO",)
 SOURCE, TARGET = ("RW", "access", "delete"), ("OW", "update")
@@ -131,6 +153,7 @@ STORED_COUNTED = (KeySpec(TARGET, 1, 1, 1), CountedKeys(READ, 2))
 SEVERAL = {
     "bitop": (KeySpec(TARGET, 2, 2, 1), KeySpec(READ, 3, -1, 1)),
     "copy": (KeySpec(READ, 1, 1, 1), KeySpec(TARGET, 2, 2, 1)),
+    "migrate": (KeysOfMigrate(SOURCE, False), KeysOfMigrate((*SOURCE, "incomplete"), True)),
     "rename": (KeySpec(SOURCE, 1, 1, 1), KeySpec(TARGET, 2, 2, 1)),
     "renamenx": (KeySpec(SOURCE, 1, 1, 1), KeySpec(("OW", "insert"), 2, 2, 1)),
     "sinterstore": (KeySpec(("RW", "update"), 1, 1, 1), KeySpec(READ, 2, -1, 1)),
@@ -159,7 +182,7 @@ ONE = {
         "object|idletime", "object|refcount", "kv.where", "hexists", "hlen", "hstrlen", "llen", "scard",
         "sismember", "zcard", "xlen"), LOOK),
     **dict.fromkeys(("del", "unlink", "kv.del"), ("RM", "delete")),
-    **dict.fromkeys(("mset", "psetex", "setex", "restore", "kv.set"), TARGET),
+    **dict.fromkeys(("mset", "psetex", "setex", "restore", "restore-asking", "kv.set"), TARGET),
     **dict.fromkeys(("msetnx", "setnx"), ("OW", "insert")),
     **dict.fromkeys((
         "expire", "expireat", "pexpire", "pexpireat", "persist", "setrange", "hset", "hmset", "lset",
@@ -174,7 +197,7 @@ ONE = {
         ("RW", "delete")),
     **dict.fromkeys(("blpop", "brpop", "bzpopmin", "bzpopmax"), SOURCE),
     **dict.fromkeys(("getdel", "lpop", "rpop", "spop", "zpopmin", "zpopmax"), SOURCE),
-    "pfcount": ("RW", "access"),
+    **dict.fromkeys(("pfcount", "pfdebug"), ("RW", "access")),
     "move": ("RW", "access", "update"),
 }
 
@@ -192,7 +215,7 @@ def specs_of(row):
 def flags_in(spec, words):
     """The flags of a specification in one whole command: SET and BITFIELD depend on the options."""
     if spec.flags is not VARIABLE:
-        return spec.flags
+        return SOURCE if "incomplete" in spec.flags else spec.flags
     options = {word.upper() for word in words[2:]}
     if words[0].upper() == b"SET":
         return ("RW", "access", "update") if b"GET" in map(bytes.upper, words[3:]) else TARGET

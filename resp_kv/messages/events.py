@@ -28,7 +28,8 @@ NAMES = {
     "xgroup|create": ("t", "xgroup-create"), "xgroup|destroy": ("t", "xgroup-destroy"),
     "xgroup|setid": ("t", "xgroup-setid"), "xgroup|createconsumer": ("t", "xgroup-createconsumer"),
     "xgroup|delconsumer": ("t", "xgroup-delconsumer"),
-    **dict.fromkeys(("xack", "xclaim", "xautoclaim", "xreadgroup"), None),
+    **dict.fromkeys(("xack", "xclaim", "xautoclaim", "xreadgroup", "migrate"), None),
+    "restore-asking": ("g", "restore"),
 }
 # What happens to the first and the second key of commands that do different things to them.
 PAIRS = {

@@ -104,6 +104,15 @@ class Host:
         """Start an fsync of the log as it is now; a Token."""
         return Token(done=True)
 
+    def ask_server(self, address, greeting, commands, timeout_ms):
+        """Start sending commands to (host, port), behind those of `greeting`; a Token with the line that
+        answers each. If the greeting is refused none is sent, and that error answers all."""
+        return Token(done=True, error="IOERR this node has no network")
+
+    def count_targets(self):
+        """Connections that `ask_server` keeps open."""
+        return 0
+
     def walk(self, store, walk):
         """Start showing a Walk (cluster/storage/store.pyx) its records; a Token."""
         work = store.walk(walk)

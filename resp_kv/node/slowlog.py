@@ -8,7 +8,7 @@ come in at all: SLOWLOG GET is for many eyes.
 from collections import deque
 from typing import NamedTuple
 
-from resp_kv.node.redaction import redacted
+from resp_kv.config.redaction import redacted
 
 ARGUMENTS_MAX = 32
 ARGUMENT_BYTES_MAX = 128

@@ -10,6 +10,7 @@ never in none. COPY to such a database is the second step alone.
 
 from cluster.atomic.execution import Execution
 from cluster.atomic.view import KeyspaceView
+from resp_kv.commands.table import row_of
 
 TRIES_MAX = 10
 CHANGED = frozenset((b"*-1\r\n", b"_\r\n"))
@@ -25,15 +26,11 @@ class Crossing:
         self.dot = None
 
     def look(self):
-        replicator, job = self.replicator, self.job
         self.tries += 1
-        Execution(replicator.coordinator, replicator.locks, (), self.dot_in, job.levels, self.copy,
-                  pair_bytes_max=0, siblings_max=replicator.siblings_max).start()
+        read_dot(self.replicator, self.job, self.key, self.copy)
 
-    def dot_in(self, view):
-        self.dot = KeyspaceView(view, self.replicator.node.keyspaces[self.job.db]).dot(self.key)
-
-    def copy(self, _, error):
+    def copy(self, dot, error):
+        self.dot = dot
         if error is not None:
             self.then(None, error)
             return
@@ -49,9 +46,7 @@ class Crossing:
         if reply != b":1\r\n":              # there is no such key, or there is one in the other database
             self.then(reply if self.tries == 1 else b":1\r\n", None)
             return
-        job = self.job.like([b"DEL", self.key])
-        job.queued, job.watched = [(job.row, job.args)], {(job.db, self.key): self.dot}
-        self.run(job, self.deleted)
+        self.run(deletion(self.job, self.key, self.dot), self.deleted)
 
     def deleted(self, reply, error):
         if error is not None:
@@ -65,3 +60,27 @@ class Crossing:
 
     def run(self, job, then):
         self.replicator.run(job, then)
+
+
+def read_dot(replicator, job, key, then):
+    """What WATCH would note of a key in the database of a job: `then(dot, error)`."""
+    def dot_in(view):
+        return KeyspaceView(view, replicator.node.keyspaces[job.db]).dot(key)
+
+    Execution(replicator.coordinator, replicator.locks, (), dot_in, job.levels, then,
+              pair_bytes_max=0, siblings_max=replicator.siblings_max).start()
+
+
+def transaction(job, *commands):
+    """A Job of the same client."""
+    made = job.like(commands[0])
+    made.queued = [(row_of(words), words) for words in commands]
+    return made
+
+
+def deletion(job, key, dot):
+    """The Job that deletes a key if it still has this dot; else its reply is one of CHANGED. It looks at the
+    record first, so that it deletes just that version: a blind DEL is stamped again past a newer one."""
+    made = transaction(job, [b"OBJECT", b"IDLETIME", key], [b"DEL", key])
+    made.watched = {(job.db, key): dot}
+    return made

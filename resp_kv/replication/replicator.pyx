@@ -11,6 +11,7 @@
     MGET MSET DEL UNLINK EXISTS TOUCH over several slots      taken apart, gathered in order
     other commands over several slots, and transactions       CROSSSLOT: only one slot is atomic
     any at level SERIAL         at the preferred coordinator, plain GET and SET as well
+    MIGRATE                     here, and each key at its coordinator (emigration.py)
     FLUSHDB FLUSHALL            every node
 
 In a whole database all keys are together (places.pyx), so there
@@ -39,6 +40,7 @@ from resp_kv.replication.batches import BATCH_COMMANDS_MAX
 from resp_kv.replication.batches cimport gather, may_join, touches_others
 from resp_kv.replication.blocking import pops
 from resp_kv.replication.crossing import Crossing
+from resp_kv.replication.emigration import Emigration
 from resp_kv.replication.errands import ReplySink
 from resp_kv.replication.errands cimport Commission, Errand
 from resp_kv.replication.gathered import SUMMED, Gathered, joined
@@ -117,6 +119,8 @@ class Replicator:
         if row.blocks and (reply := self.searches.start(client, row, args, stored)) is not None:
             return reply
         job = self.job_of(client, row, args)
+        if row.name == "migrate":
+            return self.start_migration(client, job, stored)
         if row.name in WALKS:
             return self.start_walk(client, job, stored)
         if row.demand is not None:
@@ -271,6 +275,16 @@ class Replicator:
             None if error is not None else joined(name, parts, replies, job.resp == 3), error))
         for number, (part, _) in enumerate(parts):
             self.run(part, gathered.slot(number))
+        return STARTED
+
+    def start_migration(self, client, job, stored):
+        emigration = Emigration(self, job)
+        if are_together(stored):
+            self.check_map(client, job.row, stored)
+        ticket = client.line.draw_alone(silent(client))
+        if ticket is None:
+            return WAIT
+        emigration.go_on(ticket.resolve)
         return STARTED
 
     def start_survey(self, client, row, args):

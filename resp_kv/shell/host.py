@@ -15,6 +15,7 @@ from engine.errors import EngineError
 from resp_kv.node.host import Host, Token
 from resp_kv.shell import user_file
 from resp_kv.shell.sockets.busy import serve_while_busy
+from resp_kv.shell.sockets.targets import Targets
 
 log = logging.getLogger("resp_kv.server")
 
@@ -32,7 +33,7 @@ class ServerHost(Host):
     """`server` is the running Server (server.py)."""
 
     def __init__(self, server):
-        self.server = server
+        self.server, self.targets = server, Targets()
         self.saved_ms = time.monotonic_ns() // 1_000_000
         self.saved, self.copying = None, False         # the Token of the last save or flush
 
@@ -59,6 +60,12 @@ class ServerHost(Host):
 
     def serve_while_busy(self):
         serve_while_busy(self.server.driver, self.server.node)
+
+    def ask_server(self, address, greeting, commands, timeout_ms):
+        return self.begin(self.targets.ask(address, greeting, commands, timeout_ms, self.server.tls.client))
+
+    def count_targets(self):
+        return len(self.targets.idle)
 
     # -- clients ------------------------------------------------------------------------------
 

@@ -102,10 +102,8 @@ def _check_access(token, number):
         raise CommandError("ERR Invalid FREQ value, must be >= 0 and <= 255")
 
 
-@payload_command(
-    "restore", arity=-4, flags="write denyoom",
-    acl_categories=("@keyspace", "@write", "@slow", "@dangerous"),
-    summary="Stores a value from the bytes that DUMP gave, here or on a Redis server.",
+restore_command = partial(
+    payload_command, arity=-4, acl_categories=("@keyspace", "@write", "@slow", "@dangerous"),
     history=(("3.0.0", "REPLACE"), ("5.0.0", "ABSTTL"), ("5.0.0", "IDLETIME and FREQ")),
     args=[
         KEY, arg("ttl", "integer"), arg("serialized-value", "string"),
@@ -115,6 +113,12 @@ def _check_access(token, number):
         arg("frequency", "integer", "FREQ", flags=["optional"], since="5.0.0"),
     ],
 )
+
+
+@restore_command("restore-asking", flags="write denyoom asking", since="3.0.0", doc_flags=("syscmd",),
+                 summary="RESTORE, as a node of a Redis Cluster sends it for MIGRATE.")
+@restore_command("restore", flags="write denyoom",
+                 summary="Stores a value from the bytes that DUMP gave, here or on a Redis server.")
 def restore(client, args):
     key = args[1]
     options = RestoreOptions(args[4:])

@@ -180,7 +180,8 @@ def stats(node):
         *at_rest("total_eviction_exceeded_time current_eviction_exceeded_time"),
         ("keyspace_hits", counts.keyspace_hits), ("keyspace_misses", counts.keyspace_misses),
         *messages(node),
-        *at_rest("latest_fork_usec total_forks migrate_cached_sockets slave_expires_tracked_keys "
+        *at_rest("latest_fork_usec total_forks"), ("migrate_cached_sockets", node.host.count_targets()),
+        *at_rest("slave_expires_tracked_keys "
                  "active_defrag_hits active_defrag_misses active_defrag_key_hits "
                  "active_defrag_key_misses total_active_defrag_time current_active_defrag_time"),
         *tracking(node),

@@ -10,6 +10,7 @@ from resp_kv.resp.values import OK
 
 sketch_command = family("hyperloglog", "@hyperloglog", since="2.8.9")
 
+INTERNAL = ("@hyperloglog", "@admin", "@slow", "@dangerous")
 ENCODING_AT = 4
 SPARSE_BYTES_MAX = 3000        # Redis's default for hll-sparse-max-bytes
 NO_SKETCH = "WRONGTYPE Key is not a valid HyperLogLog string value."
@@ -82,3 +83,13 @@ def pfmerge(client, args):
     whole = merged(client, args[1:])
     store(client, args[1], whole, client.keyspace.get(args[1]))
     return OK
+
+
+@sketch_command("pfdebug", arity=3, flags="write denyoom admin", keys=(2, 2, 1), doc_flags=("syscmd",),
+                acl_categories=("@write", *INTERNAL), args=[arg("subcommand", "string"), KEY],
+                summary="Refused: it is for Redis's own tests.")
+@sketch_command("pfselftest", arity=1, flags="admin", keys=(0, 0, 0), doc_flags=("syscmd",),
+                acl_categories=INTERNAL, summary="Refused: it is for Redis's own tests.")
+def internal(client, args):
+    raise CommandError(f"ERR {args[0].decode().upper()} is not supported by resp-kv: it is for Redis's own "
+                       "tests; GET gives the registers in Redis's format")

@@ -2,7 +2,7 @@
 
     honest         whatever is delivered or left was pushed
     at least once  an acknowledged element was in a reply that has left its node, or is still there: to be
-                   had, in the second list of BLMOVE, or pending in its group. holders.py has the one exception
+                   had, in the second list of BLMOVE, or pending in its group. One exception: holders.py
     exactly once   while no node fails nothing is delivered twice, or delivered and still to be had, and no
                    command ends in an error; though clients hang up, or their time is over, in any instant
     awake          in the end nobody waits beside a key that has something, nor for longer than it asked to.

@@ -2,7 +2,7 @@
 
 import pytest
 
-from resp_kv.node.redaction import redacted
+from resp_kv.config.redaction import redacted
 
 
 @pytest.mark.parametrize(("command", "shown"), [

@@ -1,0 +1,142 @@
+"""MIGRATE from a node that is alone and from a cluster, while others write. Sockets: tests/e2e."""
+
+import pytest
+
+from resp_kv.commands.keys.migration import CHANGES_ALWAYS, NOT_INSIDE, TRIES_MAX
+from resp_kv.node.host import Token
+from tests.resp_kv.replicated import Replicated, nodes, parsed
+from tests.resp_kv.rig import Rig
+
+__all__ = ["nodes"]
+MIGRATE = "MIGRATE", "host", 1
+MANY = " ".join(map(str, range(600)))
+
+
+class Target(Rig):
+    """`meanwhile` is called when it has stored something, and has not said so yet."""
+
+    def meanwhile(self):
+        pass
+
+    def ask_server(self, address, greeting, commands, timeout_ms):
+        lines = [self.send(*words).rstrip() for words in [*greeting, *commands]]
+        self.meanwhile()
+        return Token(done=True, value=lines[len(greeting):])
+
+
+@pytest.fixture
+def target(tmp_path):
+    made = Target(tmp_path / "target")
+    yield made
+    made.close()
+
+
+def on_cluster(client, target, *words):
+    client.node.rig.node.host.ask_server = target.ask_server
+    reply = client.send(*words)
+    for _ in range(1000):
+        if reply:
+            return parsed(reply)[0]
+        client.nodes.pass_ms(1)
+        reply = client.output()
+    raise AssertionError("it never ends")
+
+
+@pytest.fixture(params=["alone", "cluster"])
+def run(request, tmp_path, target):
+    """Each command has a client of its own."""
+    if request.param == "alone":
+        source = Rig(tmp_path / "source")
+        source.node.host.ask_server = target.ask_server
+        yield lambda *words: source.new_client().run(*words)
+    else:
+        source = Replicated(tmp_path)
+        yield lambda *words: on_cluster(source.new_client(1), target, *words)
+    source.close()
+
+
+def test_keys_of_every_type_move_and_one_that_is_refused_stays(run, target):
+    for line in ("SET a 1 EX 100", "RPUSH b 1", f"HSET c {MANY}", "SADD d 1", "ZADD e 1 m", "XADD f 1 n 1"):
+        run(*line.split())
+    assert run(*MIGRATE, "b", 3, 0, "COPY") == b"OK"
+    assert "with error: BUSYKEY" in str(run(*MIGRATE, "", 3, 0, "KEYS", *range(70), *"abcdef"))
+    assert run("EXISTS", *"acdef") == 0 and run(*MIGRATE, "b", 3, 0, "REPLACE") == b"OK"
+    assert run(*MIGRATE, "b", 3, 0) == run(*MIGRATE, "", 3, 0, "KEYS") == b"NOKEY"
+    assert [target.run("TTL", key) for key in "abcdef"] == [100, *[-1] * 5] and target.run("HLEN", "c") == 300
+
+
+def test_a_write_that_comes_meanwhile_moves_too(run, target):
+    for before, write, read, shown in [
+            ("SET a 1", "INCR a", "GET a", b"2"), ("SET b 1", "EXPIRE b 50", "TTL b", 50),
+            (f"SADD c {MANY}", "SADD c x", "SCARD c", 601), (f"SADD d {MANY}", "EXPIRE d 50", "TTL d", 50),
+            ("RPUSH e 1", "LPOP e", "EXISTS e", 0)]:
+        key, writes = before.split()[1], [write.split()]
+        run(*before.split())
+        target.meanwhile = lambda writes=writes: writes and run(*writes.pop())
+        assert run(*MIGRATE, key, 0, 0) == b"OK"
+        assert (target.run(*read.split()), run("EXISTS", key)) == (shown, 0)
+
+
+def test_a_key_that_never_rests_stays(run, target):
+    run("SET", "a", 0)
+    target.meanwhile = lambda: run("INCR", "a")
+    assert str(run(*MIGRATE, "a", 0, 0)) == CHANGES_ALWAYS
+    assert int(run("GET", "a")) == TRIES_MAX
+
+
+@pytest.mark.parametrize("writer", range(3))
+def test_a_plain_set_between_any_two_frames(nodes, target, writer):
+    """It takes no lock. At ALL no coordinator reads alone."""
+    nodes.clients[1].run("KV.CONSISTENCY", "READ", "ALL")
+    deliver, client = nodes.deliver, nodes.new_client(writer)
+
+    def interrupted(*frame):
+        if len(nodes.delivered) == moment:
+            client.send("SET", moment, "new", go=False)
+        deliver(*frame)
+
+    for moment in range(1, 100):
+        nodes.clients[0].run("SET", moment, "old")
+        nodes.delivered.clear()
+        nodes.deliver = interrupted
+        assert on_cluster(nodes.clients[1], target, *MIGRATE, moment, 0, 0) == b"OK"
+        nodes.deliver = deliver
+        if client.output() != b"+OK\r\n":
+            break
+        assert b"new" in (client.run("GET", moment), target.run("GET", moment)), moment
+    assert moment > 8
+
+
+def test_keys_that_are_on_the_disk_by_then(rig, target):
+    rig.node.host.ask_server, target.meanwhile = target.ask_server, rig.flush_to_tables
+    for key in range(70):
+        rig.run("SADD", key, *range(key * 3 + 1))
+    assert rig.run(*MIGRATE, "", 0, 0, "KEYS", *range(70)) == b"OK"
+    assert (rig.run("DBSIZE"), target.run("DBSIZE")) == (0, 70)
+
+
+def test_not_where_others_would_wait(run):
+    assert NOT_INSIDE in str(run("EVAL", "return redis.call('MIGRATE', 'host', 1, KEYS[1], 0, 0)", 1, "a"))
+
+
+def test_passwords_are_not_shown(rig):
+    monitor = rig.new_client()
+    monitor.run("MONITOR")
+    rig.run("CONFIG", "SET", "slowlog-log-slower-than", 0)
+    rig.run(*MIGRATE, "a", 0, 0, "AUTH", "secret", "AUTH2", "me", "secret")
+    for shown in monitor.raw(b""), rig.send("SLOWLOG", "GET"):
+        assert b"secret" not in shown and shown.count(b"(redacted)") == 3
+
+
+def test_a_password_does_not_hide_a_key_from_the_rules(rig):
+    rig.run("ACL", "SETUSER", "default", "resetkeys", "~COPY")
+    assert str(rig.run(*MIGRATE, "a", 0, 0, "AUTH", "KEYS", "COPY")).startswith("NOPERM")
+    assert str(rig.run(*MIGRATE, "", 0, 0, "KEYS", "a", "KEYS", "COPY")).startswith("NOPERM")
+    assert rig.run(*MIGRATE, "", 0, 0, "KEYS", "COPY") == b"NOKEY"
+
+
+def test_what_only_servers_send(rig):
+    rig.run("SET", "a", 1)
+    assert rig.run("RESTORE-ASKING", "b", 0, rig.run("DUMP", "a")) == b"OK" and rig.run("GET", "b") == b"1"
+    for line in ("SYNC", "PSYNC ? -1", "REPLCONF capa eof", "PFDEBUG GETREG a", "PFSELFTEST"):
+        assert str(rig.run(*line.split())).startswith(f"ERR {line.split()[0]} is not supported")

@@ -41,7 +41,7 @@ from cluster.atomic.view import state_of_nothing
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.wire cimport SOLE
 from cluster.errors import NeedsDisk, StoreError
-from cluster.placement.keys cimport unit_of
+from cluster.placement.keys cimport is_leaf, unit_of
 from cluster.quorum.levels import QUORUM, is_majority
 from cluster.requests.request cimport Sink
 from cluster.versions.causal import Copy, settled
@@ -510,9 +510,9 @@ cdef class Execution:
         """A plain SET takes no lock. What this node has stored of one while others were read is seen, too:
         else the command would replace it under a newer dot."""
         cdef State read, own
-        for key in self.keys:
-            read = self.view.states.get(key)
-            own = None if read is None else self.coordinator.replica.known(key)
+        for key, read in self.view.states.items():
+            is_named = key in self.keys and not is_leaf(key[3])
+            own = self.coordinator.replica.known(key) if is_named else None
             if own is not None and own.head is None and own.seen.horizon.hlc > (
                     read.seen.horizon.hlc if read.head is None else read.head.hlc):
                 self.coordinator.clock.follow(own.seen.hlc_max)

@@ -181,3 +181,12 @@ def test_a_stream_keeps_the_entries_of_the_other_side(nodes, lines, length):
     purge(nodes)
     known(nodes, 0).take(KEY)
     assert near.run("XLEN", "s") == length
+
+
+@pytest.mark.parametrize("count", [1, 300])
+def test_items_expire_that_were_stamped_by_a_clock_that_is_ahead(nodes, count):
+    client = nodes.clients[0]
+    nodes[0].clock.observe(nodes[0].clock.now_ms + 400 << 16)
+    assert client.run("SADD", "s", *range(count)) == count and client.run("PEXPIRE", "s", 100) == 1
+    nodes.pass_ms(500)
+    assert client.run("SCARD", "s") == 0

@@ -1,4 +1,4 @@
-"""What is demanded of lists, sets, sorted sets and streams. `promised` is as for strings (../checkers.py).
+"""What is demanded of the elements of collections. `promised` is as for strings (../checkers.py).
 
     honest         whatever is read or popped was added
     at least once  an acknowledged element is there until a command has removed just this one. A plain pop

@@ -1,9 +1,10 @@
-"""Lists, sets, sorted sets and streams, changed by the server's own handlers. No element is added twice.
+"""Collections of every type, changed by the server's own handlers. No element is added twice.
 
     mode       ADD      POP        TAKE (of an element that the client has met)
     queue      RPUSH    LPOP       LREM
     jobs       RPUSH    LMOVE      LREM from the second list, of a job that this client was given
     set        SADD     -          SREM
+    hash       HSET     -          HDEL
     ranking    ZADD     ZPOPMIN    ZREM
     stream     XADD *   -          XDEL
     group      XADD *   XREADGROUP XACK of an entry that this client was given
@@ -22,7 +23,7 @@ from resp_kv import commands
 from resp_kv.resp.values import NULL_ARRAY
 from tests.sim.clock import EPOCH_MS
 
-MODES = ("queue", "jobs", "set", "ranking", "stream", "group")
+MODES = ("queue", "jobs", "set", "hash", "ranking", "stream", "group")
 POPPED = ("queue", "jobs", "ranking", "group")
 CONFIRMED = ("jobs", "group")          # a popped element stays until its client has finished it
 ENDINGS = ("DROP", "LIMIT", "KEEP")
@@ -83,6 +84,8 @@ class Caller:
     def read(self, mode):
         if mode == "set":
             return sorted(self.call(b"smembers").items)
+        if mode == "hash":
+            return sorted(self.call(b"hvals"))
         if mode == "stream":
             return list(self.ids())
         if mode == "group":
@@ -94,8 +97,8 @@ class Caller:
         for element in elements:
             if mode in ("stream", "group"):
                 self.call(b"xadd", b"*", b"element", element)
-            elif mode == "ranking":
-                self.call(b"zadd", element, element)
+            elif mode in ("ranking", "hash"):
+                self.call(b"hset" if mode == "hash" else b"zadd", element, element)
             else:
                 self.call(b"sadd" if mode == "set" else b"rpush", element)
 
@@ -113,7 +116,7 @@ class Caller:
             return self.call(b"xdel", self.ids().get(element, b"0-1"))
         if mode in ("queue", "jobs"):
             return self.call(b"lrem", b"0", element, key=self.begun if mode == "jobs" else self.key)
-        return self.call(b"srem" if mode == "set" else b"zrem", element)
+        return self.call({"set": b"srem", "hash": b"hdel", "ranking": b"zrem"}[mode], element)
 
     def ids(self):
         return {element: id for id, (_, element) in self.call(b"xrange", b"-", b"+")}

@@ -13,8 +13,9 @@ TURNS = ("queue", "jobs", "set", "ranking", "stream", "queue", "jobs", "group", 
 def elements(seed):
     random = stream(seed, "elements")
     mode = TURNS[seed % len(TURNS)]
-    if seed % 4 == 1 and mode != "group":
-        return draw_options(seed, scenario="elements", modes=("queue", "set", "ranking"), annotating=0.0,
+    if (seed % 4 == 1 and mode != "group") or seed % 8 == 4:
+        modes = {4: ("hash",), 12: ("stream",)}.get(seed % 16, ("queue", "set", "ranking"))
+        return draw_options(seed, scenario="elements", modes=modes, annotating=0.0,
                             key_count=1, elements_max=9, leaf_level=random.choice((1, 1, 2)))
     return draw_options(seed, scenario="elements", modes=(mode,), annotating=0.0,
                         key_count=random.choice((1, 1, 2)), elements_max=random.choice((1, 1, 3, 6)))

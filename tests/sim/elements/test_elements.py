@@ -1,4 +1,4 @@
-"""Lists, sets, sorted sets and streams under faults: a history passes, and fails with a rule broken."""
+"""Collections of every type under faults: a history passes, and fails with a rule broken."""
 
 import pytest
 
@@ -7,7 +7,7 @@ from tests.sim.elements.scenario import elements
 from tests.sim.run import failure_of
 
 
-@pytest.mark.parametrize("seed", [30, 55, 109, 165, 1853, 3214])  # 55: commands waited without end
+@pytest.mark.parametrize("seed", [12, 30, 55, 109, 165, 532, 1853, 3214])  # 55: commands waited without end
 def test_no_element_is_lost(seed):
     assert failure_of(elements(seed)) is None
 

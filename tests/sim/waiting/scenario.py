@@ -19,8 +19,8 @@ def waiting(seed, **changes):
         "resent": random.choice((0.5, 1, 1)), "repair_interval_ms": 20_000, "idle_tick_ms": (50, 100),
         **changes})
     options.schedule = [fault for fault in options.schedule if fault.at_ms > QUIET_MS]
-    if options.weather == "calm":
-        options.slow_syncs = 0             # commands of one key would queue up until they time out
+    if options.weather == "calm":          # slow disks, or frames out of order, may make a command fail
+        options.slow_syncs, options.ordered = 0, True
     if "ambushes" not in changes:
         choice = (HANG_UP,) if options.weather == "calm" else AMBUSHES
         options.ambushes = tuple((*random.choice(choice), random.choice((0, 0.5, 2)) * options.delay_ms)

@@ -30,7 +30,7 @@ from cluster.storage.limits cimport check_pair
 from cluster.versions.causal import LateContext, observe, observe_annotations, observe_state
 from cluster.versions.head import EVERYBODY
 from cluster.versions.head cimport exists, items_in, live_items, packed_bytes
-from cluster.versions.joining import over_text
+from cluster.versions.joining import dead_at, over_text, under
 from cluster.versions.joining cimport change, delete, expire
 from cluster.versions.sibling cimport Sibling
 from cluster.versions.state import overruled, parse_context
@@ -385,8 +385,8 @@ cdef class KeyspaceView:
             view.leaves.expire(stored, record.head, deadline_ms)
         else:
             state = view.state(stored)
-            view.write_head(stored, state, expire(
-                state.head, deadline_ms, view.stamp_above(state), view.actor))
+            head = under(state.head, dead_at(state.head, view.clock.now_ms))       # the expired stay dead
+            view.write_head(stored, state, expire(head, deadline_ms, view.stamp_above(state), view.actor))
 
     def put_copy(self, key, record):
         if record.head is None:

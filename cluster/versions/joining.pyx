@@ -248,15 +248,20 @@ cpdef Head delete(Head head, uint64_t now_ms, uint64_t hlc, uint64_t actor):
 
 cpdef Head expire(Head head, uint64_t deadline_ms, uint64_t hlc, uint64_t actor):
     """Another deadline, 0 for none, of the collection whose birth was seen. A deadline ends what was
-    stamped before it, so it is put behind adds whose timestamps come from a clock that is ahead."""
+    stamped before it, so it is put behind adds whose timestamps come from a clock that is ahead.
+    Where adds outlive a delete or a deadline the birth counts no more, and one of them stands for it."""
     cdef Head timed = copy_of(head)
-    cdef uint64_t added_hlc
+    cdef uint64_t node, added_hlc
     if deadline_ms:
         for added_hlc in head.adds.values():
             deadline_ms = max(deadline_ms, (added_hlc >> 16) + 1)
     timed.hlc, timed.actor, timed.deadline_ms = hlc, actor | 1, deadline_ms
     timed.ttl_hlc, timed.ttl_actor = hlc, actor
     timed.ttl_birth_hlc, timed.ttl_birth_actor = head.birth_hlc, head.birth_actor
+    if deadline_ms and not is_timed(timed, head.cover):
+        for node, added_hlc in head.adds.items():
+            if not is_covered(head.cover, added_hlc, node << 32):
+                timed.ttl_birth_hlc, timed.ttl_birth_actor = added_hlc, node << 32 | 1
     return timed
 
 

@@ -190,3 +190,17 @@ def test_items_expire_that_were_stamped_by_a_clock_that_is_ahead(nodes, count):
     assert client.run("SADD", "s", *range(count)) == count and client.run("PEXPIRE", "s", 100) == 1
     nodes.pass_ms(500)
     assert client.run("SCARD", "s") == 0
+
+
+@pytest.mark.parametrize("count", [1, 40])
+@pytest.mark.parametrize("add, size", [("SADD", "SCARD"), ("RPUSH", "LLEN")])
+@pytest.mark.parametrize("line", ["DEL s", "PEXPIRE s 50"])
+def test_what_has_outlived_the_end_of_its_key_can_expire(nodes, line, add, size, count):
+    nodes.clients[0].run(add, "s", *range(count))
+    with cut(nodes) as (near, far):
+        near.pipeline(line)
+        nodes.pass_ms(100)
+        far.run(add, "s", "new")
+    assert near.pipeline(f"{size} s", "PEXPIRE s 100", "PTTL s", f"{size} s") == [1, 1, 100, 1]
+    nodes.pass_ms(200)
+    assert near.run("EXISTS", "s") == 0

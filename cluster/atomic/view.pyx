@@ -452,7 +452,12 @@ cdef class KeyspaceView:
     def rank(self, key):
         if self.view.coordinator is None:
             return 0
-        return max(0, self.view.coordinator.roster.plan_of(self.stored(key)).mine)
+        stored = self.stored(key)
+        plan, head = self.view.coordinator.roster.plan_of(stored), self.view.state(stored).head
+        is_own = head is None or head.birth_actor >> 32 == self.view.actor >> 32
+        if plan.since <= 1 or (plan.mine == 0 and is_own):
+            return max(0, plan.mine)
+        return max(0, plan.mine) + 10 * (1 + plan.since % 9)
 
     cpdef check_items(self, key, changes):
         for subkey, value in changes:

@@ -97,7 +97,10 @@ class Database(Protocol):
         """(a new timestamp, who gives it): for positions in lists."""
 
     def rank(self, key):
-        """This node's place among the replicas of a key, from 0; None on a single node. For streams."""
+        """This node's place among the replicas of a key, from 0; None on a single node. For ids of streams.
+
+        A node that goes by an older plan may have the same place. So once a partition has moved, the tens
+        tell the plan, unless this is its first replica and has created the key."""
 
     # -- with versions ------------------------------------------------------------------------
 

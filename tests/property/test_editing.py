@@ -5,7 +5,7 @@ from struct import pack
 
 import pytest
 
-from cluster.versions.editing import edit, added_at
+from cluster.versions.editing import added_at, edit
 from cluster.versions.head import EVERYBODY, decode_head, head_record, shown
 from cluster.versions.joining import change, delete, join, under, without_ripe
 from cluster.versions.successor import is_successor

@@ -1,5 +1,6 @@
 """A page of names does little work, whatever lies between the keys that it wants."""
 
+from itertools import chain
 from random import Random
 
 import pytest
@@ -49,4 +50,4 @@ def test_no_wanted_key_is_jumped_over(engine):
             keys.add(key := key[:random.choice((1, 2, 3, 4, 4))])
             engine.put(key, b"v" * 100)
     for byte in (*kinds, 3):
-        assert sum(pages(engine, byte), []) == sorted(key for key in keys if key[1:2] == bytes([byte]))
+        assert [*chain(*pages(engine, byte))] == sorted(key for key in keys if key[1:2] == bytes([byte]))

@@ -5,6 +5,8 @@ from contextlib import contextmanager
 
 import pytest
 
+from cluster.placement.assignment import at_rest
+from tests.cluster.topology import changed
 from tests.resp_kv.replicated import nodes
 
 __all__ = ["nodes"]
@@ -81,3 +83,13 @@ def test_no_push_is_lost_however_a_queue_grows_and_shrinks(nodes, before):
     for key in keys:
         work(near, key, "few, drained")
     assert {key for value, key in pushed.items() if value not in popped} == set()
+
+
+def test_two_nodes_that_each_are_the_first_replica_make_different_ids(nodes):
+    nodes.clients[0].run("XADD", "k", "*", "n", 1)
+    with cut(nodes) as sides:
+        where = at_rest((2, 1, 0), nodes.document.epoch + 1)
+        nodes[2].whole.use_document(changed(nodes.document, assignments=(where,)))
+        nodes.pass_ms(10_000)
+        here, there = [side.run("XADD", "k", "*", "n", 2) for side in sides]
+        assert here.endswith(b"-0") and there.split(b"-")[0] == here[:-2] and there != here

@@ -3,8 +3,6 @@
 An entry is (key, kind, value, hlc, actor, deadline_ms, annotation), as TableCursor.entries() gives it.
 """
 
-import os
-
 from engine.files.disk import Disk
 from engine.options import Options
 from engine.tables.cache import BlockCache
@@ -50,13 +48,3 @@ def many(count, step=1, hlc=1, value_bytes=40):
             deadline_ms=1000 + i if i % 4 == 0 else 0, annotation=5 if i % 8 == 0 else 0)
         for i in range(count)
     ]
-
-
-def forget_page_cache(path):
-    """Afterwards a read of the file has to wait for the disk."""
-    descriptor = os.open(path, os.O_RDONLY)
-    try:
-        os.fsync(descriptor)
-        os.posix_fadvise(descriptor, 0, 0, os.POSIX_FADV_DONTNEED)
-    finally:
-        os.close(descriptor)

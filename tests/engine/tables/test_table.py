@@ -1,11 +1,12 @@
 import hashlib
+import os
 import threading
-import time
 
 import pytest
 
 from engine.errors import DamagedFile, NeedsDisk, UnknownFormat
 from engine.files.disk import Disk
+from engine.files.disk_faulty import FaultyDisk
 from engine.options import Options
 from engine.tables.cache import BlockCache
 from engine.tables.cursor import TableCursor
@@ -16,7 +17,6 @@ from engine.tables.writer import TableWriter
 from tests.engine.table_rig import (
     TINY,
     delete,
-    forget_page_cache,
     make_table,
     many,
     put,
@@ -223,20 +223,63 @@ def test_blocks_that_changed_places_are_noticed(tmp_path):
 
 # On the loop: from the cache, else from the page cache, else not at all.
 
+def on_disk(tmp_path, entries, disk):
+    write_table(tmp_path, 1, entries)
+    return Table.open(disk, str(tmp_path), 1, BlockCache(1 << 20))
+
+
+def is_read_at_once(path):
+    """Whether the kernel gives the file to a read that will not wait; some file systems never do."""
+    with open(path, "rb") as file:
+        content = bytearray(file.read())
+        try:
+            return os.preadv(file.fileno(), [content], 0, os.RWF_NOWAIT) == len(content)
+        except OSError:
+            return False
+
+
+def test_what_the_page_cache_holds_is_answered_at_once(tmp_path):
+    entries = many(500)
+    table = on_disk(tmp_path, entries, Disk())
+    expected = entries[300][1:] if is_read_at_once(table.path) else "needs disk"
+    assert table.ask(entries[300][0], Loads()) == expected
+
+
+def test_part_of_a_block_is_left_to_a_thread(tmp_path):
+    table = on_disk(tmp_path, many(500), Disk())
+    offset, length = table.segments()[0]
+    os.truncate(table.path, offset + length - 1)
+    ask_cold(table, b"key000000")
+
+
+def test_a_file_that_cannot_promise_not_to_wait_is_left_to_a_thread(tmp_path):
+    """Those of /proc refuse RWF_NOWAIT. A read without the flag would get their text, and find it damaged."""
+    class Remembering(Disk):
+        def open(self, path):
+            self.file = super().open(path)
+            return self.file
+
+    disk = Remembering()
+    table = on_disk(tmp_path, many(5), disk)
+    with open("/proc/self/limits", "rb") as text:
+        os.dup2(text.fileno(), disk.file.fileno())
+    ask_cold(table, b"key000000")
+    with pytest.raises(DamagedFile, match="checksum"):
+        table.get(b"key000000")
+
+
 def ask_cold(table, key, loads=None):
     """Loads with what a cold lookup of the key wants, beside what they want already."""
-    for _ in range(50):
-        forget_page_cache(table.path)
-        loads = Loads() if loads is None else loads
-        if table.ask(key, loads) == "needs disk":
-            return loads
-        table.cache.shrink_to(0)
-        time.sleep(0.01)              # another core may hold the pages for a moment
-    pytest.skip("this file system keeps its files in memory")
+    loads = Loads() if loads is None else loads
+    assert table.ask(key, loads) == "needs disk"
+    return loads
 
 
-def cold(tmp_path, entries, cache_bytes=1 << 20):
-    table = make_table(tmp_path, 1, entries, cache=BlockCache(cache_bytes))
+def cold(tmp_path, entries, fault=None):
+    """A table without a page cache, and what its first key wants. No kernel promises to forget a page."""
+    disk = FaultyDisk(fault)
+    disk.never_cached = True
+    table = on_disk(tmp_path, entries, disk)
     return table, ask_cold(table, entries[0][0])
 
 
@@ -251,49 +294,37 @@ def test_a_cold_key_is_asked_for_until_it_is_there(tmp_path):
     assert len(loads) == 1                                 # the segment's meta
     ask_cold(table, entries[1][0], loads)
     assert len(loads) == 1                                 # wanted once
-    rounds = 0
-    while True:
-        settle(table, loads)
-        loads = Loads()
-        answer = table.ask(entries[0][0], loads)
-        if answer != "needs disk":
-            break
-        rounds += 1
-        assert rounds < 3
-    assert answer == entries[0][1:]
+    settle(table, loads)
+    settle(table, ask_cold(table, entries[0][0]))          # its block
+    loads = Loads()
+    assert table.ask(entries[0][0], loads) == entries[0][1:]
     assert len(loads) == 0
 
 
 def test_a_failed_load_is_told_once_to_each_ask(tmp_path):
     entries = many(500)
-    table = make_table(tmp_path, 1, entries)
+    table, loads = cold(tmp_path, entries)
     damaged(tmp_path / "000001.sst", 10)
+    settle(table, loads)                                   # the meta
     for _ in range(2):
-        settle(table, ask_cold(table, entries[10][0]))      # the meta is in the cache now
-        forget_page_cache(table.path)
-        loads = Loads()
-        try:
-            assert table.ask(entries[0][0], loads) == "needs disk"
-        except DamagedFile:
-            pytest.skip("this file system keeps its files in memory")
+        loads = ask_cold(table, entries[0][0])
         settle(table, loads)
         assert [offset for _, offset, _ in loads.damages()] == [0]
         with pytest.raises(DamagedFile, match="checksum"):
             table.ask(entries[0][0], Loads())
-        table.cache.shrink_to(0)
 
 
 def test_neighbouring_loads_are_read_together(tmp_path):
-    entries = many(500)
-    table, loads = cold(tmp_path, entries)
+    done = []
+    table, loads = cold(tmp_path, many(500), lambda operation, *_: done.append(operation))
     settle(table, loads)                                   # the meta
-    forget_page_cache(table.path)
+    done.clear()
     loads = Loads()
     with pytest.raises(NeedsDisk):
         list(TableCursor(table, loads, 1 << 20).entries())
     assert len(loads) == TINY.blocks_per_segment
     settle(table, loads)
-    assert loads.damages() == []
+    assert loads.damages() == [] and done == ["read"]
 
 
 def test_a_cursor_on_the_loop_gets_through_in_the_end(tmp_path):

@@ -7,7 +7,8 @@ something new in it.
 """
 
 from cluster.atomic.leaves import MARK
-from cluster.placement.keys cimport LEAF_BYTES, SLOTS, is_leaf, owner_of
+from cluster.placement.keys cimport SLOTS, is_leaf
+from cluster.placement.keys import head_key
 from cluster.storage.replica cimport Replica
 from cluster.versions.head cimport live_items
 from cluster.versions.joining import under
@@ -71,10 +72,6 @@ cdef class WatchedReplica(Replica):
 
     cdef dict items_of(self, State state, dict cover):
         return {} if state.head is None else live_items(under(state.head, cover), self.clock.now_ms)
-
-
-cdef bytes head_key(bytes leaf):
-    return b"%b%c%b" % (leaf[:3], owner_of(<uint8_t>leaf[3]), leaf[4:len(leaf) - LEAF_BYTES])
 
 
 cdef int number_of(bytes leaf) except -1:

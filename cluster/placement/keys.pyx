@@ -203,6 +203,11 @@ cpdef bytes leaf_key(bytes stored, uint16_t number):
     return key
 
 
+def head_key(bytes leaf):
+    """The stored key of the collection that a leaf belongs to: the reverse of `leaf_key`."""
+    return b"%b%c%b" % (leaf[:3], owner_of(<uint8_t>leaf[3]), leaf[4:len(leaf) - LEAF_BYTES])
+
+
 HINTS_FIRST, LANES = 0x50, 256
 HINT_PREFIX_BYTES = 4
 

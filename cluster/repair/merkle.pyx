@@ -29,7 +29,8 @@ on, finer leaves would send less (docs/decisions/0011-anti-entropy.md has the nu
 Sources: DeCandia et al., "Dynamo", 2007, section 4.7; Riak's hashtree (digests of clocks, not of values).
 """
 
-from cluster.placement.keys cimport LEAF_BYTES, is_leaf, owner_of
+from cluster.placement.keys cimport is_leaf
+from cluster.placement.keys import head_key
 from cluster.versions.digest cimport KEY_BITS, Digested, digest_row
 from cluster.versions.fields cimport fold
 from cluster.versions.parcels cimport pack, reserve
@@ -282,7 +283,7 @@ cdef class Summary(Walk):
         self.records += 1
         if is_leaf(<uint8_t>key[3]) and not row.tombstone and not row.deadline_ms:
             with gil:
-                note_large(self.large, key[:key_bytes - LEAF_BYTES])
+                note_large(self.large, key[:key_bytes])
         if found.ripe_hlc >= self.line_hlc:
             if not self.found[slot] >> leaf & 1:
                 self.found[slot] |= <uint64_t>1 << leaf
@@ -292,10 +293,9 @@ cdef class Summary(Walk):
         return 1
 
 
-cdef int note_large(dict large, bytes start) except -1:
-    """`start`: what the keys of a collection's leaves begin with."""
+cdef int note_large(dict large, bytes leaf) except -1:
     if len(large) < LARGE_MAX:
-        large[b"%b%c%b" % (start[:3], owner_of(<uint8_t>start[3]), start[4:])] = None
+        large[head_key(leaf)] = None
     return 0
 
 

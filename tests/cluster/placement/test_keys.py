@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.placement.keys import slot_of, stored_key
+from cluster.placement.keys import head_key, leaf_key, slot_of, stored_key
 
 
 @pytest.mark.parametrize(("key", "slot"), [
@@ -82,3 +82,10 @@ def test_the_longest_key():
     assert stored_key(0, key)[6:] == key
     with pytest.raises(ValueError, match="at most 65529 bytes"):
         stored_key(0, key + b"k")
+
+
+@pytest.mark.parametrize("database", [0, 15, 128, 223])
+@pytest.mark.parametrize("key, number", [(b"", 0), (b"large", 65535)])
+def test_a_leaf_leads_back_to_its_head(database, key, number):
+    stored = stored_key(database, key)
+    assert head_key(leaf_key(stored, number)) == stored

@@ -84,7 +84,8 @@ cdef class Leases:
     cdef int named_beside(self, Given* given, int member, int named, uint64_t now_ms,
                           uint32_t* left_ms) noexcept
     cdef bint may_give(self, Plan plan, uint32_t since, int member, uint64_t now_ms) noexcept
-    cdef uint32_t grant(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0
+    cdef uint32_t grant(self, int partition, uint32_t since, int member, bint is_serial,
+                        uint64_t now_ms) except? 0
     cdef uint32_t share(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0
     cdef uint32_t next_number(self) noexcept
     cdef int end(self, Given* given, uint64_t now_ms) noexcept

@@ -173,9 +173,12 @@ cdef class Leases:
         return (now_ms >= self.free_ms and self.env.clock.agreed and plan.since == since and plan.mine >= 0
                 and plan.count <= HOLDERS_MAX and plan.position(member) >= 0)
 
-    cdef uint32_t grant(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0:
-        """The number of a lease that `member` has from now on, 0: it gets none."""
+    cdef uint32_t grant(self, int partition, uint32_t since, int member, bint is_serial,
+                        uint64_t now_ms) except? 0:
+        """The number of a lease that `member` has from now on, 0: it gets none. SERIAL shortens a bar."""
         cdef Given* given = &self.given[partition]
+        if is_serial:
+            given.barred_ms = min(given.barred_ms, now_ms + SERIAL_BARRED_MS)
         if not self.may_give(self.roster.plans[partition], since, member, now_ms):
             return 0
         if given.holder >= 0 and (given.holder != member or given.ends):
@@ -495,8 +498,7 @@ cdef class Leases:
     cdef int grant_own(self, Plan plan, uint64_t now_ms) except -1:
         """This node's replica is one of those that promise."""
         cdef Held* held = &self.held[plan.partition]
-        shorten_bar(&self.given[plan.partition], held.is_serial, now_ms)
-        cdef uint32_t number = self.grant(plan.partition, plan.since, self.roster.me, now_ms)
+        cdef uint32_t number = self.grant(plan.partition, plan.since, self.roster.me, held.is_serial, now_ms)
         held.floor_hlc = max(held.floor_hlc, self.given[plan.partition].floor_hlc)
         if number:
             self.take(&held.alone, plan.mine, number, now_ms + HELD_MS, 0)
@@ -537,8 +539,7 @@ cdef class Leases:
             elif frame.header.flags & SHARED:
                 pair[1] = self.share(pair[0], pair[1], member, now_ms)
             else:
-                shorten_bar(&self.given[pair[0]], frame.header.flags & INSISTS, now_ms)
-                pair[1] = self.grant(pair[0], pair[1], member, now_ms)
+                pair[1] = self.grant(pair[0], pair[1], member, frame.header.flags & INSISTS, now_ms)
                 floor_hlc = max(floor_hlc, self.given[pair[0]].floor_hlc if pair[1] else 0)
             memcpy(at, pair, PAIR_BYTES)
             at += PAIR_BYTES
@@ -594,7 +595,3 @@ cdef class Leases:
 
 cdef inline bint is_among(int member, uint32_t positions, Plan plan) noexcept:
     return positions != 0 and plan.position(member) >= 0 and positions >> plan.position(member) & 1
-
-
-cdef inline void shorten_bar(Given* given, bint is_serial, uint64_t now_ms) noexcept:
-    given.barred_ms = min(given.barred_ms, now_ms + SERIAL_BARRED_MS if is_serial else ENDLESS)

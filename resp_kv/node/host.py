@@ -160,7 +160,7 @@ class Host:
     def clients_allowed(self):
         """What the limit of open files leaves of maxclients, or None."""
 
-    def refuse_client(self, sock, address):
+    def refuse_client(self, address):
         """Why a new client must not come in, or None."""
         return None
 

@@ -4,7 +4,6 @@ Everything here runs on the loop and returns at once; whatever takes longer is h
 background and answered with a Token.
 """
 
-import ipaddress
 import logging
 import os
 import resource
@@ -72,12 +71,12 @@ class ServerHost(Host):
     def clients_allowed(self):
         return self.server.clients_max
 
-    def refuse_client(self, sock, address):
+    def refuse_client(self, address):
         """Why this client must not come in, or None."""
         node = self.server.node
         if len(node.clients) >= self.server.clients_max:
             return TOO_MANY
-        if sock.family != socket.AF_UNIX and not self.may_enter(address[0]):
+        if is_tcp(address) and not self.may_enter(address[0]):
             return DENIED
         return None
 
@@ -89,7 +88,7 @@ class ServerHost(Host):
 
     def describe_client(self, connection, sock, address):
         """Socket options, and the addresses that CLIENT LIST shows."""
-        if sock.family == socket.AF_UNIX:
+        if not is_tcp(address):
             path = self.server.node.config.get("unixsocket")
             connection.addr = connection.laddr = f"{path}:0"
             return
@@ -253,8 +252,14 @@ class ServerHost(Host):
         return (space.f_bavail * space.f_frsize, space.f_blocks * space.f_frsize)
 
 
+def is_tcp(address):
+    """Of what accept() gives: a Unix socket has a path in place of (host, port)."""
+    return isinstance(address, tuple)
+
+
 def is_loopback(address):
-    return ipaddress.ip_address(address.partition("%")[0]).is_loopback
+    """Of a peer's address as the kernel writes it, which has one spelling. Not for what people write."""
+    return address.startswith("127.") or address == "::1"
 
 
 def written(address):

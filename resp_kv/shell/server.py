@@ -280,7 +280,7 @@ class Server:
             return
         from resp_kv.shell.console.console import Console  # aiohttp takes a moment to load
 
-        self.console = Console(lambda sock: self.driver.admit(sock, ("", 0)), self.member_addresses,
+        self.console = Console(lambda sock: self.driver.admit(sock, ""), self.member_addresses,
                                host.may_enter, [self.config.get("cluster-announce-hostname")])
         for address in self.config.get("console-bind"):
             sock = bound(address, port, "console-port")

@@ -44,7 +44,7 @@ class Listeners:
                 if error.errno in (errno.EMFILE, errno.ENFILE):
                     self.pause(error)
                 return
-            refusal, tls = self.node.host.refuse_client(sock, address), self.tls.get(fd)
+            refusal, tls = self.node.host.refuse_client(address), self.tls.get(fd)
             if refusal is not None:
                 self.turn_away(sock, refusal, tls)
                 continue

@@ -1,13 +1,12 @@
 """Hostile bytes on the bus: only BadFrame, and any split of the bytes means the same.
 
 Streams of mostly right frames are damaged and given to the splitter and to a Link, whole and in
-pieces. FUZZ_SECONDS (20) is the time of each test, FUZZ_SEED repeats a run; a failure names seed,
+pieces. FUZZ_SECONDS asks for more cases, FUZZ_SEED repeats a run; a failure names seed,
 case and bytes.
 """
 
 import os
 import random
-import time
 
 import pytest
 
@@ -15,8 +14,8 @@ from cluster.bus.wire import BadFrame, frame_of, split_frame
 from resp_kv.shell.cluster.handshake import Greeting
 from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.sockets.link import Link
+from tests.fuzz.rounds import rounds
 
-SECONDS = float(os.environ.get("FUZZ_SECONDS", "20")) / 4
 SEED = os.environ.get("FUZZ_SEED", "1")
 KINDS = "WARVFOXYTDGPQHICJELBZlgmnpq?\x00"
 FRAGMENTS = [b"*4\r\n$1\r\n", b"$62\r\n", b"$0\r\n\r\n", b"$-1\r\n", b"$67108865\r\n", b"$99999999999\r\n",
@@ -79,10 +78,9 @@ class Streams:
             at = to
 
 
-def cases(kinds=KINDS):
-    streams, end, case = Streams(f"{SEED} {kinds}", kinds), time.monotonic() + SECONDS, 0
-    while time.monotonic() < end:
-        case += 1
+def cases(count, kinds=KINDS):
+    streams = Streams(f"{SEED} {kinds}", kinds)
+    for case in rounds(count, 1 / 4):
         yield f"seed {SEED}, case {case}", streams, streams.next()
 
 
@@ -101,7 +99,7 @@ def frames_of(pieces):
 
 
 def test_splitting():
-    for name, streams, stream in cases():
+    for name, streams, stream in cases(2500):
         whole = frames_of([stream])
         assert frames_of(streams.pieces(stream)) == whole, (name, stream)
 
@@ -133,7 +131,7 @@ def heard_by_a_link(pieces):
 
 
 def test_a_link():
-    for name, streams, stream in cases():
+    for name, streams, stream in cases(3500):
         whole = heard_by_a_link([stream])
         assert heard_by_a_link(streams.pieces(stream)) == whole, (name, stream)
 
@@ -168,7 +166,7 @@ class Driver:
 @pytest.mark.parametrize("outgoing", [False, True])
 def test_a_handshake_with_a_stranger(outgoing):
     """Never ready, never anything but BadFrame; a frame of another kind ends it."""
-    for name, streams, stream in cases("HHHIIICCCJEG"):
+    for name, streams, stream in cases(8000, "HHHIIICCCJEG"):
         peers = Peers(Shell(), Driver(), None, "secret" * 6)
         link = Link(peers, outgoing, ("127.0.0.1", 5))
         link.state = Greeting(peers.secret, outgoing)

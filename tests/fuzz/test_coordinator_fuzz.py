@@ -1,11 +1,10 @@
 """A member that is out of its mind, in one process: real frames between three nodes, changed a little.
 
 Whatever comes, it is BadFrame or it is borne: every request ends, once, and what the others wrote is still
-right. FUZZ_SECONDS (20) is the time of all, FUZZ_SEED repeats a run; a failure names seed, case and frame.
+right. FUZZ_SECONDS asks for more cases, FUZZ_SEED repeats a run; a failure names seed, case and frame.
 """
 
 import os
-import time
 
 import pytest
 
@@ -13,8 +12,8 @@ from cluster.bus.wire import BadFrame, split_frame
 from cluster.placement.keys import stored_key
 from tests.cluster import nodes as rig
 from tests.fuzz.mutations import Mutator
+from tests.fuzz.rounds import rounds
 
-SECONDS = float(os.environ.get("FUZZ_SECONDS", "20")) / 4
 SEED = os.environ.get("FUZZ_SEED", "1")
 MAD = 2
 
@@ -71,8 +70,8 @@ def test_frames_of_a_mad_member(nodes):
     mutator = Mutator(SEED, [frame for some in frames.values() for frame in some])
     for number in range(20):
         nodes.write(number % 3, b"kept %d" % number, b"%d" % number)
-    end, case = time.monotonic() + SECONDS, 0
-    while time.monotonic() < end:
+    case = 0
+    for _ in rounds(1700, 1 / 4):
         asked = [nodes.write(0, b"fuzzed 0", b"1", run=False), nodes.read(0, b"fuzzed 1", run=False),
                  nodes.write(1, b"fuzzed 2", b"1", run=False)]
         for _ in range(50):

@@ -4,13 +4,12 @@ Three real nodes talk through relays that keep what was said: reads, writes, rep
 is killed, and a program with its id and the secret says the same to another node, damaged. That one goes
 on serving, holds what was written, also after a kill -9, and nothing it met was a surprise to it.
 
-FUZZ_SECONDS (20) is the time of all, FUZZ_SEED repeats the frames; a failure leaves them in the assertion.
+FUZZ_SECONDS asks for more cases, FUZZ_SEED repeats the frames; a failure leaves them in the assertion.
 """
 
 import contextlib
 import os
 import select
-import time
 
 import pytest
 
@@ -20,8 +19,8 @@ from tests.e2e.cluster import SECRET
 from tests.e2e.recorded import Recorded
 from tests.e2e.server import eventually
 from tests.fuzz.mutations import Mutator
+from tests.fuzz.rounds import rounds
 
-SECONDS = float(os.environ.get("FUZZ_SECONDS", "20")) / 2
 SEED = os.environ.get("FUZZ_SEED", "1")
 FUZZED, SWEPT = 5, 9                 # databases that the recorded frames are about
 
@@ -74,9 +73,9 @@ def test_a_mad_member(cluster):
 
 
 def attack(node, own_id, mutator, client):
-    """Say mad things until the time is over; what was said."""
-    sent, end = [], time.monotonic() + SECONDS
-    while time.monotonic() < end:
+    """Say mad things on one connection after another; what was said."""
+    sent = []
+    for _ in rounds(400, 1 / 2):
         with Caller(node.port) as caller:
             assert caller.greet(SECRET, own_id)[0] == "J", (SEED, sent[-20:])
             with contextlib.suppress(OSError, BadFrame):

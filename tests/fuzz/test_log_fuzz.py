@@ -1,19 +1,18 @@
 """Hostile bytes in logs, manifests and CURRENT: only documented errors, and no invented record.
 
-FUZZ_SECONDS (20 by default) is about the time of all tests here."""
+FUZZ_SECONDS asks for more cases."""
 
 import os
 import random
 import shutil
-import time
 
 import google_crc32c
 import pytest
 
 from engine import Batch, Engine, Options
 from engine.errors import EngineError
+from tests.fuzz.rounds import rounds
 
-SECONDS = float(os.environ.get("FUZZ_SECONDS", "20")) / 4
 OPTIONS = Options(memtable_bytes=64 << 10, log_reserve_bytes=0)
 
 
@@ -68,20 +67,16 @@ def test_mutated_files_give_documented_errors_only(directory, tmp_path, kind):
     assert legal <= written
     original = (directory / victim).read_bytes()
     draw = random.Random(1)
-    end = time.monotonic() + SECONDS
-    opened = refused = 0
-    while time.monotonic() < end:
+    for _ in rounds(500, 1 / 4):
         target = tmp_path / "mutated"
         shutil.copytree(directory, target)
         (target / victim).write_bytes(mutate(draw, original))
         try:
             with Engine.open(target, OPTIONS) as engine:
                 assert {(r.key, r.value) for r in engine.scan()} <= written
-            opened += 1
         except EngineError:
-            refused += 1
+            pass
         shutil.rmtree(target)
-    assert opened + refused > 20
 
 
 @pytest.mark.parametrize("kind", ["log", "manifest"])
@@ -90,10 +85,7 @@ def test_hostile_bytes_behind_right_checksums(directory, tmp_path, kind):
     draw = random.Random(2)
     path = max(directory.glob("*.log" if kind == "log" else "MANIFEST-*"))
     original = path.read_bytes()
-    end = time.monotonic() + SECONDS
-    rounds = 0
-    while time.monotonic() < end or rounds < 20:
-        rounds += 1
+    for _ in rounds(500, 1 / 4):
         target = tmp_path / "mutated"
         shutil.copytree(directory, target)
         (target / path.name).write_bytes(repaired(draw, original, kind))

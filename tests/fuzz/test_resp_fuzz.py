@@ -1,13 +1,12 @@
 """Hostile bytes: only documented protocol errors, and any split of the bytes means the same.
 
 Streams of mostly sensible commands are damaged and given once whole and once in pieces. FUZZ_SECONDS
-(20) is the time of each test, FUZZ_SEED repeats a run; a failure names seed, case and bytes.
+asks for more cases, FUZZ_SEED repeats a run; a failure names seed, case and bytes.
 """
 
 import os
 import random
 import re
-import time
 
 import hiredis
 import pytest
@@ -15,9 +14,9 @@ import pytest
 from resp_kv.errors import ProtocolError
 from resp_kv.resp.parser import Parser
 from tests.e2e.random_commands import Commands
+from tests.fuzz.rounds import rounds
 from tests.resp_kv.rig import Rig, encode
 
-SECONDS = float(os.environ.get("FUZZ_SECONDS", "20")) / 2
 SEED = os.environ.get("FUZZ_SEED", "1")
 DOCUMENTED = re.compile(
     r"Protocol error: (invalid multibulk length|invalid bulk length|expected '\$', got '.'|"
@@ -92,15 +91,11 @@ class Streams:
         return [stream[a:b] for a, b in zip([0, *cuts], [*cuts, len(stream)])]
 
 
-def cases(seconds):
-    """(number, streams, stream) until the time is over."""
+def cases(count, share):
+    """(number, streams, stream) for each of the `rounds`."""
     streams = Streams(SEED)
-    end = time.monotonic() + seconds
-    number = 0
-    while time.monotonic() < end:
-        number += 1
-        yield number, streams, streams.next()
-    assert number > 100, f"only {number} cases in {seconds} s"
+    for number in rounds(count, share):
+        yield number + 1, streams, streams.next()
 
 
 # -- the parser by itself -------------------------------------------------------------------------
@@ -123,7 +118,7 @@ def parsed(pieces, trusted):
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("trusted", [True, False])
 def test_the_parser_knows_no_other_errors(trusted):
-    for number, streams, stream in cases(SECONDS / 2):
+    for number, streams, stream in cases(8000, 1 / 4):
         pieces = streams.pieces(stream)
         whole, in_pieces = parsed([stream], trusted), parsed(pieces, trusted)
         told = f"FUZZ_SEED={SEED} case {number}: {stream!r} in {[len(p) for p in pieces]}"
@@ -140,7 +135,7 @@ def test_the_parser_knows_no_other_errors(trusted):
 @pytest.mark.timeout(300)
 def test_whole_and_in_pieces_get_the_same_replies(tmp_path):
     one, other = Rig(tmp_path / "one"), Rig(tmp_path / "other")
-    for number, streams, stream in cases(SECONDS):
+    for number, streams, stream in cases(8000, 1 / 2):
         pieces = streams.pieces(stream)
         told = f"FUZZ_SEED={SEED} case {number}: {stream!r} in {[len(p) for p in pieces]}"
         whole, in_pieces = one.new_client(), other.new_client()

@@ -1,11 +1,9 @@
 """Hostile blocks, metas and tables: documented errors only, no crash, and never a wrong value.
 
-FUZZ_SECONDS (20 by default) is shared by the tests of this file. A failure prints the seed.
+FUZZ_SECONDS asks for more cases. A failure prints the seed.
 """
 
-import os
 import random
-import time
 
 import google_crc32c
 import pytest
@@ -21,17 +19,13 @@ from engine.tables.format import FOOTER_BYTES, decode_footer
 from engine.tables.segment_meta import read_index, read_meta
 from engine.tables.table import Table
 from tests.engine.table_rig import LEARNING, TINY, many, write_table
+from tests.fuzz.rounds import rounds
 
-SECONDS = float(os.environ.get("FUZZ_SECONDS", "20")) / 6
 
-
-def rounds():
-    """Random generators, one per round, until the time is used up."""
-    end = time.monotonic() + SECONDS
-    seed = 0
-    while time.monotonic() < end or seed < 20:
+def draws(count):
+    """Random generators, one per round."""
+    for seed in rounds(count, 1 / 6):
         yield seed, random.Random(seed)
-        seed += 1
 
 
 def mutated(content, chosen):
@@ -64,7 +58,7 @@ def a_block(count):
 
 def test_raw_blocks():
     """As if the checksum were right."""
-    for seed, chosen in rounds():
+    for seed, chosen in draws(30_000):
         raw = a_block(chosen.randint(1, 40))
         bad = mutated(raw, chosen) if seed % 5 else chosen.randbytes(chosen.randint(0, 300))
         for read, *wanted in (
@@ -100,7 +94,7 @@ def test_metas_and_indexes(tmp_path):
     index = content[top:top + length - 9]
     places = read_index(index, len(content))
     metas = [content[offset:offset + size - 9] for _, offset, size in places]
-    for _, chosen in rounds():
+    for _, chosen in draws(100_000):
         bad = mutated(chosen.choice([index, *metas]), chosen)
         for read in (read_index, read_meta):
             try:
@@ -125,7 +119,7 @@ def test_tables(tmp_path, repaired, dictionary_bytes):
     if dictionary_bytes:
         # As often as all others together: nobody else reads it.
         blocks += [(properties.dictionary_offset, properties.dictionary_length)] * len(blocks)
-    for seed, chosen in rounds():
+    for seed, chosen in draws(1000):
         path.write_bytes(
             with_bad_block(content, *chosen.choice(blocks), chosen) if repaired
             else mutated(content, chosen)

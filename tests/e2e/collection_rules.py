@@ -19,6 +19,8 @@ class CollectionComparison(Comparison):
         self.ours = ours
 
     def same(self, words, expected, reply):
+        if words[0].upper() == b"SPOP" and expected[:1] != b"-":
+            return self.spop_(words, expected, reply)
         if super().same(words, expected, reply):
             return True
         has_numbers = words[0][:1].upper() in (b"Z", b"G")
@@ -143,15 +145,22 @@ class CollectionComparison(Comparison):
     hrandfield_ = srandmember_ = zrandmember_ = drawn_
 
     def spop_(self, words, expected, reply):
-        """As above; and the real one goes on with what is left here."""
+        """As above, from the same members. Both go on as if the least had been drawn, so that a seed is one
+        history."""
         if not self.drawn_(words, expected, reply):
             return False
-        left, right = Link.parse(expected), Link.parse(reply)
-        if left is not None:
-            popped = left if isinstance(left, list) else [left]
-            self.real.ask(b"SADD", words[1], *popped)
-            self.real.ask(b"SREM", words[1], *(right if isinstance(right, list) else [right]))
-        return True
+        return put_back(self.real, words[1], expected) == put_back(self.ours, words[1], reply)
+
+
+def put_back(link, key, reply):
+    """Exchange what SPOP took for the least members; what was seen of the set meanwhile."""
+    popped = Link.parse(reply)
+    popped = [popped] if isinstance(popped, bytes) else popped
+    if not popped or not link.value(b"EXISTS", key):
+        return in_order(popped)
+    gone, members = link.value(b"SADD", key, *popped), sorted(link.value(b"SMEMBERS", key))
+    link.ask(b"SREM", key, *members[:len(popped)])
+    return gone, members
 
 
 TIMES = (b"consumers", b"idle", b"inactive", b"seen-time", b"active-time", b"radix-tree-keys",

@@ -48,7 +48,7 @@ class Commands:
             words = self.spoiled(words)
         if self.chance(0.2):
             words[0] = words[0].lower()
-        return words
+        return [b"300000" if word == b"100" else word for word in words] if counts_ms(words) else words
 
     def spoiled(self, words):
         at = self.random.randrange(1, len(words) + 1)
@@ -332,3 +332,8 @@ class Commands:
             text = bytearray(text)
             text[self.random.randrange(len(text))] ^= 1 << self.random.randrange(8)
         return bytes(text) if self.chance(0.95) else bytes(text[:self.random.randrange(len(text))])
+
+
+def counts_ms(words):
+    """Whether a stray number may be a life in milliseconds, which must not end during a test."""
+    return not {b"PSETEX", b"PEXPIRE", b"PX", b"RESTORE"}.isdisjoint(map(bytes.upper, words))

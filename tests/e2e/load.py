@@ -9,6 +9,9 @@
 One writer owns its keys, so that the value of a key only grows: a read must never show less than what
 was acknowledged before it began, and the newest write is either the last acknowledged one or one that
 ended in an error.
+
+A client sends as fast as it can until it has the replies that `go_on` asks for, and AHEAD_MAX more, which
+the next fault meets. Then it pauses between commands: waiting for the failure detector needs no whole core.
 """
 
 import random
@@ -20,6 +23,7 @@ import redis
 from tests.e2e.server import eventually
 
 KEYS_EACH = 200
+AHEAD_MAX, PAUSE_S = 200, 0.005
 
 
 class Load:
@@ -29,7 +33,7 @@ class Load:
         self.workers = [Writer(self, cluster[number].client(), f"{name}:{place}")
                         for place, number in enumerate(writers)]
         self.writers = list(self.workers)
-        self.workers += [Reader(self, cluster[number].client()) for number in readers]
+        self.workers += [Reader(self, cluster[number].client(), f"reader:{number}") for number in readers]
 
     def __enter__(self):
         for worker in self.workers:
@@ -44,9 +48,10 @@ class Load:
 
     def go_on(self, count):
         """Until each of the clients has had so many more replies."""
-        wanted = [(worker, worker.replies + count) for worker in self.workers]
-        eventually(lambda: all(worker.replies >= replies or not worker.is_alive()
-                               for worker, replies in wanted))
+        for worker in self.workers:
+            worker.wanted = worker.replies + count
+        eventually(lambda: all(worker.replies >= worker.wanted or not worker.is_alive()
+                               for worker in self.workers))
 
     @property
     def errors(self):
@@ -66,11 +71,11 @@ class Load:
 
 
 class Worker(threading.Thread):
-    def __init__(self, load, client):
+    def __init__(self, load, client, name):
         super().__init__(daemon=True)
         self.load, self.client = load, client
-        self.replies, self.errors, self.slowest_s = 0, [], 0.0
-        self.random = random.Random(id(client))
+        self.replies, self.wanted, self.errors, self.slowest_s = 0, 0, [], 0.0
+        self.random = random.Random(name)
 
     def run(self):
         while not self.load.stopping.is_set():
@@ -84,11 +89,13 @@ class Worker(threading.Thread):
                 return
             self.replies += 1
             self.slowest_s = max(self.slowest_s, time.monotonic() - began)
+            if self.replies > self.wanted + AHEAD_MAX:
+                time.sleep(PAUSE_S)
 
 
 class Writer(Worker):
     def __init__(self, load, client, name):
-        super().__init__(load, client)
+        super().__init__(load, client, name)
         self.keys = [f"{name}:{number}".encode() for number in range(KEYS_EACH)]
         self.sent, self.acknowledged = {}, {}
         self.number = 0

@@ -8,13 +8,14 @@
 
 import contextlib
 import functools
+import itertools
 import time
 
 import pytest
 import redis
 
-from tests.e2e.cluster import Cluster
-from tests.e2e.load import Load
+from tests.e2e.cluster import Cluster, seen_by
+from tests.e2e.load import KEYS_EACH, Load
 from tests.e2e.network import Network, why_not
 from tests.e2e.server import eventually
 from tests.e2e.test_cluster_failures import master_key
@@ -110,14 +111,15 @@ def test_one_of_three_is_cut_off_under_load(strict, how):
 
 
 def test_packets_of_one_direction_between_two_vanish(strict):
-    """Both reach the third, so nobody is down, and yet two cannot work with each other."""
+    """Both reach the third, so nobody is down, and yet two cannot work with each other. Each key is written
+    meanwhile; that is slow, since a write waits for the lease of the node that it cannot reach."""
     with Load(strict, writers=[0, 1, 2], readers=[0, 1, 2]) as load:
         strict.network.cut([0], [1], both_ways=False)
-        load.go_on(300)
+        load.go_on(KEYS_EACH // 2)
         for node in strict.nodes:
             with node.client() as client:
                 assert client.cluster("INFO")["cluster_state"] == "ok"
-        load.go_on(300)
+        load.go_on(KEYS_EACH // 2)
         strict.network.heal()
         strict.wait_for("ok")
         load.go_on(300)
@@ -209,18 +211,26 @@ def test_counters_of_the_majority_are_exact(strict):
 def test_two_of_five_are_cut_off_together(tmp_path):
     with running(tmp_path, "--sloppy-quorum", "yes", nodes=5) as cluster:
         clients = [node.client() for node in cluster.nodes]
-        cluster.network.cut([0, 1], [2, 3, 4])
+        sides = [0, 1], [2, 3, 4]
+        keys = [list(itertools.islice(keys_within(cluster, side), 101)) for side in sides]
+        cluster.network.cut(*sides)
         values = {}
-        for side, number in (("small", 0), ("large", 2)):
-            # Of some keys all replicas are on the other side: those are refused.
-            eventually(lambda number=number: sum(
-                outcome(clients[number].set, f"try:{key}", "1") is True for key in range(20)) >= 15)
-            for count in range(100):
-                key = f"{side}:{count}"
-                if outcome(clients[number].set, key, count) is True:
-                    values[key.encode()] = b"%d" % count
-        assert len(values) >= 150
+        for side, (first, *others) in zip(sides, keys):
+            client, ports = clients[side[0]], {cluster[number].port for number in side}
+            eventually(lambda side=side, ports=ports: all(seen_by(clients[one]) == ports for one in side))
+            eventually(lambda client=client, first=first: outcome(client.set, first, "1") is True)
+            values |= {key: key for key in others if outcome(client.set, key, key) is True}
+        assert len(values) >= 190
         whole(cluster)
         eventually(lambda: hints(cluster) == 0)              # until then two replicas may have nothing
         for client in clients:
             assert client.mget(list(values)) == list(values.values())
+
+
+def keys_within(cluster, side):
+    """Those with a replica on these nodes. Which they are depends on the ids that the nodes have drawn."""
+    client = cluster[side[0]].client(protocol=3)
+    addresses = {f"{cluster[number].host}:{cluster[number].port}".encode() for number in side}
+    for key in (b"%d:%d" % (side[0], count) for count in itertools.count()):
+        if addresses & {row[b"address"] for row in client.execute_command("KV.WHERE", key)[b"replicas"]}:
+            yield key

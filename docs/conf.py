@@ -9,6 +9,7 @@ copyright = "the resp-kv authors, Apache License 2.0"
 extensions = ["myst_parser", "sphinx_copybutton"]
 root_doc = "docs/index"
 include_patterns = ["*.md", "docs/*.md", "docs/*/*.md"]
+exclude_patterns = [".*", "build", "data", "tests"]          # or Sphinx would walk through them
 myst_heading_anchors = 4
 copybutton_prompt_text = "$ "
 html_theme = "furo"

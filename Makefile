@@ -67,7 +67,7 @@ fuzz: $(READY)  ## hostile bytes, SECONDS_OF_FUZZ=60 for each format
 
 property-long: $(READY)  ## the engine against a dict for hours; MODEL_EXAMPLES=5000 MODEL_STEPS=100
 	MODEL_EXAMPLES=$(or $(MODEL_EXAMPLES),5000) MODEL_STEPS=$(or $(MODEL_STEPS),100) \
-		$(BIN)/pytest --timeout 86400 tests/property/test_engine_model.py
+		$(BIN)/pytest --timeout 86400 --hypothesis-profile explore tests/property/test_engine_model.py
 
 crash-long: $(READY)  ## power failures at every operation of 20 runs, all kinds of remains; bit flips
 	CRASH_POINT_RUNS=20 CRASH_POINT_VARIANTS=7 BIT_FLIPS=5000 \

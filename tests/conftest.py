@@ -1,16 +1,16 @@
 """What holds for all tests.
 
 `make test` runs them side by side (pytest-xdist): real processes wait most of the time while simulations
-compute, so the two take turns. Tests of one file that starts processes stay together, since they share these;
-what takes longest begins, so that no worker is left alone with it at the end.
+compute, so the two take turns. Tests of one file stay together, since they share their servers;
+what takes longest ends early, so that no worker is left alone with it at the end.
 """
 
 import gc
 import os
+import random
 import shutil
 import sys
 import tempfile
-from operator import itemgetter
 from pathlib import Path
 
 import pytest
@@ -23,43 +23,55 @@ sys.dont_write_bytecode = False
 TESTS = Path(__file__).parent
 # Their thousands of small stores would wait for the disk most of the time. The tests of the engine use one,
 # and those of real processes.
-IN_MEMORY = ("cluster", "resp_kv")
+IN_MEMORY = ("cluster", "resp_kv", "property", "fuzz")
 MEMORY, MEMORY_BYTES_MIN = Path("/dev/shm"), 1 << 30
-LONGEST_FIRST = ("e2e", "sim", "property", "fuzz")
+ONE_BY_ONE = ("sim", "soak")
+# The share of the run over which the tests of a folder are spread, if not all of it.
+SPREAD = {"soak": 0.5, "tidy": 0.5, "e2e": 0.75, "property": 0.9, "fuzz": 0.9, "sim": 0.9}
 
-# How long an example takes says more about a busy machine than about the code.
-settings.register_profile("any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow])
-settings.load_profile("any machine")
+# How long an example takes says more about a busy machine than about the code. Every run has the same
+# examples; `--hypothesis-profile explore` draws new ones.
+settings.register_profile("explore", deadline=None, suppress_health_check=[HealthCheck.too_slow],
+                          derandomize=False)
+settings.register_profile("repeat", settings.get_profile("explore"), derandomize=True, database=None)
+settings.load_profile("repeat")
 
 
 def folder_of(item):
-    return item.path.relative_to(TESTS).parts[0]
+    return item.path.parts[len(TESTS.parts)]
+
+
+def group_of(item):
+    """What one worker runs in a row."""
+    return item.nodeid if folder_of(item) in ONE_BY_ONE else item.nodeid.partition("::")[0]
+
+
+def pytest_collection():
+    """Nearly all that is made now stays."""
+    gc.disable()
 
 
 def pytest_collection_modifyitems(items):
+    folders = {}
     for item in items:
-        if folder_of(item) == "e2e":
-            item.add_marker(pytest.mark.xdist_group(item.path.stem))
-    by_folder = {}
-    for item in items:
-        by_folder.setdefault(folder_of(item), []).append(item)
-    begin = [in_turns(by_folder.pop(folder, [])) for folder in LONGEST_FIRST]
-    first = [item for _, item in sorted([pair for pairs in begin for pair in pairs], key=itemgetter(0))]
-    items[:] = first + [item for some in by_folder.values() for item in some]
+        folders.setdefault(folder_of(item), {})[group_of(item)] = None
+        if folder_of(item) not in ONE_BY_ONE:
+            item.add_marker(pytest.mark.xdist_group(group_of(item)))
+    places = {group: SPREAD.get(folder, 1) * number / len(groups)
+              for folder, groups in folders.items() for number, group in enumerate(groups)}
+    items.sort(key=lambda item: (places[group_of(item)], folder_of(item)))
 
 
 def pytest_collection_finish():
     """Each full collection of garbage would walk through thousands of tests and all that they import."""
     gc.freeze()
     gc.set_threshold(20_000, 5, 5)
+    gc.enable()
 
 
-def in_turns(items):
-    """[(place, item), ...]: spread evenly from 0 to 1; tests of one file have one place."""
-    files = {path: place for place, path in enumerate(dict.fromkeys(item.path for item in items))}
-    if len(files) > 1:
-        return [(files[item.path] / len(files), item) for item in items]
-    return [(place / len(items), item) for place, item in enumerate(items)]
+def pytest_runtest_setup(item):
+    """SPOP, RANDOMKEY and their kin draw the same in every run."""
+    random.seed(item.originalname)
 
 
 @pytest.hookimpl(wrapper=True)
@@ -83,3 +95,13 @@ def tmp_path(request, tmp_path_factory):
     yield Path(folder)
     if not request.node.has_failed:
         shutil.rmtree(folder, ignore_errors=True)
+
+
+@pytest.fixture(autouse=True, scope="module")
+def temporary_folders(request, tmp_path_factory):
+    """Those that the examples of Hypothesis make for themselves lie where `tmp_path` does."""
+    tmp_path_factory.getbasetemp()                 # is chosen at its first use, and belongs on the disk
+    with pytest.MonkeyPatch.context() as patch:
+        if is_in_memory(request.node):
+            patch.setattr(tempfile, "tempdir", str(MEMORY))
+        yield

@@ -93,17 +93,8 @@ def test_each_change_is_told_at_every_node(cluster, change):
         eventually(lambda cache=cache: cache.is_told([b"k"]))
 
 
-def test_who_has_missed_something_is_told_that_all_has_changed(cluster):
-    cache = Cache(cluster[0])
-    cache.get(b"k")
-    cluster.kill(1)
-    eventually(lambda: cache.is_told([]))
-    cache.told.clear()
-    cluster.start(1)
-    eventually(lambda: cache.is_told([]))
-
-
 def test_prefixes_and_what_a_transaction_reads(cluster):
+    cluster.catch_up()
     of_a, reader = Cache(cluster[1], b"BCAST", b"PREFIX", b"a"), Cache(cluster[2])
     for words in ([b"MULTI"], [b"GET", b"b"], [b"EXEC"]):
         reader.ask(*words)
@@ -113,3 +104,14 @@ def test_prefixes_and_what_a_transaction_reads(cluster):
     eventually(lambda: of_a.is_told([b"a"]))
     eventually(lambda: reader.is_told([b"b"]))
     assert not of_a.is_told([b"b"])
+
+
+def test_who_has_missed_something_is_told_that_all_has_changed(cluster):
+    """The last test of this cluster: a later one might still be told so."""
+    cache = Cache(cluster[0])
+    cache.get(b"k")
+    cluster.kill(1)
+    eventually(lambda: cache.is_told([]))
+    cache.told.clear()
+    cluster.start(1)
+    eventually(lambda: cache.is_told([]))

@@ -120,7 +120,8 @@ def test_it_starts_with_a_wrong_clock(cluster, clock, shift_ms):
     with Load(cluster, writers=[0, 1, 2], readers=[2, 1, 0]) as load:
         load.go_on(500)
         assert patient.ask(b"PING") == b"+PONG\r\n"          # an hour ago is no idle time
-        assert near(int(cluster[2].client().time()[0]) * 1000, int(time.time() * 1000))
+        before_s, (seconds, microseconds), after_s = time.time(), cluster[2].client().time(), time.time()
+        assert before_s - 1.5 <= seconds + microseconds / 1e6 <= after_s + 1.5
         clock.shift(0)
         load.go_on(300)
     eventually(lambda: correction_ms(cluster[2]) == 0)

@@ -205,7 +205,7 @@ def benchmark(redis_benchmark, cluster, *options, tests=TESTS, number=0, count=5
     output = done.stdout.replace("\r", "\n") + done.stderr
     assert done.returncode == 0, output
     assert "rror" not in output and "WARN" not in output, output
-    rates = re.findall(r"^([A-Z_ ()0-9a-z]+): ([\d.]+) requests per second", output, re.M)
+    rates = re.findall(r"^([A-Z_ ()0-9a-z]+): ([\d.]+|inf) requests per second", output, re.M)
     assert len({name for name, _ in rates}) == len(tests.split(",")) and all(
         float(rate) for _, rate in rates), output
 

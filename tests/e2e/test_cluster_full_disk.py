@@ -62,7 +62,7 @@ def test_a_full_disk_costs_no_plain_write(folder):
             del values[b"key:%d" % number]
             assert client.mset({f"a:{number}": 1, f"b:{number}": 2, f"c:{number}": 3})
             assert missing(client, values) == []
-        counter = f"counter of {{{master_key(cluster, 2)}}}"
+        counter = f"counter of {{{master_key(cluster, 2).decode()}}}"
         counted = sum(increments(client, counter) for client in clients * 100)
         (folder / "node2" / "ballast").unlink()
         eventually(lambda: not is_full(cluster))

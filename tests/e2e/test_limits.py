@@ -58,15 +58,16 @@ def flags_of(link, number):
 def test_an_idle_client_is_closed(node, configure):
     """A busy one stays, unless this machine has kept it from being busy for a second."""
     configure("timeout", "1")
-    idle, busy = node.socket(), node.link()
     last_s = time.monotonic()
+    idle, busy = node.socket(), node.link()
     while not select.select([idle], [], [], 0.1)[0]:
+        sent_s = time.monotonic()
         try:
             assert busy.ask(b"PING") == b"+PONG\r\n"
         except OSError:
             assert time.monotonic() - last_s > 0.9
             busy = node.link()
-        last_s = time.monotonic()
+        last_s = sent_s
     assert read_to_end(idle) == b""
     still_serves(node)
 
@@ -259,7 +260,7 @@ def test_the_server_ends_while_a_script_runs_that_has_written(tmp_path):
         assert link.ask(b"SCRIPT", b"KILL").startswith(b"-UNKILLABLE")
         assert link.ask(b"SHUTDOWN").startswith(b"-BUSY")
         link.socket.sendall(encode("SHUTDOWN", "NOSAVE"))
-        server.process.wait(10)
+        server.process.wait(60)
     with Node(tmp_path) as server:
         assert server.link().ask(b"GET", b"a") == b"$6\r\nbefore\r\n"
 

@@ -11,7 +11,7 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.e2e.cluster import Cluster
-from tests.e2e.server import eventually
+from tests.e2e.server import eventually, read_to_end
 from tests.e2e.two_servers import free_port
 
 DEPLOY = Path(__file__).parents[2] / "deploy" / "prometheus"
@@ -56,9 +56,7 @@ def test_strangers(make_node, words):
         with socket.create_connection(("127.0.0.1", port), 30) as sock:
             sock.sendall(words)
             sock.shutdown(socket.SHUT_WR)
-            reply = b""
-            while part := sock.recv(65536):
-                reply += part
+            reply = read_to_end(sock)
             assert reply == b"" or reply.startswith(b"HTTP/1.1 4")
     silent = [socket.create_connection(("127.0.0.1", port), 30) for _ in range(40)]
     assert node.client().ping()

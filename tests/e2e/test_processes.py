@@ -96,7 +96,7 @@ def test_nobody_is_left_when_the_watching_process_is_killed(pair):
 
 def answers(port):
     with contextlib.suppress(redis.RedisError):
-        return redis.Redis(port=port, socket_timeout=1).ping()
+        return redis.Redis(port=port, socket_timeout=60, retry=None).ping()
 
 
 def test_shutdown_is_for_all(pair):

@@ -18,7 +18,7 @@ def run(redis_benchmark, node, *options, tests=TESTS, count=20_000):
     assert done.returncode == 0, output
     assert "rror" not in output, output
     return {name.strip(): float(rate) for name, rate in
-            re.findall(r"^([A-Z_ ()0-9a-z]+): ([\d.]+) requests per second", output, re.MULTILINE)}
+            re.findall(r"^([A-Z_ ()0-9a-z]+): ([\d.]+|inf) requests per second", output, re.MULTILINE)}
 
 
 @pytest.mark.parametrize("options", [

@@ -15,6 +15,7 @@ from tests.e2e.server import eventually
 from tests.sim.linear import is_linearizable
 
 KEYS = (b"a", b"b", b"c")
+PATIENCE_MS = 15_000               # where an answer is demanded: a node that is back waits for its lease
 SAFE = ("nothing was done", "CLUSTERDOWN")
 
 
@@ -24,9 +25,9 @@ def cluster(tmp_path_factory):
         yield cluster
 
 
-def serial_client(node):
+def serial_client(node, timeout_ms=1500):
     client = node.client()
-    client.execute_command("KV.CONSISTENCY", "READ", "SERIAL", "WRITE", "SERIAL", "TIMEOUT", "1500")
+    client.execute_command("KV.CONSISTENCY", "READ", "SERIAL", "WRITE", "SERIAL", "TIMEOUT", timeout_ms)
     return client
 
 
@@ -104,7 +105,8 @@ def test_a_lock_is_one(cluster):
 
         def take(number, name=name, told=told):
             try:
-                told.append(serial_client(cluster[number % 3]).set(name, b"%d" % number, nx=True, px=60_000))
+                client = serial_client(cluster[number % 3], PATIENCE_MS)
+                told.append(client.set(name, b"%d" % number, nx=True, px=60_000))
             except redis.RedisError as error:
                 told.append(error)
 
@@ -125,7 +127,7 @@ def test_a_lock_is_one(cluster):
 def test_a_minority_refuses_and_says_so(cluster):
     cluster.mend()
     client = serial_client(cluster[0])
-    client.set("k", "v")
+    serial_client(cluster[0], PATIENCE_MS).set("k", "v")
     cluster.kill(1)
     cluster.kill(2)
     cluster.wait_for_loss(1, 2)
@@ -134,7 +136,7 @@ def test_a_minority_refuses_and_says_so(cluster):
         with pytest.raises(redis.RedisError, match="nothing was done"):
             client.execute_command(*command)
     cluster.start(1)
-    assert client.get("k") == b"v"
+    assert serial_client(cluster[0], PATIENCE_MS).get("k") == b"v"
 
 
 def test_the_lock_of_the_documentation(cluster):

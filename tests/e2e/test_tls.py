@@ -142,7 +142,7 @@ def test_nodes_speak_tls_with_each_other(tls_cluster):
         clients[number % 3].set(f"key:{number}", bytes(5000))
     assert all(len(value) == 5000 for value in clients[0].mget([f"key:{number}" for number in range(300)]))
     tls_cluster.kill(2)
-    tls_cluster.wait_for("ok")
+    tls_cluster.wait_for_loss(2)
     clients[0].incr("n")
     tls_cluster.start(2)
     eventually(lambda: tls_cluster[2].client().get("n") == b"1")
@@ -173,7 +173,7 @@ def test_the_command_line(tls_cluster):
     node.start(wait=False)
     client = redis.Redis(port=node.port, **options_of(folder))
     eventually(lambda: answers(client) and client.cluster("INFO")["cluster_state"] == "ok")
-    assert f"127.0.0.1:{node.port}" in tls_cluster[0].client().cluster("NODES")
+    eventually(lambda: f"127.0.0.1:{node.port}" in tls_cluster[0].client().cluster("NODES"))
     done = subprocess.run(
         [sys.executable, "-m", "resp_kv", "cluster", "leave", client.cluster("MYID").decode(), "--at",
          f"127.0.0.1:{node.port}"], cwd=ROOT, env=os.environ | environment, capture_output=True, text=True,

@@ -13,6 +13,7 @@ import resp_kv
 from resp_kv.cli import serving
 from resp_kv.cli.failure import Failure
 from resp_kv.shell.preflight import CannotStart
+from tests.e2e.two_servers import free_port
 
 ROOT = Path(__file__).parents[3]
 
@@ -45,12 +46,6 @@ def refusal(*arguments):
         serving.serve([str(argument) for argument in arguments])
     assert "\n" not in str(caught.value)
     return str(caught.value)
-
-
-def free_port():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return probe.getsockname()[1]
 
 
 def test_arguments_reach_the_server(started, tmp_path):

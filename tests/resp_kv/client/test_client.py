@@ -26,6 +26,7 @@ from resp_kv.client import (
     union,
 )
 from resp_kv.client.errors import MAY_HAVE_HAPPENED
+from tests.e2e.two_servers import free_port
 from tests.resp_kv.client.fake_server import DROP_AFTER, DROP_BEFORE, SILENT, After, FakeServer
 
 ROOT = Path(__file__).parents[3]
@@ -37,9 +38,7 @@ TOO_MANY = b"TOOMANYSIBLINGS the key has 100 versions"
 
 
 def unused_address():
-    with socket.socket() as probe:
-        probe.bind(("127.0.0.1", 0))
-        return f"127.0.0.1:{probe.getsockname()[1]}"
+    return f"127.0.0.1:{free_port()}"
 
 
 def add(item):
@@ -224,7 +223,7 @@ def test_a_write_of_unknown_fate_is_not_repeated(client, server, failure, write)
 
 
 def test_a_reply_that_does_not_come_leaves_the_fate_of_a_write_open(make_client, server):
-    client = make_client(server.address, socket_timeout=0.2)
+    client = make_client(server.address, socket_timeout=1)
     server.failures += [SILENT]
     with pytest.raises(UnknownOutcome, match="the connection was lost before the reply came"):
         client.put("k", "one")

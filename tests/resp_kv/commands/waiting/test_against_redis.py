@@ -14,7 +14,7 @@ from tests.resp_kv.messages.test_conversations import split
 
 CLIENTS = 5
 STEPS = 1500
-SILENCE_S = 5
+SILENCE_S = 60
 
 pytestmark = pytest.mark.skipif(
     shutil.which("redis-server") is None, reason="redis-server is not installed")

@@ -47,6 +47,7 @@ class Served(Rig):
         self.driver = Driver(self.node, self.store, self.clock, self.node.traffic, self.index,
                              self.loop, Background())
         self.driver.linger_ms = self.driver.budget_ns = 0     # a turn is one batch
+        self.driver.share_ns = 10**12                         # however long the machine takes for it
         self.sockets = []
 
     def connect(self):

@@ -33,7 +33,6 @@ cdef struct Given:             # by this replica
     bint ends                  # somebody waits for its end: it is not renewed
     Share[SHARES_MAX] shares
     uint64_t shared_ms         # the latest end of them, 0: there are none
-    uint64_t unshared_ms       # until then there are to be none
 
 
 cdef struct Promises:          # of each replica of a partition
@@ -73,6 +72,7 @@ cdef class Leases:
     cdef public uint64_t free_ms           # until then it may have promised what it has forgotten; 0: no more
     cdef uint64_t renew_ms
     cdef uint64_t seen_writes              # the replica's count of them at the last renewal
+    cdef uint64_t[MEMBERS_MAX] barred_ms   # until then a member gets no lease for reads
     cdef uint8_t[MEMBERS_MAX] old          # members whose version shares no leases
     cdef public uint32_t reads_a_write     # so many more are read at a node that shares a lease ...
     cdef public uint32_t reads_min         # ... and these at least, within a second

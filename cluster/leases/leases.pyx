@@ -147,15 +147,16 @@ cdef class Leases:
         return named
 
     cdef int bar(self, Plan plan, uint32_t silent) noexcept:
-        """Who was waited for in vain gets none for a while, also if what it had is over by now."""
+        """Who was waited for in vain gets none for a while, also if what it had is over by now. For reads
+        that holds of all partitions, or writes would wait for each of them in turn."""
         cdef Given* given = &self.given[plan.partition]
         cdef uint64_t until_ms = self.env.steady_ms() + BARRED_MS
         cdef int i
         if given.holder < 0 and is_among(given.barred, silent, plan):
             given.barred_ms = until_ms
-        for i in range(SHARES_MAX):
-            if given.shares[i].number and is_among(given.shares[i].member, silent, plan):
-                given.unshared_ms = until_ms
+        for i in range(plan.count):
+            if silent >> i & 1:
+                self.barred_ms[plan.members[i]] = until_ms
         return 0
 
     cdef uint32_t next_number(self) noexcept:
@@ -179,7 +180,8 @@ cdef class Leases:
         cdef Given* given = &self.given[partition]
         if is_serial:
             given.barred_ms = min(given.barred_ms, now_ms + SERIAL_BARRED_MS)
-        if not self.may_give(self.roster.plans[partition], since, member, now_ms):
+        if not self.may_give(self.roster.plans[partition], since, member, now_ms) or (
+                not is_serial and now_ms < self.barred_ms[member]):
             return 0
         if given.holder >= 0 and (given.holder != member or given.ends):
             if now_ms < given.until_ms:
@@ -201,7 +203,7 @@ cdef class Leases:
         cdef Share* share = NULL
         cdef int i
         if not self.may_give(plan, since, member, now_ms) or not self.is_shareable(plan) or (
-                now_ms < given.unshared_ms):
+                now_ms < self.barred_ms[member]):
             return 0
         for i in range(SHARES_MAX):
             if given.shares[i].until_ms and given.shares[i].member == member:

@@ -15,7 +15,7 @@ import pytest
 import redis
 
 from tests.e2e.cluster import Cluster, seen_by
-from tests.e2e.load import KEYS_EACH, Load
+from tests.e2e.load import Load
 from tests.e2e.network import Network, why_not
 from tests.e2e.server import eventually
 from tests.e2e.test_cluster_failures import master_key
@@ -111,15 +111,14 @@ def test_one_of_three_is_cut_off_under_load(strict, how):
 
 
 def test_packets_of_one_direction_between_two_vanish(strict):
-    """Both reach the third, so nobody is down, and yet two cannot work with each other. Each key is written
-    meanwhile; that is slow, since a write waits for the lease of the node that it cannot reach."""
+    """Both reach the third, so nobody is down, and yet two cannot work with each other."""
     with Load(strict, writers=[0, 1, 2], readers=[0, 1, 2]) as load:
         strict.network.cut([0], [1], both_ways=False)
-        load.go_on(KEYS_EACH // 2)
+        load.go_on(300)
         for node in strict.nodes:
             with node.client() as client:
                 assert client.cluster("INFO")["cluster_state"] == "ok"
-        load.go_on(KEYS_EACH // 2)
+        load.go_on(300)
         strict.network.heal()
         strict.wait_for("ok")
         load.go_on(300)

@@ -1,5 +1,7 @@
 """One replica answers reads alone: what the others promise it, and what that costs when it is gone."""
 
+from contextlib import closing
+
 import pytest
 
 from cluster.atomic.execution import Levels
@@ -103,6 +105,24 @@ def test_who_has_to_be_waited_for_gets_no_lease_for_a_while(nodes):
     assert written.succeeded
     assert nodes.write(1, b"a", b"x").succeeded
     assert nodes.read(0, b"a").request.value == b"x"
+
+
+def test_it_is_not_waited_for_in_each_partition(tmp_path):
+    keys = [b"%d" % number for number in range(20)]
+    with closing(Nodes(tmp_path, 3, [[0, 1, 2]] * 8)) as nodes:
+        with_holder(nodes, *keys).pass_ms(150)
+        nodes.cut |= {(1, 0), (0, 1)}
+        nodes[1].coordinator.roster.set_gone(0, True)
+        nodes[1].coordinator.set_alive(0, False)
+        written = nodes.write(1, keys[0], b"w")
+        assert not written.done
+        for _ in range(30):
+            for key in keys:
+                nodes.read(0, key)
+            nodes.pass_ms(50)
+        assert written.succeeded
+        for key in keys:
+            assert nodes.write(1, key, b"x").succeeded and nodes.read(0, key).request.value == b"x"
 
 
 def test_a_replica_that_has_just_started_knows_of_no_lease(nodes):

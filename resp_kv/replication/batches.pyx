@@ -7,9 +7,9 @@ costs a round between the nodes for BATCH_COMMANDS_MAX commands and not for each
 clients that are ready were served (`depart`). Small ones of several clients go in one piece as well: many
 clients that each wait for their reply cost little more than a pipeline.
 
-Commands of one batch see each other in their order, whatever they touch. A script in a whole database, and
-SORT with patterns, may touch keys that they do not name: while one is under way nothing else of this client
-is, but what stands in the same batch.
+Commands of one batch see each other in their order, whatever they touch. A script, and SORT with patterns,
+may touch keys that they do not name: while one is under way nothing else of this client is, but what stands
+in the same batch. In a database that is spread this holds for its slot only.
 """
 
 import logging
@@ -226,8 +226,8 @@ cdef bint may_join(Job job) except -1:
 
 cdef bint touches_others(Command row, list args, list stored) except -1:
     """Whether it may touch keys that it does not name."""
-    return is_in_whole(stored[0]) and (row.name in SCRIPTS or (
-        row.name in SORTS and any([b"*" in word for word in args[2:]])))
+    return row.name in SCRIPTS or (
+        row.name in SORTS and is_in_whole(stored[0]) and any([b"*" in word for word in args[2:]]))
 
 
 cdef bint gather(Line line, Job job, run, bint everything, bint silent) except -1:
@@ -239,7 +239,10 @@ cdef bint gather(Line line, Job job, run, bint everything, bint silent) except -
         return False
     if batch is None:
         batch = Batch(line, run, unit)
-    ticket = line.join(batch, job.stored, everything, silent)
+    if everything and not is_in_whole(job.stored[0]):
+        ticket = line.join_with_slot(batch, job.stored, silent)
+    else:
+        ticket = line.join(batch, job.stored, everything, silent)
     if ticket is None:
         return False
     batch.add(job, ticket)

@@ -115,8 +115,9 @@ cdef class Job:
         except (NeedsDisk, StoreError):
             raise
         except CommandError as error:
-            self.messages = []
-            view.begin()
+            if self.queued is not None or self.row.group != "scripting":      # Redis undoes no script
+                self.messages = []
+                view.begin()
             return error.with_traceback(None)
         except Exception:
             # A bug ends this command and nothing else: its keys must be let go.

@@ -46,6 +46,7 @@ cdef class Ticket(Reply):
 
 cdef class Claim:
     cdef dict keys
+    cdef object slot
     cdef bint everything
     cdef list tickets
 
@@ -53,6 +54,7 @@ cdef class Claim:
 cdef class Line:
     cdef Replies replies                   # of its connection: the tickets stand there
     cdef dict busy                         # stored key -> uses
+    cdef set slots                         # of which a Claim uses all keys
     cdef readonly Coordinator coordinator
     cdef Traffic traffic
     cdef object owner, note_error
@@ -80,6 +82,7 @@ cdef class Line:
                  Py_ssize_t value_bytes, uint64_t deadline_ms) except -1
     cdef bint is_here(self, Keyspace keyspace, bytes key, int level) except -1
     cdef Ticket join(self, Claim batch, list keys, bint everything, bint silent)
+    cdef Ticket join_with_slot(self, Claim batch, list keys, bint silent)
     cdef let_go(self, Claim batch)
     cdef int take(self, Ticket ticket, object key) except -1
     cdef bint is_gathered(self, bytes stored) except -1

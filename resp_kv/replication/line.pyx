@@ -119,7 +119,7 @@ cdef class Ticket(Reply):
 
 
 cdef class Claim:
-    """What commands use that leave together: these `keys`, or `everything`."""
+    """What commands use that leave together: these `keys`, all of a `slot`, or `everything`."""
 
 
 cdef class Line:
@@ -130,7 +130,7 @@ cdef class Line:
                  note_error):
         self.coordinator, self.traffic, self.owner = coordinator, traffic, owner
         self.shared, self.note_error = shared, note_error
-        self.replies, self.busy, self.gathering = replies, {}, {}
+        self.replies, self.busy, self.slots, self.gathering = replies, {}, set(), {}
         self.follow_defaults()
 
     def follow_defaults(self):
@@ -266,6 +266,8 @@ cdef class Line:
         if self.replies.count >= TICKETS_MAX or (self.alone and not batch.everything) or (
                 everything and not batch.everything and self.replies.count != len(batch.tickets)):
             return None
+        if batch.slot is None and is_claimed(self, keys[0]):
+            return None
         for key in keys:
             if key in self.busy and key not in held:
                 return None
@@ -279,8 +281,22 @@ cdef class Line:
         self.replies.add(ticket)
         return ticket
 
+    cdef Ticket join_with_slot(self, Claim batch, list keys, bint silent):
+        """The same for one that may use any key of their slot."""
+        cdef int slot = unit_of(keys[0])
+        if batch.slot is None:
+            for key in self.busy:
+                if unit_of(key) == slot and key not in batch.keys:
+                    return None
+        ticket = self.join(batch, keys, False, silent)
+        if ticket is not None:
+            batch.slot = slot
+            self.slots.add(slot)
+        return ticket
+
     cdef let_go(self, Claim batch):
         """It has ended."""
+        self.slots.discard(batch.slot)
         for key in batch.keys:
             self.busy.pop(key, None)
         self.writing -= 1
@@ -305,10 +321,12 @@ cdef class Line:
             return 0
         if ticket.use == SOLE_USE:
             for one in key:
-                if one in self.busy:
+                if one in self.busy or is_claimed(self, one):
                     return 0
             for one in key:
                 self.busy[one] = SOLE_USE
+        elif is_claimed(self, key):
+            return 0
         else:
             uses = self.busy.get(key)
             if uses is None:
@@ -388,3 +406,8 @@ cdef uint64_t last_write_of(Replies replies, bytes stored) except? 0:
         if type(reply) is Ticket and (<Ticket>reply).use == WRITE_USE and (<Ticket>reply).keys == stored:
             return (<Ticket>reply).write_id
     return 0
+
+
+cdef inline bint is_claimed(Line line, bytes stored) except -1:
+    """Whether a script under way may use this key without having named it."""
+    return len(line.slots) != 0 and unit_of(stored) in line.slots

@@ -3,7 +3,7 @@
     no keys                     runs here, on this node's own state (PING, CONFIG, ...)
     SCAN KEYS RANDOMKEY DBSIZE  here for a cluster client; for a plain one at all nodes (surveys.py)
     reads                       here: a quorum read of each key, then the handler
-    reads and writes            at the preferred coordinator: the whole command goes there
+    reads and writes, scripts   at the preferred coordinator: the whole command goes there
     MSET DEL UNLINK             there, too; at the next replica while that one owes answers for long
     BLPOP XREAD BLOCK ...       as the two before, again and again: searches.py
     KV.SET, KV.DEL with CONTEXT  here if this node holds a replica: such a write says itself what it
@@ -244,9 +244,9 @@ class Replicator:
         if client.line.moved is not None and is_on_the_map(job.stored):
             client.line.moved(job.stored[0])
         others = any([touches_others(row, args, job.stored) for row, args in job.queued])
-        if not (others or job.watched or job.is_serial() or db != client.db
-                or len(job.queued) > BATCH_COMMANDS_MAX):
-            if not gather(client.line, job, self.run, False, silent(client)):
+        if not ((others and is_whole(client.keyspace.database)) or job.watched or job.is_serial()
+                or db != client.db or len(job.queued) > BATCH_COMMANDS_MAX):
+            if not gather(client.line, job, self.run, others, silent(client)):
                 return WAIT
             end(client)
             return STARTED

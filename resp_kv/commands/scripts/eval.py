@@ -1,12 +1,13 @@
 """EVAL and EVALSHA: a script runs as one command, and nothing else runs meanwhile.
 
 On a cluster it runs at the coordinator of its keys, as a transaction does: all of KEYS are in one slot, and
-it touches no others; in a whole database it may touch any. What it has written leaves when it has ended.
+it touches no other slot; in a whole database it may touch any key. What it has written leaves when it ends.
 """
 
 from functools import partial
 
 from cluster.placement.databases import is_whole
+from cluster.placement.keys import slot_of
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.permission import check_in_script
 from resp_kv.commands.portions import run_to_end
@@ -59,10 +60,10 @@ def answered(reply):
     return Encoded(reply)
 
 
-def declared_in(client, keys):
-    """The keys that a script may touch; None: any."""
+def slots_for(client, keys):
+    """The slots whose keys a script may touch; None: any."""
     if client.node.traffic.replicated and not is_whole(client.keyspace.database):
-        return frozenset(keys)
+        return frozenset(map(slot_of, keys[:1]))
     return None
 
 
@@ -71,7 +72,7 @@ def run(client, args, by_sha, read_only):
     keys, argv = keys_and_arguments(args)
     script = scripts.find(args[1]) if by_sha else scripts.load(args[1])
     client.keyspace.need(keys)
-    return answered(scripts.evaluate(client, script, keys, argv, read_only, declared_in(client, keys)))
+    return answered(scripts.evaluate(client, script, keys, argv, read_only, slots_for(client, keys)))
 
 
 @script_command("eval", arity=-3, flags=BASE, since="2.6.0", args=[arg("script", "string"), *ARGUMENTS],

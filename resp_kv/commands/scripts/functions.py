@@ -8,10 +8,10 @@ from resp_kv.commands.scripts.eval import (
     ARGUMENTS,
     BASE,
     answered,
-    declared_in,
     keys_and_arguments,
     script_command,
     scripts_of,
+    slots_for,
 )
 from resp_kv.commands.scripts.libraries import Functions
 from resp_kv.commands.scripts.scripts import FLAGS
@@ -45,7 +45,7 @@ def called(client, args, read_only):
     integer(args[2], BAD_COUNT)
     keys, argv = keys_and_arguments(args)
     client.keyspace.need(keys)
-    return answered(functions.call(client, args, function, keys, argv, read_only, declared_in(client, keys)))
+    return answered(functions.call(client, args, function, keys, argv, read_only, slots_for(client, keys)))
 
 
 @script_command("fcall", arity=-3, flags=BASE, since="7.0.0", args=[arg("function", "string"), *ARGUMENTS],

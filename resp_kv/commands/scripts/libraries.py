@@ -173,12 +173,12 @@ class Functions:
             raise CommandError("ERR Function not found")
         return function
 
-    def call(self, client, args, function, keys, argv, read_only, declared):
+    def call(self, client, args, function, keys, argv, read_only, slots):
         """The encoded reply to the FCALL in `args`. Raises CommandError."""
         may_write = "no-writes" not in function.flags
         if read_only and may_write:
             raise CommandError("ERR Can not execute a script with write flag using *_ro command.")
-        run = Run(client, self.scripts.run_row, read_only=not may_write, declared=declared,
+        run = Run(client, self.scripts.run_row, read_only=not may_write, slots=slots,
                   name=function.name)
         run.command = args
         return self.scripts.execute(run, client, function.body, keys, argv, of_library=True)

@@ -12,7 +12,7 @@ cdef class ScriptClient:
 
 cdef class Run:
     cdef readonly ScriptClient client
-    cdef readonly object node, run_row, declared, name, seed
+    cdef readonly object node, run_row, slots, name, seed
     cdef readonly bint read_only, must_wait
     cdef public bint killed, wrote
     cdef public list command            # what FUNCTION STATS shows of it

@@ -11,6 +11,7 @@ import random
 import secrets
 
 from cluster.errors import NeedsDisk, StoreError
+from cluster.placement.keys import slot_of
 
 from libc.stdint cimport uint64_t
 from resp_kv.commands.row cimport Command
@@ -25,6 +26,8 @@ cdef enum:
 
 KILLED = b"ERR Error running script: Script killed by user with SCRIPT KILL."
 READ_ONLY = "ERR Write commands are not allowed from read-only scripts."
+OTHER_SLOT = ("ERR Script attempted to access a key outside the slot of its KEYS: give them one {tag}, or "
+              "use a database that keeps its keys together (directive cluster-whole-databases)")
 ENDED = "ERR the script has ended"
 
 
@@ -52,14 +55,14 @@ cdef class ScriptClient:
 
 
 cdef class Run:
-    """`run_row(row, client, args)` runs a command to its end. `declared`: the keys that it may touch; None:
+    """`run_row(row, client, args)` runs a command to its end. `slots`: those whose keys it may touch; None:
     any. `draws`: it may ask for random numbers."""
 
-    def __init__(self, client, run_row, *, bint read_only=False, declared=None, name="", bint draws=True):
+    def __init__(self, client, run_row, *, bint read_only=False, slots=None, name="", bint draws=True):
         self.client, self.run_row = ScriptClient(client), run_row
         self.node = getattr(client.node, "real", client.node)        # (its clock goes on)
         self.traffic, self.commands = self.node.traffic, self.node.commands
-        self.read_only, self.declared, self.name = read_only, declared, name
+        self.read_only, self.slots, self.name = read_only, slots, name
         self.command = []
         instant = getattr(client, "instant", None)
         if instant is not None:
@@ -103,7 +106,7 @@ cdef class Run:
     cdef bint is_plain(self) except -1:
         """Whether its next command needs none of what `call` looks after."""
         return not (
-            self.client.restricted or self.read_only or self.declared is not None or self.client.resp != 2
+            self.client.restricted or self.read_only or self.slots is not None or self.client.resp != 2
             or self.killed or self.must_wait or self.traffic.observed or self.traffic.awaited
             or self.traffic.replicated or monotonic_ns() - self.looked_ns > LOOK_NS)
 
@@ -131,16 +134,15 @@ cdef class Run:
             return f"ERR {row.name} command is not allowed with BLOCK option from scripts"
         if self.read_only and (row.is_write or row.name in ("publish", "spublish")):
             return READ_ONLY
-        return None if self.declared is None else self.refusal_on_a_cluster(row, words)
+        return None if self.slots is None else self.refusal_on_a_cluster(row, words)
 
     cdef object refusal_on_a_cluster(self, Command row, list words):
         keys = row.keys_of(words)
         if row.is_write and not keys:
             return (f"ERR '{row.name}' is not possible in a script on a cluster: it runs at the "
                     "coordinator of its keys")
-        if not self.declared.issuperset(keys):
-            return ("ERR Script attempted to access a key that is not in KEYS: on a cluster they say where "
-                    "it runs, and what it must not share with others meanwhile")
+        if not self.slots.issuperset(map(slot_of, keys)):
+            return OTHER_SLOT
         return None
 
     # -- time ---------------------------------------------------------------------------------

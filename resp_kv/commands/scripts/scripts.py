@@ -79,8 +79,8 @@ class Scripts:
         self.known[script.sha] = script
         return script
 
-    def evaluate(self, client, script, keys, argv, read_only, declared):
-        run = Run(client, self.run_row, read_only=read_only or "no-writes" in script.flags, declared=declared,
+    def evaluate(self, client, script, keys, argv, read_only, slots):
+        run = Run(client, self.run_row, read_only=read_only or "no-writes" in script.flags, slots=slots,
                   name=script.sha.decode(), draws=script.draws)
         return self.execute(run, client, script.function, keys, argv)
 

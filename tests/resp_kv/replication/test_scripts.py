@@ -31,8 +31,8 @@ def test_in_a_transaction(nodes):  # noqa: F811
 
 
 @pytest.mark.parametrize("script, keys, error", [
-    ("return redis.call('get', 'other')", ["a"], "not in KEYS"),
-    ("return redis.call('get', 'a')", [], "not in KEYS"),
+    ("return redis.call('get', 'other')", ["a"], "outside the slot of its KEYS"),
+    ("return redis.call('get', 'a')", [], "outside the slot of its KEYS"),
     ("return redis.call('flushall')", [], "not possible in a script on a cluster"),
     ("return 1", ["a", "b"], "CROSSSLOT"),
 ])
@@ -40,10 +40,44 @@ def test_what_a_script_cannot_do_there(nodes, script, keys, error):  # noqa: F81
     assert error in str(nodes.clients[1].run("EVAL", script, len(keys), *keys))
 
 
-def test_an_error_writes_nothing(nodes):  # noqa: F811
-    """Redis keeps what a script has written before it fails; here all of it leaves as one, or nothing."""
-    assert "boom" in str(nodes.clients[0].run("EVAL", "redis.call('set', KEYS[1], 1) error('boom')", 1, "a"))
-    assert nodes.clients[1].run("GET", "a") is None
+@pytest.mark.parametrize("ending", ["return redis.error_reply('boom')", "error('boom')"])
+def test_what_it_did_before_an_error_stays(nodes, ending):  # noqa: F811
+    listener = nodes.new_client(0)
+    listener.run("SUBSCRIBE", "news")
+    script = f"redis.call('incr', KEYS[1]) redis.call('publish', 'news', 'counted') {ending}"
+    for client in nodes.clients:
+        assert "boom" in str(client.run("EVAL", script, 1, "a"))
+    assert nodes.clients[1].run("GET", "a") == b"3" and listener.output().count(b"counted") == 3
+
+
+def test_it_may_make_up_keys_of_its_slot(nodes):  # noqa: F811
+    add_job = "return redis.call('hset', '{q}:' .. redis.call('incr', KEYS[1]), 'state', 'new')"
+    assert [client.run("EVAL", add_job, 1, "{q}:id") for client in nodes.clients] == [1, 1, 1]
+    assert nodes.clients[1].run("EXISTS", "{q}:1", "{q}:2", "{q}:3") == 3
+
+
+@pytest.mark.parametrize("number", range(3))
+@pytest.mark.parametrize("form", ["%s", "MULTI|%s|EXEC", "WATCH {q}|MULTI|%s|EXEC"])
+def test_made_up_keys_keep_the_order_of_a_pipeline(nodes, number, form):  # noqa: F811
+    client = nodes.clients[number]
+    sha = client.run("SCRIPT", "LOAD", "return redis.call('append', '{q}log', 's')").decode()
+    script = (form % f"EVALSHA {sha} 1 {{q}}").split("|")
+    assert client.pipeline("SET {q}log a", *script, "GET {q}log")[-1] == b"as"
+    assert client.pipeline(*script, "MGET {q}log other")[-1] == [b"ass", None]
+    assert client.pipeline(*script, "SET {q}log b", "GET {q}log")[-1] == b"b"
+    assert client.pipeline("GET {q}log", *script)[0] == b"b"
+
+
+def test_those_of_different_slots_leave_together(nodes):  # noqa: F811
+    client = nodes.clients[1]
+    client.raw(b"EVAL return 1 {a}\r\nEVAL return 1 {b}\r\n", go=False)
+    assert len(nodes[1].rig.node.traffic.departing) == 2
+
+
+def test_a_read_only_one_reads_a_large_collection(nodes):  # noqa: F811
+    nodes.clients[0].run("SADD", "s", *range(500))
+    for client in nodes.clients:
+        assert client.run("EVAL_RO", "return #redis.call('smembers', KEYS[1])", 1, "s") == 500
 
 
 def test_without_keys_it_runs_at_home(nodes):  # noqa: F811

@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.errors import NeedsDisk
+from cluster.placement.keys import slot_of
 from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.commands.scripts.libraries import Functions
 from resp_kv.scripting.lua import MEMORY_BYTES_MAX
@@ -164,11 +165,11 @@ def test_pcall_does_not_hide_that_a_read_has_to_wait(rig):
     assert scripts.evaluate(rig.client.connection, script, [], [], False, None) == b"$5\r\nvalue\r\n"
 
 
-def test_only_declared_keys_where_they_are_locked(rig):
+def test_only_keys_of_the_slots_that_it_is_given(rig):
     scripts = scripts_of(rig.node)
     script = scripts.load(b"return {redis.pcall('get', KEYS[1]), redis.pcall('get', 'b').err}")
-    reply = scripts.evaluate(rig.client.connection, script, [b"a"], [], False, frozenset([b"a"]))
-    assert reply.startswith(b"*2\r\n$-1\r\n$") and b"a key that is not in KEYS" in reply
+    reply = scripts.evaluate(rig.client.connection, script, [b"a"], [], False, {slot_of(b"a")})
+    assert reply.startswith(b"*2\r\n$-1\r\n$") and b"outside the slot of its KEYS" in reply
 
 
 def test_the_script_that_was_not_used_for_long_goes_first(rig, monkeypatch):

@@ -240,7 +240,7 @@ class Replicator:
             check_transaction(client)
         if not are_together(job.stored):
             end(client)
-            raise self.cross_slot()
+            raise self.cross_slot(client)
         if client.line.moved is not None and is_on_the_map(job.stored):
             client.line.moved(job.stored[0])
         others = any([touches_others(row, args, job.stored) for row, args in job.queued])
@@ -264,7 +264,7 @@ class Replicator:
     def start_scattered(self, client, job, stored):
         name = job.row.name
         if name not in SUMMED and name not in ("mget", "mset"):
-            raise self.cross_slot()
+            raise self.cross_slot(client)
         if name == "mset":
             job.check_pairs()
         ticket = client.line.draw(stored, silent(client))
@@ -296,18 +296,25 @@ class Replicator:
         self.surveys.start(client, row, args, ticket.resolve)
         return STARTED
 
-    def cross_slot(self):
-        """The error, in Redis's words, which clients know. What to do about it stands in the log, once."""
+    def cross_slot(self, client):
+        """The error, in Redis's words. A client that may not know of slots is also told what to do."""
         self.advise("a client was answered CROSSSLOT")
-        return CommandError(CROSS_SLOT)
+        whole = self.whole_databases()
+        if not whole or client.db in whole or self.surveys.is_cluster_client(client):
+            return CommandError(CROSS_SLOT)
+        return CommandError(f"{CROSS_SLOT}: database {client.db} is spread over the nodes. Give the keys one "
+                            f"{{tag}}, or use a database that keeps them together, such as "
+                            f"redis://HOST:PORT/{whole[0]} (directive cluster-whole-databases)")
+
+    def whole_databases(self):
+        return whole_in([keyspace.database for keyspace in self.node.keyspaces])
 
     def advise(self, what):
         if what not in self.advised:
             self.advised.add(what)
             log.warning("%s: the keys of its database are spread over the nodes. Applications made for a "
                         "single Redis find all keys together in the databases '%s' "
-                        "(cluster-whole-databases): redis://HOST:PORT/1", what,
-                        shown(whole_in([keyspace.database for keyspace in self.node.keyspaces])))
+                        "(cluster-whole-databases): redis://HOST:PORT/1", what, shown(self.whole_databases()))
 
     # -- whole databases ----------------------------------------------------------------------
 

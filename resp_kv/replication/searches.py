@@ -71,7 +71,7 @@ class Searches:
         if are_together(stored):
             self.replicator.check_map(client, row, stored)
         elif row.name in MOVING or self.replicator.redirects.mode == "yes":
-            raise self.replicator.cross_slot()
+            raise self.replicator.cross_slot(client)
 
     def is_over(self, search):
         """Whether it need not go on: its time has passed meanwhile, or all keys belong to this node alone."""

@@ -69,7 +69,12 @@ class Surveys:
         mode = self.node.config.get("cluster-scan")
         if mode == "share" or len(self.roster.members) == 1 or client.id in self.map_readers.ids:
             return True
-        return mode == "auto" and (client.line.knows_map or self.node.config.get("cluster-redirect") == "yes")
+        return mode == "auto" and self.is_cluster_client(client)
+
+    def is_cluster_client(self, client):
+        """Whether this connection is known to go by the map of slots."""
+        return (client.id in self.map_readers.ids or client.line.knows_map
+                or self.node.config.get("cluster-redirect") == "yes")
 
     def start(self, client, row, args, then):
         """Answer a command that is not local."""

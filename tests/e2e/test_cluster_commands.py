@@ -76,8 +76,8 @@ def test_several_slots_are_refused_as_a_whole(cluster, here):
     [b"WATCH", b"a", b"b"]],
     ids=lambda words: words[0].decode() if isinstance(words, list) else None)
 def test_only_one_slot_is_atomic(cluster, here, words):
-    assert link_to(cluster, here).ask(*words) == (
-        b"-CROSSSLOT Keys in request don't hash to the same slot\r\n")
+    assert link_to(cluster, here).ask(*words).startswith(
+        b"-CROSSSLOT Keys in request don't hash to the same slot: database 0 is spread")
 
 
 def test_a_transaction_of_all_kinds(cluster):

@@ -125,8 +125,8 @@ def test_messages_leave_once_and_when_all_is_done(nodes):
     script = "redis.call('publish', 'news', ARGV[1]) return redis.call('incr', 'other' .. ARGV[1])"
     assert client.run("EVAL", script, "0", "one") == 1
     assert client.pipeline("MULTI", "SET a 1", "PUBLISH news two", "EXEC")[-1] == [b"OK", 1]
-    failing = "redis.call('publish', 'news', 'never') error('no')"
-    assert isinstance(client.run("EVAL", failing, "0"), ReplyError)
+    refused = "redis.call('publish', 'news', 'never') redis.call('select', 2) redis.call('set', 'a', 1)"
+    assert isinstance(client.run("EVAL", refused, "0"), ReplyError)
     heard = listener.output()
     assert [heard.count(word) for word in (b"one", b"two", b"never")] == [1, 1, 0]
 
@@ -211,6 +211,15 @@ def test_a_transaction_stays_in_one_of_them(nodes):
     assert str(refused) == "CROSSSLOT Keys in request don't hash to the same slot"
     assert client.pipeline("MULTI", "SELECT 2", "SET a 1", "SET b 2", "EXEC", "MGET a b")[-2:] == [
         [b"OK", b"OK", b"OK"], [b"1", b"2"]]
+
+
+def test_crossslot_tells_a_plain_client_of_them(nodes):
+    client = nodes.new_client(0)
+    for commands in ["MULTI", "DEL a", "DEL b", "EXEC"], ["EVAL return 2 a b"], ["BRPOPLPUSH a b 0"]:
+        error, _, advice = str(client.pipeline(*commands)[-1]).partition(": ")
+        assert error == "CROSSSLOT Keys in request don't hash to the same slot" and "PORT/1 " in advice
+    client.connection.line.knows_map = True
+    assert str(client.run("RENAME", "a", "b")) == error
 
 
 def test_nobody_there_is_sent_elsewhere(nodes):

@@ -422,7 +422,7 @@ cdef class Connection(Session):
 
     cdef int refuse(self, Command row, str text) except -1:
         """Reply to a command that did not run; a refused EXEC ends its transaction, as in Redis."""
-        if row is not None and row.name == "exec" and self.current_transaction is not None:
+        if row is not None and row.name == "exec":
             text = "EXECABORT Transaction discarded because of: " + text.removeprefix("ERR ")
             self.transaction, self.watched = None, {}
         return self.fail(None, text)

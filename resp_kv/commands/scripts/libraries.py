@@ -186,9 +186,11 @@ class Functions:
 
 def header_of(code):
     """(name of the library, code with an empty first line) of code that begins with #!lua name=..."""
-    line, _, rest = code.partition(b"\n")
+    line, end, rest = code.partition(b"\n")
     if not line.startswith(b"#!"):
         raise CommandError("ERR Missing library metadata")
+    if not end:
+        raise CommandError("ERR Invalid library metadata")
     engine, *words = line.decode(errors="replace").split()
     engine = engine.removeprefix("#!")
     name = None

@@ -69,7 +69,7 @@ class Trimming:
             raise CommandError(
                 "ERR syntax error, LIMIT cannot be used without specifying a trimming strategy")
         if not adding and self.strategy is None:
-            raise CommandError("ERR syntax error, XTRIM must be called with trimming strategy")
+            raise CommandError("ERR syntax error, XTRIM must be called with a trimming strategy")
         if self.limit is not None and not self.approximate:
             raise CommandError(
                 "ERR syntax error, LIMIT cannot be used without the special ~ option")

@@ -173,13 +173,15 @@ def entries_up_to(stream, id):
     return stream.entries_added - len(stream) + (id == first)
 
 
-def lag(stream, group):
-    """Entries that a group has still to read; None: nobody knows."""
+def lag(stream, group, is_replicated):
+    """Entries that a group has still to read; None: nobody knows. It is negative after too great an
+    ENTRIESREAD, as in Redis, but not on a cluster: there the counts may come from two sides of a split."""
     if not stream.entries_added:
         return 0
     if missed := stream.missed(group):
         return len(missed) + len(stream) - stream.entries.rank(group.last_id, True)
     read_so_far = group.entries_read
-    if read_so_far == UNKNOWN or read_so_far > stream.entries_added or gap_behind(stream, group.last_id):
+    disagree = is_replicated and read_so_far > stream.entries_added
+    if read_so_far == UNKNOWN or disagree or gap_behind(stream, group.last_id):
         read_so_far = entries_up_to(stream, group.last_id)
     return None if read_so_far == UNKNOWN else stream.entries_added - read_so_far

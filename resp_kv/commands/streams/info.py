@@ -50,18 +50,19 @@ def info_stream(client, args):
     if full:
         entries = stream.entries.slice(0, count or len(stream))
         return {**shown, "entries": list(map(shown_entry, entries)),
-                "groups": [whole_group(stream, group, count) for _, group in sorted(stream.groups.items())]}
+                "groups": [whole_group(client, stream, group, count)
+                           for _, group in sorted(stream.groups.items())]}
     ends = [stream.entries.first(), stream.entries.last()]
     first, last = [None if end is None else shown_entry(end) for end in ends]
     return {**shown, "groups": len(stream.groups), "first-entry": first, "last-entry": last}
 
 
-def whole_group(stream, group, count):
+def whole_group(client, stream, group, count):
     pending = group.pending.slice(0, count or len(group.pending))
     return {
         "name": group.name, "last-delivered-id": ids.shown(group.last_id),
         "entries-read": None if group.entries_read == UNKNOWN else group.entries_read,
-        "lag": lag(stream, group), "pel-count": len(group.pending),
+        "lag": lag(stream, group, client.node.traffic.replicated), "pel-count": len(group.pending),
         "pending": [[ids.shown(id), each.consumer.name, each.delivered_ms, each.count]
                     for id, each in pending],
         "consumers": [whole_consumer(each, count) for _, each in sorted(group.consumers.items())],
@@ -85,7 +86,7 @@ def info_groups(client, args):
         "name": group.name, "consumers": len(group.consumers), "pending": len(group.pending),
         "last-delivered-id": ids.shown(group.last_id),
         "entries-read": None if group.entries_read == UNKNOWN else group.entries_read,
-        "lag": lag(stream, group),
+        "lag": lag(stream, group, client.node.traffic.replicated),
     } for _, group in sorted(stream.groups.items())]
 
 

@@ -35,7 +35,7 @@ READING = (b"#!lua name=reading\n"
            b"redis.register_function{function_name='r', flags={'no-writes'}, description='d', "
            b"callback=function(keys) return redis.call('get', keys[1]) end}")
 BROKEN = [
-    b"return 1", b"#!lua\nreturn 1", b"#!lua name=a\nreturn 1", b"#!lua name=a-b\nreturn 1",
+    b"return 1", b"#!lua name=a", b"#!lua\nreturn 1", b"#!lua name=a\nreturn 1", b"#!lua name=a-b\nreturn 1",
     b"#!js name=a\nreturn 1", b"#!\nreturn 1", b"#! name=a\nreturn 1",
     b"#!lua name=a foo=b\nreturn 1", b"#!lua name=a\nreturn +", b"#!lua name=a\nfoo()",
     b"#!lua name=a\nredis.register_function('f-g', function() end)",

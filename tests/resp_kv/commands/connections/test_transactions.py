@@ -52,6 +52,7 @@ def test_a_refused_exec_ends_the_transaction(rig):
     assert is_error(rig.run("EXEC", "x"), "EXECABORT Transaction discarded because of: "
                                           "wrong number of arguments for 'exec' command")
     assert is_error(rig.run("EXEC"), "ERR EXEC without MULTI")
+    assert str(rig.run("EXEC", "x")).startswith("EXECABORT ")
     rig.new_client().run("SET", "a", "2")
     assert run_all(rig, "MULTI", "PING", "EXEC")[-1] == [b"PONG"]       # no longer watched
 

@@ -107,3 +107,13 @@ def test_a_consumer_behind_others_is_told_when_its_stream_is_deleted(rig):
     consumer.send(*"XREADGROUP GROUP g c BLOCK 0 STREAMS s >".split())
     rig.run("DEL", "s")
     assert consumer.connection.take_output().startswith(b"-NOGROUP") and not popper.connection.take_output()
+
+
+def test_lag_believes_entriesread(rig):
+    rig.run("XADD", "s", "1-0", "a", "1")
+    rig.run("XGROUP", "CREATE", "s", "g", "$", "ENTRIESREAD", 2)
+    assert rig.run("XINFO", "GROUPS", "s")[0][-2:] == [b"lag", -1]
+
+
+def test_xtrim_needs_a_strategy(rig):
+    assert str(rig.run("XTRIM", "s", "LIMIT", 0)).endswith("must be called with a trimming strategy")

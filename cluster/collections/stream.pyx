@@ -18,6 +18,7 @@ was *missed*, and is delivered next. On a single node the floor follows the last
 
 from struct import Struct
 
+from cluster.collections.big_endian cimport number_at
 from cluster.collections.collection cimport Collection
 from cluster.collections.ids import Ids
 from cluster.collections.receipts import Receipts
@@ -41,14 +42,6 @@ cdef char* put_number(char* at, uint64_t number, int size) noexcept:
     for i in range(size):
         at[i] = <char>(number >> 8 * (size - 1 - i))
     return at + size
-
-
-cdef uint64_t number_at(const char* at, int size) noexcept:
-    cdef uint64_t number = 0
-    cdef int i
-    for i in range(size):
-        number = number << 8 | <unsigned char>at[i]
-    return number
 
 
 cpdef bytes packed(words):

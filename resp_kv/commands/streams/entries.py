@@ -4,6 +4,7 @@ from cluster.collections.stream import ID, LEAST, MOST, Stream
 from resp_kv.commands import parsing
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.streams import ids
+from resp_kv.commands.streams.packs import in_whole_packs
 from resp_kv.commands.table import KEY, arg, family
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY, OK
@@ -11,7 +12,6 @@ from resp_kv.resp.values import NULL_ARRAY, OK
 stream_command = family("stream", "@stream", since="5.0.0")
 
 TRIMMED_AT_ONCE = 10_000        # by one command with "~", unless it has a LIMIT
-ENTRY_BYTES = 10                # of an entry there beside its values
 RANK_STEP, RANKS_MAX = 100_000, 100
 BOTH_STRATEGIES = ("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
 
@@ -81,22 +81,14 @@ class Trimming:
         surplus = (stream.entries.rank(self.threshold) if self.strategy == b"MINID"
                    else max(len(stream) - self.threshold, 0))
         if self.approximate:
-            usual = min(100 * config.get("stream-node-max-entries"), TRIMMED_AT_ONCE) or TRIMMED_AT_ONCE
+            entries_max = config.get("stream-node-max-entries")
+            usual = min(100 * entries_max, TRIMMED_AT_ONCE) or TRIMMED_AT_ONCE
             limit = usual if self.limit is None else self.limit
             surplus = min(surplus, limit or surplus)
-            if surplus < len(stream):
-                gone = stream.entries_added - len(stream)
-                surplus = max(0, surplus - (gone + surplus) % node_entries(stream, config))
+            if 0 < surplus < len(stream):
+                surplus = in_whole_packs(stream, surplus, entries_max, config.get("stream-node-max-bytes"))
         stream.trim(surplus)
         return surplus
-
-
-def node_entries(stream, config):
-    """How many entries a node of Redis holds, if all are like the first: with "~" it removes whole nodes."""
-    _, words = stream.entries.slice(0, 1)[0]
-    size = ENTRY_BYTES + sum([len(value) + 2 for value in words[1::2]])
-    most, bytes_max = config.get("stream-node-max-entries"), config.get("stream-node-max-bytes")
-    return min(max(bytes_max // size, 1) if bytes_max else len(stream), most or len(stream))
 
 
 TRIM = arg("trim", "block", flags=["optional"], args=[

@@ -117,3 +117,18 @@ def test_lag_believes_entriesread(rig):
 
 def test_xtrim_needs_a_strategy(rig):
     assert str(rig.run("XTRIM", "s", "LIMIT", 0)).endswith("must be called with a trimming strategy")
+
+
+def events(count):
+    """Ids and words of entries that differ in fields and size, as those of a job queue do."""
+    kinds = [("event", "added"), ("event", "active", "prev", "waiting"), ("event", "done", "value", "x" * 90)]
+    return [(f"{1 + n // 4 * 70}-{n % 4}", *kinds[n % 3], "job", n * n) for n in range(count)]
+
+
+def test_unequal_entries_are_trimmed_when_redis_does_it(rig):
+    trimmed_at = []
+    for number, words in enumerate(events(300)):
+        rig.run("XADD", "s", *words)
+        if rig.run("XTRIM", "s", "MAXLEN", "~", 30):
+            trimmed_at.append(number)
+    assert trimmed_at == [91, 152, 211, 271]

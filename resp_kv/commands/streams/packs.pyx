@@ -1,0 +1,106 @@
+"""Where Redis would cut a stream into packs (its "nodes"), since trimming with "~" removes whole ones.
+
+Nothing is stored that way here. But the tests of job queues count what is left, so the sizes are worked out
+from the entries that may go. A pack names the fields of its first entry once; an entry with other fields has
+its own. Ids are differences to the first one, and numbers take less room than their text.
+
+Where the first pack began is not known, since an exact trim may have cut into it: that is estimated.
+"""
+
+from cluster.collections.ids import Ids
+
+from cluster.collections.big_endian cimport number_at
+from libc.stdint cimport int64_t, uint64_t
+from libc.string cimport memcmp
+from resp_kv.resp.numbers cimport parse_integer
+
+cdef enum:
+    PACK_BYTES = 15                # of a pack beside its fields and entries
+    ENTRY_BYTES = 4                # of an entry beside its id and words
+    COUNT_BYTES = 2                # of the number of its fields
+    LENGTH_BYTES = 4               # before each word of a stored entry
+
+cdef struct Sizes:
+    Py_ssize_t raw, fields, values
+    bint has_same_fields
+
+
+def in_whole_packs(stream, Py_ssize_t surplus, Py_ssize_t entries_max, uint64_t bytes_max):
+    """How many of the first `surplus` entries, which are not all, fill packs. A bound of 0 is none."""
+    cdef list entries = Ids.slice(stream.entries, 0, surplus + 1)
+    cdef Py_ssize_t gone = (stream.entries_added - len(stream)) % entries_max if entries_max else 0
+    cdef Py_ssize_t start = 0, end = end_of_pack(entries, 0, gone, entries_max, bytes_max)
+    while end <= surplus:
+        start, end = end, end_of_pack(entries, end, 0, entries_max, bytes_max)
+    return start
+
+
+cdef Py_ssize_t end_of_pack(list entries, Py_ssize_t start, Py_ssize_t gone, Py_ssize_t entries_max,
+                            uint64_t bytes_max) except -1:
+    """Where the next one begins. This one has lost `gone` entries, if packs of such end by their number."""
+    cdef bytes first_id, first, id, text
+    cdef Py_ssize_t at, count
+    cdef Sizes sizes
+    first_id, first = entries[start]
+    cdef uint64_t used = 0, head = PACK_BYTES + sizes_of(first, first).fields
+    for at in range(start, len(entries)):
+        id, text = entries[at]
+        sizes, count = sizes_of(text, first), at - start
+        if count and (count == entries_max or 0 < bytes_max <= head + used + sizes.raw):
+            return at
+        if count and count + gone == entries_max and not 0 < bytes_max <= used * entries_max // count:
+            return at
+        used += ENTRY_BYTES + id_bytes(id, first_id) + sizes.values
+        if not sizes.has_same_fields:
+            used += COUNT_BYTES + sizes.fields
+    return len(entries)
+
+
+cdef Sizes sizes_of(bytes text, bytes first) noexcept:
+    """Of a stored entry in the pack that begins with `first`."""
+    cdef Sizes sizes = Sizes(0, 0, 0, True)
+    cdef Py_ssize_t at = 0, other = 0, size, other_size
+    cdef bint is_field = True
+    while (size := word_size(text, at)) >= 0:
+        other_size = word_size(first, other)
+        at, other = at + LENGTH_BYTES, other + LENGTH_BYTES
+        sizes.raw += size
+        if is_field:
+            sizes.fields += word_bytes(<char*>text + at, size)
+            if size != other_size or memcmp(<char*>text + at, <char*>first + other, size):
+                sizes.has_same_fields = False
+        else:
+            sizes.values += word_bytes(<char*>text + at, size)
+        at, other, is_field = at + size, other + other_size, not is_field
+    sizes.has_same_fields &= other == len(first)
+    return sizes
+
+
+cdef Py_ssize_t word_size(bytes text, Py_ssize_t at) noexcept:
+    """-1 where no whole word is."""
+    cdef Py_ssize_t size, room = len(text) - at - LENGTH_BYTES
+    if room < 0:
+        return -1
+    size = number_at(<char*>text + at, LENGTH_BYTES)
+    return size if size <= room else -1
+
+
+cdef Py_ssize_t word_bytes(const char* word, Py_ssize_t size) noexcept:
+    cdef int64_t number
+    if parse_integer(word, size, &number):
+        return number_bytes(number)
+    size += 1 if size < 64 else 2 if size < 4096 else 5
+    return size + (1 if size < 128 else 2)
+
+
+cdef int id_bytes(const char* id, const char* first) noexcept:
+    return (number_bytes(<int64_t>(number_at(id, 8) - number_at(first, 8)))
+            + number_bytes(<int64_t>(number_at(id + 8, 8) - number_at(first + 8, 8))))
+
+
+cdef int number_bytes(int64_t number) noexcept:
+    if 0 <= number < 128:
+        return 2
+    if number < 0:
+        number = ~number
+    return 10 if number >> 31 else 6 if number >> 23 else 5 if number >> 15 else 4 if number >> 12 else 3

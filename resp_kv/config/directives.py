@@ -313,7 +313,8 @@ cluster("cluster-scan", Enum("auto", "all", "share"), "auto",
         "What SCAN, KEYS, DBSIZE and RANDOMKEY cover in a database that is spread over the nodes. all: the "
         "whole cluster, as plain clients expect. share: this node's slots, as cluster clients expect. auto: "
         "share if a program on the client's host has read the map of slots with the same library, otherwise "
-        "all. A connection that has read the map itself always gets the share.", mutable=True, ours=True)
+        "all. A connection that has read the map itself always gets the share. PUBSUB counts subscribers by "
+        "the same rule.", mutable=True, ours=True)
 cluster("cluster-unknown-outcome", Enum("disconnect", "error"), "disconnect",
         "What a client gets whose command was under way at a node that died or froze, so that nobody knows "
         "whether it was done. disconnect: as if its Redis had died, which every client and application is "

@@ -51,7 +51,7 @@ from resp_kv.replication.places cimport are_together, is_crossing, locked_by, na
 from resp_kv.replication.redirects import Redirects
 from resp_kv.replication.remote import may_go_without_keys
 from resp_kv.replication.remote cimport check_keys
-from resp_kv.replication.surveys import QUESTION, Surveys
+from resp_kv.replication.surveys import LISTENER_COUNTS, QUESTION, Surveys
 from resp_kv.replication.walks import WALK_MS_MAX, Question, Walk
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.resp.values import BLOCKED, OK
@@ -114,7 +114,10 @@ class Replicator:
             raise CommandError(KEY_TOO_LONG) from None
         if not stored:
             if row.name in WALKS:
-                return self.start_survey(client, row, args)
+                return LOCAL if self.surveys.is_local(client, row, args) else self.start_survey(
+                    client, row, args, self.surveys.start)
+            if row.name in LISTENER_COUNTS and client.db == 0 and self.node.channels.elsewhere.members:
+                return self.start_survey(client, row, args, self.surveys.count_listeners)
             return HERE if row.name == "multi" and not line.alone else LOCAL
         if row.blocks and (reply := self.searches.start(client, row, args, stored)) is not None:
             return reply
@@ -287,13 +290,11 @@ class Replicator:
         emigration.go_on(ticket.resolve)
         return STARTED
 
-    def start_survey(self, client, row, args):
-        if self.surveys.is_local(client, row, args):
-            return LOCAL
+    def start_survey(self, client, row, args, start):
         ticket = client.line.draw_alone(silent(client))
         if ticket is None:
             return WAIT
-        self.surveys.start(client, row, args, ticket.resolve)
+        start(client, row, args, ticket.resolve)
         return STARTED
 
     def cross_slot(self, client):

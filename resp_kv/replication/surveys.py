@@ -3,6 +3,7 @@
 A cluster client asks every node, so each shows it only its share. A plain client asks one node, which then
 makes a *survey*: it has each partition walked by the replica that coordinates it, and joins the replies.
 With `cluster-scan auto` the node first asks the others which kind of client it is (map_readers.py).
+PUBSUB goes by the same answer: it counts the listeners of this node, or those of all.
 
 The cursor of a survey is a position plus SURVEY_CURSOR. So a SCAN goes on as it began, over any connection
 and at any node. Questions travel as the body of an `X` frame: QUESTION, then RESP commands.
@@ -32,6 +33,8 @@ from resp_kv.replication.places import WALKS
 from resp_kv.replication.walks import ASKED_MAX, WALK_MS_MAX, Walk
 from resp_kv.resp.encoding import decoded_commands, elements_of, encoded_commands, encoded_reply
 
+LISTENER_COUNTS = frozenset(
+    f"pubsub|{name}" for name in ("channels", "numsub", "numpat", "shardchannels", "shardnumsub"))
 QUESTION = b"?"
 ANY_KEY = stored_key(0, b"")           # every `X` frame has one
 YES, NO = b":1\r\n", b":0\r\n"
@@ -66,6 +69,10 @@ class Surveys:
             ScanOptions(args[2:])
             if cursor:
                 return cursor // SURVEY_CURSOR != 1
+        return self.gets_share(client)
+
+    def gets_share(self, client):
+        """False: it gets all, or other nodes have to say."""
         mode = self.node.config.get("cluster-scan")
         if mode == "share" or len(self.roster.members) == 1 or client.id in self.map_readers.ids:
             return True
@@ -90,6 +97,18 @@ class Surveys:
 
         if self.node.config.get("cluster-scan") == "all" or (row.name == "scan" and scan_cursor(args[1])):
             survey.start()
+        else:
+            self.recognise(origin_of(client), client.line.read_timeout_ms, decided)
+
+    def count_listeners(self, client, row, args, then):
+        """Answer one of LISTENER_COUNTS."""
+        def decided(only_here):
+            then(encoded_reply(row.handler(client, args, only_here), client.resp == 3), None)
+
+        if self.gets_share(client):
+            decided(True)
+        elif self.node.config.get("cluster-scan") == "all":
+            decided(False)
         else:
             self.recognise(origin_of(client), client.line.read_timeout_ms, decided)
 

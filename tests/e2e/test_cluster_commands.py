@@ -347,6 +347,7 @@ def test_messages_reach_every_node(cluster, subscribe, publish):
         asked = b"SHARDNUMSUB" if publish == b"SPUBLISH" else b"NUMSUB"
         for other in NODES:
             link = link_to(cluster, other)
+            link.ask(b"CLIENT", b"SETINFO", b"LIB-NAME", b"plain")       # other tests have read the map
             eventually(lambda link=link, asked=asked: link.value(b"PUBSUB", asked, b"news") == [b"news", 1])
             assert link.value(publish, b"news", b"%d" % other) == 1
         heard = [Link.parse(listener.reply())[2] for _ in NODES]

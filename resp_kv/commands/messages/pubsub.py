@@ -8,6 +8,7 @@ from functools import partial
 
 from resp_kv.commands.help import help_command
 from resp_kv.commands.table import arg, command, container
+from resp_kv.messages.audience import Audience
 from resp_kv.messages.channels import PATTERN, PLAIN, PLAIN_KIND, SHARD, SHARD_KIND
 from resp_kv.pattern import matches
 from resp_kv.resp.values import Encoded, Push, Several
@@ -148,16 +149,21 @@ container("pubsub", group="pubsub", since="2.8.0", complexity="Depends on subcom
 asking = partial(pubsub_command, flags="pubsub loading stale")
 
 
-def names_of(kind, client, args):
+def others_of(client, only_here):
+    """The listeners at other nodes that count. A cluster client asks each node and adds up the replies."""
+    return Audience() if only_here else client.node.channels.elsewhere
+
+
+def names_of(kind, client, args, only_here=False):
     channels = client.node.channels
-    names = {**channels.listeners[kind], **dict.fromkeys(channels.elsewhere.names(kind))}
+    names = {**channels.listeners[kind], **dict.fromkeys(others_of(client, only_here).names(kind))}
     return [name for name in names if len(args) == 2 or matches(args[2], name)]
 
 
-def numbers_of(kind, client, args):
-    channels, numbers = client.node.channels, []
+def numbers_of(kind, client, args, only_here=False):
+    channels, others, numbers = client.node.channels, others_of(client, only_here), []
     for name in args[2:]:
-        numbers += [name, channels.count_here(kind, name) + channels.elsewhere.count(kind, name)]
+        numbers += [name, channels.count_here(kind, name) + others.count(kind, name)]
     return numbers
 
 
@@ -183,8 +189,8 @@ asking("pubsub|shardnumsub", arity=-2, since="7.0.0",
 
 @asking("pubsub|numpat", arity=2, since="2.8.0",
         summary="How many different patterns somebody listens to.")
-def numpat(client, args):
-    return len(names_of(PATTERN, client, args))
+def numpat(client, args, only_here=False):
+    return len(names_of(PATTERN, client, args, only_here))
 
 
 help_command("pubsub", since="6.2.0", acl_categories=("@slow",))

@@ -5,6 +5,7 @@ import pytest
 from cluster.bus.wire import BadFrame
 from cluster.placement.keys import slot_of
 from cluster.placement.partitions import slots_of
+from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
 from resp_kv.replication import map_readers
 from resp_kv.replication.map_readers import GRACE_MS
 from resp_kv.replication.surveys import QUESTION
@@ -70,6 +71,26 @@ def test_a_cluster_client_is_known_at_nodes_that_it_never_asked_for_the_map(node
     nodes.clients[0].connection.addr = "10.0.0.9:1"
     nodes.clients[1].run("CLIENT", "SETINFO", "LIB-NAME", "another")
     assert sizes(nodes)[:2] == [60, 60]
+
+
+@pytest.mark.parametrize("mode, before, after", [("auto", 2, 1), ("all", 2, 2), ("share", 1, 1)])
+def test_pubsub_tells_a_cluster_client_of_one_node(nodes, mode, before, after):
+    client = nodes.clients[1]
+    client.run("CONFIG", "SET", "cluster-scan", mode)
+    nodes.new_client(1).pipeline("SUBSCRIBE a", "SSUBSCRIBE a", "PSUBSCRIBE a*")
+    nodes[1].rig.node.channels.elsewhere.heard(
+        2, [(kind, name, 1) for kind in (PLAIN, SHARD) for name in (b"a", b"b")] + [(PATTERN, b"*", 1)], True)
+
+    def counts():
+        plain, shard, patterns, *names = client.pipeline(*[f"PUBSUB {words}" for words in (
+            "NUMSUB a", "SHARDNUMSUB a", "NUMPAT", "CHANNELS", "SHARDCHANNELS")])
+        return {plain[1], shard[1], patterns, *map(len, names)}
+
+    assert counts() == {before}
+    read_map(nodes.new_client(0))
+    assert counts() == {after}
+    client.run("SELECT", 1)
+    assert counts() == {2}
 
 
 def test_it_is_forgotten_when_its_connections_are_gone(nodes):

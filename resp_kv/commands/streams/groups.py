@@ -174,14 +174,14 @@ def entries_up_to(stream, id):
 
 
 def lag(stream, group, is_replicated):
-    """Entries that a group has still to read; None: nobody knows. It is negative after too great an
+    """Entries that a group has still to read; None: nobody knows. It may be negative after too great an
     ENTRIESREAD, as in Redis, but not on a cluster: there the counts may come from two sides of a split."""
     if not stream.entries_added:
         return 0
     if missed := stream.missed(group):
         return len(missed) + len(stream) - stream.entries.rank(group.last_id, True)
     read_so_far = group.entries_read
-    disagree = is_replicated and read_so_far > stream.entries_added
+    disagree = read_so_far > stream.entries_added and (is_replicated or group.last_id < first_id(stream))
     if read_so_far == UNKNOWN or disagree or gap_behind(stream, group.last_id):
         read_so_far = entries_up_to(stream, group.last_id)
     return None if read_so_far == UNKNOWN else stream.entries_added - read_so_far

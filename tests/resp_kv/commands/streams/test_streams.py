@@ -113,6 +113,8 @@ def test_lag_believes_entriesread(rig):
     rig.run("XADD", "s", "1-0", "a", "1")
     rig.run("XGROUP", "CREATE", "s", "g", "$", "ENTRIESREAD", 2)
     assert rig.run("XINFO", "GROUPS", "s")[0][-2:] == [b"lag", -1]
+    rig.run("XGROUP", "SETID", "s", "g", 0, "ENTRIESREAD", 7)
+    assert rig.run("XINFO", "GROUPS", "s")[0][-2:] == [b"lag", 1], "but not before the first entry"
 
 
 def test_xtrim_needs_a_strategy(rig):

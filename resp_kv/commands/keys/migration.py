@@ -72,7 +72,7 @@ class Migration:
 
     def __init__(self, host, args, source):
         self.host, self.source, self.address = host, source, (args[1], args[2])
-        self.keys, self.options, self.login = [args[3]], set(), ()
+        self.keys, self.options, self.login = [args[3]], set(), []
         self.read_options(args)
         timeout_ms, db = parsing.integer(args[5]), parsing.integer(args[4])
         self.timeout_ms = min(timeout_ms, TIMEOUT_MS_MAX) if timeout_ms > 0 else USUAL_TIMEOUT_MS
@@ -86,7 +86,7 @@ class Migration:
             if option in (b"COPY", b"REPLACE"):
                 self.options.add(option)
             elif option in LOGINS and at + LOGINS[option] <= len(args):
-                self.login, at = ((b"AUTH", *args[at:at + LOGINS[option]]),), at + LOGINS[option]
+                self.login, at = [(b"AUTH", *args[at:at + LOGINS[option]])], at + LOGINS[option]
             elif option != b"KEYS":
                 raise SyntaxFault()
             elif args[3]:

@@ -34,7 +34,8 @@ from cluster.versions.editing cimport DEAD, added_at, edit
 from cluster.versions.head import EVERYBODY, gathered
 from cluster.versions.head cimport Head, cover_at, exists, head_record
 from cluster.versions.hlc cimport Clock
-from cluster.versions.joining import at_level, begun, change_items, over_text, spread, under, with_leaves, without
+from cluster.versions.joining import (
+    at_level, begun, change_items, over_text, spread, under, with_leaves, without)
 from cluster.versions.joining cimport delete, expire, join, without_ripe
 from cluster.versions.opened cimport lent
 from cluster.versions.sibling cimport Sibling
@@ -160,8 +161,8 @@ cdef class Large:
 
     def forget_run(self):
         """What it has changed in the value is taken back."""
-        if self.value is not None and (self.changes or self.written or self.edited or self.value.changed) and (
-                not self.value.restore()):
+        has_written = self.changes or self.written or self.edited
+        if self.value is not None and (has_written or self.value.changed) and not self.value.restore():
             self.value = None
         self.begin()
 
@@ -221,7 +222,7 @@ cdef class Large:
         record = self.record_of(number) if len(value) > SHORT_BYTES else None
         return record is None or len(record[-1]) <= 2 * BYTES_PER_LEAF
 
-    cdef bint edit(self, int number, Head head, list changes, uint64_t line_hlc) except -1:
+    cdef bint try_edit(self, int number, Head head, list changes, uint64_t line_hlc) except -1:
         """Write the changes of a leaf in its bytes. False: it has to be decoded for that."""
         if number in self.written or number not in self.leaves:
             return False
@@ -477,7 +478,7 @@ cdef class Leaves:
         if large.fetched is not None and large.added:
             self.fetch(stored, large, {leaf_of(subkey, head.spread, head.tag) for subkey in large.added})
         for number, some in large.grouped(head).items():
-            if not large.edit(number, head, some, line_hlc):
+            if not large.try_edit(number, head, some, line_hlc):
                 self.write_items(stored, large, head, number, some, line_hlc)
         large.changes, large.added = {}, set()
         return 0

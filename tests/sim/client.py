@@ -25,7 +25,7 @@ class Client:
         self.operation = None
         self.contexts = {}                 # key -> [(context, what is in it)]
         self.met = {}                      # key -> fields of a hash that were there when it was read last
-        world.loop.call_later(200 + self.random.uniform(0, 200), self.step)
+        world.loop.call_later(world.options.first_ms + self.random.uniform(0, 200), self.step)
 
     def step(self):
         if self.loop.now_ms >= self.world.options.last_ms:

@@ -298,7 +298,9 @@ def truant(seed):
                             deleting=0.1, annotating=0.0, burial=False, roaming=1.0, resent=0.0,
                             sticky=True, repair_interval_ms=6000, key_count=60)
     away = random.randrange(3)
-    options.schedule = [Fault(100, "isolate", (away,), 1200)]
+    # Nobody may have waited for it, or it would be barred from leases: it goes before the clients come, and
+    # after the moment in which nodes that have just started wait for everybody.
+    options.schedule, options.first_ms = [Fault(450, "isolate", (away,), 1000)], 500
     options.hurry_ms, options.think_ms, options.write_at = 0, 50, ((away + 1) % 3, (away + 2) % 3)
     return options
 

@@ -79,6 +79,7 @@ class Options:
     annotating: float = 0.0                # share of EXPIREs and PERSISTs among all
     flushing: float = 0.0                  # share of FLUSHALLs among all commands
     hurry_ms: int = 0                      # until then clients hardly think
+    first_ms: int = 200                    # clients begin from then on
     last_ms: int = 1 << 40                 # nothing new is begun after it
     sticky: bool = False                   # clients stay where they are when they are refused
     write_at: tuple = ()                   # nodes that clients send their writes to, if not all

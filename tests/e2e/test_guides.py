@@ -9,6 +9,7 @@ import shutil
 from pathlib import Path
 
 import pytest
+import redis
 
 from resp_kv.cli.backups.points import written
 from tests.e2e.certificates import make_certificates, needs_openssl
@@ -124,6 +125,13 @@ def test_quick_start(guide, three):
     guide.run("kill")
     three.wait_for_loss(2)
     assert f"! {at(three[2])} " in guide.run_the_rest()
+
+
+@pytest.mark.long
+def test_applications(guide):
+    guide.start("local", UP, "--port", str(port := free_port(3)))
+    with redis.Redis(port=port) as client:
+        assert client.pipeline().incr("a").incr("b").execute() == [1, 1]
 
 
 @pytest.mark.long

@@ -121,8 +121,10 @@ def stranger_at(address, node, **options):
 
 def test_nothing_goes_without_the_password(locked_node):
     link = locked_node.link()
-    for words in ((b"GET", b"a"), (b"SET", b"a", b"1"), (b"INFO",), (b"PING",), (b"EXEC",)):
+    for words in ((b"GET", b"a"), (b"SET", b"a", b"1"), (b"INFO",), (b"PING",)):
         assert link.ask(*words) == b"-NOAUTH Authentication required.\r\n"
+    assert link.ask(b"EXEC") == (
+        b"-EXECABORT Transaction discarded because of: NOAUTH Authentication required.\r\n")
     assert link.ask(b"AUTH", b"wrong").startswith(b"-WRONGPASS ")
     assert link.ask(b"AUTH", b"secret") == b"+OK\r\n"
     assert link.ask(b"SET", b"a", b"1") == b"+OK\r\n"

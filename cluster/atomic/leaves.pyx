@@ -166,6 +166,16 @@ cdef class Large:
             self.value = None
         self.begin()
 
+    cdef int take_back_refused(self) except -1:
+        """What a command has changed in the value without being able to write it, while its run goes on."""
+        if self.value is None or not self.value.changed:
+            return 0
+        if self.changes or self.written or self.edited or not self.value.restore():
+            self.value = None
+        else:
+            self.value.begin()
+        return 0
+
     cdef Head head_of(self, int number):
         """The Head of a leaf, None where there is nothing or the whole database was deleted."""
         cdef Head head = self.written.get(number)
@@ -189,7 +199,8 @@ cdef class Large:
         cdef dict groups = {}, places
         for subkey, value in self.changes.items():
             home = leaf_of(subkey, head.spread, head.tag)
-            if head.spread > 1 and (value is None or not self.value.was_missing(subkey)):
+            is_new = value is not None and self.value is not None and self.value.was_missing(subkey)
+            if head.spread > 1 and not is_new:
                 places = self.places_of(subkey, head, DEAD if value is None else DEAD + 1)
                 latest = max(places, key=places.get) if places else home
                 if value is None or subkey in self.added or self.has_room(latest, value):
@@ -383,10 +394,12 @@ cdef class Leaves:
 
     def value(self, stored, head, kind):
         """The collection as commands use it."""
-        large = self.of(stored)
+        cdef Large large = self.of(stored)
+        large.take_back_refused()
         if large.value is None or type(large.value) is not kind:
             large.value = kind.load(self.items(stored, head))
-            large.value.begin()
+            if not large.changes:          # else the next run could not go back to before them
+                large.value.begin()
         return large.value
 
     def items(self, stored, head):
@@ -459,6 +472,7 @@ cdef class Leaves:
         for stored, large in self.open.items():
             if large.changes:
                 self.write_out(stored, large, line_hlc)
+            large.take_back_refused()
 
     def edited(self):
         """[Version, ...] of the leaves that `finish` has changed in their bytes; the view has all others."""

@@ -415,7 +415,8 @@ cdef class KeyspaceView:
         return self.collection(key, kind).scan(cursor, count)
 
     def keep(self, key, Collection value):
-        added, changes, stored = value.added or (), value.changes(), self.stored(key)
+        """A value whose changes are refused still has them noted: see leaves.Large.take_back_refused."""
+        added, changes, stored = value.added or (), list(value.changed.items()), self.stored(key)
         if not changes:
             return
         self.check_items(key, changes)
@@ -425,6 +426,7 @@ cdef class KeyspaceView:
         else:
             view.write_head(stored, state, change(state.head, value.tag[0], changes, view.clock.now_ms,
                                                   view.stamp_above(state), view.actor, added))
+        value.changed, value.added = {}, None
 
     def replace(self, key, value, deadline_ms=0):
         changes = value.changes()

@@ -1,0 +1,42 @@
+"""A command changes its coordinator's copy of a large collection and is then refused: it leaves no trace."""
+
+import pytest
+
+from tests.resp_kv.replicated import nodes
+from tests.resp_kv.rig import ReplyError
+
+__all__ = ["nodes"]
+
+VALUES = [b"%d" % number for number in range(100)]
+TOO_LONG = "x" * 9983              # with its position, for a key of two bytes and not for one of one
+
+
+@pytest.mark.parametrize("fill, refused, count", [
+    (["RPUSH", "k", *VALUES], "LPOP k 10", "LLEN"), (["SADD", "k", *VALUES], "SPOP k 10", "SCARD"),
+    (["HSET", "k", *[word for value in VALUES for word in (value, value)]], "HDEL k 1 2", "HLEN"),
+    (["ZADD", "k", *[word for value in VALUES for word in (value, value)]], "ZPOPMIN k", "ZCARD")])
+@pytest.mark.parametrize("times", [1, 2])
+def test_while_the_time_is_not_agreed(nodes, fill, refused, count, times):
+    client = nodes.clients[0]
+    assert client.run(*fill) == client.run(count, "k") == 100
+    nodes[0].clock.agreed = False
+    assert [str(reply)[:8] for reply in client.pipeline(*[refused] * times)] == ["NOQUORUM"] * times
+    nodes[0].clock.agreed = True
+    assert client.run(count, "k") == 100
+
+
+@pytest.mark.parametrize("before", [[], ["RPUSH ll a"], ["EXPIRE ll 100"]])
+@pytest.mark.parametrize("after", [[], ["RPUSH ll b"], ["LLEN ll"]])
+@pytest.mark.parametrize("refused", [f"RPUSH ll {TOO_LONG}", "LMOVE m ll LEFT RIGHT"], ids=["push", "move"])
+def test_among_other_commands_of_a_pipeline(nodes, before, refused, after):
+    client = nodes.clients[0]
+    client.run("SELECT", 1)
+    client.run("RPUSH", "ll", *VALUES)
+    client.run("RPUSH", "m", TOO_LONG, *VALUES)
+    assert isinstance(client.pipeline(*before, refused, *after, "RPOP m")[len(before)], ReplyError)
+    pushed = [command[-1:].encode() for command in before + after if command.startswith("RPUSH")]
+    for _ in "in memory", "stored":
+        assert client.run("LRANGE", "ll", 0, -1) == VALUES + pushed
+        assert client.run("LLEN", "m") == 100
+        for stored in list(nodes[0].locks.known.larges):
+            nodes[0].locks.known.forget(stored)

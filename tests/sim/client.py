@@ -15,6 +15,8 @@ LIVES_MS = (-1, 200, 1000, 1000, 4000, 4000, 60_000)      # what an EXPIRE gives
 
 
 class Client:
+    patience_ms = PATIENCE_MS
+
     def __init__(self, world, number):
         self.world, self.loop, self.number = world, world.loop, number
         self.random = world.stream(f"client {number}")
@@ -48,7 +50,7 @@ class Client:
             (key.writes if each.writes else key.annotations if each.annotates else key.reads).append(each)
         self.world.operations.append(operation)
         self.world.loop.call_later(self.random.uniform(0.1, 1), self.arrive, operation)
-        self.world.loop.call_later(operation.timeout_ms + PATIENCE_MS, self.give_up, operation)
+        self.world.loop.call_later(operation.timeout_ms + self.patience_ms, self.give_up, operation)
 
     def arrive(self, operation):
         node = self.world.machines[operation.node].node

@@ -1,11 +1,17 @@
 """Clients of the keys in commands.py. An element is a number: that of its command, and a digit."""
 
-from tests.sim.client import Client
+from tests.sim.client import PATIENCE_MS, Client
 from tests.sim.elements.commands import CONFIRMED, ENDINGS, POPPED
 from tests.sim.history import OK, Operation
 
+LOADING_MS = 6000                  # two levels of leaves are read in six steps, each with its own time-out
+
 
 class ElementClient(Client):
+    @property
+    def patience_ms(self):
+        return PATIENCE_MS + (LOADING_MS if self.world.options.leaf_level > 1 else 0)
+
     def draw(self, key):
         kind = self.random.choice(("GET", "ADD", "ADD", "POP", "POP", "TAKE"))
         if self.world.options.leaf_level and self.random.random() < 0.08:

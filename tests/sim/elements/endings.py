@@ -14,7 +14,8 @@ def must_see(key, write, look):
 
 
 def may_hit(key, ending, add):
-    return key.ran[add] < key.ran[ending] if ending.kind == "DROP" else not is_after(add, ending)
+    """A deadline that has passed when its command runs deletes what is there, as a DEL does."""
+    return key.ran[add] < key.ran[ending] or (ending.kind != "DROP" and not is_after(add, ending))
 
 
 def may_have_ended(key, ending, read):

@@ -47,6 +47,31 @@ cdef int compare_references(const void* left, const void* right) noexcept nogil:
     return compare_keys(key_of(a.node), a.node.key_bytes, key_of(b.node), b.node.key_bytes)
 
 
+cdef inline bint is_below(Node* node, Node* other) noexcept nogil:
+    return compare_keys(key_of(node), node.key_bytes, key_of(other), other.key_bytes) < 0
+
+
+cdef bint sort_if_nearly_sorted(Reference* references, uint32_t count) noexcept nogil:
+    """For keys that came in their order or its reverse, as those of a stream or a queue do: an insertion sort
+    that gives up, and says False, as soon as it has moved more than it has passed."""
+    cdef uint32_t i, at
+    cdef uint64_t moved = 0
+    cdef Node* node
+    if is_below(references[count - 1].node, references[0].node):
+        for i in range(count // 2):
+            references[i], references[count - 1 - i] = references[count - 1 - i], references[i]
+    for i in range(1, count):
+        node, at = references[i].node, i
+        while at and is_below(node, references[at - 1].node):
+            references[at].node = references[at - 1].node
+            at -= 1
+        references[at].node = node
+        moved += i - at
+        if moved > i + TELLING_MIN:
+            return False
+    return True
+
+
 cdef class MemtableCursor(Cursor):
     """Ascending over the versions that one sequence sees, one bucket sorted at a time."""
 
@@ -139,6 +164,8 @@ cdef class MemtableCursor(Cursor):
             return 0
         self.prefix = prefix
         self.gather(observe_word(&self.memtable.heads[self.prefix]))
+        if self.count >= TELLING_MIN and sort_if_nearly_sorted(self.sorted, self.count):
+            return 0
         if self.count > 1:
             self.note_bytes(2)
             if self.count >= TELLING_MIN:
@@ -147,7 +174,7 @@ cdef class MemtableCursor(Cursor):
         return 0
 
     cdef int gather(self, uint64_t head) except -1 nogil:
-        """Makes a Reference for each node of a head's runs."""
+        """Makes a Reference for each node of a head's runs, the newest first."""
         cdef Run* run
         cdef Reference* larger
         cdef uint64_t address = 0
@@ -164,7 +191,7 @@ cdef class MemtableCursor(Cursor):
                 self.sorted, self.room = larger, (self.count + used) * 2
             for i in range(used):
                 memcpy(&address, address_in(run, i), ADDRESS_BYTES)
-                self.sorted[self.count + i].node = <Node*>address
+                self.sorted[self.count + used - 1 - i].node = <Node*>address
                 if self.count < PREFETCH_AT_ONCE:
                     prefetch(<Node*>address)
             self.count += used

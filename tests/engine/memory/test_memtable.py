@@ -41,6 +41,19 @@ def test_it_is_a_sorted_dict_in_which_the_greatest_dot_wins():
         assert [r.key for r in records(memtable, start=start)] == sorted(k for k in model if k >= start)
 
 
+@pytest.mark.parametrize("step", [1, -1])
+@pytest.mark.parametrize("swaps", [0, 1, 30, 3000])
+def test_keys_that_come_nearly_in_order_are_sorted(step, swaps):
+    draw, keys = random.Random(swaps), [b"same%06d" % number for number in range(3000)][::step]
+    for _ in range(swaps):
+        one, other = draw.sample(range(len(keys)), 2)
+        keys[one], keys[other] = keys[other], keys[one]
+    memtable = Memtable()
+    for sequence, key in enumerate(keys, 1):
+        memtable.store(Record(key, b"", sequence), sequence)
+    assert [record.key for record in records(memtable)] == sorted(keys)
+
+
 def test_an_older_or_equal_dot_is_ignored_and_a_later_annotation_is_not():
     memtable = Memtable()
     assert memtable.store(Record(b"k", b"new", 10, 5), 1)

@@ -11,7 +11,7 @@ from cluster.collections.set cimport Set
 from cluster.collections.sorted_set cimport SortedSet
 from cluster.collections.stream import Stream
 from cluster.collections.tree cimport Place, item_at, step
-from cluster.storage.pushing cimport push_again
+from cluster.storage.list_ends cimport pop_again, push_again
 from cluster.storage.store cimport ABSENT
 from cluster.versions.packed cimport Packed, find_item
 from cluster.versions.row cimport Row
@@ -255,12 +255,16 @@ cdef int fast_rpush(object connection) except -1:
 
 
 cdef int pop(Connection c, bint left) except -1:
-    cdef bytes key = word(c, 1), value = None
     if c.argc != 2:
         return USE_HANDLER
+    cdef bytes value = pop_again(c.keyspace, c.argv[1].text, c.argv[1].size, left)
+    if value is not None:
+        reply_text(c, value)
+        return DONE
     cdef int outcome = small.pop(c, left)
     if outcome != small.OTHER:
         return outcome
+    cdef bytes key = word(c, 1)
     cdef List found = opened(c, key, List)
     if found is None:
         return MUST_WAIT

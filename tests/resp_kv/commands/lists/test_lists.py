@@ -61,6 +61,34 @@ def test_pushes_in_a_row_notice_what_happens_to_their_list(rig, between, length)
     assert (rig.run("LLEN", "stored"), rig.run("LINDEX", "stored", 0)) == (length, b"z")
 
 
+@pytest.mark.parametrize("between, popped, length", [
+    ("PING", b"2", 996), ("DEL l", None, 0), ("PEXPIRE l 1", None, 0), ("FLUSHALL", None, 0),
+    ("SELECT 1", None, 0), ("COPY m l REPLACE", b"0", 899), ("LTRIM l 0 0", b"2", 0),
+    ("LSET l 0 x", b"x", 996)])
+def test_pops_in_a_row_notice_what_happens_to_their_list(rig, between, popped, length):
+    rig.run("RPUSH", "m", *range(900))
+    rig.run("RPUSH", "l", *range(1000))
+    assert [rig.run(pop, "l") for pop in ("LPOP", "RPOP", "LPOP")] == [b"0", b"999", b"1"]
+    rig.run(*between.split())
+    rig.advance(1)
+    assert rig.run("LPOP", "l") == popped
+    rig.run("COPY", "l", "stored")
+    assert (rig.run("LLEN", "stored"), rig.run("EXISTS", "l")) == (length, length > 0)
+
+
+def test_pops_in_a_row_take_inserted_values_and_are_watched(rig):
+    watcher = rig.new_client()
+    rig.run("RPUSH", "l", *range(1000))
+    rig.run("LINSERT", "l", "AFTER", 1, "x")
+    assert [rig.run("LPOP", "l") for _ in range(2)] == [b"0", b"1"]
+    watcher.run("WATCH", "l")
+    assert rig.run("LPOP", "l") == b"x"
+    rig.run("COPY", "l", "stored")
+    assert rig.run("LINDEX", "stored", 0) == b"2"
+    watcher.run("MULTI")
+    assert watcher.run("EXEC") is None
+
+
 def test_pushes_in_a_row_are_limited_and_watched(rig):
     watcher = rig.new_client()
     for values in (range(1000), "a", "b"):

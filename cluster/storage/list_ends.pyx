@@ -1,9 +1,10 @@
-"""A shortcut for a push to the long list that was used last, as in a pipeline that fills a queue.
+"""Shortcuts for a push or a pop at the long list that was used last, as in a pipeline that feeds a queue.
 
-It stores what `Keyspace.collection`, `List.add` and `Keyspace.keep` would, with one lookup and no dicts.
+They store what `Keyspace.collection`, the `List` and `Keyspace.keep` would, with one lookup and no dicts.
 """
 
 from cluster.collections.list cimport List, end_position, number_in
+from cluster.collections.tree cimport Item, item_at
 from cluster.placement.keys cimport PREFIX_BYTES
 from cluster.storage.residents cimport Resident
 from cluster.storage.shared cimport Shared
@@ -27,14 +28,31 @@ cdef Py_ssize_t push_again(Keyspace keyspace, const char* key, Py_ssize_t key_by
         return 0
     cdef List values = <List>resident.value
     row.value, row.value_bytes = value, <uint32_t>value_bytes
-    row.hlc, row.actor = shared.clock.tick(), shared.actor
-    row.deadline_ms, row.annotation, row.tombstone = 0, 0, 0
-    cdef bytes position = end_position(left, row.hlc, row.actor), text = value[:value_bytes]
-    write_item(shared, resident.prefix, position, &row)
+    row.hlc, row.tombstone = shared.clock.tick(), 0
+    cdef bytes position = end_position(left, row.hlc, shared.actor), text = value[:value_bytes]
+    write_item(shared, resident, position, &row)
     values.tree.put(number_in(position), position, text)
-    resident.used = True
     shared.residents.note(resident, row.hlc)
     return values.tree.size
+
+
+cdef bytes pop_again(Keyspace keyspace, const char* key, Py_ssize_t key_bytes, bint left):
+    """The value; None, and nothing was done, where the shortcut does not apply. Raises WriteRefused."""
+    cdef Shared shared = keyspace.shared
+    cdef Resident resident = shared.opened
+    cdef Row row
+    if not is_list_named(resident, key, key_bytes) or not is_current(resident, keyspace, key, key_bytes):
+        return None
+    cdef List values = <List>resident.value
+    if values.tree.size < 2:               # the last one takes the key with it
+        return None
+    cdef Item* item = item_at(values.tree.at(0 if left else values.tree.size - 1))
+    cdef bytes position = <bytes>item.text, value = <bytes>item.value
+    row.value, row.value_bytes, row.hlc, row.tombstone = NULL, 0, shared.clock.tick(), 1
+    write_item(shared, resident, position, &row)
+    values.tree.remove(item.number, position)
+    shared.residents.note(resident, row.hlc)
+    return value
 
 
 cdef bint is_list_named(Resident resident, const char* key, Py_ssize_t key_bytes) except -1:
@@ -52,8 +70,12 @@ cdef bint is_current(Resident resident, Keyspace keyspace, const char* key, Py_s
             and memcmp(<char*>resident.record, row.value, row.value_bytes) == 0)
 
 
-cdef int write_item(Shared shared, bytes prefix, bytes position, const Row* row) except -1:
-    memcpy(shared.stored, <char*>prefix, len(prefix))
-    memcpy(shared.stored + len(prefix), <char*>position, POSITION_BYTES)
+cdef int write_item(Shared shared, Resident resident, bytes position, Row* row) except -1:
+    """`row` has its value, timestamp and tombstone."""
+    cdef Py_ssize_t prefix_bytes = len(resident.prefix)
+    row.actor, row.deadline_ms, row.annotation = shared.actor, 0, 0
+    memcpy(shared.stored, <char*>resident.prefix, prefix_bytes)
+    memcpy(shared.stored + prefix_bytes, <char*>position, len(position))
     shared.writes += 1
-    return shared.store.write(<char*>shared.stored, <uint32_t>(len(prefix) + POSITION_BYTES), row)
+    resident.used = True
+    return shared.store.write(<char*>shared.stored, <uint32_t>(prefix_bytes + len(position)), row)

@@ -161,11 +161,11 @@ def cli(redis_cli, cluster, *words, number=0):
                           capture_output=True, timeout=240)
 
 
-def cluster_tool(redis_cli, cluster, command, *words):
+def cluster_tool(redis_cli, cluster, command, *words, exit_code=0):
     done = subprocess.run([redis_cli, "--cluster", command, f"127.0.0.1:{cluster[0].port}", *words],
                           text=True, capture_output=True, timeout=240)
-    assert done.returncode == 0, done.stdout + done.stderr
-    return done.stdout
+    assert done.returncode == exit_code, done.stdout + done.stderr
+    return done.stdout + done.stderr
 
 
 @pytest.mark.parametrize("number", range(3))
@@ -194,6 +194,18 @@ def test_redis_cli_cluster_info_and_call(redis_cli, cluster):
     assert len(re.findall(r"slots \| 0 slaves\.", output)) == 3
     output = cluster_tool(redis_cli, cluster, "call", "DBSIZE")
     assert sum(map(int, re.findall(r"^127\.0\.0\.1:\d+: (?:\(integer\) )?(\d+)$", output, re.M))) == 300
+
+
+def test_redis_cli_cluster_changes_nothing_by_hand(redis_cli, cluster, make_node):
+    first, newcomer = cluster[0].client(), make_node("--cluster-enabled", "yes")
+    node_id, slots = first.execute_command("CLUSTER MYID").decode(), first.execute_command("CLUSTER SLOTS")
+    assert "KV.WEIGHT" in cluster_tool(
+        redis_cli, cluster, "rebalance", "--cluster-weight", f"{node_id}=0", exit_code=1)
+    assert "is not empty" in cluster_tool(redis_cli, cluster, "del-node", node_id, exit_code=1)
+    added = cli(redis_cli, cluster, "--cluster", "add-node", f"127.0.0.1:{newcomer.port}",
+                f"127.0.0.1:{cluster[0].port}")
+    assert "--cluster-seeds" in added.stdout + added.stderr
+    assert first.execute_command("CLUSTER SLOTS") == slots
 
 
 # -- redis-benchmark ------------------------------------------------------------------------------

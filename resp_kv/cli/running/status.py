@@ -109,7 +109,7 @@ def complaints(sight):
     if sight.hints:
         yield f"hints waiting for delivery: {sight.owed} (see resp-kv hints)"
     if sight.moving:
-        yield f"{sight.moving} partitions are moving: resp-kv cluster status --watch"
+        yield f"{sight.moving} partitions have yet to move: resp-kv cluster status --watch"
 
 
 def complaints_about(address, info):

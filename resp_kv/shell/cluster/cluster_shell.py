@@ -25,6 +25,7 @@ from cluster.placement.document import Member, from_json
 from cluster.quorum import levels
 from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.topology.format import decode_answer
+from cluster.topology.news import news
 from cluster.topology.voter import FILE as VOTES_FILE
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.config.addresses import bus_port, is_optional, plain_address
@@ -68,7 +69,7 @@ class ClusterShell(Events):
         self.directory = server.directory
         self.environment.keeper = Keeper(server.directory, self.loop)
         self.peers_ms = self.seen_id = 0
-        self.told = (), 0                  # members, partitions that are to move: as the log has it
+        self.told = None                   # the last document that the log has told of
 
     # -- start and stop -----------------------------------------------------------------------
 
@@ -249,16 +250,12 @@ class ClusterShell(Events):
                         shown(wanted), shown(there))
 
     def tell(self, document):
-        """Growing by a node takes a hundred documents: only what an operator waits for is a line."""
-        present, waiting = document.present, len(document.unsettled)
-        if present != self.told[0]:
+        before, self.told = self.told, document
+        if before is None or before.present != document.present:
             log.info("cluster %s, epoch %d: %d members, this node is number %d", document.cluster_id,
-                     document.epoch, len(present), self.membership.index)
-        if waiting and not self.told[1]:
-            log.info("epoch %d: %d partitions begin to move, see KV.TOPOLOGY STATUS", document.epoch, waiting)
-        elif self.told[1] and not waiting:
-            log.info("epoch %d: every partition is where it shall be", document.epoch)
-        self.told = present, waiting
+                     document.epoch, len(document.present), self.membership.index)
+        for sentence in news(before, document):
+            log.info("epoch %d: %s", document.epoch, sentence)
 
     def refresh_masters(self):
         before = self.node.cluster.masters

@@ -11,7 +11,7 @@ from tests.sim.scenario import Options
 from tests.sim.world import World
 
 
-@pytest.mark.parametrize("seed", [12, 30, 55, 109, 165, 532, 1853, 5005, 5252])  # 55: commands waited without end
+@pytest.mark.parametrize("seed", [12, 30, 55, 109, 165, 532, 1853, 5005, 5252])  # 55: endless waits
 def test_no_element_is_lost(seed):
     assert failure_of(elements(seed)) is None
 

@@ -1,0 +1,47 @@
+"""What an operator wants to read in the log of a new topology document.
+
+Growing by one node takes a hundred documents, and nearly all of them only move partitions a step on. So only
+decisions about members and copies are news, and the beginning and the end of moves.
+"""
+
+from cluster.placement.member import DEAD, GONE, IN, LEAVING
+
+BECAME = {
+    IN: "stays a member",
+    LEAVING: "is leaving: it hands over its data, and then stops",
+    DEAD: "was removed: the others make its copies again",
+    GONE: "is not a member any more",
+}
+
+
+def news(before, after):
+    """Yields sentences about what differs in two Documents. `before` is None when a node starts."""
+    if before is not None:
+        for number in range(len(after.members)):
+            yield from news_of_member(before, after, number)
+        if before.replication != after.replication:
+            yield f"the replication factor is now {factor_of(after)}, was {factor_of(before)}"
+    were_moving = before is not None and bool(before.unsettled)
+    if after.unsettled and not were_moving:
+        yield f"{len(after.unsettled)} partitions have to move, see resp-kv cluster status"
+    elif were_moving and not after.unsettled:
+        yield "all partitions are in place"
+
+
+def news_of_member(before, after, number):
+    member, state = after.members[number], after.standings[number].state
+    address = f"{member.ip}:{member.port}"
+    if number >= len(before.members) or before.standings[number].joined != after.standings[number].joined:
+        if state != GONE:
+            yield f"{address} has joined, in data centre {member.dc} with weight {member.weight:g}"
+        return
+    if before.standings[number].state != state:
+        yield f"{address} {BECAME[state]}"
+    if before.members[number].weight != member.weight:
+        yield f"{address} now has weight {member.weight:g}, was {before.members[number].weight:g}"
+
+
+def factor_of(document):
+    if isinstance(document.replication, dict):
+        return ",".join(f"{dc}:{count}" for dc, count in document.replication.items())
+    return str(document.replication)

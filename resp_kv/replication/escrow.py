@@ -12,7 +12,8 @@ that is lost, or that says nothing for HELD_MS, is undone as well. The coordinat
 its log and nothing has left, so it writes HELD down (ledger.py), and undoes what it finds there at a start.
 
 Undoing is a command like any other, and wakes the next client. The first replica that lives runs it and says
-DELIVERED; each one behind it waits TURN_MS more for that. So an element reaches somebody at least once
+DELIVERED; each one behind it waits TURN_MS more for that. While the command stands behind others of its key,
+the first one repeats RETURNED, and their wait begins anew. So an element reaches somebody at least once
 whichever nodes die, and twice only where one died or was cut off around the reply. It can be lost only if the
 coordinator's disk forgets HELD while another one keeps the pop, and that node dies, too.
 """
@@ -146,6 +147,7 @@ class Escrow:
         elif end == DELIVERED:
             self.forget(taker)
         else:
+            self.pops[taker].due_ms = self.env.monotonic_ms
             self.give_back(taker, self.pops[taker])
 
     def lost(self, member):
@@ -163,7 +165,9 @@ class Escrow:
         while self.early and next(iter(self.early.values()))[1] + HELD_MS <= now_ms:
             del self.early[next(iter(self.early))]
         for taker, pop in list(self.pops.items()):
-            if pop.due_ms is not None or pop.came_ms + HELD_MS <= now_ms:
+            if pop.is_running and pop.due_ms + TURN_MS // 2 <= now_ms:
+                self.settle(taker, pop.job.stored[0], RETURNED)
+            elif pop.due_ms is not None or pop.came_ms + HELD_MS <= now_ms:
                 self.give_back(taker, pop)
 
     def give_back(self, taker, pop):
@@ -180,6 +184,8 @@ class Escrow:
                 self.run(pop, pop.job.args, partial(self.given_back, taker, pop))
 
     def add_anew(self, taker, pop, replies, error):
+        if taker not in self.pops:         # another replica has undone it meanwhile
+            return
         if error is None:
             self.run(pop, adding_anew(pop.job.args, replies[0]), partial(self.given_back, taker, pop))
         else:

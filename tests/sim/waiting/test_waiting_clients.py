@@ -24,6 +24,10 @@ def test_nothing_is_lost_in_an_ambush(mode, ambushes):
     assert failure_of(staged(mode, ambushes)) is None
 
 
+def test_a_pop_is_put_back_once_though_that_takes_seconds():
+    assert failure_of(waiting(6052)) is None
+
+
 CANARIES = [(Ledger, "write", KILLS, "is lost"),
             (Escrow, "count_ahead", HANG_UPS, "delivered twice"),
             (Searches, "call", (), "sleeps beside a filled key")]

@@ -185,8 +185,9 @@ def xautoclaim(client, args):
     consumer = stream.see_consumer(group, args[3], now_ms)
     options = ClaimOptions([b"JUSTID"] if only_ids else [], now_ms)
     claimed, deleted, following = [], [], None
-    for id, _ in group.pending.between(first, MOST, count * LOOKED_AT_FOR_EACH + 1):
-        if len(claimed) + len(deleted) == count or following is not None:
+    looked_at_max = count * LOOKED_AT_FOR_EACH
+    for looked_at, (id, _) in enumerate(group.pending.between(first, MOST, looked_at_max + 1)):
+        if len(claimed) + len(deleted) == count or looked_at == looked_at_max:
             following = id
             break
         if stream.entries.get(id) is None:

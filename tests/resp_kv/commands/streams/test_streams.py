@@ -58,6 +58,17 @@ def test_entries_of_a_dead_consumer_are_taken_over(rig):
     assert (rig.run("XGROUP", "DESTROY", "jobs", "workers"), rig.run("XINFO", "GROUPS", "jobs")) == (1, [])
 
 
+def test_a_search_for_idle_entries_goes_on_behind_many_fresh_ones(rig):
+    for number in range(1, 13):
+        rig.run("XADD", "jobs", number, "job", number)
+    rig.run("XGROUP", "CREATE", "jobs", "workers", "0")
+    rig.run("XREADGROUP", "GROUP", "workers", "ada", "STREAMS", "jobs", ">")
+    rig.run("XCLAIM", "jobs", "workers", "ada", 0, "12-0", "IDLE", 60_000)
+    search = "XAUTOCLAIM", "jobs", "workers", "bob", 60_000
+    assert rig.run(*search, "0", "COUNT", 1, "JUSTID") == [b"11-0", [], []]
+    assert rig.run(*search, "11-0", "COUNT", 1, "JUSTID") == [b"0-0", [b"12-0"], []]
+
+
 def test_a_look_inside(rig):
     rig.run("XADD", "s", "1-0", "a", "1")
     rig.run("XSETID", "s", "9-0", "ENTRIESADDED", 7)

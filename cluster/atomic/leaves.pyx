@@ -284,6 +284,7 @@ cdef class Leaves:
     cdef dict open                   # stored key -> the Large that this run works on: that, or a new one
     cdef readonly tuple loading      # (stored key, name, Loading) for which the next run has to wait
     cdef readonly bint has_loaded
+    cdef bint is_torn                # this run has written a head and could not write its leaves
 
     def __init__(self, view, known, locked):
         self.view, self.known, self.locked, self.found, self.open = view, known, locked, {}, {}
@@ -294,7 +295,7 @@ cdef class Leaves:
         cdef Large large
         for large in self.found.values():
             large.forget_run()
-        self.open = {}
+        self.open, self.is_torn = {}, False
 
     def forget_read(self):
         """Heads are read anew. What no head vouches for is of no use then."""
@@ -469,6 +470,8 @@ cdef class Leaves:
         """A run has ended: write into leaves what it has changed. These forget what lies below the line of
         their partition, as replicas do. Raises StoreError, NeedsDisk."""
         cdef Large large
+        if self.is_torn:                   # a transaction or a script has gone on after the error
+            raise StoreError(TOO_MUCH)
         for stored, large in self.open.items():
             if large.changes:
                 self.write_out(stored, large, line_hlc)
@@ -512,6 +515,7 @@ cdef class Leaves:
         cdef int number
         cdef Head leaf
         cdef uint64_t hlc = head.hlc, actor = head.actor & ~<uint64_t>1, now_ms = self.clock.now_ms
+        self.is_torn |= bytes_in(large.changes) > COMMAND_BYTES_MAX
         level = max(level, level_for(len(large.changes), limited_bytes(large.changes)))
         for number, leaf in large.heads():
             if not large.is_empty(number):

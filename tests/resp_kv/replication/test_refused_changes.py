@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.atomic import leaves
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.rig import ReplyError
 
@@ -40,3 +41,15 @@ def test_among_other_commands_of_a_pipeline(nodes, before, refused, after):
         assert client.run("LLEN", "m") == 100
         for stored in list(nodes[0].locks.known.larges):
             nodes[0].locks.known.forget(stored)
+
+
+@pytest.mark.parametrize("commands", [
+    ["INCR {a}n", "RENAME {a}k {a}old"], ["MULTI", "SUNIONSTORE {a}old {a}k", "EXEC"],
+    ["EVAL redis.call('copy',KEYS[1],KEYS[2],'replace') 2 {a}k {a}old"]], ids=["pipeline", "multi", "script"])
+def test_a_new_collection_that_is_too_large_replaces_nothing(nodes, monkeypatch, commands):
+    client = nodes.clients[0]
+    client.run("SADD", "{a}k", *VALUES)
+    client.run("SET", "{a}old", "kept")
+    monkeypatch.setattr(leaves, "COMMAND_BYTES_MAX", 100)
+    assert "nothing was stored" in str(client.pipeline(*commands)[-1])
+    assert client.pipeline("GET {a}old", "SCARD {a}k") == [b"kept", 100]

@@ -10,7 +10,8 @@ Every write of a leaf also writes the head, which notes who has written last. So
 leaves**: the node that runs the commands of a key keeps the whole value in memory (known.py), and a command
 costs one quorum read of the head. Where the head has changed, or another node takes over, the leaves are read
 anew. Who only reads, without the lock of the key, uses what is known or has the command run under the lock
-(MustLock).
+(MustLock). A command that runs with keys of another database can have neither. It reads the leaves for
+itself, and then the head once more.
 
 **The head decides what is dead.** DEL, EXPIRE and PERSIST write no leaf: an item counts only if its head does
 not cover it, and leaves have no deadlines. A leaf takes over the cover when it is written next, by a command
@@ -51,6 +52,8 @@ SHORT_BYTES = BYTES_PER_LEAF // ITEMS_PER_LEAF
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10    # of a head
 COMMAND_BYTES_MAX = 32 << 20         # that one command writes: frames have an end
 LOOSE_MS = 10_000                    # for each MB: then what was read of too few replicas is read anew
+LOADS_MAX = 5                        # of one collection, by a command that cannot have its lock
+RESTLESS = "ERR the key in the other database changes all the time; nothing was done"
 TOO_MUCH = (f"ERR on a cluster one command writes at most {COMMAND_BYTES_MAX >> 20} MB of a hash, set, "
             "sorted set, list or stream; nothing was stored")
 
@@ -282,13 +285,14 @@ cdef class Leaves:
     cdef Clock clock
     cdef dict found                  # stored key -> the Large of the head that was read, for all runs
     cdef dict open                   # stored key -> the Large that this run works on: that, or a new one
+    cdef dict loads                  # stored key -> how often it was read without its lock
     cdef readonly tuple loading      # (stored key, name, Loading) for which the next run has to wait
     cdef readonly bint has_loaded
     cdef bint is_torn                # this run has written a head and could not write its leaves
 
     def __init__(self, view, known, locked):
         self.view, self.known, self.locked, self.found, self.open = view, known, locked, {}, {}
-        self.clock = view.clock
+        self.clock, self.loads = view.clock, {}
 
     def begin(self):
         """A new run."""
@@ -338,7 +342,7 @@ cdef class Leaves:
         cdef State state = self.view.states.get(stored)
         if state is None:                  # a guess: the run is thrown away, and no leaves are read for it
             raise NeedsDisk
-        if self.locked is not None and stored not in self.locked:
+        if self.locked is not None and not self.locked:
             raise MustLock
         if state.head.adds and not exists(state.head, self.clock.now_ms):
             return self.begin_empty(stored)
@@ -357,7 +361,7 @@ cdef class Leaves:
             if large is None or not large.serves(name, view):
                 return None
             if stored in view.states and stored not in self.locked:
-                return large               # only to be read
+                return None if self.locked else large      # only to be read, and who locks keys may write
             self.use(stored, self.known.take(stored))
         self.open[stored] = large
         return large
@@ -369,7 +373,11 @@ cdef class Leaves:
 
     def read(self, stored, name, head, level):
         """All leaves up to a level. Raises NeedsDisk; above the first level always, since `load` does it."""
-        if level > 1:
+        if name is not None and self.locked and stored not in self.locked:
+            self.loads[stored] = self.loads.get(stored, 0) + 1
+            if self.loads[stored] > LOADS_MAX:
+                raise StoreError(RESTLESS)
+        if level > 1 or stored in self.loads:
             self.loading = stored, name, Loading(head, COUNTS[:level], self.clock.now_ms)
             raise NeedsDisk
         states = enumerate(self.states_of(stored, range(FIRST[1])))
@@ -383,6 +391,8 @@ cdef class Leaves:
         if loading.step(partial(self.states_of, stored, once=True)):
             self.use(stored, Large(loading.records, name, self.view)).value = loading.value
             self.loading, self.has_loaded = None, True
+            if stored in self.loads:
+                self.view.forget([stored])
 
     def states_of(self, stored, numbers, once=False):
         """Of leaves, from a quorum each. `once`: the view need not keep them. Raises NeedsDisk."""

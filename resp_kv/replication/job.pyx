@@ -58,10 +58,13 @@ cdef class Job:
             self.stored = self.named(node.keyspaces)[0]
 
     cdef bint needs_coordinator(self) except -1:
-        """Whether it writes, or has to see all of a transaction or nothing."""
-        if self.queued is not None or self.row.at_coordinator or self.must_lock or self.is_serial():
+        """Whether it writes, or has to see all of a transaction or nothing. What WATCH reads stays with its
+        client, at any level: it is EXEC that compares under the lock."""
+        if self.queued is not None:
             return True
-        return self.row.name != "watch" and (self.row.is_write or reads_together(self.row, self.stored))
+        return self.row.name != "watch" and (
+            self.row.at_coordinator or self.must_lock or self.is_serial() or self.row.is_write
+            or reads_together(self.row, self.stored))
 
     def named(self, keyspaces):
         """(its stored keys, the database behind it, [those of each command, ...]). Raises ValueError."""

@@ -124,6 +124,21 @@ def test_a_lock_is_one(cluster):
             assert told.count(True) == 1, told
 
 
+@pytest.mark.parametrize("number", range(3))
+def test_watch_through_any_node(cluster, number):
+    client, other = serial_client(cluster[number], PATIENCE_MS), serial_client(cluster[0], PATIENCE_MS)
+    client.set("watched", 1)
+    with client.pipeline() as transaction:
+        transaction.watch("watched")
+        transaction.multi()
+        assert transaction.incr("watched").execute() == [2]
+        transaction.watch("watched")
+        other.incr("watched")
+        transaction.multi()
+        with pytest.raises(redis.WatchError):
+            transaction.incr("watched").execute()
+
+
 def test_a_minority_refuses_and_says_so(cluster):
     cluster.mend()
     client = serial_client(cluster[0])

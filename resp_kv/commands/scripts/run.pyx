@@ -12,6 +12,7 @@ import secrets
 
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys import slot_of
+from cluster.versions.causal import LateContext
 
 from libc.stdint cimport uint64_t
 from resp_kv.commands.row cimport Command
@@ -101,6 +102,8 @@ cdef class Run:
             row.failed_calls += 1
             return False, error.text
         row.calls += 1
+        if type(value) is LateContext:     # a script cannot wait for it; too early a one only makes a sibling
+            value = value.context
         return (False, value.text) if isinstance(value, CommandError) else (True, value)
 
     cdef bint is_plain(self) except -1:

@@ -111,6 +111,13 @@ def test_a_command_that_names_no_key_by_mistake_harms_no_other(nodes):
     assert replies[::2] == [b"OK", 2] and "greater than 0" in str(replies[1])
 
 
+def test_a_script_is_given_the_context_of_its_write(nodes):
+    client = nodes.clients[0]
+    context = client.run("EVAL", "return redis.call('kv.set', 'k', 'old')", 0)
+    assert isinstance(client.run("KV.SET", "k", "new", "CONTEXT", context), bytes)
+    assert client.run("KV.GET", "k")[1] == [b"new"]
+
+
 def test_a_script_stays_in_its_database(nodes):
     client = nodes.clients[0]
     stray = "redis.call('set', 'a', 1) redis.call('select', 2) return redis.call('set', 'a', 1)"

@@ -4,12 +4,11 @@ import pytest
 
 from cluster.atomic import leaves
 from tests.resp_kv.replicated import nodes
-from tests.resp_kv.rig import ReplyError
 
 __all__ = ["nodes"]
 
 VALUES = [b"%d" % number for number in range(100)]
-TOO_LONG = "x" * 9983              # with its position, for a key of two bytes and not for one of one
+TOO_LONG = "x" * 9980              # with its position, for the key {a}ll and not for {a}m
 
 
 @pytest.mark.parametrize("fill, refused, count", [
@@ -26,19 +25,19 @@ def test_while_the_time_is_not_agreed(nodes, fill, refused, count, times):
     assert client.run(count, "k") == 100
 
 
-@pytest.mark.parametrize("before", [[], ["RPUSH ll a"], ["EXPIRE ll 100"]])
-@pytest.mark.parametrize("after", [[], ["RPUSH ll b"], ["LLEN ll"]])
-@pytest.mark.parametrize("refused", [f"RPUSH ll {TOO_LONG}", "LMOVE m ll LEFT RIGHT"], ids=["push", "move"])
+@pytest.mark.parametrize("before", [[], ["RPUSH {a}ll a"], ["EXPIRE {a}ll 100"]])
+@pytest.mark.parametrize("after", [[], ["RPUSH {a}ll b"], ["LLEN {a}ll"]])
+@pytest.mark.parametrize("refused", ["RPUSH {a}ll " + TOO_LONG, "LMOVE {a}m {a}ll LEFT RIGHT"],
+                         ids=["push", "move"])
 def test_among_other_commands_of_a_pipeline(nodes, before, refused, after):
     client = nodes.clients[0]
-    client.run("SELECT", 1)
-    client.run("RPUSH", "ll", *VALUES)
-    client.run("RPUSH", "m", TOO_LONG, *VALUES)
-    assert isinstance(client.pipeline(*before, refused, *after, "RPOP m")[len(before)], ReplyError)
+    client.run("RPUSH", "{a}ll", *VALUES)
+    client.run("RPUSH", "{a}m", TOO_LONG, *VALUES)
+    assert "max-pair-bytes" in str(client.pipeline(*before, refused, *after, "RPOP {a}m")[len(before)])
     pushed = [command[-1:].encode() for command in before + after if command.startswith("RPUSH")]
     for _ in "in memory", "stored":
-        assert client.run("LRANGE", "ll", 0, -1) == VALUES + pushed
-        assert client.run("LLEN", "m") == 100
+        assert client.run("LRANGE", "{a}ll", 0, -1) == VALUES + pushed
+        assert client.run("LLEN", "{a}m") == 100
         for stored in list(nodes[0].locks.known.larges):
             nodes[0].locks.known.forget(stored)
 

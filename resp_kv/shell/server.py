@@ -281,7 +281,8 @@ class Server:
         from resp_kv.shell.console.console import Console  # aiohttp takes a moment to load
 
         self.console = Console(lambda sock: self.driver.admit(sock, ""), self.member_addresses,
-                               host.may_enter, [self.config.get("cluster-announce-hostname")])
+                               host.may_enter, self.tls.for_client_ports,
+                               [self.config.get("cluster-announce-hostname")])
         for address in self.config.get("console-bind"):
             sock = bound(address, port, "console-port")
             if sock is not None:

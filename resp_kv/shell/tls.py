@@ -30,6 +30,13 @@ class Tls:
     def load(self):
         self.server, self.client = contexts(self.config.get)
 
+    def for_client_ports(self):
+        """The context to speak to other nodes as a client, or None. Members tell their port for TLS only
+        where they have no other, and are taken to be set up as this one is."""
+        if self.config.get("port"):
+            return None
+        return self.client or client_context(self.config.get)
+
 
 def contexts(get):
     """(server's, client's), None where no directive asks for it. Raises ValueError as Tls does."""

@@ -8,6 +8,7 @@ import urllib.request
 
 import pytest
 
+from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
 from tests.e2e.cluster import Cluster
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
@@ -88,6 +89,20 @@ def test_what_other_pages_and_strangers_try(make_page):
         assert answer[0] == status, answer
     assert node.client().ping() and page.ask(["PING"]) == (200, [{"value": "PONG"}])
     eventually(lambda: node.client().info("clients")["connected_clients"] < 10)
+
+
+@needs_openssl
+@pytest.mark.parametrize("on_the_bus", ["yes", "no"])
+def test_members_that_speak_only_tls_are_asked_with_it(tmp_path, on_the_bus):
+    port, folder = free_port(), make_certificates(tmp_path)
+    with Cluster(tmp_path, "--tls-cluster", on_the_bus, *tls_options(folder), start=False) as cluster:
+        cluster[0].options += ("--console-port", str(port))
+        for node in cluster.nodes:
+            node.options += ("--port", "0", "--tls-port", str(node.port))
+            node.start(wait=False)
+        eventually(lambda: "console: http://127.0.0.1" in cluster[0].log)
+        other = f"127.0.0.1:{cluster[1].port}"
+        eventually(lambda: Page(port).ask(["PING"], node=other) == (200, [{"value": "PONG"}]))
 
 
 @pytest.fixture(scope="module")

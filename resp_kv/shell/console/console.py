@@ -39,10 +39,11 @@ LOG_IN = {"WWW-Authenticate": 'Basic realm="resp-kv", charset="UTF-8"'}
 
 class Console:
     """`admit(sock)` takes a client in; `members()` gives the addresses of other nodes; `may_enter(host)` says
-    whether somebody from there may talk to the node at all."""
+    whether somebody from there may talk to the node at all; `tls()` gives the SSLContext for their ports, or
+    None."""
 
-    def __init__(self, admit, members, may_enter, names=()):
-        self.admit, self.members, self.may_enter = admit, members, may_enter
+    def __init__(self, admit, members, may_enter, tls, names=()):
+        self.admit, self.members, self.may_enter, self.tls = admit, members, may_enter, tls
         self.names = {"localhost", socket.gethostname(), *filter(None, names)}
         application = web.Application(client_max_size=QUESTION_BYTES_MAX, middlewares=[self.guard])
         application.router.add_post("/ask", self.answer)
@@ -117,7 +118,7 @@ class Console:
         if node not in self.members():
             raise web.HTTPForbidden(text=f"{node} is no member of the cluster\n")
         host, _, port = node.rpartition(":")
-        return await asyncio.wait_for(asyncio.open_connection(host.strip("[]"), int(port)), 2)
+        return await asyncio.wait_for(asyncio.open_connection(host.strip("[]"), int(port), ssl=self.tls()), 2)
 
 
 def login_of(request):

@@ -3,6 +3,7 @@
 import base64
 import json
 import shutil
+import socket
 import urllib.error
 import urllib.request
 
@@ -89,6 +90,15 @@ def test_what_other_pages_and_strangers_try(make_page):
         assert answer[0] == status, answer
     assert node.client().ping() and page.ask(["PING"]) == (200, [{"value": "PONG"}])
     eventually(lambda: node.client().info("clients")["connected_clients"] < 10)
+
+
+def test_malformed_requests_leave_nothing_in_the_log(make_page):
+    node, page = make_page()
+    assert page.ask(["PING"], Host="a:b:c")[0] == 421
+    with socket.create_connection(("127.0.0.1", node_port(page)), 60) as sock:
+        sock.sendall(b"GET / HTTP/1.1\r\nAuthorization: Basic c2VjcmV0\x01\r\n\r\n")
+        assert b" 400 " in sock.recv(100)
+    assert "Traceback" not in node.log and "c2VjcmV0" not in node.log
 
 
 @needs_openssl

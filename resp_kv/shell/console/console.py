@@ -21,10 +21,11 @@ import socket
 from pathlib import Path
 
 from aiohttp import BasicAuth, web
+from aiohttp.http import HttpProcessingError
 
 from resp_kv.shell.console.talk import LoginNeeded, ask
 
-log = logging.getLogger("resp_kv.server")
+log = logging.getLogger("resp_kv.console")
 
 PAGE = Path(__file__).parent / "page"
 FILES = {"/": ("index.html", "text/html"), "/console.css": ("console.css", "text/css"),
@@ -49,7 +50,8 @@ class Console:
         application.router.add_post("/ask", self.answer)
         for path in FILES:
             application.router.add_get(path, self.file)
-        self.runner = web.AppRunner(application, access_log=None, shutdown_timeout=0.1)
+        log.addFilter(is_our_fault)
+        self.runner = web.AppRunner(application, logger=log, access_log=None, shutdown_timeout=0.1)
 
     async def listen(self, sock):
         await self.runner.setup()
@@ -62,7 +64,7 @@ class Console:
     async def guard(self, request, handler):
         if not self.may_enter(request.remote):
             raise web.HTTPForbidden(text="the node has no password, so it talks to its own machine alone\n")
-        if not self.is_known(request.url.host):
+        if not self.is_known(host_of(request)):
             raise web.HTTPMisdirectedRequest(text="open the console by the address of the node\n")
         response = await handler(request)
         response.headers.update(HEADERS)
@@ -119,6 +121,19 @@ class Console:
             raise web.HTTPForbidden(text=f"{node} is no member of the cluster\n")
         host, _, port = node.rpartition(":")
         return await asyncio.wait_for(asyncio.open_connection(host.strip("[]"), int(port), ssl=self.tls()), 2)
+
+
+def is_our_fault(record):
+    """What the parser refuses stays out of the log: anybody can send it, and it may quote a password."""
+    return not (record.exc_info and isinstance(record.exc_info[1], HttpProcessingError))
+
+
+def host_of(request):
+    """None where the header is no host."""
+    try:
+        return request.url.host
+    except ValueError:
+        return None
 
 
 def login_of(request):

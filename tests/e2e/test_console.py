@@ -74,6 +74,12 @@ def test_who_has_to_log_in(make_page):
     assert answers[0] == {"value": "1"} and all("NOPERM" in answer["error"] for answer in answers[1:])
 
 
+def test_nothing_runs_behind_a_refused_login(make_page):
+    node, page = make_page(login="nobody:wrong")
+    assert page.ask(["SET", "k", "v"])[0] == 401
+    assert node.client().get("k") is None
+
+
 def node_port(page):
     return int(page.url.split(":")[2].strip("/"))
 

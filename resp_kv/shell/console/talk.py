@@ -25,11 +25,13 @@ async def ask(reader, writer, login, commands):
     """The replies to [[word, ...], ...] over a new connection: {"value": ...} or {"error": ...} of each.
     `login`: (user, password) or None. Raises LoginNeeded, OSError, TimeoutError, EOFError."""
     hello = ["HELLO", "3", *(("AUTH", *login) if login else ()), "SETNAME", "console"]
-    writer.write(b"".join(map(encoded, [hello, *commands])))
+    writer.write(encoded(hello))
     async with asyncio.timeout(ANSWER_S):
         answer = await reply(reader)
         if isinstance(answer, Refused):
             raise LoginNeeded(answer)
+        # Not sooner: behind a refused login they would run as the default user.
+        writer.write(b"".join(map(encoded, commands)))
         return [shown(await reply(reader)) for _ in commands]
 
 

@@ -165,3 +165,14 @@ def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path):
         assert page.evaluate("() => document.documentElement.scrollWidth <= innerWidth")
         assert errors == []
         page.close()
+
+
+@pytest.mark.slow
+def test_the_page_says_what_its_user_may_not_see(browser, make_page):
+    node, console = make_page("--cluster-enabled", "yes", "--requirepass", "secret")
+    node.client(password="secret").execute_command("ACL SETUSER ops on >word ~* +@all -@admin")
+    page = browser.new_page(http_credentials={"username": "ops", "password": "word"})
+    page.goto(console.url)
+    for place in ("#verdict", "#slow", "#clients"):
+        page.locator(place).get_by_text("no permissions").wait_for(timeout=10_000)
+    page.close()

@@ -20,6 +20,9 @@ async function ask(commands, node = "") {
   return answer.json();
 }
 
+// Other errors of the cluster's commands only say that this node has no cluster.
+const refusal = (answer) => answer.error?.startsWith("NOPERM") ? answer.error : null;
+
 function made(name, text, kind) {
   const element = document.createElement(name);
   if (text !== undefined) element.textContent = text;
@@ -76,6 +79,7 @@ async function lookAtNodes() {
   if (info.error) throw new Error(info.error);
   const own = fieldsOf(info.value);
   showLoad(own);
+  if (refusal(topology) && own.cluster_enabled === "1") throw new Error(topology.error);
   if (topology.error) {
     fill(at("nodes"), ["node", "state", "up", "memory", "disk"], [[`port ${own.tcp_port}`, "up",
       age(own.uptime_in_seconds), size(own.used_memory_rss), size(+own.table_bytes + +own.log_bytes)]]);
@@ -258,15 +262,17 @@ async function lookAtTheRest() {
   const [hints, partitions, slow, clients] = await ask([
     ["KV.HINTS"], ["KV.PARTITIONS"], ["SLOWLOG", "GET", "10"], ["CLIENT", "LIST"]]);
   fill(at("hints"), ["hints for", "writes", "size"], (hints.value ?? []).filter((row) => row.count).map((row) =>
-    [row.address ?? row.member ?? row.id, `${row.count}`, size(row.bytes ?? 0)]), "No hints are waiting.");
+    [row.address ?? row.member ?? row.id, `${row.count}`, size(row.bytes ?? 0)]),
+  refusal(hints) ?? "No hints are waiting.");
   showProofs(partitions.value ?? []);
+  if (refusal(partitions)) at("proofs").textContent = partitions.error;
   fill(at("slow"), ["when", "took", "command", "client"], (slow.value ?? []).map(([, time, usec, words, client]) =>
     [new Date(time * SECOND).toLocaleTimeString(), `${(usec / SECOND).toFixed(1)} ms`, words.join(" ").slice(0, 120), client]),
-  "None.");
-  const rows = (clients.value ?? "").trim().split("\n").map((line) =>
+  slow.error ?? "None.");
+  const rows = (clients.value ?? "").split("\n").filter(Boolean).map((line) =>
     Object.fromEntries(line.split(" ").map((pair) => [pair.slice(0, pair.indexOf("=")), pair.slice(pair.indexOf("=") + 1)])));
   fill(at("clients"), ["address", "name", "user", "connected", "last command", "database"], rows.slice(0, 50).map((row) =>
-    [row.addr, row.name || "-", row.user, age(row.age), row.cmd, row.db]), "None.");
+    [row.addr, row.name || "-", row.user, age(row.age), row.cmd, row.db]), clients.error ?? "None.");
 }
 
 function showProofs(partitions) {

@@ -176,3 +176,20 @@ def test_the_page_says_what_its_user_may_not_see(browser, make_page):
     for place in ("#verdict", "#slow", "#clients"):
         page.locator(place).get_by_text("no permissions").wait_for(timeout=10_000)
     page.close()
+
+
+@pytest.mark.slow
+def test_the_version_that_is_kept_keeps_its_expiry_time(browser, make_page):
+    node, console = make_page("--cluster-enabled", "yes")
+    client = node.client()
+    eventually(lambda: client.cluster("INFO")["cluster_state"] == "ok")
+    for value in ("one", "two"):
+        client.execute_command("KV.SET", "session", value, "CONTEXT", "", "EX", 1000)
+    page = browser.new_page()
+    page.goto(console.url)
+    page.get_by_role("textbox").fill("session")
+    page.keyboard.press("Enter")
+    page.get_by_role("button", name="Keep this one").first.click()
+    eventually(lambda: len(client.execute_command("KV.GET", "session")[1]) == 1)
+    assert 0 < client.ttl("session") <= 1000
+    page.close()

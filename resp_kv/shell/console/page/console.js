@@ -226,10 +226,11 @@ function card(key, database, version, names, context) {
       version.replicas.map((id) => names[id] ?? id).join(", ")}`),
     made("pre", version.value ?? "(deleted)"));
   if (context) {
-    const button = made("button", "Keep this one");
+    const button = made("button", "Keep this one"), shown = performance.now();
     button.addEventListener("click", async () => {
+      const left = Math.max(1, Math.round(version.ttl - (performance.now() - shown)));
       const [answer] = await askIn(database, [version.value === null ? ["KV.DEL", key, "CONTEXT", context]
-        : ["KV.SET", key, version.value, "CONTEXT", context]]);
+        : ["KV.SET", key, version.value, "CONTEXT", context, ...(version.ttl > 0 ? ["PX", `${left}`] : [])]]);
       await lookAtKey(key, database);
       at("key").focus();
       if (answer.error) at("where").textContent = answer.error;

@@ -173,3 +173,12 @@ def test_databases_that_the_asked_node_does_not_list(cluster, servers, monkeypat
     cluster.catch_up()
     _, copied = importing.copy(f"redis://127.0.0.1:{cluster[0].port}", f"redis://127.0.0.1:{servers[1]}")
     assert copied == 2
+
+
+@pytest.mark.parametrize("command", ["status", "doctor", "backup"])
+def test_the_old_server_is_not_taken_for_a_node(servers, tmp_path, command):
+    where = [str(tmp_path / "backups")] * (command == "backup")
+    done = subprocess.run(
+        [sys.executable, "-m", "resp_kv", command, *where, "--at", f"127.0.0.1:{servers[0]}"],
+        capture_output=True, text=True, cwd=ROOT, timeout=120)
+    assert done.returncode and "is a Redis" in done.stdout + done.stderr

@@ -14,7 +14,7 @@ from typing import NamedTuple
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.running.status import look
+from resp_kv.cli.running.status import NoSight, look
 
 PREFIX = "resp-kv-bench:"
 KEPT_S = 3600                      # the keys go by themselves
@@ -104,7 +104,10 @@ class Outcome:
 
 def bench(at, password, load, as_json):
     """Raises Failure where nobody answers at the beginning."""
-    addresses = list(look(at, password).members)
+    try:
+        addresses = list(look(at, password).members)
+    except NoSight:                        # it takes GET and SET all the same
+        addresses = [at]
     clients = [Client(load, addresses, password, turn) for turn in range(load.clients)]
     poll, by_fd = select.poll(), {}
     outcome, began, busy = Outcome(), time.monotonic(), time.process_time()

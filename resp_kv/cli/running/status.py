@@ -20,6 +20,10 @@ DISK_FULL = 0.9
 COLUMNS = ("node", "dc", "state", "up", "commands/s", "clients", "memory", "disk")
 
 
+class NoSight(Failure):
+    """The server answers, but does not tell how its cluster is."""
+
+
 class Sight(NamedTuple):
     """`members`: {address: row of KV.TOPOLOGY STATUS, {} for a node without others}; `told`: {address: INFO
     of those who answer}; `serves`: whether CLUSTER INFO says ok; `moving`: partitions; `hints`: [(address of
@@ -60,9 +64,11 @@ def status(at, password, as_json, watch):
 # -- asking ---------------------------------------------------------------------------------------
 
 def look(at, password, sections=SECTIONS):
-    """A Sight, with these sections of INFO. Raises Failure when `at` does not answer."""
+    """A Sight, with these sections of INFO. Raises Failure when `at` does not answer, or NoSight."""
     with Connection(at, password, ASK_S) as node:
         own = info_of(node, *sections)
+        if "redis_version" in own and "resp_kv_version" not in own:
+            raise NoSight(f"{at} is a Redis, not resp-kv: name a node with --at HOST:PORT")
         if own.get("cluster_enabled") != "1":
             return Sight({at: {}}, {at: own})
         serves = "cluster_state:ok" in node.ask("CLUSTER", "INFO")

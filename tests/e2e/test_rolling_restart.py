@@ -54,6 +54,13 @@ class Client(threading.Thread):
         self.counted += 1
 
 
+def test_a_missing_permission_is_not_told_as_an_outage(cluster, monkeypatch):
+    cluster[0].client().execute_command("ACL SETUSER ops on >word +@all -@admin")
+    monkeypatch.setenv("RESP_KV_USER", "ops")
+    done = resp_kv(cluster, "status", "--password", "word")
+    assert done.returncode == 1 and "kv.topology" in done.stderr and "replicas" not in done.stdout
+
+
 def test_all_nodes_are_restarted_and_clients_see_no_error(cluster):
     clients = [Client(cluster, number) for number in range(3)]
     for client in clients:

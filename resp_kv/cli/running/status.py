@@ -74,8 +74,10 @@ def look(at, password, sections=SECTIONS):
         serves = "cluster_state:ok" in node.ask("CLUSTER", "INFO")
         try:
             topology = node.ask("KV.TOPOLOGY", "STATUS")
-        except Failure:                    # it has not met the others yet
-            return Sight({at: {}}, {at: own}, False)
+        except Failure as failure:
+            if str(failure).startswith("NOPERM"):
+                raise NoSight(f"{failure}: allow it, or name another user in RESP_KV_USER") from None
+            return Sight({at: {}}, {at: own}, False)       # it has not met the others yet
     members = {member["address"]: member for member in sorted(topology["members"], key=by_address)}
     told, hints = {}, []
     for address in members:

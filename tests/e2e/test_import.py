@@ -182,3 +182,12 @@ def test_the_old_server_is_not_taken_for_a_node(servers, tmp_path, command):
         [sys.executable, "-m", "resp_kv", command, *where, "--at", f"127.0.0.1:{servers[0]}"],
         capture_output=True, text=True, cwd=ROOT, timeout=120)
     assert done.returncode and "is a Redis" in done.stdout + done.stderr
+
+
+def test_function_libraries_arrive(servers):
+    source, target = [redis.Redis(port=port) for port in servers]
+    for answer in (1, 2):
+        source.function_load(
+            f"#!lua name=shop\nredis.register_function('price', function() return {answer} end)", True)
+        assert run_import(*servers).returncode == 0
+        assert target.fcall("price", 0) == answer

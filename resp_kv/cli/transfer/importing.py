@@ -183,6 +183,20 @@ def restore(target, changed):
     return [(key, answer) for (key, _), answer in zip(changed, answers) if isinstance(answer, RedisError)]
 
 
+def copy_libraries(source, target):
+    """[(name, error), ...] of the function libraries that the target does not take."""
+    try:
+        libraries = [fields(library) for library in source.function_list(withcode=True)]
+    except ResponseError:                  # older than Redis 7, or its user lacks the right
+        return []
+    pipe = target.pipeline(transaction=False)
+    for library in libraries:
+        pipe.function_load(library[b"library_code"], replace=True)
+    return [(b"library " + library[b"library_name"], answer)
+            for library, answer in zip(libraries, pipe.execute(raise_on_error=False))
+            if isinstance(answer, RedisError)]
+
+
 def copy(url, target_url):
     """Copy until a pass finds nothing to do. The last Pass, and how many were copied in all."""
     source, target = connected(url), connected(target_url)
@@ -199,6 +213,7 @@ def copy(url, target_url):
             copied += last.copied
             if last.copied == 0:
                 break
+        last.refused.extend(copy_libraries(source, target))
     except (RedisError, OSError) as error:
         raise Failure(f"stopped: {error}; run the same command again to resume") from None
     return last, copied

@@ -22,15 +22,23 @@ ATOMS: dict[bytes, Callable[[bytes], Any]] = {
 }
 
 
+class HungUp(Failure):
+    """The other side has ended the connection, or speaks something else."""
+
+
 def secured(sock):
     """With TLS, if the environment says so. Names are not looked at, as between nodes."""
     authorities, certificate = os.environ.get("RESP_KV_CACERT"), os.environ.get("RESP_KV_CERT")
     if not authorities:
         return sock
-    context = ssl.create_default_context(cafile=authorities)
+    try:
+        context = ssl.create_default_context(cafile=authorities)
+        if certificate:
+            context.load_cert_chain(certificate, os.environ.get("RESP_KV_KEY"))
+    except OSError as error:
+        sock.close()
+        raise Failure(f"cannot read RESP_KV_CACERT, RESP_KV_CERT or RESP_KV_KEY: {error}") from None
     context.check_hostname = False
-    if certificate:
-        context.load_cert_chain(certificate, os.environ.get("RESP_KV_KEY"))
     return context.wrap_socket(sock)
 
 
@@ -53,7 +61,12 @@ class Connection:
         self.stream = self.sock.makefile("rwb")
         password = password or os.environ.get("REDISCLI_AUTH", "")
         user = os.environ.get("RESP_KV_USER") or "default"
-        self.ask("HELLO", "3", *(("AUTH", user, password) if password else ()))
+        try:
+            self.ask("HELLO", "3", *(("AUTH", user, password) if password else ()))
+        except HungUp as failure:
+            advice = ("If it wants a certificate of its clients, set RESP_KV_CERT and RESP_KV_KEY"
+                      if isinstance(self.sock, ssl.SSLSocket) else "If it speaks TLS, set RESP_KV_CACERT")
+            raise Failure(f"{failure}. {advice}") from None
 
     def __enter__(self):
         return self
@@ -72,7 +85,8 @@ class Connection:
             self.stream.flush()
             return self.reply(raw)
         except (OSError, EOFError, ValueError) as error:
-            raise Failure(f"{self.address} does not answer: {error}") from None
+            kind = Failure if isinstance(error, TimeoutError) else HungUp
+            raise kind(f"{self.address} does not answer: {error}") from None
 
     def reply(self, raw=False):
         line = self.stream.readline(65_536)

@@ -182,6 +182,18 @@ def test_the_command_line(tls_cluster):
     assert node.process.wait(120) == 0
 
 
+@pytest.mark.parametrize(("environment", "said"), [
+    ({}, "set RESP_KV_CACERT"), ({"RESP_KV_CACERT": "nowhere.crt"}, "cannot read RESP_KV_CACERT"),
+    ({"RESP_KV_CACERT": "{}/ca.crt"}, "RESP_KV_CERT"),
+])
+def test_the_command_line_says_what_tls_lacks(tls_node, environment, said):
+    environment = {name: value.format(tls_node.certificates) for name, value in environment.items()}
+    done = subprocess.run(
+        [sys.executable, "-m", "resp_kv", "status", "--at", f"127.0.0.1:{tls_node.tls_port}"],
+        cwd=ROOT, env=os.environ | environment, capture_output=True, text=True, timeout=60)
+    assert done.returncode == 1 and said in done.stderr
+
+
 def answers(client):
     try:
         return client.ping()

@@ -13,6 +13,8 @@ def check(directory, as_json=False):
     if not directory.is_dir():
         raise Failure(f"{directory} is not a directory")
     engine_check, errors = _engine()
+    if not any(file.suffix in (".log", ".sst") or file.name == "CURRENT" for file in directory.iterdir()):
+        raise Failure(f"{directory} has no log and no tables: name the folder that is the `dir` of one node")
     try:
         with progress("checking"):
             report, damages = engine_check.check_directory(str(directory)).splitlines(), []

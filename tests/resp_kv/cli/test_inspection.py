@@ -75,6 +75,8 @@ def test_dump_into_a_pipe_that_closes(directory):
 def test_nothing_there(tmp_path):
     with pytest.raises(Failure, match="is not a directory"):
         inspection.check(tmp_path / "none")
+    with pytest.raises(Failure, match="has no log and no tables"):
+        inspection.check(tmp_path)
     with pytest.raises(Failure, match="is not a file"):
         inspection.dump(tmp_path / "none")
     (tmp_path / "odd").write_text("text")

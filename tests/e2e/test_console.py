@@ -58,6 +58,7 @@ def test_answers_are_those_of_the_node(make_page):
     assert status == 200 and answers == [
         {"value": "\udcfe\r\n"}, {"value": {"a": "1"}},
         {"error": "WRONGTYPE Operation against a key holding the wrong kind of value"}, {"value": None}]
+    assert page.ask(["ZINCRBY", "scores", "inf", "a"]) == (200, [{"value": "inf"}])
     assert page.ask(["SET", "new", "\udcff"])[0] == 200 and client.get("new") == b"\xff"
     assert b"<title>resp-kv</title>" in page.send("")[1]
 
@@ -155,6 +156,10 @@ def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path):
         assert page.get_by_role("button", name="Keep this one").count() == 2
         page.get_by_role("button", name="Keep this one").first.click()
         eventually(lambda: ask("KV.GET", "<b>key</b>")[1] == [b"<img src=x>"])
+        ask("HSET", "cart", "book", 1)
+        page.get_by_role("textbox").fill("cart")
+        page.keyboard.press("Enter")
+        page.get_by_text("a hash").first.wait_for()
         cluster.kill(2)
         page.get_by_text(f"127.0.0.1:{cluster[2].port} is down").wait_for(timeout=60_000)
         with cluster.newcomer("fourth"):

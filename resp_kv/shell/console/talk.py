@@ -4,13 +4,21 @@ Texts are UTF-8; other bytes go through JSON as single surrogates and come back 
 """
 
 import asyncio
+import math
 from collections.abc import Callable
 from typing import Any
 
 ANSWER_S = 10.0
 BULK_BYTES_MAX = 16 << 20
+
+
+def double(text):
+    """JSON has no number for an infinite score."""
+    return float(text) if math.isfinite(float(text)) else text
+
+
 ATOMS: dict[bytes, Callable[[str], Any]] = {
-    b"+": str, b":": int, b",": float, b"(": str, b"#": "t".__eq__, b"_": lambda text: None}
+    b"+": str, b":": int, b",": double, b"(": str, b"#": "t".__eq__, b"_": lambda text: None}
 
 
 class LoginNeeded(Exception):

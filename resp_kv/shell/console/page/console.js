@@ -200,10 +200,10 @@ async function askIn(database, commands) {
 // The context is read first: resolving must not replace a version that was never shown.
 async function lookAtKey(key, database) {
   at("versions").replaceChildren();
-  const [value, where, versions, nodes] = await askIn(database, [
-    ["KV.GET", key], ["KV.WHERE", key], ["KV.VERSIONS", key], ["KV.NODES"]]);
+  const [value, where, versions, nodes, kind] = await askIn(database, [
+    ["KV.GET", key], ["KV.WHERE", key], ["KV.VERSIONS", key], ["KV.NODES"], ["TYPE", key]]);
   if (where.error) {
-    const [kind, plain] = await askIn(database, [["TYPE", key], ["GET", key]]);
+    const [plain] = await askIn(database, [["GET", key]]);
     if (kind.error) throw new Error(kind.error);
     at("where").textContent = kind.value === "none" ? "There is no such key." : `A ${kind.value} on this node alone.`;
     at("versions").replaceChildren(...(plain.value ? [made("pre", plain.value)] : []));
@@ -214,7 +214,9 @@ async function lookAtKey(key, database) {
     `${replica.address} (${replica.answered === "yes" ? (replica.siblings ? `${replica.siblings} versions`.replace(/^1 versions/, "1 version") : "has nothing")
       : "does not answer"})`).join(", ");
   const names = Object.fromEntries((nodes.value ?? place.replicas).map((node) => [node.id, node.address]));
-  const found = versions.value ?? [];
+  const isCollection = kind.value && !["none", "string"].includes(kind.value);
+  const found = (versions.value ?? []).map((version) =>
+    isCollection ? {...version, value: `(a ${kind.value}: replicas merge it element by element)`} : version);
   const cards = found.map((version) => card(key, database, version, names, found.length > 1 ? value.value?.[0] : null));
   at("versions").replaceChildren(...(cards.length ? cards : [made("p", versions.error ?? "There is no such key.")]));
 }

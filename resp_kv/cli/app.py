@@ -76,6 +76,8 @@ def serve(context: typer.Context,
 
     Takes a configuration file and directives as redis-server does: the command line wins over the
     file. Example: resp-kv serve my.conf --port 6380 --appendfsync always
+
+    With --test-config it only reads the configuration, and says what is wrong with it.
     """
     serving.serve(context.args + ["--json"] * as_json)
 

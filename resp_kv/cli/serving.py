@@ -17,7 +17,7 @@ from resp_kv.cli import processes
 from resp_kv.cli.command_line import hide_secrets
 from resp_kv.cli.failure import Failure, told
 from resp_kv.config import config as configuration
-from resp_kv.shell import preflight
+from resp_kv.shell import preflight, rehearsal
 from resp_kv.shell.host import RESTART
 from resp_kv.shell.logs import start_logging
 
@@ -35,7 +35,8 @@ def serve(arguments: list[str]) -> None:
     """Runs until the server stops; Failure when it cannot start."""
     if "--json" in arguments:
         arguments = [word for word in arguments if word != "--json"] + ["--log-format", "json"]
-    piped = None
+    is_trial, piped = rehearsal.OPTION in arguments, None
+    arguments = [word for word in arguments if word != rehearsal.OPTION]
     if arguments[:1] == ["-"]:
         piped = sys.stdin.read()
         sys.stdin = io.StringIO(piped)
@@ -44,7 +45,9 @@ def serve(arguments: list[str]) -> None:
     except ConfigurationError as error:
         raise Failure(error) from None
     count = processes.wanted(config)
-    run = _server() if count == 1 else partial(processes.run, count=count)
+    run = partial(_server(), piped=piped) if count == 1 else partial(processes.run, count=count)
+    if is_trial:
+        return _try_files(config)
     try:
         start_logging(config)
     except OSError as error:
@@ -64,6 +67,14 @@ def serve(arguments: list[str]) -> None:
             _pipe_again(os.fsencode(piped))
         os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
     sys.exit(status or 0)
+
+
+def _try_files(config):
+    try:
+        preflight.check_files(config)
+    except preflight.CannotStart as error:
+        raise Failure(error) from None
+    print("the configuration is valid")
 
 
 def _pipe_again(settings):

@@ -66,6 +66,10 @@ class Host:
     def end_at_once(self):
         """End the process as it is."""
 
+    def rehearse_restart(self):
+        """A Token whose error says why the node would not start again."""
+        return Token(done=True)
+
     def restart(self):
         """Stop, and start again."""
 

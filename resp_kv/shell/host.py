@@ -13,6 +13,7 @@ import time
 from engine.errors import EngineError
 from resp_kv.node.host import Host, Token
 from resp_kv.shell import user_file
+from resp_kv.shell.rehearsal import rehearse
 from resp_kv.shell.sockets.busy import serve_while_busy
 from resp_kv.shell.sockets.targets import Targets
 
@@ -201,6 +202,9 @@ class ServerHost(Host):
         anything since it began: so all is as if it had never run."""
         log.warning("ending at once, while a script runs")
         os._exit(0)
+
+    def rehearse_restart(self):
+        return self.begin(rehearse(self.server.piped))
 
     def restart(self):
         self.server.status = RESTART

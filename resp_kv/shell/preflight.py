@@ -28,11 +28,7 @@ class CannotStart(Exception):
 
 def check(config):
     """Users, certificates, ports and folder; CannotStart."""
-    check_users(config)
-    try:
-        contexts(config.get)
-    except ValueError as error:
-        raise CannotStart(error) from None
+    check_files(config)
     for directive, port, addresses in ports(config):
         for word in addresses:
             sock = bound(word, port, directive)
@@ -41,10 +37,12 @@ def check(config):
     make_data_folder(config.get("dir"))
 
 
-def check_users(config):
+def check_files(config):
+    """Users and certificates, which can be tried beside a running node; CannotStart."""
     try:
         Users(config, commands.load(), {}, partial(read_users, config))
-    except UsersError as error:
+        contexts(config.get)
+    except (UsersError, ValueError) as error:
         raise CannotStart(error) from None
 
 

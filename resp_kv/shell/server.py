@@ -63,19 +63,20 @@ GARBAGE_COLLECTION = (100_000, 20, 100)
 SWITCH_INTERVAL_S = 0.0003
 
 
-def run(config):
-    """Serve until a signal or SHUTDOWN. Returns the exit status; CannotStart says why it is none."""
+def run(config, piped=None):
+    """Serve until a signal or SHUTDOWN. Returns the exit status; CannotStart says why it is none.
+    `piped`: the text of the configuration, if it came on standard input."""
     gc.set_threshold(*GARBAGE_COLLECTION)
     sys.setswitchinterval(SWITCH_INTERVAL_S)
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
-        return runner.run(Server(config).serve())
+        return runner.run(Server(config, piped).serve())
 
 
 class Server:
     """Holds the parts of a running node together; each part knows only what it needs."""
 
-    def __init__(self, config):
-        self.config = config
+    def __init__(self, config, piped):
+        self.config, self.piped = config, piped
         self.directory = config.get("dir")
         self.output_limits = {}
         self.status = 0

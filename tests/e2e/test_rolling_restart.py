@@ -116,6 +116,18 @@ def test_status_of_a_node_alone(node):
     assert done.returncode == 0 and "healthy" in done.stdout
 
 
+def test_a_node_that_would_not_start_again_keeps_running(make_node, tmp_path):
+    (file := tmp_path / "node.conf").write_text("appendfsync always\n")
+    node = make_node(start=False)
+    node.command = lambda: [sys.executable, "-m", "resp_kv", "serve", str(file), "--port", str(node.port),
+                            "--dir", str(node.data)]
+    node.start()
+    file.write_text("appendfsync allways\n")
+    done = resp_kv([node], "cluster", "restart")
+    assert done.returncode == 1 and "keeps running" in done.stderr and "node.conf" in done.stderr
+    assert node.client().ping() and "starting again" not in node.log
+
+
 def test_a_node_starts_again_in_the_same_process(make_node):
     node = make_node("--appendfsync", "always")
     client = node.client()

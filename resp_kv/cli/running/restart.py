@@ -10,6 +10,7 @@ from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import progress, tell
 from resp_kv.cli.running.status import Sight, info_of, look
+from resp_kv.shell import rehearsal
 
 LOOK_S = 0.2
 WELL_S_MAX = 3600.0            # a node that was away copies what it has missed
@@ -60,13 +61,13 @@ def hindrance(sight: Sight) -> str:
 
 def restart_one(address, password):
     """Its version afterwards."""
-    with Connection(address, password) as node:
+    with Connection(address, password, rehearsal.TIMEOUT_S + 10) as node:
         before = info_of(node, "server")
         try:
             node.ask("KV.RESTART")
         except Failure as failure:
             if "does not answer" not in str(failure):        # the end of the connection is the answer
-                raise
+                raise Failure(f"{address}: {failure}") from None
     end = time.monotonic() + BACK_S_MAX
     while time.monotonic() < end:
         time.sleep(LOOK_S)

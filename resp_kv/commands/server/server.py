@@ -91,10 +91,11 @@ def shutdown(client, args):
 
 
 @admin_command(
-    "kv.restart", arity=1, flags="admin noscript loading stale no_multi allow_busy",
+    "kv.restart", arity=1, flags="admin noscript loading stale no_multi",
     summary="Stops the server and starts it again in the same process, as whatever version is installed now.",
 )
 def restart(client, args):
+    yield from value_of(client.node.host.rehearse_restart(), "it keeps running, since it would not start: ")
     client.node.host.restart()
     return NO_REPLY
 

@@ -31,7 +31,7 @@ def _log_as_before():
 def started(monkeypatch):
     """Configurations that would have been run."""
     configs = []
-    monkeypatch.setattr(serving, "_server", lambda: configs.append)
+    monkeypatch.setattr(serving, "_server", lambda: lambda config, piped: configs.append(config))
     return configs
 
 
@@ -120,6 +120,12 @@ def test_folder_without_permission(started, tmp_path):
     assert "Permission denied" in refusal("--port", free_port(), "--dir", tmp_path)
 
 
+def test_a_trial_reads_the_files_and_starts_nothing(started, tmp_path, capsys):
+    serving.serve(["--dir", str(tmp_path / "new"), "--test-config"])
+    assert "is valid" in capsys.readouterr().out and started == [] and not (tmp_path / "new").exists()
+    assert "users.acl" in refusal("--dir", tmp_path, "--aclfile", "users.acl", "--test-config")
+
+
 def test_unknown_directive(started):
     assert refusal("--prot", 1) == (
         "command line, --prot: unknown directive 'prot', did you mean 'port'?"
@@ -127,7 +133,7 @@ def test_unknown_directive(started):
 
 
 def test_a_refusal_of_the_server_is_one_line(monkeypatch, tmp_path):
-    def run(config):
+    def run(config, piped):
         raise CannotStart("another process uses it")
 
     monkeypatch.setattr(serving, "_server", lambda: run)

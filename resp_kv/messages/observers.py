@@ -163,6 +163,8 @@ class Observers:
     def tell(self, client, row, args, places, before):
         self.show_ended(client, row, args)
         owner = getattr(client, "home", client)          # of a script: who runs it
+        if self.notes_deadlines and row.group != "scripting":
+            self.tell_expired(places, before)
         if client.tracked and row.name not in KEEP_CACHING:
             read = () if row.is_write or row.name in SCRIPTS else [key for _, key in places]
             self.remember(owner, read, client.may_wait)
@@ -175,8 +177,6 @@ class Observers:
         told = list(enumerate(zip(places, before, after, strict=True)))
         for number, (place, (was_due, old), (due, new)) in reversed(told) if row.name in LAST_FIRST else told:
             if self.notes_deadlines:
-                if was_due == -2 and self.deadlines.has_passed(place, self.node.now_ms):
-                    self.events.notify("x", "expired", *place)
                 self.deadlines.note(place, max(due, 0))
             if old != new and row.is_write:
                 if self.tracking.trackers and (was_due != -2 or due != -2):
@@ -185,6 +185,15 @@ class Observers:
                     self.events.notify(letter, event, *place)
             elif due == -2 and not row.is_write:
                 self.events.notify("m", "keymiss", *place)
+
+    def tell_expired(self, places, before):
+        """Of keys that a command has found expired sooner than `tick`, which will not see them any more."""
+        for place, (was_due, _) in zip(places, before, strict=True):
+            if was_due == -2 and self.deadlines.has_passed(place, self.node.now_ms):
+                self.deadlines.note(place, 0)
+                self.events.notify("x", "expired", *place)
+                if self.tracking.trackers:
+                    self.tracking.changed(place[1], None)
 
     def will_read(self, client, row, args):
         """A command of a client that keeps copies goes to the replicas. It is remembered now: a change may be

@@ -142,3 +142,17 @@ def test_nothing_is_remembered_for_nobody(rig):
     rig.run("GET", "k")
     rig.run("CLIENT", "TRACKING", "off")
     assert not rig.node.observers.tracking.readers
+
+
+@pytest.mark.parametrize("command", ["GET k", "DEL k", "EXPIRE k 5", "SET k 2 XX"])
+def test_a_key_that_is_found_expired_before_the_timer_comes(rig, command):
+    reader, other = rig.new_client(), rig.new_client()
+    rig.run("SET", "k", "1", "PX", 50)
+    for client in (reader, other):
+        client.run("HELLO", 3)
+        client.run("CLIENT", "TRACKING", "on")
+    reader.run("GET", "k")
+    rig.advance(50)
+    other.send(*command.split())
+    rig.node.observers.tick()
+    assert reader.connection.take_output() == b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"

@@ -20,6 +20,7 @@ KEEP_CACHING = frozenset(("client|caching", "multi"))
 WRITES, EVERYTHING = 1, 2                 # as node/traffic.pxd has them
 MAKE_CONSUMERS = frozenset(("xreadgroup", "xclaim", "xautoclaim"))
 LAST_FIRST = frozenset(("lmove", "blmove", "rpoplpush", "brpoplpush"))      # Redis tells of the push first
+EACH_MENTION = LAST_FIRST | {"mset", "msetnx"}       # write a key as often as they name it
 
 
 class Observers:
@@ -103,6 +104,8 @@ class Observers:
         """What the handler of a row answers: its reply value, or its generator."""
         wanted = self.events.wanted or row.is_write or client.tracked
         places = places_of(client, row, args) if wanted else ()
+        if row.is_write and row.name not in EACH_MENTION:
+            places = list(dict.fromkeys(places))
         before = [self.look(client, place) for place in places]
         consumers = self.count_consumers(client, row, places)
         if row.name in SCRIPTS:            # before what it calls; it runs once when its keys are at hand

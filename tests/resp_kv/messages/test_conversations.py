@@ -269,3 +269,17 @@ def test_consumers_that_are_created_on_the_way_are_told_of(rig):
                  "XCLAIM s g bob 0 1", "XAUTOCLAIM s g ann 0 0"):
         rig.run(*line.split())
     assert len(split(listener.connection.take_output())) == 2
+
+
+def hear_events(rooms, lines):
+    pair = rooms(2, 2)
+    compare(pair, 0, ["CONFIG", "SET", "notify-keyspace-events", "EA"])
+    compare(pair, 1, ["PSUBSCRIBE", "__key*"])
+    for line in lines.split(";"):
+        compare(pair, 0, line.split())
+
+
+def test_a_key_that_is_named_twice_changes_once(rooms):
+    hear_events(rooms, """
+        ZADD z 1 a; ZUNIONSTORE z 2 z y; SADD s a; SUNIONSTORE s s t; MSET k 1 k 2; BITOP OR k k j; DEL k k;
+        RPUSH l 2 1; SORT l STORE l; LMOVE l l LEFT RIGHT; RPOPLPUSH l l; BLPOP l l 0""")

@@ -107,7 +107,8 @@ class Observers:
         if row.is_write and row.name not in EACH_MENTION:
             places = list(dict.fromkeys(places))
         before = [self.look(client, place) for place in places]
-        consumers = self.count_consumers(client, row, places)
+        side_event = side_event_of(row, args) if "t" in self.events.chosen else None
+        counts = self.count(side_event, client, places)
         if row.name in SCRIPTS:            # before what it calls; it runs once when its keys are at hand
             client.keyspace.need(row.keys_of(args))
             self.show(client, row, args)
@@ -119,9 +120,9 @@ class Observers:
         if row.is_generator:
             return self.run_on(value, client, row, args, places, before)
         self.tell(client, row, args, places, before)
-        for place, old, new in zip(places, consumers, self.count_consumers(client, row, places)):
+        for place, old, new in zip(places, counts, self.count(side_event, client, places)):
             if new > old:
-                self.events.notify("t", "xgroup-createconsumer", *place)
+                self.events.notify("t", side_event, *place)
         return value
 
     def run_on(self, steps, client, row, args, *looked):
@@ -139,12 +140,12 @@ class Observers:
         keyspace = client.node.keyspaces[db]
         return keyspace.deadline(key), keyspace.dot(key)
 
-    def count_consumers(self, client, row, places):
-        """Of each key of a command that creates them on the way; else ()."""
-        if row.name not in MAKE_CONSUMERS or "t" not in self.events.chosen:
+    def count(self, side_event, client, places):
+        """For each key a number that grows when the event happens; () for no event."""
+        if side_event is None:
             return ()
         return self.node.keyspaces[0].shared.on_the_spot(
-            lambda: [consumers_in(client.keyspace, key) for _, key in places])
+            lambda: [count_in(client.keyspace, key, side_event) for _, key in places])
 
     def show_ended(self, client, row, args):
         """Unless that was done when it began, or began to wait."""
@@ -238,10 +239,20 @@ class Observers:
             self.tracking.end_batch()
 
 
-def consumers_in(keyspace, key):
+def side_event_of(row, args):
+    """What a command may do to a stream on the way, or None."""
+    if row.name == "xadd" and any(word.upper() in (b"MAXLEN", b"MINID") for word in args[2:6]):
+        return "xtrim"
+    return "xgroup-createconsumer" if row.name in MAKE_CONSUMERS else None
+
+
+def count_in(keyspace, key, side_event):
     if keyspace.type(key) != "stream":
         return 0
-    return sum(len(group.consumers) for group in keyspace.collection(key, Stream).groups.values())
+    stream = keyspace.collection(key, Stream)
+    if side_event == "xtrim":
+        return stream.entries_added - len(stream)
+    return sum(len(group.consumers) for group in stream.groups.values())
 
 
 def places_of(client, row, args):

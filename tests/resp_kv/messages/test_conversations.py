@@ -283,3 +283,10 @@ def test_a_key_that_is_named_twice_changes_once(rooms):
     hear_events(rooms, """
         ZADD z 1 a; ZUNIONSTORE z 2 z y; SADD s a; SUNIONSTORE s s t; MSET k 1 k 2; BITOP OR k k j; DEL k k;
         RPUSH l 2 1; SORT l STORE l; LMOVE l l LEFT RIGHT; RPOPLPUSH l l; BLPOP l l 0""")
+
+
+def test_xadd_tells_when_it_trims(rooms):
+    hear_events(rooms, """
+        XADD x MAXLEN 2 1-1 f v; XADD x MAXLEN 2 2-1 f v; XADD x MAXLEN 2 3-1 f v; XADD x MAXLEN ~ 2 4-1 f v;
+        XADD x NOMKSTREAM MINID 4 5-1 f v; XADD x 6-1 maxlen 0; XADD y MAXLEN 0 1-1 f v;
+        XADD none NOMKSTREAM MAXLEN 0 1-1 f v""")

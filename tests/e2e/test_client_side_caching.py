@@ -115,3 +115,20 @@ def test_who_has_missed_something_is_told_that_all_has_changed(cluster):
     cache.told.clear()
     cluster.start(1)
     eventually(lambda: cache.is_told([]))
+
+
+def test_a_key_that_is_read_while_it_expires(cluster):
+    """Another client finds it gone before the timer does."""
+    cluster.catch_up()
+    for node in cluster.nodes:
+        cache, other = Cache(node), Cache(node)
+        with node.client() as client:
+            client.set("brief", "1", px=500)
+        cache.ask(b"GET", b"brief")
+        while other.ask(b"GET", b"brief") is not None:
+            if cache.is_told([b"brief"]):          # by a replica that has stored it late
+                cache.told.clear()
+                if cache.ask(b"GET", b"brief") is None:
+                    break
+        else:
+            eventually(lambda cache=cache: cache.is_told([b"brief"]), 10)

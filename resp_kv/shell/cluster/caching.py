@@ -104,7 +104,8 @@ class Caching:
     # -- deadlines ----------------------------------------------------------------------------
 
     def find_deadline(self, place):
-        """Note when the key at a place, (logical database, key), expires."""
+        """Note when the key at a place, (logical database, key), expires. Of one that is gone the old
+        deadline stays noted: it may just have expired, and who has read it is still to be told."""
         db, key = place
         stored = stored_key(self.observers.node.keyspaces[db].database, key)
         state = self.replica.known(stored) if self.coordinator.roster.plan_for(stored).is_read_here else None
@@ -113,7 +114,8 @@ class Caching:
                                   DeadlineSink(self.observers, place), 0)
             return
         sibling = live(state, self.observers.node.now_ms)
-        self.observers.deadlines.note(place, 0 if sibling is None else sibling.deadline_ms)
+        if sibling is not None:
+            self.observers.deadlines.note(place, sibling.deadline_ms)
 
 
 class DeadlineSink(Sink):
@@ -121,5 +123,5 @@ class DeadlineSink(Sink):
         self.observers, self.place = observers, place
 
     def finished(self, request):
-        if request.succeeded:
-            self.observers.deadlines.note(self.place, request.deadline_ms if request.found else 0)
+        if request.succeeded and request.found:
+            self.observers.deadlines.note(self.place, request.deadline_ms)

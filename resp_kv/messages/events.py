@@ -12,6 +12,8 @@ Each event goes to two channels, of which notify-keyspace-events chooses:
 Source: Redis's documentation of keyspace notifications.
 """
 
+from itertools import takewhile
+
 OF_GROUP = {"string": "$", "bitmap": "$", "hyperloglog": "$", "list": "l", "set": "s", "hash": "h",
             "sorted-set": "z", "geo": "z", "stream": "t"}
 NAMES = {
@@ -42,6 +44,7 @@ PAIRS = {
     "brpoplpush": (("l", "rpop"), ("l", "lpush")),
 }
 ENDS = {b"LEFT": "l", b"RIGHT": "r", b"MIN": "min", b"MAX": "max"}
+ZADD_OPTIONS = frozenset((b"NX", b"XX", b"GT", b"LT", b"CH", b"INCR"))
 LEAVING = frozenset(("del", "rename_from", "move_from"))
 
 
@@ -90,11 +93,11 @@ def name_of(row, args, place, exists, has_deadline):
         end = ENDS.get(args[3 + place].upper(), "l")
         return "l", end + ("push" if place else "pop")
     if row.name in ("lmpop", "blmpop", "zmpop", "bzmpop"):
-        end = next((ENDS[word.upper()] for word in args[3:] if word.upper() in ENDS), "l")
+        end = next(ENDS[word.upper()] for word in reversed(args) if word.upper() in ENDS)
         return ("l", end + "pop") if "lmpop" in row.name else ("z", "zpop" + end)
     if row.name in ("expire", "pexpire", "expireat", "pexpireat"):
         return ("g", "expire") if exists else None
-    if row.name == "zadd" and b"INCR" in [word.upper() for word in args[2:6]]:
+    if row.name == "zadd" and b"INCR" in takewhile(ZADD_OPTIONS.__contains__, map(bytes.upper, args[2:])):
         return "z", "zincr"
     if row.name in NAMES:
         return NAMES[row.name]
@@ -103,7 +106,7 @@ def name_of(row, args, place, exists, has_deadline):
 
 def stores(row):
     """Whether an empty result deletes the key and does nothing else."""
-    return "store" in row.name or row.name in ("sort", "bitop")
+    return "store" in row.name or row.name in ("sort", "bitop", "georadius", "georadiusbymember")
 
 
 def sets_deadline(row, args):

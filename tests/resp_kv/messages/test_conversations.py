@@ -290,3 +290,9 @@ def test_xadd_tells_when_it_trims(rooms):
         XADD x MAXLEN 2 1-1 f v; XADD x MAXLEN 2 2-1 f v; XADD x MAXLEN 2 3-1 f v; XADD x MAXLEN ~ 2 4-1 f v;
         XADD x NOMKSTREAM MINID 4 5-1 f v; XADD x 6-1 maxlen 0; XADD y MAXLEN 0 1-1 f v;
         XADD none NOMKSTREAM MAXLEN 0 1-1 f v""")
+
+
+def test_names_that_are_spelled_like_options_name_no_event(rooms):
+    hear_events(rooms, """
+        ZADD z 1 incr; ZADD z NX CH GT 1 a; ZADD z XX CH INCR 1 incr; RPUSH l a b; BLMPOP 0 2 right l LEFT;
+        ZMPOP 2 max z MIN COUNT 1; GEOADD g 1 1 a; SET d 1; GEORADIUS g 50 50 1 m STORE d""")

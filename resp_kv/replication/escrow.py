@@ -11,6 +11,8 @@ These come over different connections, so the end may be heard before the beginn
 that is lost, or that says nothing for HELD_MS, is undone as well. The coordinator may die when the pop is in
 its log and nothing has left, so it writes HELD down (ledger.py), and undoes what it finds there at a start.
 
+A partition may move between a pop and its end, so the end also goes to those that were replicas lately.
+
 Undoing is a command like any other, and wakes the next client. The first replica that lives runs it and says
 DELIVERED; each one behind it waits TURN_MS more for that. While the command stands behind others of its key,
 the first one repeats RETURNED, and their wait begins anew. So an element reaches somebody at least once
@@ -18,7 +20,7 @@ whichever nodes die, and twice only where one died or was cut off around the rep
 coordinator's disk forgets HELD while another one keeps the pop, and that node dies, too.
 """
 
-from collections import OrderedDict
+from collections import OrderedDict, deque
 from functools import partial
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
@@ -57,6 +59,8 @@ class Escrow:
         self.pops, self.bytes = {}, 0    # taker -> Pop, the oldest in front
         self.early = OrderedDict()       # taker -> (how a pop has ended of which nothing is known yet, when)
         self.ledger = Ledger(self.env.store, self.env.clock)
+        self.plans = self.coordinator.roster.plans
+        self.former = deque()            # (plans of all partitions, when they ended), the oldest in front
 
     # -- the coordinator ----------------------------------------------------------------------
 
@@ -72,7 +76,7 @@ class Escrow:
         frame = frame_of("P", key, body, request=number, member=member, status=HELD, flags=undo.flags(),
                          level=job.levels.write, timeout_ms=job.levels.write_timeout_ms)
         line = self.ledger.enter(frame)
-        self.tell(key, frame)
+        self.tell(self.coordinator.roster.plan_for(key).replicas, frame)
         self.hold(job.taker, undo, len(body), line)
 
     def recover(self):
@@ -84,9 +88,8 @@ class Escrow:
             self.hold(taker, self.undo_in(header, key, body), len(body), line)
             self.settled(taker, RETURNED)
 
-    def tell(self, key, frame):
-        """All other replicas of a stored key."""
-        for replica in self.coordinator.roster.plan_for(key).replicas:
+    def tell(self, replicas, frame):
+        for replica in replicas:
             if replica != self.coordinator.roster.me:
                 self.env.send_to(replica, frame)
 
@@ -94,9 +97,26 @@ class Escrow:
 
     def settle(self, taker, key, status):
         """Say what has become of a pop."""
-        self.tell(key, frame_of("P", key, request=taker[1], member=taker[0], status=status))
-        if taker in self.pops or self.coordinator.roster.plan_for(key).mine >= 0:
+        holders = self.holders_of(key)
+        self.tell(holders, frame_of("P", key, request=taker[1], member=taker[0], status=status))
+        if taker in self.pops or self.coordinator.roster.me in holders:
             self.settled(taker, status)
+
+    def holders_of(self, key):
+        """The members that may hold a pop of a stored key."""
+        self.note_plans()
+        plan = self.coordinator.roster.plan_for(key)
+        before = [replica for plans, _ in self.former for replica in plans[plan.partition].replicas]
+        return list(dict.fromkeys([*plan.replicas, *before]))
+
+    def note_plans(self):
+        plans, now_ms = self.coordinator.roster.plans, self.env.monotonic_ms
+        if plans is not self.plans:
+            if self.plans:
+                self.former.append((self.plans, now_ms))
+            self.plans = plans
+        while self.former and self.former[0][1] + HELD_MS <= now_ms:
+            self.former.popleft()
 
     # -- a replica ----------------------------------------------------------------------------
 
@@ -161,6 +181,7 @@ class Escrow:
         if self.coordinator.roster.plans:
             self.recover()
         self.ledger.clear()
+        self.note_plans()
         now_ms = self.env.monotonic_ms
         while self.early and next(iter(self.early.values()))[1] + HELD_MS <= now_ms:
             del self.early[next(iter(self.early))]

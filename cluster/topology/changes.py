@@ -20,6 +20,7 @@ from cluster.placement.placement import Placement
 from cluster.placement.voters import choose_voters
 
 RECOVERY_LEAP = 1000
+WEIGHT_MIN = 1e-9              # as in node-weight; far below it floating point cannot divide the shares
 ACTOR_DIGITS = 8               # of a node id: versions name their writers by these
 
 
@@ -154,8 +155,8 @@ def reweighed(document, number, weight):
     member = document.members[number]
     if member.weight == weight:
         return None
-    if not 0 < weight < 1e6:
-        raise Refused("a weight is a number above 0")
+    if not WEIGHT_MIN <= weight < 1e6:
+        raise Refused(f"a weight is a number above 0: at least {WEIGHT_MIN:.9f}, and below a million")
     return claimed(document, **placed_at(
         document, number, member._replace(weight=float(weight)), document.standings[number]))
 

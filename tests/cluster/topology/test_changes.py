@@ -201,6 +201,12 @@ def test_a_heavier_member_gets_more():
         reweighed(document, 0, 0)
 
 
+def test_a_weight_too_small_to_calculate_with_is_refused():
+    assert reweighed(founded(4), 0, 1e-9).members[0].weight == 1e-9
+    with pytest.raises(Refused, match="at least 0.000000001"):
+        reweighed(founded(4), 0, 1e-320)
+
+
 def test_more_copies_and_fewer():
     document = following(founded(5), replicated, 4)
     assert {len(target) for target in document.target} == {4}

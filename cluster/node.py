@@ -81,7 +81,8 @@ class ClusterNode(membership.Events):
         self.locks = self.replica.locks = Locks(self.coordinator)
         self.hints = Hints(self.coordinator, window_ms=0, bytes_max=0)
         self.repairer = Repairer(self.coordinator, lambda partition: self.hints.oldest_hlc())
-        self.moves = Moves(self.repairer, self.change_topology)
+        self.moves = Moves(self.repairer, self.change_topology,
+                           meet_ms=2 * (gossip or membership.Options()).period_ms)
         self.journal = Journal(0)
         self.repairer.runs_commands = self.coordinator.remote.running.__contains__
         self.repairer.saved_epoch = 0 if document is None else document.epoch

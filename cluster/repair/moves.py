@@ -44,10 +44,11 @@ BEGUN_MAX = 64             # partitions that are filled here, or wait for it
 class Moves:
     """`propose(change, done)`: have the next topology document made; change(document) gives it, or None where
     there is nothing to change any more. `dead_after_ms`: after so long somebody who is down does not come
-    back."""
+    back. `meet_ms`: after so long the others have heard of a new member by gossip, and count it as alive."""
 
-    def __init__(self, repairer, propose):
-        self.repairer, self.propose = repairer, propose
+    def __init__(self, repairer, propose, meet_ms):
+        self.repairer, self.propose, self.meet_ms = repairer, propose, meet_ms
+        self.met_ms = 0
         self.dead_after_ms, self.pauses_ms = DEAD_AFTER_MS, (PAUSE_MS, BUSY_PAUSE_MS)
         self.shrinking = Shrinking(repairer)
         self.document, self.me = None, -1
@@ -57,6 +58,8 @@ class Moves:
         self.absent = {}                   # member -> since when it is down
 
     def use_document(self, document, me):
+        if self.document is None:
+            self.met_ms = self.repairer.env.monotonic_ms + self.meet_ms
         self.document, self.me = document, me
         self.look_ms = 0
         self.seen = {key: answers for key, answers in self.seen.items()
@@ -123,7 +126,10 @@ class Moves:
         if coming:
             if coming[0] != self.me or not self.repairer.tenures.make_empty(partition):
                 return None
-            return begun(where, next_replicas(self.document, partition, self.me))
+            replicas = next_replicas(self.document, partition, self.me)
+            if len(replicas) <= 2 and self.repairer.env.monotonic_ms < self.met_ms:
+                return None                # each write would need this node, which others cannot ask yet
+            return begun(where, replicas)
         if newcomers(self.document, partition):
             return None                    # it is waited for
         replicas = next_replicas(self.document, partition)

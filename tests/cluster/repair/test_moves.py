@@ -114,6 +114,15 @@ def fill(cluster, partition, members, count=300):
         cluster.store(members, key, b"value")
 
 
+def test_a_new_member_that_each_write_would_need_waits_until_the_others_have_heard_of_it(make):
+    cluster = make(count=2, copies=1, partitions=1)
+    cluster.want((0, 1))
+    cluster.run_for(1500)
+    assert cluster.stages == []
+    cluster.settle()
+    assert cluster.document.placement[0] == (0, 1)
+
+
 def test_a_replica_is_exchanged_and_the_old_one_forgets(make):
     cluster = make(count=4, copies=3, partitions=4)
     assert cluster.document.assignments[0] == at_rest((0, 1, 2))

@@ -21,11 +21,15 @@ def news(before, after):
             yield from news_of_member(before, after, number)
         if before.replication != after.replication:
             yield f"the replication factor is now {factor_of(after)}, was {factor_of(before)}"
-    were_moving = before is not None and bool(before.unsettled)
-    if after.unsettled and not were_moving:
-        yield f"{len(after.unsettled)} partitions have to move, see resp-kv cluster status"
-    elif were_moving and not after.unsettled:
+    were_in_place = before is None or is_in_place(before)
+    if were_in_place and not is_in_place(after):
+        yield "partitions have to move, see resp-kv cluster status"
+    elif is_in_place(after) and not were_in_place:
         yield "all partitions are in place"
+
+
+def is_in_place(document):
+    return not document.unsettled and document.is_at_rest
 
 
 def news_of_member(before, after, number):

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from cluster.placement import moving as moves
 from cluster.topology.changes import (
     forgotten,
     joined,
@@ -28,8 +29,7 @@ LAST = "10.0.0.3:7000"
 def test_a_decision_is_named(change, arguments, sentence):
     before = founded(4)
     after = change(before, *arguments)
-    assert list(news(before, after)) == [
-        sentence, f"{len(after.unsettled)} partitions have to move, see resp-kv cluster status"]
+    assert list(news(before, after)) == [sentence, "partitions have to move, see resp-kv cluster status"]
 
 
 def test_steps_of_moves_are_no_news_but_their_end_is():
@@ -37,6 +37,14 @@ def test_steps_of_moves_are_no_news_but_their_end_is():
     assert list(news(moving, replace(moving, epoch=moving.epoch + 1))) == []
     assert list(news(moving, forgotten(settled(moving), 3, 1))) == [
         f"{LAST} is not a member any more", "all partitions are in place"]
+
+
+def test_moves_have_not_ended_when_the_last_one_has_begun():
+    moving = left(founded(4), 3)
+    begun = replace(moving, assignments=tuple(
+        where if where.new == target else moves.begun(where, target)
+        for where, target in zip(moving.assignments, moving.target)))
+    assert not begun.unsettled and list(news(moving, begun)) == []
 
 
 def test_a_node_that_starts_tells_only_of_moves():

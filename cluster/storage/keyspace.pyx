@@ -423,9 +423,9 @@ cdef class Keyspace:
         if self.fits(head):
             return self.store_head(key, head)
         changes = dict(spread_alone(head))
+        items_bytes = limits.check_items(PyBytes_GET_SIZE(key), changes, LENGTH_MAX)    # all were let in
         self.store_head(key, head)
-        return self.write_apart(key, head, value, changes, limits.check_items(
-            PyBytes_GET_SIZE(key), changes, self.shared.pair_bytes_max))
+        return self.write_apart(key, head, value, changes, items_bytes)
 
     cdef bint fits(self, Head head):
         """Whether a collection may stay in its head."""

@@ -366,6 +366,7 @@ cdef class Keyspace:
                     key, value.tag[0], &row if found else NULL, changes):
                 self.write_items(key, read_head(&row) if found else None, value, changes, 0)
         except StoreError:
+            value.changed = changes            # or its length would be remembered as that of the store
             shared.residents.drop(value)
             raise
 

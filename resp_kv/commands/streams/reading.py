@@ -2,6 +2,7 @@
 
 from cluster.collections.stream import MOST, UNKNOWN, Stream
 from resp_kv.commands import parsing
+from resp_kv.commands.limits import check_pair
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import shown_entry, stream_command
 from resp_kv.commands.streams.groups import entries_up_to, gap_behind, text
@@ -148,9 +149,18 @@ def xreadgroup(client, args):
             found.append((key, list(map(shown_entry, entries))))
         elif is_alone or not is_still_waiting(group, options, now_ms):
             stream.see_consumer(group, options.consumer, now_ms)
+    keep_all(client, streams)
+    return reply(client, options, wanted, found)
+
+
+def keep_all(client, streams):
+    """None is written if one is over the limit: its entries would count as delivered, and nobody has them."""
+    for key, stream in list(streams.items())[1:]:
+        for subkey, value in stream.changed.items():
+            if value is not None:
+                check_pair(client, key, len(subkey) + len(value))
     for key, stream in streams.items():
         client.keyspace.keep(key, stream)
-    return reply(client, options, wanted, found)
 
 
 def is_still_waiting(group, options, now_ms):

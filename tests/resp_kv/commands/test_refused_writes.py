@@ -14,3 +14,13 @@ def test_a_refused_member_is_not_counted(rig):
     rig.run("ZADD", "k", *[word for number in range(200) for word in (number, number)])
     assert "max-pair-bytes" in str(rig.run("ZADD", "k", 1, "a", 2, "m" * 9995))
     assert rig.run("ZCARD", "k") == 200
+
+
+def test_no_stream_is_read_by_a_group_if_one_of_them_is_refused(rig):
+    for key in ("k", LONG):
+        rig.run("XADD", key, "1-1", "f", "v")
+        rig.run("XGROUP", "CREATE", key, "g", 0)
+    reply = rig.run("XREADGROUP", "GROUP", "g", "c" * 9850, "STREAMS", "k", LONG, ">", ">")
+    assert "max-pair-bytes" in str(reply)
+    assert rig.run("XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">") == [
+        [b"k", [[b"1-1", [b"f", b"v"]]]]]

@@ -65,7 +65,7 @@ def written_item(item):
     elif 0 <= item < 128:
         text = bytes([item])
     else:
-        text = b"\xf4" + pack("<q", item)
+        text = b"\xf4" + pack("<Q", item & UINT64)         # differences of ids wrap round, as in Redis
     return text + backwards(len(text))
 
 

@@ -188,3 +188,11 @@ def test_a_group_from_redis_6_gets_its_count_of_entries_read(rig):
     length_and_last_id, groups = b"\x01\x01\x00", b"\x01\x01g\x01\x00\x00\x00"
     assert rig.run("RESTORE", "x", 0, sealed(b"\x0f" + nodes + length_and_last_id + groups, 9)) == b"OK"
     assert rig.run("XINFO", "GROUPS", "x")[0][-4:] == [b"entries-read", 1, b"lag", 0]
+
+
+@pytest.mark.parametrize("ids", [("1-1", f"{2**64 - 1}-1"), (f"1-{2**64 - 1}", "2-0"), ("1-0", f"1-{2**63}")])
+def test_ids_of_a_stream_that_lie_far_apart(rig, ids):
+    for id in ids:
+        rig.run("XADD", "s", id, "f", "v")
+    assert rig.run("RESTORE", "copy", 0, rig.run("DUMP", "s")) == b"OK"
+    assert rig.run("XRANGE", "copy", "-", "+") == rig.run("XRANGE", "s", "-", "+")

@@ -57,7 +57,8 @@ def _value_in(client, key, payload):
             if not is_sketch(value):
                 check_pair(client, key, len(value))
             return value
-        return rdb_values.collection(text[0] if text else None, reader, client.keyspace.stamp)
+        return rdb_values.collection(text[0] if text else None, reader, client.keyspace.stamp,
+                                     partial(check_pair, client, key))
     except StructError:
         raise CommandError(BAD_FORMAT) from None
 

@@ -88,8 +88,9 @@ def written_group(group):
     return b"".join(parts)
 
 
-def stream_in(reader, kind):
-    """The Stream that a reader stands before."""
+def stream_in(reader, kind, check):
+    """The Stream that a reader stands before. `check(size)` is asked before an entry is made: a node names
+    its fields once, so a small one can stand for gigabytes."""
     stream = Stream()
     for _ in range(reader.count()):
         key = reader.string()
@@ -98,6 +99,7 @@ def stream_in(reader, kind):
         for id, words in entries_in(ID.unpack(key), listpack(reader.string())):
             if id <= stream.last_id:
                 raise StructError
+            check(sum(map(len, words)) + 4 * len(words))
             stream.add(id, words)
     length, last_id = reader.count(), read_id(reader)
     if length != len(stream) or last_id < stream.last_id:

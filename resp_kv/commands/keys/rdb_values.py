@@ -54,10 +54,10 @@ WRITERS = {
 }
 
 
-def collection(kind, reader, stamp):
+def collection(kind, reader, stamp, check):
     """The collection of type `kind` that a reader stands before. StructError for what is none, or empty."""
     if kind in (PLAIN, WITH_COUNTS, WITH_ACTIVITY):
-        return stream_in(reader, kind)
+        return stream_in(reader, kind, check)
     if kind not in READERS:
         raise StructError
     name, read = READERS[kind]

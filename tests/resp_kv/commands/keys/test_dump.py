@@ -1,10 +1,12 @@
 import random
+import tracemalloc
 
 import pytest
 
+from cluster.collections.stream import ID
 from resp_kv.commands.keys.rdb_bytes import crc64, lzf_decompressed
-from resp_kv.commands.keys.rdb_reader import written_string
-from resp_kv.commands.keys.rdb_streams import written_node
+from resp_kv.commands.keys.rdb_reader import written_length, written_string
+from resp_kv.commands.keys.rdb_streams import SAME_FIELDS, written_listpack, written_node
 
 WRONG = "ERR DUMP payload version or checksum are wrong"
 BAD = "ERR Bad data format"
@@ -196,3 +198,16 @@ def test_ids_of_a_stream_that_lie_far_apart(rig, ids):
         rig.run("XADD", "s", id, "f", "v")
     assert rig.run("RESTORE", "copy", 0, rig.run("DUMP", "s")) == b"OK"
     assert rig.run("XRANGE", "copy", "-", "+") == rig.run("XRANGE", "s", "-", "+")
+
+
+def test_fields_that_entries_share_are_refused_before_they_are_multiplied(rig):
+    count, field = 300, b"f" * 100_000
+    entries = [item for number in range(count) for item in (SAME_FIELDS, 0, number, b"v", 4)]
+    node = written_string(written_listpack([count, 0, 1, field, 0, *entries]))
+    payload = sealed(b"\x0f\x01" + written_string(ID.pack(1, 0)) + node + written_length(count) + b"\x02\0\0")
+    tracemalloc.start()
+    try:
+        assert "max-pair-bytes" in str(rig.run("RESTORE", "k", 0, payload))
+        assert tracemalloc.get_traced_memory()[1] < count * len(field) / 10
+    finally:
+        tracemalloc.stop()

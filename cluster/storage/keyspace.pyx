@@ -263,11 +263,10 @@ cdef class Keyspace:
         """Write what `record` holds, of any type, with its deadline, in place of what is there. A value
         that is over the limit by itself was let in where it was; a longer key is no reason to let in
         another."""
-        cdef Head head
         if record.type == "string":
             return self.put(key, record.value, record.deadline_ms,
                             exempt=len(record.value) > self.shared.pair_bytes_max)
-        head = head_of(record)
+        cdef Head head = head_of(record)
         if head.spread:
             return self.replace(key, self.items_of(record, head), record.deadline_ms)
         self.store_head(key, restamp_alone(head, self.shared.clock.now_ms, self.shared.clock.tick(),
@@ -425,6 +424,7 @@ cdef class Keyspace:
             return self.store_head(key, head)
         changes = dict(spread_alone(head))
         items_bytes = limits.check_items(PyBytes_GET_SIZE(key), changes, LENGTH_MAX)    # all were let in
+        self.shared.set_aside_items(PyBytes_GET_SIZE(key), changes, True)
         self.store_head(key, head)
         return self.write_apart(key, head, value, changes, items_bytes)
 
@@ -448,6 +448,8 @@ cdef class Keyspace:
         cdef Row row
         cdef bytes subkey, text
         cdef Py_ssize_t prefix_bytes = PyBytes_GET_SIZE(prefix), subkey_bytes
+        if len(changes) > 1:
+            shared.set_aside_items(prefix_bytes - PREFIX_BYTES - 1, changes)
         row.hlc, row.actor, row.deadline_ms, row.annotation = 0, shared.actor, 0, 0
         memcpy(shared.stored, PyBytes_AS_STRING(prefix), prefix_bytes)
         for subkey, text in changes.items():

@@ -25,6 +25,11 @@ cdef class Store:
         """1: a write may follow; 0: none until a flush is done. Raises WriteRefused."""
         raise NotImplementedError
 
+    def set_aside(self, records, text_bytes):
+        """Space for records that belong together, with so many bytes of keys and values: `room` promises it
+        for a few small ones only. Raises WriteRefused."""
+        raise NotImplementedError
+
     def load(self):
         """Bring what PENDING reads asked for into memory, now."""
         raise NotImplementedError

@@ -91,6 +91,13 @@ cdef class LogWriter:
         self.reserved += step
         return 0
 
+    def set_aside(self, uint64_t records, uint64_t text_bytes):
+        """No `add` of so many records, with so many bytes of keys and values, will be refused; or this is."""
+        cdef uint64_t most = records * RECORD_BYTES_MAX + text_bytes
+        if self.pending.used + FRAME_HEADER_BYTES + most > FRAME_BYTES_MAX:
+            raise WriteRefused(f"one commit holds at most {FRAME_BYTES_MAX} bytes")
+        self.ensure(most)
+
     cdef int add(self, const Entry* e, int32_t offset, uint8_t byte) except -1:
         """Copies `e` into the pending frame, or raises and leaves everything as it was."""
         cdef size_t most = RECORD_BYTES_MAX + e.key_bytes + <size_t>e.value_bytes

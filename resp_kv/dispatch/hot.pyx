@@ -78,11 +78,13 @@ cdef int fast_mget(object connection) except -1:
 
 cdef int fast_mset(object connection) except -1:
     cdef Connection c = <Connection>connection
-    cdef Py_ssize_t i
+    cdef Py_ssize_t i, text_bytes = 0
     if c.argc % 2 == 0:
         return USE_HANDLER
     for i in range(1, c.argc, 2):
         c.keyspace.check_pair(c.argv[i].size, c.argv[i + 1].size)
+        text_bytes += c.argv[i].size + c.argv[i + 1].size
+    c.keyspace.shared.set_aside(c.argc // 2, text_bytes)
     for i in range(1, c.argc, 2):
         c.keyspace.blind(c.argv[i].text, c.argv[i].size,
                          c.argv[i + 1].text, c.argv[i + 1].size, 0)

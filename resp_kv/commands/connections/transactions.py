@@ -15,6 +15,7 @@ from functools import partial
 
 from cluster.errors import NeedsDisk
 from cluster.placement.keys import KEY_BYTES_MAX, stored_key, unit_of
+from resp_kv.commands.limits import set_aside
 from resp_kv.commands.parsing import integer_or_none
 from resp_kv.commands.portions import portions
 from resp_kv.commands.table import arg, command
@@ -144,6 +145,8 @@ def execute(client, args):
         raise CommandError("CROSSSLOT Keys in request don't hash to the same slot")
     preload(client, transaction.queued)
     end(client)
+    if transaction.writes:
+        set_aside(client, len(transaction.queued), transaction.bytes)
     return run(client, transaction.queued)
 
 

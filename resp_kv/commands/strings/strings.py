@@ -9,7 +9,7 @@ keeps the key's deadline where Redis keeps it (APPEND, SETRANGE) and drops it wh
 from functools import partial
 
 from resp_kv.commands import parsing
-from resp_kv.commands.limits import check_pair, check_string_length
+from resp_kv.commands.limits import check_pair, check_string_length, set_aside
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK
@@ -264,6 +264,7 @@ def _pairs(client, args, name):
 
 
 def _put_all(client, pairs):
+    set_aside(client, len(pairs), sum([len(key) + len(value) for key, value in pairs]))
     for key, value in pairs:
         client.keyspace.put(key, value)
 

@@ -186,6 +186,12 @@ cdef class EngineStore(Store):
         except engine_errors.EngineError as error:
             raise refused(error) from None
 
+    def set_aside(self, records, text_bytes):
+        try:
+            self.engine.log.set_aside(records, text_bytes)
+        except engine_errors.EngineError as error:
+            raise refused(error) from None
+
     def refuse_until(self, first):
         """No write is taken before `first()` has come back without an OSError; each one tries."""
         self.first, self.braked = first, True

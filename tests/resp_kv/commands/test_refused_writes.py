@@ -1,6 +1,14 @@
 """A command that is refused, for its size or by a full disk, leaves everything as it was."""
 
+import errno
+
+import pytest
+
+from engine.files.disk_faulty import FaultyDisk
+from tests.resp_kv.rig import Rig
+
 LONG = "k" * 200
+PAIRS = [word for number in range(300) for word in (f"new{number}", "v" * 1000)]
 
 
 def test_a_small_collection_that_is_over_the_limit_by_now_keeps_its_items_as_it_grows(rig):
@@ -24,3 +32,26 @@ def test_no_stream_is_read_by_a_group_if_one_of_them_is_refused(rig):
     assert "max-pair-bytes" in str(reply)
     assert rig.run("XREADGROUP", "GROUP", "g", "c", "STREAMS", "k", ">") == [
         [b"k", [[b"1-1", [b"f", b"v"]]]]]
+
+
+@pytest.mark.parametrize("commands", [
+    [["HSET", "large", *PAIRS]], [["HSET", "small", *PAIRS]], [["COPY", "large", "small", "REPLACE"]],
+    [["RENAME", "large", "small"]], [["MSET", *PAIRS]], [["MSETNX", *PAIRS]],
+    [["MULTI"], *[["SET", key, "v" * 1000] for key in PAIRS[::2]], ["EXEC"]],
+], ids=lambda commands: commands[0][0])
+def test_a_disk_that_has_room_for_a_part_takes_nothing(tmp_path, commands):
+    def no_space(operation, path, count):
+        if operation == "reserve":
+            raise OSError(errno.ENOSPC, "No space left on device", path)
+
+    disk = FaultyDisk()
+    rig = Rig(tmp_path, disk)
+    rig.run("HSET", "large", *[word for number in range(300) for word in (number, "v" * 1000)])
+    rig.run("HSET", "small", "f", "v")
+    assert rig.store.has_room()
+    disk.fault = no_space
+    assert "the disk is full" in str([rig.run(*words) for words in commands][-1])
+    assert (rig.run("DBSIZE"), len(rig.run("HKEYS", "large")), rig.run("HKEYS", "small")) == (2, 300, [b"f"])
+    disk.fault = None
+    assert "the disk is full" not in str([rig.run(*words) for words in commands][-1])
+    rig.close()

@@ -152,6 +152,8 @@ def text(item):
 
 def read_group(reader, kind, stream):
     name, last_id = reader.string(), read_id(reader)
+    if name in stream.groups:
+        raise StructError
     if kind == PLAIN:
         entries_read = entries_up_to(stream, last_id)
     else:
@@ -163,7 +165,10 @@ def read_group(reader, kind, stream):
         id = reader.octets(ID_BYTES)
         pending[id] = reader.number("<q", 8), reader.count()
     for _ in range(reader.count()):
-        consumer = stream.see_consumer(group, reader.string(), reader.number("<q", 8))
+        consumer_name = reader.string()
+        if consumer_name in group.consumers:
+            raise StructError
+        consumer = stream.see_consumer(group, consumer_name, reader.number("<q", 8))
         consumer.active_ms = reader.number("<q", 8) if kind == WITH_ACTIVITY else consumer.seen_ms
         stream.note_consumer(group, consumer)
         for _ in range(reader.count()):

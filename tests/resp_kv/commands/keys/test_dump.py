@@ -211,3 +211,13 @@ def test_fields_that_entries_share_are_refused_before_they_are_multiplied(rig):
         assert tracemalloc.get_traced_memory()[1] < count * len(field) / 10
     finally:
         tracemalloc.stop()
+
+
+@pytest.mark.parametrize("name", [b"\x02g2", b"\x02c2"])
+def test_a_group_or_consumer_that_is_named_twice(rig, name):
+    for group in ("g1", "g2"):
+        rig.run("XGROUP", "CREATE", "s", group, 0, "MKSTREAM")
+    for consumer in ("c1", "c2"):
+        rig.run("XGROUP", "CREATECONSUMER", "s", "g1", consumer)
+    body = rig.run("DUMP", "s")[:-10].replace(name, name[:-1] + b"1")
+    assert str(rig.run("RESTORE", "k", 0, sealed(body))) == BAD

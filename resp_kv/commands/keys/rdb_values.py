@@ -54,7 +54,7 @@ WRITERS = {
 }
 
 
-def collection(kind, reader, stamp, check):
+def collection(kind, reader, stamp, check=lambda size: None):
     """The collection of type `kind` that a reader stands before. StructError for what is none, or empty."""
     if kind in (PLAIN, WITH_COUNTS, WITH_ACTIVITY):
         return stream_in(reader, kind, check)

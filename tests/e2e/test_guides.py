@@ -194,6 +194,7 @@ def test_growing(guide, three):
     guide.names |= {"10.0.0.1:16379": three[0].seed, "SECRET": f"'{SECRET}'", "/var/lib/resp-kv": "new",
                     "NODE": f"127.0.0.1:{port}"}
     newcomer = guide.start("serve", READY, "--port", str(port))
+    eventually(lambda: guide.names["NODE"] in run("cluster", "status", "--at", at(three[0])))
     for words in "--watch", "status", "--plan", "leave":
         guide.run(words)
     assert newcomer.wait() == 0

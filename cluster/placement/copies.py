@@ -17,6 +17,13 @@ def machines_of(holders, distinct_servers=True):
     return [(holder.dc, holder.server if distinct_servers else holder.name) for holder in holders]
 
 
+def shown(replication):
+    """As the directive replication-factor is written: 3, or dc1:3,dc2:2."""
+    if isinstance(replication, dict):
+        return ",".join([f"{dc}:{count}" for dc, count in replication.items()])
+    return str(replication)
+
+
 def shortage(machines, replication):
     """Why these cannot hold so many copies, in a sentence; "" if they can."""
     room = Counter([dc for dc, _ in dict.fromkeys(machines)])

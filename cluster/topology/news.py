@@ -4,6 +4,7 @@ Growing by one node takes a hundred documents, and nearly all of them only move 
 decisions about members and copies are news, and the beginning and the end of moves.
 """
 
+from cluster.placement.copies import shown
 from cluster.placement.member import DEAD, GONE, IN, LEAVING
 
 BECAME = {
@@ -20,7 +21,7 @@ def news(before, after):
         for number in range(len(after.members)):
             yield from news_of_member(before, after, number)
         if before.replication != after.replication:
-            yield f"the replication factor is now {factor_of(after)}, was {factor_of(before)}"
+            yield f"the replication factor is now {shown(after.replication)}, was {shown(before.replication)}"
     were_in_place = before is None or is_in_place(before)
     if were_in_place and not is_in_place(after):
         yield "partitions have to move, see resp-kv cluster status"
@@ -43,9 +44,3 @@ def news_of_member(before, after, number):
         yield f"{address} {BECAME[state]}"
     if before.members[number].weight != member.weight:
         yield f"{address} now has weight {member.weight:g}, was {before.members[number].weight:g}"
-
-
-def factor_of(document):
-    if isinstance(document.replication, dict):
-        return ",".join(f"{dc}:{count}" for dc, count in document.replication.items())
-    return str(document.replication)

@@ -10,6 +10,7 @@ import os
 import re
 from hashlib import sha256
 
+from cluster.placement.copies import shown as shown_copies
 from cluster.placement.databases import SPREAD
 from cluster.placement.databases import shown as shown_databases
 from conf.words import quoted
@@ -188,9 +189,7 @@ class Copies(Integer):
         return value
 
     def show(self, value):
-        if isinstance(value, dict):
-            return ",".join([f"{dc}:{count}" for dc, count in value.items()])
-        return str(value)
+        return shown_copies(value)
 
 
 class Weight(Kind):

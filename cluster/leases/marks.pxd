@@ -10,6 +10,7 @@ cdef class Marks:
     cdef uint64_t seed
     cdef uint64_t of(self, const char* key, Py_ssize_t size) noexcept
     cdef int put(self, const char* key, Py_ssize_t size, uint32_t beat, uint32_t replicas) noexcept
+    cdef void prefetch(self, const char* key, Py_ssize_t size) noexcept
     cdef int clear(self) noexcept
     cdef uint64_t tag_of(self, const char* key, Py_ssize_t size) noexcept
 

@@ -7,6 +7,7 @@ A key that is forgotten, or that has to give way to another one, is read from a 
 with the same tag would be taken for each other: one in 2^51, and nobody outside can tell which.
 """
 
+from cluster.storage.store cimport prefetch_line
 from libc.string cimport memcpy, memset
 from posix.mman cimport MAP_ANONYMOUS, MAP_FAILED, MAP_PRIVATE, PROT_READ, PROT_WRITE, mmap, munmap
 
@@ -54,6 +55,10 @@ cdef class Marks:
                 at = i
         bucket[at] = tag >> 32 << 32 | <uint64_t>beat << REPLICA_BITS | replicas
         return 0
+
+    cdef void prefetch(self, const char* key, Py_ssize_t size) noexcept:
+        """Its mark is asked for, or put, in a moment."""
+        prefetch_line(&self.buckets[(self.tag_of(key, size) & (BUCKETS - 1)) * EACH])
 
     cdef int clear(self) noexcept:
         memset(self.buckets, 0, BYTES)

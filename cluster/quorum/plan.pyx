@@ -1,7 +1,10 @@
 """Who holds a partition, as a coordinator needs it: members by number, positions as bits.
 
-Made once per partition from the topology document; levels are turned into Needs once and kept.
+Made once per partition from the topology document. Levels are turned into Needs once, and partitions of the
+same shape share them: so a request finds its Need in the processor's cache.
 """
+
+from functools import lru_cache
 
 from cluster.quorum import levels
 
@@ -81,11 +84,9 @@ cdef class Plan:
         cdef dict needs = self.write_needs if writing else self.read_needs
         need = needs.get(level)
         if need is None:
-            need = needs[level] = levels.need(
-                level, self.places, self.here, self.sets if writing else ((1 << self.readable) - 1,))
-            wanted, count = need.total, max(self.set_sizes())
-            (<Need>need).leased = (levels.is_leased(wanted, count) if writing else levels.is_answered_alone(
-                level, wanted, count, len(set(self.places)) > 1))
+            need = needs[level] = shared_need(
+                level, writing, self.places, self.here,
+                self.sets if writing else ((1 << self.readable) - 1,), max(self.set_sizes()))
         if writing:
             self.last_write_level, self.last_write_need = level, need
         else:
@@ -99,3 +100,12 @@ cdef class Plan:
 
     def need_of(self, level, writing):
         return self.need(level, writing)
+
+
+@lru_cache(maxsize=1024)
+def shared_need(level, writing, places, here, sets, count):
+    """`count`: replicas in the larger of the old set and the new one. Raises levels.BadLevel."""
+    cdef Need need = levels.need(level, places, here, sets)
+    need.leased = (levels.is_leased(need.total, count) if writing
+                   else levels.is_answered_alone(level, need.total, count, len(set(places)) > 1))
+    return need

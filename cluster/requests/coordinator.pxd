@@ -14,6 +14,7 @@ from cluster.requests.request cimport Request, Sink
 from cluster.requests.sweeps cimport Sweeps
 from cluster.requests.writes cimport Writes
 from cluster.storage.replica cimport Replica
+from cluster.storage.store cimport Span
 from cluster.versions.hlc cimport Clock
 from cluster.versions.state cimport State
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
@@ -50,4 +51,6 @@ cdef class Coordinator:
                        uint8_t flags, Sink sink, uint64_t number=*) except -1
     cpdef int executed(self, link, uint64_t request_id, bytes reply, bint begun=*,
                        bint moved=*) except -1
+    cdef int prefetch_frames(self, const Frame* frames, int count) except -1
+    cdef void prefetch_keys(self, const Span* keys, int count) noexcept
     cdef int receive(self, int member, object link, const Frame* frame) except -1

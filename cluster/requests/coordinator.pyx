@@ -12,12 +12,17 @@ the connection on which they came.
 
 from contextlib import suppress
 
+from cluster.bus.results cimport OPEN
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, COMPARE, COMPARED, CONSULT, CONSULTED, EXECUTE, FORWARD, GAPS, GAPS_ARE, GRANTED, LEASE,
-    OUTCOME, REPLY, VERSION, check_frame, take_frame,
+    OUTCOME, READ, REPLY, VERSION, WRITE, check_frame, take_frame,
 )
 from cluster.leases.gaps cimport Gaps
+from cluster.placement.keys cimport PREFIX_BYTES, SLOTS
+from cluster.requests.writes cimport place_of
+from cluster.storage.store cimport PREFETCH_MAX, Span, prefetch_line
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.list cimport PyList_GET_ITEM
 
 from cluster.bus.behind import Behind
 from cluster.bus.pace import Pace
@@ -116,6 +121,47 @@ cdef class Coordinator:
         if take_frame(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text), &frame) != len(text):
             raise ValueError("not one whole frame")
         self.receive(member, link, &frame)
+
+    cdef int prefetch_frames(self, const Frame* frames, int count) except -1:
+        """A hint that these frames, not checked yet, are received next: see Store.prefetch."""
+        cdef Span[PREFETCH_MAX] keys
+        cdef Request request
+        cdef int i, wanted = 0
+        for i in range(count):
+            if frames[i].kind == OUTCOME or frames[i].kind == ACKNOWLEDGE:
+                self.requests.prefetch(frames[i].header.request)
+        for i in range(count):
+            if frames[i].kind == WRITE or frames[i].kind == FORWARD or frames[i].kind == READ:
+                keys[wanted] = Span(frames[i].key, <uint32_t>frames[i].key_bytes)
+                wanted += 1
+            elif frames[i].kind == OUTCOME or frames[i].kind == ACKNOWLEDGE:
+                request = self.requests.find(frames[i].header.request)
+                if request is None or request.key is None or request.result != OPEN:
+                    continue
+                keys[wanted] = Span(PyBytes_AS_STRING(request.key), <uint32_t>len(request.key))
+                if frames[i].kind == OUTCOME:              # of a pair: this node stores the write next
+                    wanted += 1
+                elif self.leases.marked:
+                    self.leases.marks.prefetch(keys[wanted].at, keys[wanted].size)
+        self.prefetch_keys(keys, wanted)
+        return 0
+
+    cdef void prefetch_keys(self, const Span* keys, int count) noexcept:
+        """The same for stored keys: their records, and what a write notes by key, slot and partition."""
+        cdef int i, slot, partition
+        for i in range(count if self.roster.plans else 0):
+            slot = SLOTS if keys[i].size < PREFIX_BYTES else (
+                <uint8_t>keys[i].at[0] << 8 | <uint8_t>keys[i].at[1])
+            if slot < SLOTS:
+                partition = slot >> self.roster.slot_shift
+                prefetch_line(PyList_GET_ITEM(self.roster.plans, partition))
+                prefetch_line(&self.leases.given[partition])
+                prefetch_line(&self.leases.held[partition].writes)
+                prefetch_line(&self.replica.dirty[slot])
+                prefetch_line(&self.writes.under_way[place_of(keys[i].at)])
+                if self.leases.marked:
+                    self.leases.marks.prefetch(keys[i].at, keys[i].size)
+        self.replica.store.prefetch(keys, count)
 
     cdef int receive(self, int member, object link, const Frame* frame) except -1:
         """A frame of `member`; requests are answered over `link`. Raises BadFrame."""

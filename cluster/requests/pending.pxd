@@ -27,6 +27,7 @@ cdef class Requests:
     cdef public uint64_t hedges
     cdef Request make(self, Course course, Plan plan, Sink sink, int level, uint32_t timeout_ms)
     cdef Request find(self, uint64_t number)
+    cdef void prefetch(self, uint64_t number) noexcept
     cdef int await_expiry(self, Request request, uint32_t timeout_ms) except -1
     cdef int await_hedge(self, Request request) except -1
     cdef int grow_old(self, Queue queue, uint64_t born_ms) except -1

@@ -12,7 +12,9 @@ from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, TIMED_OUT
 from cluster.bus.wire cimport CONSULTED, HINTED, OUTCOME, REPLY, STALE
 from cluster.quorum.plan cimport EVERYONE
 from cluster.quorum.tally cimport Tally
+from cluster.storage.store cimport prefetch_line
 from cpython.bytes cimport PyBytes_AS_STRING
+from cpython.list cimport PyList_GET_ITEM
 
 from cluster.quorum import levels
 
@@ -26,7 +28,7 @@ cdef double HEDGE_MS_MAX = 1000.0
 cdef enum:
     REQUEST_BITS = 33          # of a request's number; above them the generation of the process
     GENERATIONS = 0x7FFFFFFF
-    RECENT = 2048              # requests that are found without a hash
+    RECENT = 8192              # requests that are found without a hash
 
 
 cdef class Requests:
@@ -73,6 +75,13 @@ cdef class Requests:
         """None: it is not under way."""
         cdef Request request = <Request>self.recent[<Py_ssize_t>(number % RECENT)]
         return request if request is not None and request.id == number else self.displaced.get(number)
+
+    cdef void prefetch(self, uint64_t number) noexcept:
+        """Its answer is received in a moment. Hundreds of others have been served since it was touched."""
+        cdef const char* request = <const char*>PyList_GET_ITEM(self.recent, <Py_ssize_t>(number % RECENT))
+        cdef size_t at
+        for at in range(0, sizeof(Request), 64):
+            prefetch_line(request + at)
 
     # -- from the beginning to the end --------------------------------------------------------
 

@@ -53,3 +53,8 @@ cdef class Writes(Course):
 
 
 cdef bint may_restamp(Request request) noexcept
+
+
+cdef inline int place_of(const char* key) noexcept:
+    """From the slot and the bucket of a stored key."""
+    return ((<uint8_t>key[0] << 8 | <uint8_t>key[1]) ^ <uint8_t>key[2] << 6) & (PLACES - 1)

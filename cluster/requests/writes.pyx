@@ -581,8 +581,3 @@ cdef versions_of(Request request):
 cdef inline uint32_t heard_by(Tally tally) noexcept:
     """Replicas that have heard of a write, whatever their answer was."""
     return tally.acks | tally.refused | tally.older | tally.beside
-
-
-cdef inline int place_of(const char* key) noexcept:
-    """From the slot and the bucket of a stored key."""
-    return ((<uint8_t>key[0] << 8 | <uint8_t>key[1]) ^ <uint8_t>key[2] << 6) & (PLACES - 1)

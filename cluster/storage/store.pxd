@@ -6,6 +6,16 @@ cdef enum Answer:
     FOUND = 1
     PENDING = 2        # not in memory; asked for, the caller comes back later
 
+cdef enum:
+    PREFETCH_MAX = 16          # keys at a time
+
+cdef extern from *:
+    void prefetch_line "__builtin_prefetch"(const void* at) noexcept nogil
+
+cdef struct Span:              # borrowed bytes
+    const char* at
+    uint32_t size
+
 
 cdef class Store:
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1
@@ -13,6 +23,7 @@ cdef class Store:
                        Row* out) except -1
     cdef int write(self, const char* key, uint32_t key_bytes, const Row* row) except -1
     cdef int room(self) except -1
+    cdef void prefetch(self, const Span* keys, int count) noexcept
 
 
 cdef class Walk:

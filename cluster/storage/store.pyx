@@ -25,6 +25,10 @@ cdef class Store:
         """1: a write may follow; 0: none until a flush is done. Raises WriteRefused."""
         raise NotImplementedError
 
+    cdef void prefetch(self, const Span* keys, int count) noexcept:
+        """A hint that these keys, at most PREFETCH_MAX, will be read or written in a moment. They may be any
+        bytes, and nothing that can be observed comes of it."""
+
     def set_aside(self, records, text_bytes):
         """Space for records that belong together, with so many bytes of keys and values: `room` promises it
         for a few small ones only. Raises WriteRefused."""

@@ -21,6 +21,8 @@ cdef class Memtable:
     cdef bint lookup(self, const char* key, uint32_t key_bytes, uint64_t hash, Entry* out) noexcept
     cdef bint lookup_at(self, const char* key, uint32_t key_bytes, uint64_t hash,
                         uint64_t sequence, Entry* out) noexcept
+    cdef void prefetch_slot(self, uint64_t hash) noexcept
+    cdef Node* prefetch_node(self, uint64_t hash) noexcept
     cdef uint64_t bytes_used(self) noexcept
     cdef bint supersedes(self, const Entry* e, Node* node) noexcept
     cdef int insert(self, const Entry* e, uint64_t hash, uint64_t sequence) except -1

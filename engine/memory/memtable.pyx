@@ -33,6 +33,7 @@ docs/decisions/0002-memtable.md says why not a skip list, 0028-small-entries.md 
 """
 
 from engine.coding.murmur cimport key_hash
+from engine.coding.prefetch cimport prefetch_line, prefetch_record
 from engine.entries.entry cimport Entry, newer
 from engine.entries.record cimport Record, make_record
 from engine.memory.nodes cimport (
@@ -99,10 +100,31 @@ cdef class Memtable:
             if slot == 0:
                 return NULL
             if slot >> TAG_AT == tag:
-                node = <Node*>(slot << TAG_BITS >> TAG_BITS << 3)
+                node = node_in(slot)
                 if node.key_bytes == key_bytes and memcmp(key_of(node), key, key_bytes) == 0:
                     return node
             at = following(shard, at)
+
+    cdef void prefetch_slot(self, uint64_t hash) noexcept:
+        """Have the processor fetch what `find` touches first, and do not wait for it."""
+        cdef Shard* shard = &self.shards[hash >> 56]
+        if shard.slots != NULL:
+            prefetch_line(&shard.slots[home_of(shard, hash & ((1 << TAG_BITS) - 1))])
+
+    cdef Node* prefetch_node(self, uint64_t hash) noexcept:
+        """And, a little later, what it touches then. Probably its node; NULL: it is not here."""
+        cdef Shard* shard = &self.shards[hash >> 56]
+        cdef uint64_t tag = hash & ((1 << TAG_BITS) - 1)
+        cdef uint32_t at
+        if shard.slots == NULL:
+            return NULL
+        at = home_of(shard, tag)
+        while shard.slots[at]:
+            if shard.slots[at] >> TAG_AT == tag:
+                prefetch_record(node_in(shard.slots[at]))
+                return node_in(shard.slots[at])
+            at = following(shard, at)
+        return NULL
 
     cdef bint lookup(self, const char* key, uint32_t key_bytes, uint64_t hash, Entry* out) noexcept:
         """The newest version of the key, a tombstone included."""
@@ -271,6 +293,10 @@ cdef char* recent_address(uint64_t head, Node* node) noexcept:
                 return address_in(run, at)
         head = run.older
     return NULL
+
+
+cdef inline Node* node_in(uint64_t slot) noexcept:
+    return <Node*>(slot << TAG_BITS >> TAG_BITS << 3)
 
 
 cdef inline uint32_t home_of(const Shard* shard, uint64_t tag) noexcept:

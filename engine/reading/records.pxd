@@ -40,6 +40,8 @@ cdef class RecordCache:
     cdef int settle(self, uint64_t retired_bytes_max) except -1
     cdef uint64_t* slot_of(self, Cached* record) noexcept
     cdef int lookup(self, View view, const char* key, uint32_t key_bytes, Entry* out, Loads loads) except -1
+    cdef void prefetch(self, View view, const uint64_t* hashes, int count) noexcept
+    cdef void prefetch_cached(self, uint64_t hash) noexcept
     cdef Cached* at(self, const char* key, uint32_t key_bytes, uint64_t hash, uint64_t** slot) noexcept
     cdef Cached* room_for(self, uint32_t bytes) except? NULL
     cdef bint was_seen(self, uint64_t hash) noexcept

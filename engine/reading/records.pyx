@@ -20,7 +20,9 @@ The block cache pays for it: its budget is smaller by what the records and their
 """
 
 from engine.coding.murmur cimport key_hash
+from engine.coding.prefetch cimport prefetch_line, prefetch_record
 from engine.entries.entry cimport FOUND, Entry
+from engine.memory.nodes cimport BRIEF, Node
 from libc.stdlib cimport calloc, free, malloc
 from libc.string cimport memcmp, memcpy, memmove, memset
 from posix.mman cimport MAP_ANONYMOUS, MAP_FAILED, MAP_PRIVATE, PROT_READ, PROT_WRITE, mmap, munmap
@@ -31,6 +33,7 @@ cdef enum:
     RECORD_BYTES_MAX = 8 << 10
     CHUNKS_MIN = 8             # fewer are not worth their index
     TAG_AT = 48
+    PREFETCH_MAX = 16          # keys at a time
 
 cdef uint64_t POINTER = (<uint64_t>1 << TAG_AT) - 1
 cdef uint64_t BUDGET_BYTES_MAX = <uint64_t>64 << 30       # the index for all of it is reserved at the start
@@ -87,6 +90,28 @@ cdef class RecordCache:
             self.add(out, hash)
         return answer
 
+    cdef void prefetch(self, View view, const uint64_t* hashes, int count) noexcept:
+        """Keys with these hashes are about to be looked up or written. Each would wait for memory two or
+        three times: slot, node, version. So they all wait together. Nothing is changed."""
+        cdef Node* nodes[PREFETCH_MAX]
+        cdef int i
+        count = min(count, PREFETCH_MAX)
+        for i in range(count):
+            view.active.prefetch_slot(hashes[i])
+            if view.sealed is not None:
+                view.sealed.prefetch_slot(hashes[i])
+            if self.count:
+                prefetch_line(&self.slots[(hashes[i] & self.mask) * SLOTS_EACH])
+        for i in range(count):
+            nodes[i] = view.active.prefetch_node(hashes[i])
+            if nodes[i] == NULL and view.sealed is not None:
+                nodes[i] = view.sealed.prefetch_node(hashes[i])
+            if nodes[i] == NULL and self.count:
+                self.prefetch_cached(hashes[i])
+        for i in range(count):
+            if nodes[i] != NULL and not nodes[i].version & BRIEF:
+                prefetch_record(<void*>nodes[i].version)
+
     # -- one key ------------------------------------------------------------------------------
 
     cdef Cached* at(self, const char* key, uint32_t key_bytes, uint64_t hash, uint64_t** slot) noexcept:
@@ -102,6 +127,16 @@ cdef class RecordCache:
                     slot[0] = &bucket[i]
                     return record
         return NULL
+
+    cdef void prefetch_cached(self, uint64_t hash) noexcept:
+        """Its record, or what `add` will ask."""
+        cdef uint64_t* bucket = &self.slots[(hash & self.mask) * SLOTS_EACH]
+        cdef int i
+        for i in range(SLOTS_EACH):
+            if bucket[i] >> TAG_AT == hash >> TAG_AT:
+                prefetch_record(<void*>(bucket[i] & POINTER))
+                return
+        prefetch_line(&self.seen[hash >> 16 & (SEEN - 1)])
 
     cdef bint find(self, const char* key, uint32_t key_bytes, uint64_t hash, Entry* out) noexcept:
         """Whether it is here; `out` is lent until the next settle()."""

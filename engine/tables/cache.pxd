@@ -1,6 +1,7 @@
+from engine.coding.buffer cimport Buffer
 from engine.coding.zstd cimport Decompressor
 from engine.tables.block cimport Block
-from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 
 cdef struct CacheSlot:         # one cache line
     uint64_t number            # of the table, 0: this slot is empty
@@ -10,7 +11,8 @@ cdef struct CacheSlot:         # one cache line
     uint32_t length
     uint8_t is_meta
     uint8_t touched            # how many more turns of the hand it survives
-    uint8_t[26] unused
+    uint16_t missed            # fingerprint of the last block that belongs here and was not taken in
+    uint8_t[24] unused
 
 
 cdef class BlockCache:
@@ -19,6 +21,7 @@ cdef class BlockCache:
     cdef readonly uint64_t hits, misses, evictions
     cdef bint crowding         # put() evicts nothing until release()
     cdef Decompressor decompressor     # for what the loop thread reads itself
+    cdef Buffer stored, raw, pieces    # of the block that was last read past the cache
     cdef CacheSlot* _slots     # open addressing, linear probing; also the clock's face
     cdef uint64_t _mask
     cdef uint64_t _hand
@@ -28,6 +31,8 @@ cdef class BlockCache:
     cdef Block peek(self, uint64_t number, uint64_t offset, bint is_meta)
     cdef int put(self, uint64_t number, uint64_t offset, Block block, bint is_meta) except -1
     cdef bint has_room(self, uint32_t length) noexcept
+    cdef bint admits(self, uint64_t number, uint64_t offset, uint32_t length) noexcept
+    cdef const char* copy_to_lend(self, const char* at, uint32_t size) except NULL
     cdef int mark_damaged(self, uint64_t number, uint64_t offset, object reason) except -1
     cdef object take_damage(self, uint64_t number, uint64_t offset)
     cdef int release(self) except -1

@@ -12,6 +12,10 @@ point read among blocks that lie all over memory is paid for in cache misses and
 takes long strides: going from slot to slot it would leave the table empty behind it and full before it,
 where searches then have far to probe.
 
+A full cache takes a data block of a point read only when it is missed for the second time (`admits`). Most
+blocks of data that is larger than memory are wanted once, for one record. To take each of them in would cost
+an allocation, a copy into cold memory and an eviction, and would push out what is in use.
+
 A table number is never used twice, so a dropped table's blocks need not be looked for: nobody asks
 for them any more and the hand gets to them.
 
@@ -27,7 +31,9 @@ Used on the event-loop thread only; there are no locks. peek() alone may be call
 holds the GIL, which nothing in here gives away half-way.
 """
 
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.ref cimport Py_DECREF, Py_INCREF
+from engine.coding.buffer cimport discard
 from libc.stdlib cimport free
 from libc.string cimport memset
 
@@ -52,6 +58,10 @@ cdef CacheSlot* make_slots(uint64_t count) except NULL:
     return slots
 
 
+cdef inline uint64_t hash_of(uint64_t number, uint64_t offset) noexcept:
+    return ((number * <uint64_t>0x9E3779B97F4A7C15) ^ offset) * <uint64_t>0xD6E8FEB86659FD93
+
+
 cdef class BlockCache:
     """`budget_bytes` bounds the cached blocks; what was retired or crowded in comes on top until
     release()."""
@@ -71,11 +81,12 @@ cdef class BlockCache:
                 if self._slots[i].number:
                     Py_DECREF(<Block>self._slots[i].block)
             free(self._slots)
+        discard(&self.stored)
+        discard(&self.raw)
+        discard(&self.pieces)
 
     cdef inline uint64_t _home(self, uint64_t number, uint64_t offset) noexcept:
-        cdef uint64_t mixed = (number * <uint64_t>0x9E3779B97F4A7C15) ^ offset
-        mixed *= <uint64_t>0xD6E8FEB86659FD93
-        return (mixed >> 32) & self._mask
+        return (hash_of(number, offset) >> 32) & self._mask
 
     cdef CacheSlot* _find(self, uint64_t number, uint64_t offset) noexcept:
         """The slot of that block, or the empty one where it would go."""
@@ -132,6 +143,23 @@ cdef class BlockCache:
     cdef bint has_room(self, uint32_t length) noexcept:
         """Whether put() would take a block of so many bytes without evicting another."""
         return self.used_bytes + length + BLOCK_OVERHEAD <= self.budget_bytes
+
+    cdef bint admits(self, uint64_t number, uint64_t offset, uint32_t length) noexcept:
+        """Whether a data block that was just missed is worth keeping: there is room, or it was missed lately.
+        About as many misses are remembered as there are slots."""
+        cdef CacheSlot* slot = &self._slots[self._home(number, offset)]
+        cdef uint16_t fingerprint = <uint16_t>(hash_of(number, offset) >> 16) | 1
+        if self.has_room(length) or slot.missed == fingerprint:
+            return True
+        slot.missed = fingerprint
+        return False
+
+    cdef const char* copy_to_lend(self, const char* at, uint32_t size) except NULL:
+        """A copy that stays until release(), as the bytes of a cached block do."""
+        cdef bytes copy = PyBytes_FromStringAndSize(at, size)
+        self._retired.append(copy)
+        self.retired_bytes += size + BLOCK_OVERHEAD
+        return PyBytes_AS_STRING(copy)
 
     cdef int _shrink(self, Block newest, uint64_t wanted_bytes) except -1:
         """Moves the hand until so much is left. `newest` stays: its reader is waiting."""

@@ -1,5 +1,5 @@
 from engine.coding.zstd cimport Decompressor
-from engine.tables.block cimport Block
+from engine.tables.block cimport Block, Piece
 from engine.tables.cache cimport BlockCache
 from engine.tables.file cimport TableFile
 from libc.stdint cimport uint32_t, uint64_t
@@ -28,3 +28,5 @@ cdef class Loads:
 cdef bint open_meta_block(Block block, TableFile source) except -1
 cdef Block read_now(Decompressor decompressor, TableFile source, uint64_t offset, uint32_t length,
                     bint is_meta)
+cdef const Piece* read_past(BlockCache cache, TableFile source, uint64_t offset,
+                            uint32_t length) except? NULL

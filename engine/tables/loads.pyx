@@ -30,6 +30,7 @@ from engine.errors import DamagedFile
 cdef enum:
     RUN_BYTES_MAX = 1 << 20        # stored bytes that one read may fetch
     READ_NOW_BYTES_MAX = 1 << 18   # a larger block would hold up the loop
+    READ_PAST_BYTES_MAX = 1 << 15  # stored or raw: what the buffers of read_past may keep
 
 
 cdef bint open_meta_block(Block block, TableFile source) except -1:
@@ -55,6 +56,24 @@ cdef Block read_now(Decompressor decompressor, TableFile source, uint64_t offset
     if is_meta:
         open_meta_block(block, source)
     return block
+
+
+cdef const Piece* read_past(BlockCache cache, TableFile source, uint64_t offset,
+                            uint32_t length) except? NULL:
+    """A data block that is not to be cached, valid until the next call: its memory is the same each time, so
+    the processor has it at hand. NULL if it is large, damaged or not in the page cache; see read_now then."""
+    cdef const Piece* piece
+    if length > READ_PAST_BYTES_MAX:
+        return NULL
+    if cache.raw.room > 2 * READ_PAST_BYTES_MAX:
+        discard(&cache.raw)
+    reserve(&cache.stored, length)
+    if source.file.read_nowait(cache.stored.at, length, offset) != <int64_t>length:
+        return NULL
+    open_run(cache.decompressor, source, cache.stored.at, offset, <const char*>&length, 1, &cache.raw,
+             &cache.pieces)
+    piece = <Piece*>cache.pieces.at
+    return piece if piece.damage == NULL else NULL
 
 
 cdef class Load:

@@ -17,11 +17,11 @@ from engine.coding.murmur cimport key_hash
 from engine.coding.varint cimport load32, load64
 from engine.entries.entry cimport Entry, Lookup
 from engine.files.disk cimport File
-from engine.tables.block cimport open_block
+from engine.tables.block cimport Piece, open_block
 from engine.tables.block_reader cimport DAMAGED, THERE, BlockView, find_in_block, open_view
 from engine.tables.bloom cimport bloom_may_hold
 from engine.tables.cache cimport CacheSlot
-from engine.tables.loads cimport open_meta_block, read_now
+from engine.tables.loads cimport open_meta_block, read_now, read_past
 from engine.tables.segment_meta cimport MetaView, check_index, find_in_index, open_index, open_meta
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.string cimport memcmp
@@ -51,18 +51,15 @@ cdef class Table:
 
         `hash` is engine/murmur's key_hash. With `loads` None it waits for the disk. DamagedFile."""
         cdef MetaView meta
-        cdef BlockView view
         cdef const char* at
-        cdef uint64_t offset
-        cdef uint32_t i, size
-        cdef int found
+        cdef uint32_t i
         if not self.may_span(key, key_bytes):
             return Lookup.ABSENT
         i = find_in_index(&self.top, key, key_bytes)
         if i >= self.top.count:
             return Lookup.ABSENT
-        if not self.lend(load64(self.top.offsets + <size_t>i * 8),
-                         load32(self.top.lengths + <size_t>i * 4), True, loads, &at, &size):
+        at = self.lend_meta(i, loads)
+        if at == NULL:
             return Lookup.NEEDS_DISK
         open_meta(at, &meta)
         if not bloom_may_hold(meta.filter, meta.lines, meta.probes, hash):
@@ -70,16 +67,8 @@ cdef class Table:
         i = find_in_index(&meta.index, key, key_bytes)
         if i >= meta.index.count:
             return Lookup.ABSENT
-        offset = load64(meta.index.offsets + <size_t>i * 8)
-        if not self.lend(offset, load32(meta.index.lengths + <size_t>i * 4), False, loads, &at,
-                         &size):
-            return Lookup.NEEDS_DISK
-        found = open_view(at, size, &view)
-        if found == THERE:
-            found = find_in_block(&view, key, key_bytes, out)
-        if found == DAMAGED:
-            raise DamagedFile(self.path, offset, "a block's entries are inconsistent")
-        return Lookup.FOUND if found == THERE else Lookup.ABSENT
+        return self.search_block(load64(meta.index.offsets + <size_t>i * 8),
+                                 load32(meta.index.lengths + <size_t>i * 4), key, key_bytes, out, loads)
 
     cdef bint may_span(self, const char* key, uint32_t key_bytes) noexcept nogil:
         """0 when the key lies outside the table's least and greatest key."""
@@ -89,31 +78,66 @@ cdef class Table:
         order = memcmp(key, self._least, min(key_bytes, self._least_bytes))
         return order > 0 or (order == 0 and key_bytes >= self._least_bytes)
 
-    cdef bint lend(self, uint64_t offset, uint32_t length, bint is_meta, Loads loads,
-                   const char** at, uint32_t* size) except -1:
-        """The bytes of a block, as fetch() finds them, or False. They stay until
-        cache.release()."""
+    cdef const char* lend_meta(self, uint32_t segment, Loads loads) except? NULL:
+        """The bytes of a segment's meta, as fetch() finds them, or NULL. They stay until cache.release()."""
+        cdef uint64_t offset = load64(self.top.offsets + <size_t>segment * 8)
         cdef CacheSlot* slot
         cdef Block block
         if loads is not None and loads.holding:
-            block = self.cache.peek(self.number, offset, is_meta)
-            if block is None:
-                return False
-            loads.hold(self.number, block)
-            at[0] = block.at
-            size[0] = block.length
-            return True
-        slot = self._touch(offset, is_meta)
-        if slot != NULL:
-            at[0] = slot.at
-            size[0] = slot.length
-            return True
-        block = self._miss(offset, length, is_meta, loads)
+            block = self.hold(offset, True, loads)
+        else:
+            slot = self._touch(offset, True)
+            if slot != NULL:
+                return slot.at
+            block = self._miss(offset, load32(self.top.lengths + <size_t>segment * 4), True, loads)
         if block is None:
-            return False
-        at[0] = block.at
-        size[0] = block.length
-        return True
+            return NULL
+        return block.at
+
+    cdef int search_block(self, uint64_t offset, uint32_t length, const char* key, uint32_t key_bytes,
+                          Entry* out, Loads loads) except -1:
+        """The end of a lookup, in one data block. While `loads` is holding, a block that is not cached counts
+        as one without the key: it may have been read past the cache, and the lookup has gone on."""
+        cdef CacheSlot* slot
+        cdef const Piece* piece = NULL
+        cdef Block block
+        if loads is not None and loads.holding:
+            block = self.hold(offset, False, loads)
+            if block is None:
+                return Lookup.ABSENT
+            return self.search_bytes(block.at, block.length, offset, key, key_bytes, out)
+        slot = self._touch(offset, False)
+        if slot != NULL:
+            return self.search_bytes(slot.at, slot.length, offset, key, key_bytes, out)
+        if self.source is not None and not self.cache.admits(self.number, offset, length):
+            piece = read_past(self.cache, self.source, offset, length)
+        if piece == NULL:
+            block = self._miss(offset, length, False, loads)
+            if block is None:
+                return Lookup.NEEDS_DISK
+            return self.search_bytes(block.at, block.length, offset, key, key_bytes, out)
+        if self.search_bytes(piece.at, piece.length, offset, key, key_bytes, out) == Lookup.ABSENT:
+            return Lookup.ABSENT
+        out.value = self.cache.copy_to_lend(out.value, out.value_bytes)
+        return Lookup.FOUND
+
+    cdef int search_bytes(self, const char* at, uint32_t size, uint64_t offset, const char* key,
+                          uint32_t key_bytes, Entry* out) except -1:
+        """ABSENT or FOUND in the raw bytes of the data block at `offset`. DamagedFile."""
+        cdef BlockView view
+        cdef int found = open_view(at, size, &view)
+        if found == THERE:
+            found = find_in_block(&view, key, key_bytes, out)
+        if found == DAMAGED:
+            raise DamagedFile(self.path, offset, "a block's entries are inconsistent")
+        return Lookup.FOUND if found == THERE else Lookup.ABSENT
+
+    cdef Block hold(self, uint64_t offset, bint is_meta, Loads loads):
+        """A cached block, which `loads` keeps from now on; or None."""
+        cdef Block block = self.cache.peek(self.number, offset, is_meta)
+        if block is not None:
+            loads.hold(self.number, block)
+        return block
 
     cdef Block fetch(self, uint64_t offset, uint32_t length, bint is_meta, Loads loads):
         """A block from the cache, else from the page cache; None when it is in neither. With

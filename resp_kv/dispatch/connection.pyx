@@ -35,6 +35,7 @@ from cluster.placement.keys cimport KEY_BYTES_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t
 from resp_kv.commands.row cimport PLAIN_GET
+from resp_kv.dispatch.lookahead cimport prefetch_pipeline
 from resp_kv.dispatch.plain cimport plain_value
 from resp_kv.dispatch.session cimport (
     NOT_WAITING, WAIT_DISK, WAIT_KEYS, WAIT_OUTPUT, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM, WAIT_SHARE,
@@ -131,7 +132,7 @@ cdef class Connection(Session):
 
     cdef Py_ssize_t run(self, const char* text, Py_ssize_t count) except -1:
         """Run commands from `text`; returns how many bytes are done with."""
-        cdef Py_ssize_t at = 0
+        cdef Py_ssize_t at = 0, foreseen = 0
         if self.traffic.replicated:
             self.traffic.steady_ms = boot_ms()
         try:
@@ -142,6 +143,8 @@ cdef class Connection(Session):
                     break
                 if self.parser.parse(text + at, count - at) == INCOMPLETE:
                     break
+                if at >= foreseen and at + self.parser.used < count:
+                    foreseen = prefetch_pipeline(self.keyspace, self.line, text + at, text + count) - text
                 self.argv, self.argc = self.parser.argv, self.parser.argc
                 if self.argc == 0:
                     self.traffic.turn_ns = monotonic_ns()
@@ -454,10 +457,7 @@ cdef class Connection(Session):
         cdef ColdRead read
         cdef Parser words = Parser()
         cdef bytes arg
-        for reply in self.replies.owed:
-            if reply.done_with or not isinstance(reply, ColdRead):
-                continue
-            read = reply
+        for read in self.replies.undone(ColdRead):
             words.restart()
             for arg in read.args:
                 words.add(PyBytes_AS_STRING(arg), PyBytes_GET_SIZE(arg))
@@ -593,7 +593,3 @@ cdef class Connection(Session):
         """Take in bytes as if they had come from a socket (tests do)."""
         self.traffic.turn_ns = monotonic_ns()
         self.receive(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
-
-    def take_output(self):
-        """All finished replies as bytes."""
-        return self.out.take()

@@ -6,11 +6,12 @@ option or a case of its general handler, which does the whole command). Their ge
 stay complete, so this file is a shortcut and never the only home of a behaviour.
 """
 
-from cluster.storage.store cimport ABSENT, FOUND, PENDING
+from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.row cimport Row
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint64_t
 from resp_kv.commands.row cimport PLAIN_GET, PLAIN_SET, Command, attach
 from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
+from resp_kv.dispatch.lookahead cimport prefetch_keys
 from resp_kv.dispatch.plain cimport plain_value
 from resp_kv.resp.numbers cimport parse_integer, write_number
 from resp_kv.resp.parser cimport Arg
@@ -63,6 +64,8 @@ cdef int fast_mget(object connection) except -1:
     cdef bint pending = False, collection
     c.reply.header(b'*', c.argc - 1)
     for i in range(1, c.argc):
+        if i % PREFETCH_MAX == 1:
+            prefetch_keys(c.keyspace, c.line, &c.argv[i], c.argc - i)
         answer = c.keyspace.find_of_any_type(c.argv[i].text, c.argv[i].size, &row, &collection)
         if answer == FOUND and not collection:
             c.reply.bulk(row.value, row.value_bytes)

@@ -14,6 +14,10 @@ cdef class Session:
         self.keyspace = self.node.keyspaces[index]
         self.db = index
 
+    def take_output(self):
+        """All finished replies as bytes."""
+        return self.out.take()
+
     def close_after_reply(self):
         self.closing = True
 

@@ -374,7 +374,7 @@ cdef class Line:
     cdef int measure(self, Meter meter, Command row, uint64_t nsec, str error, bint readonly) except -1:
         """Count the command that has just run for `nsec`: now, or when the ticket that it drew ends."""
         cdef CommandMeter command = meter.of(row, row.number)
-        cdef object last = self.replies.owed[-1] if self.replies.count else None
+        cdef Reply last = self.replies.last
         cdef Ticket ticket = <Ticket>last if type(last) is Ticket and (<Ticket>last).series is None else None
         cdef int level = self.write_level if command.writes else 1 if readonly else self.read_level
         if self.named_level:
@@ -402,9 +402,11 @@ cdef inline bytes stored_bytes(int database, const char* key, Py_ssize_t key_byt
 
 cdef uint64_t last_write_of(Replies replies, bytes stored) except? 0:
     """The number of its request."""
-    for reply in reversed(replies.owed):
+    cdef Reply reply = replies.last
+    while reply is not None:
         if type(reply) is Ticket and (<Ticket>reply).use == WRITE_USE and (<Ticket>reply).keys == stored:
             return (<Ticket>reply).write_id
+        reply = None if reply.earlier == NULL else <Reply>reply.earlier
     return 0
 
 

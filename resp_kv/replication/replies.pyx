@@ -8,8 +8,6 @@ next one may run. What is answered at once meanwhile is written behind the last 
 Which commands may run while others are owed is not decided here (connection.pyx, line.pyx).
 """
 
-from collections import deque
-
 cimport cython
 
 
@@ -24,28 +22,50 @@ cdef class Reply(Sink):
 
 cdef class Replies:
     def __init__(self):
-        self.out, self.owed = ReplyBuffer(), deque()
+        self.out = ReplyBuffer()
 
     cdef int add(self, Reply reply) except -1:
         """A buffer behind the one before that has stayed empty (most do) goes on to this one."""
-        cdef Reply last
-        if self.count != 0:
-            last = self.owed[-1]
+        cdef Reply last = self.last
+        if last is None:
+            self.first = reply
+        else:
+            last.later, reply.earlier = reply, <void*>last
             if last.after is not None and last.after.size == 0:
                 reply.after, last.after = last.after, None
-        self.owed.append(reply)
+        self.last = reply
         self.count += 1
         return 0
 
-    cdef bint head_is_done(self) except -1:
-        return self.count != 0 and (<Reply>self.owed[0]).done_with
+    cdef bint head_is_done(self) noexcept:
+        return self.first is not None and self.first.done_with
+
+    cdef Reply pop(self):
+        """The first one, which there has to be."""
+        cdef Reply reply = self.first
+        self.first, reply.later = reply.later, None
+        if self.first is None:
+            self.last = None
+        else:
+            self.first.earlier = NULL
+        self.count -= 1
+        return reply
+
+    def undone(self, kind):
+        """Those of this class that are not done with, in order."""
+        cdef Reply reply = self.first
+        found = []
+        while reply is not None:
+            if not reply.done_with and isinstance(reply, kind):
+                found.append(reply)
+            reply = reply.later
+        return found
 
     cdef ReplyBuffer end(self):
         """Where the next reply is written."""
-        cdef Reply last
-        if self.count == 0:
+        cdef Reply last = self.last
+        if last is None:
             return self.out
-        last = self.owed[-1]
         if last.after is None:
             last.after = ReplyBuffer()
             last.after.resp3 = self.out.resp3
@@ -56,8 +76,7 @@ cdef class Replies:
         cdef Reply reply
         self.woken = False
         while self.head_is_done():
-            reply = self.owed.popleft()
-            self.count -= 1
+            reply = self.pop()
             reply.write(self.out)
             if self.cut:
                 self.forget()
@@ -68,5 +87,5 @@ cdef class Replies:
 
     cdef void forget(self):
         """The connection is gone: nobody waits for them."""
-        self.owed.clear()
-        self.count = 0
+        while self.first is not None:
+            self.pop()

@@ -3,6 +3,8 @@
 An entry is (key, kind, value, hlc, actor, deadline_ms, annotation), as TableCursor.entries() gives it.
 """
 
+import os
+
 from engine.files.disk import Disk
 from engine.options import Options
 from engine.tables.cache import BlockCache
@@ -48,3 +50,13 @@ def many(count, step=1, hlc=1, value_bytes=40):
             deadline_ms=1000 + i if i % 4 == 0 else 0, annotation=5 if i % 8 == 0 else 0)
         for i in range(count)
     ]
+
+
+def is_read_at_once(path):
+    """Whether the kernel gives the file to a read that will not wait; some file systems never do."""
+    with open(path, "rb") as file:
+        content = bytearray(file.read())
+        try:
+            return os.preadv(file.fileno(), [content], 0, os.RWF_NOWAIT) == len(content)
+        except OSError:
+            return False

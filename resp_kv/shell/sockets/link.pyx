@@ -10,6 +10,7 @@ Until the handshake (peers.py) is done only its frames are taken, and few bytes 
 from cluster.bus.wire cimport (
     CONSULT, CONSULTED, FRAME_BYTES_MAX, GOSSIP, READ, VERSION, take_frame,
 )
+from cluster.storage.store cimport PREFETCH_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
@@ -47,15 +48,17 @@ cdef class Link:
 
     cdef Py_ssize_t take(self, const char* text, Py_ssize_t count, Coordinator coordinator) except -1:
         """Handle every whole frame; returns how many bytes are done with."""
-        cdef Frame frame
-        cdef Py_ssize_t at = 0, length
-        while not self.closed:
-            length = take_frame(text + at, count - at, &frame)
-            if length == 0:
-                break
-            at += length
-            self.frames_in += 1
-            self.handle(&frame, coordinator)
+        cdef Frame[PREFETCH_MAX] frames
+        cdef Py_ssize_t at = 0
+        cdef int taken = 1, i
+        while taken and not self.closed:
+            taken = take_frames(text, count, &at, frames)
+            if taken > 1 and self.ready and coordinator is not None:
+                coordinator.prefetch_frames(frames, taken)
+            for i in range(taken):
+                if not self.closed:
+                    self.frames_in += 1
+                    self.handle(&frames[i], coordinator)
         return at
 
     cdef int handle(self, const Frame* frame, Coordinator coordinator) except -1:
@@ -140,6 +143,24 @@ cdef class Link:
     @property
     def unsent_bytes(self):
         return self.out.size - self.out.sent
+
+
+cdef int take_frames(const char* text, Py_ssize_t count, Py_ssize_t* at, Frame* frames) except -1:
+    """Split up to PREFETCH_MAX whole frames, and move `at` behind them. Raises BadFrame for the first
+    one only: those before a bad one count, however the bytes came."""
+    cdef Py_ssize_t length
+    cdef int taken = 0
+    try:
+        while taken < PREFETCH_MAX:
+            length = take_frame(text + at[0], count - at[0], &frames[taken])
+            if length == 0:
+                break
+            at[0] += length
+            taken += 1
+    except BadFrame:
+        if taken == 0:
+            raise
+    return taken
 
 
 cdef inline bint is_greeting(char kind) noexcept:

@@ -5,7 +5,8 @@ countings that DBSIZE asked for, into one piece of work for a reader thread.
 """
 
 from cluster.placement.keys cimport BUCKET_PREFIX_BYTES, PREFIX_BYTES, SLOTS
-from cluster.storage.store cimport ABSENT, FOUND, PENDING, Walk
+from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX, Span, Walk
+from engine.coding.murmur cimport key_hash
 from engine.entries.cursor cimport Cursor
 from engine.entries.entry cimport DELETE, NEEDS_DISK, PUT, RANGE_DELETE, Entry
 from libc.stdint cimport uint32_t, uint64_t
@@ -185,6 +186,13 @@ cdef class EngineStore(Store):
             return self.engine.write_room()
         except engine_errors.EngineError as error:
             raise refused(error) from None
+
+    cdef void prefetch(self, const Span* keys, int count) noexcept:
+        cdef uint64_t[PREFETCH_MAX] hashes
+        cdef int i
+        for i in range(count):
+            hashes[i] = key_hash(keys[i].at, keys[i].size)
+        self.engine.records.prefetch(self.engine.view, hashes, count)
 
     def set_aside(self, records, text_bytes):
         try:

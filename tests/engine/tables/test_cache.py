@@ -1,7 +1,8 @@
 import pytest
 
+from engine.errors import DamagedFile
 from engine.tables.cache import BlockCache
-from tests.engine.table_rig import make_table, many
+from tests.engine.table_rig import is_read_at_once, make_table, many
 
 
 @pytest.mark.parametrize("budget", [4 << 10, 20 << 10, 100 << 10])
@@ -54,3 +55,37 @@ def test_it_grows_with_many_tables(tmp_path):
     assert cache.blocks > 1024
     for n, table in enumerate(tables, 1):
         assert table.get(b"key000100")[2] == n + 100 % 7
+
+
+@pytest.fixture
+def full(tmp_path):
+    """(a table, its entries) with a cache that has been filled by its first thousand keys."""
+    entries = many(4000)
+    table = make_table(tmp_path, 1, entries, cache=BlockCache(64 << 10))
+    if not is_read_at_once(table.path):
+        pytest.skip("this file system cannot read without waiting")
+    table.count_found([entry[0] for entry in entries[:1000]])
+    return table, entries
+
+
+def misses_of(table, entry):
+    before = table.cache.misses
+    assert table.get(entry[0]) == entry[1:]
+    return table.cache.misses - before
+
+
+def test_a_full_cache_takes_a_block_when_it_is_missed_for_the_second_time(full):
+    table, entries = full
+    assert [misses_of(table, entries[3000]) for _ in range(4)] == [2, 1, 0, 0]     # at first its meta, too
+
+
+def test_damage_is_found_in_a_block_that_is_not_taken_in(full):
+    table, entries = full
+    offset, length = table.segments()[-2]
+    with open(table.path, "r+b") as file:
+        file.seek(offset + length + 10)                    # in the first block of the last segment
+        file.write(b"\xff\x00\xff")
+    with pytest.raises(DamagedFile, match="checksum") as caught:
+        for entry in entries[-30:]:
+            assert table.get(entry[0]) == entry[1:]
+    assert caught.value.offset == offset + length

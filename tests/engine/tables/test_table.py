@@ -17,6 +17,7 @@ from engine.tables.writer import TableWriter
 from tests.engine.table_rig import (
     TINY,
     delete,
+    is_read_at_once,
     make_table,
     many,
     put,
@@ -226,16 +227,6 @@ def test_blocks_that_changed_places_are_noticed(tmp_path):
 def on_disk(tmp_path, entries, disk):
     write_table(tmp_path, 1, entries)
     return Table.open(disk, str(tmp_path), 1, BlockCache(1 << 20))
-
-
-def is_read_at_once(path):
-    """Whether the kernel gives the file to a read that will not wait; some file systems never do."""
-    with open(path, "rb") as file:
-        content = bytearray(file.read())
-        try:
-            return os.preadv(file.fileno(), [content], 0, os.RWF_NOWAIT) == len(content)
-        except OSError:
-            return False
 
 
 def test_what_the_page_cache_holds_is_answered_at_once(tmp_path):

@@ -29,11 +29,18 @@ from posix.mman cimport MAP_ANONYMOUS, MAP_FAILED, MAP_PRIVATE, PROT_READ, PROT_
 
 cdef enum:
     SLOTS_EACH = 8
+    SEEN_EACH = 4              # about as many fingerprints as records
     BYTES_A_SLOT = 128         # a record and its slot, on the average
     RECORD_BYTES_MAX = 8 << 10
     CHUNKS_MIN = 8             # fewer are not worth their index
+    KEPT_BYTES_MAX = CHUNK_BYTES - RECORD_BYTES_MAX    # so that any record fits afterwards
     TAG_AT = 48
     PREFETCH_MAX = 16          # keys at a time
+    TIMES_BYTES = 16
+
+cdef enum:                     # flags of a record
+    USED = 1                   # since the hand has passed
+    TIMED = 2
 
 cdef uint64_t POINTER = (<uint64_t>1 << TAG_AT) - 1
 cdef uint64_t BUDGET_BYTES_MAX = <uint64_t>64 << 30       # the index for all of it is reserved at the start
@@ -75,7 +82,7 @@ cdef class RecordCache:
 
     cdef size_t index_bytes(self) noexcept:
         """Of slots and fingerprints; they take no memory before the first record, and are paid for then."""
-        return (self.mask + 1) * SLOTS_EACH * sizeof(uint64_t) + SEEN * sizeof(uint16_t)
+        return (self.mask + 1) * (SLOTS_EACH * sizeof(uint64_t) + SEEN_EACH * sizeof(uint16_t))
 
     cdef int lookup(self, View view, const char* key, uint32_t key_bytes, Entry* out, Loads loads) except -1:
         """ABSENT, FOUND (`out` is borrowed; a tombstone is FOUND too) or NEEDS_DISK: `loads` has noted what
@@ -123,7 +130,7 @@ cdef class RecordCache:
             if bucket[i] and bucket[i] >> TAG_AT == hash >> TAG_AT:
                 record = <Cached*>(bucket[i] & POINTER)
                 if record.epoch == self.epoch and record.key_bytes == key_bytes and (
-                        memcmp(<char*>record + sizeof(Cached), key, key_bytes) == 0):
+                        memcmp(key_of(record), key, key_bytes) == 0):
                     slot[0] = &bucket[i]
                     return record
         return NULL
@@ -136,7 +143,7 @@ cdef class RecordCache:
             if bucket[i] >> TAG_AT == hash >> TAG_AT:
                 prefetch_record(<void*>(bucket[i] & POINTER))
                 return
-        prefetch_line(&self.seen[hash >> 16 & (SEEN - 1)])
+        prefetch_line(self.fingerprint_of(hash))
 
     cdef bint find(self, const char* key, uint32_t key_bytes, uint64_t hash, Entry* out) noexcept:
         """Whether it is here; `out` is lent until the next settle()."""
@@ -144,12 +151,15 @@ cdef class RecordCache:
         cdef Cached* record = self.at(key, key_bytes, hash, &slot)
         if record == NULL:
             return False
-        record.used = True
+        record.flags |= USED
         self.hits += 1
-        out.key, out.key_bytes = <char*>record + sizeof(Cached), key_bytes
+        out.key, out.key_bytes = key_of(record), key_bytes
         out.value, out.value_bytes = out.key + key_bytes, record.value_bytes
-        out.hlc, out.actor = record.hlc, record.actor
-        out.deadline_ms, out.annotation, out.kind = record.deadline_ms, record.annotation, record.kind
+        out.hlc, out.actor, out.kind = record.hlc, record.actor, record.kind
+        out.deadline_ms = out.annotation = 0
+        if record.flags & TIMED:
+            memcpy(&out.deadline_ms, out.value + out.value_bytes, 8)
+            memcpy(&out.annotation, out.value + out.value_bytes + 8, 8)
         return True
 
     cdef int drop(self, const char* key, uint32_t key_bytes, uint64_t hash) noexcept:
@@ -161,43 +171,45 @@ cdef class RecordCache:
 
     cdef int add(self, const Entry* e, uint64_t hash) except -1:
         """What the tables have said of a key that is in no memtable."""
-        cdef uint64_t size = sizeof(Cached) + <uint64_t>e.key_bytes + e.value_bytes
+        cdef bint is_timed = e.deadline_ms != 0 or e.annotation != 0
+        cdef uint64_t size = room_of(e.key_bytes, e.value_bytes, is_timed)
         cdef Cached* record
         if self.chunks_max == 0 or size > RECORD_BYTES_MAX or (
                 self.chunk_count == self.chunks_max and not self.was_seen(hash)):
             return 0
-        record = self.room_for(<uint32_t>((size + 7) & ~<uint64_t>7))
+        record = self.room_for(<uint32_t>size)
         if record == NULL:
             return 0
-        record.hash, record.epoch, record.used = hash, self.epoch, False
-        record.hlc, record.actor = e.hlc, e.actor
-        record.deadline_ms, record.annotation, record.kind = e.deadline_ms, e.annotation, e.kind
-        record.key_bytes, record.value_bytes = e.key_bytes, e.value_bytes
-        memcpy(<char*>record + sizeof(Cached), e.key, e.key_bytes)
-        memcpy(<char*>record + sizeof(Cached) + e.key_bytes, e.value, e.value_bytes)
+        record.epoch, record.flags = self.epoch, TIMED if is_timed else 0
+        record.hlc, record.actor, record.kind = e.hlc, e.actor, e.kind
+        record.key_bytes, record.value_bytes = <uint16_t>e.key_bytes, <uint16_t>e.value_bytes
+        memcpy(key_of(record), e.key, e.key_bytes)
+        memcpy(key_of(record) + e.key_bytes, e.value, e.value_bytes)
+        if is_timed:
+            memcpy(key_of(record) + e.key_bytes + e.value_bytes, &e.deadline_ms, 8)
+            memcpy(key_of(record) + e.key_bytes + e.value_bytes + 8, &e.annotation, 8)
         self.count += 1
-        return self.refer(record)
+        return self.refer(record, hash)
+
+    cdef uint16_t* fingerprint_of(self, uint64_t hash) noexcept:
+        return &self.seen[(hash & self.mask) * SEEN_EACH + (hash >> TAG_AT & (SEEN_EACH - 1))]
 
     cdef bint was_seen(self, uint64_t hash) noexcept:
         """Whether it was asked for before, lately."""
-        cdef uint16_t* seen = &self.seen[hash >> 16 & (SEEN - 1)]
+        cdef uint16_t* seen = self.fingerprint_of(hash)
         cdef uint16_t mark = <uint16_t>(hash >> 32) | 1
         if seen[0] == mark:
             return True
         seen[0] = mark
         return False
 
-    cdef int refer(self, Cached* record) noexcept:
+    cdef int refer(self, Cached* record, uint64_t hash) noexcept:
         """Give a record its slot: a free one, that of something outdated, or of what nobody has used."""
-        cdef uint64_t* bucket = &self.slots[(record.hash & self.mask) * SLOTS_EACH]
-        cdef int i, chosen = record.hash >> 40 & (SLOTS_EACH - 1)
-        for i in range(SLOTS_EACH):
-            if bucket[i] == 0 or (<Cached*>(bucket[i] & POINTER)).epoch != self.epoch:
-                chosen = i
-                break
-            if not (<Cached*>(bucket[i] & POINTER)).used:
-                chosen = i
-        bucket[chosen] = record.hash >> TAG_AT << TAG_AT | <uint64_t>record
+        cdef uint64_t* bucket = &self.slots[(hash & self.mask) * SLOTS_EACH]
+        cdef int chosen = free_in(bucket)
+        if chosen < 0:
+            chosen = least_used_in(bucket, self.epoch, hash >> 40 & (SLOTS_EACH - 1))
+        bucket[chosen] = hash >> TAG_AT << TAG_AT | <uint64_t>record
         return 0
 
     # -- room ---------------------------------------------------------------------------------
@@ -219,7 +231,6 @@ cdef class RecordCache:
             self.used_bytes += cost
             self.blocks.budget_bytes -= cost
         record = <Cached*>(self.chunks[self.last] + self.filled[self.last])
-        record.room = bytes
         self.filled[self.last] += bytes
         return record
 
@@ -242,9 +253,9 @@ cdef class RecordCache:
             self.blocks.release()
         return 0
 
-    cdef uint64_t* slot_of(self, Cached* record) noexcept:
+    cdef uint64_t* slot_of(self, Cached* record, uint64_t hash) noexcept:
         """Which refers to just this place in memory, or NULL."""
-        cdef uint64_t* bucket = &self.slots[(record.hash & self.mask) * SLOTS_EACH]
+        cdef uint64_t* bucket = &self.slots[(hash & self.mask) * SLOTS_EACH]
         cdef int i
         for i in range(SLOTS_EACH):
             if bucket[i] & POINTER == <uint64_t>record:
@@ -252,29 +263,60 @@ cdef class RecordCache:
         return NULL
 
     cdef int go_around(self) noexcept:
-        """Empty the oldest chunk, but for what was used, up to half of it. It is the newest then."""
+        """Empty the oldest chunk, but for what was used, up to KEPT_BYTES_MAX. It is the newest then."""
         cdef char* chunk = self.chunks[self.first]
         cdef uint32_t at = 0, kept = 0, room
+        cdef uint64_t hash
         cdef uint64_t* slot
         cdef Cached* record
         while at < self.filled[self.first]:
             record = <Cached*>(chunk + at)
-            room = record.room
+            room = <uint32_t>room_of(record.key_bytes, record.value_bytes, record.flags & TIMED)
             at += room
-            slot = self.slot_of(record)
+            hash = key_hash(key_of(record), record.key_bytes)
+            slot = self.slot_of(record, hash)
             if slot == NULL:
                 self.count -= 1                # another one has its place, or it is in a memtable
                 continue
-            if not record.used or record.epoch != self.epoch or kept + room > CHUNK_BYTES // 2:
+            if not record.flags & USED or record.epoch != self.epoch or kept + room > KEPT_BYTES_MAX:
                 slot[0] = 0
                 self.count -= 1
                 self.evictions += 1
                 continue
-            record.used = False
-            slot[0] = record.hash >> TAG_AT << TAG_AT | <uint64_t>(chunk + kept)
+            record.flags &= ~USED
+            slot[0] = hash >> TAG_AT << TAG_AT | <uint64_t>(chunk + kept)
             memmove(chunk + kept, record, room)
             kept += room
         self.filled[self.first] = kept
         self.last = self.first
         self.first = (self.first + 1) % self.chunk_count
         return 0
+
+
+cdef inline char* key_of(Cached* record) noexcept:
+    return <char*>record + sizeof(Cached)
+
+
+cdef inline uint64_t room_of(uint64_t key_bytes, uint64_t value_bytes, bint is_timed) noexcept:
+    """Of a whole record, a multiple of 8."""
+    return (sizeof(Cached) + key_bytes + value_bytes + (TIMES_BYTES if is_timed else 0) + 7) & ~<uint64_t>7
+
+
+cdef inline int free_in(const uint64_t* bucket) noexcept:
+    """A slot, or -1. No record is touched for it."""
+    cdef int i
+    for i in range(SLOTS_EACH):
+        if bucket[i] == 0:
+            return i
+    return -1
+
+
+cdef inline int least_used_in(const uint64_t* bucket, uint16_t epoch, int otherwise) noexcept:
+    """Of a full bucket: the slot of an outdated record, else of one that nobody has used."""
+    cdef int i, chosen = otherwise
+    for i in range(SLOTS_EACH):
+        if (<Cached*>(bucket[i] & POINTER)).epoch != epoch:
+            return i
+        if not (<Cached*>(bucket[i] & POINTER)).flags & USED:
+            chosen = i
+    return chosen

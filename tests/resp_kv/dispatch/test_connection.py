@@ -365,7 +365,7 @@ def test_any_split_of_the_bytes_gives_the_same_replies(tmp_path, size):
 def test_a_look_ahead_changes_nothing_in_a_pipeline_of_any_keys(rig):
     """Keys around the longest that is prefetched, between commands that end a look."""
     keys = [b"%d" % size * size for size in (0, 1, 9)] + [b"k" * size for size in range(118, 128)] * 3
-    others = [b"PING\r\n", encode("PING"), encode("ECHO", "x" * 100_000), encode("EXISTS", *"abcdefghijklmnopq")]
+    others = [b"PING\r\n", encode("PING"), encode("ECHO", "x" * 100_000), encode("EXISTS", *"a" * 17)]
     for other in others:
         request = b"".join([encode("SET", key, key) + encode("GET", key) for key in keys])
         expected = b"".join([b"+OK\r\n$%d\r\n%b\r\n" % (len(key), key) for key in keys])

@@ -27,6 +27,7 @@ from cluster.members import membership
 from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
 from cluster.members.timekeeper import Timekeeper
+from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
 from cluster.quorum import levels
 from cluster.quorum.plan import Plan
@@ -42,7 +43,6 @@ from cluster.topology.register import Register
 from cluster.topology.upkeep import Upkeep
 from cluster.versions.hlc import actor_of
 
-DOCUMENT_FILE = "cluster.json"
 HINTS_MS = 1000                # between two looks for hints that can be handed over
 
 

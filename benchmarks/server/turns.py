@@ -2,7 +2,7 @@
 
 Writes random pairs through several pipelined connections with a small memtable, so that a flush or
 a compaction is under way nearly always, reads some back meanwhile, and prints INFO's histogram of
-turns. Wanted: no turn above 10 ms. The machine has its say: a turn is measured by the wall clock, so
+turns. Wanted: no turn above 5 ms. The machine has its say: a turn is measured by the wall clock, so
 one in which the kernel gave the core to another process counts in full; `stolen` shows how long
 the server's main thread stood ready without a core (schedstat), to tell one from the other. On a machine
 with other work, --realtime (needs root) gives the main thread a core whenever it wants one.
@@ -87,6 +87,7 @@ def report(loop, after, before, seconds, stolen):
     for bound, count in buckets:
         print(f"{written(bound):>12} {count:10} {count / total:9.4%} {'#' * round(50 * count / total)}")
     print(f"\nlongest turn    {int(loop['longest_turn_usec']) / 1000:.1f} ms")
+    print(f"most CPU time   {int(loop['longest_turn_cpu_usec']) / 1000:.1f} ms in one turn")
     print(f"above {written(COUNTED_USEC)}    {loop['turns_over_10ms']} of {loop['turns']}")
     print(f"stolen          {stolen:.2f} s in which the main thread stood ready without a core")
 

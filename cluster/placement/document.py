@@ -52,6 +52,7 @@ from cluster.placement.voters import VOTERS_MAX, choose_voters
 __all__ = ["Document", "DocumentError", "Member", "check_member", "found", "from_json", "from_wire", "is_id"]
 
 FORMAT, FORMAT_WITH_DATABASES = 2, 3
+DOCUMENT_FILE = "cluster.json"
 EPOCH_MAX = (1 << 32) - 1
 REPLICATION_MAX = 100
 DOCUMENT_BYTES_MAX = 1 << 22

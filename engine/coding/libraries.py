@@ -10,8 +10,8 @@ the functions used here for years; which copy is used makes no difference to the
 """
 
 import ctypes
-import ctypes.util
 import importlib.util
+from importlib.machinery import PathFinder
 
 ZSTD_VERSION_MIN = 10400                # 1.4.0, since when the functions used are stable
 
@@ -43,12 +43,16 @@ def zstd_files():
     yield file_of("zstandard._cffi")
     yield file_of("zstandard.backend_c")
     yield "libzstd.so.1"
-    yield ctypes.util.find_library("zstd")
+    from ctypes.util import find_library
+
+    yield find_library("zstd")
 
 
 def file_of(module):
-    """The shared library that a module is, None if there is no such module."""
-    found = importlib.util.find_spec(module)
+    """The shared library that a module is, None if there is no such module. Its package is not imported,
+    which would load other libraries that nothing here uses."""
+    package = importlib.util.find_spec(module.partition(".")[0])
+    found = package and PathFinder.find_spec(module, package.submodule_search_locations)
     return None if found is None else found.origin
 
 

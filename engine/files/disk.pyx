@@ -1,4 +1,4 @@
-"""All that the engine asks of the operating system: the only file of engine/ that does.
+"""All that the engine asks of the operating system: no file of engine/ but this and disk_*.pyx does.
 
 A Disk opens files and changes folders; a File reads and writes one of them. Both have virtual
 methods, so that a test puts in a disk that fills up, fails or forgets (engine/files/disk_faulty.pyx),
@@ -30,6 +30,7 @@ import errno as errors_of_os
 import fcntl
 import os
 
+from engine.files.disk_closer cimport close_soon
 from libc.errno cimport EINTR, ENOSYS, EOPNOTSUPP, errno
 
 cdef extern from "sys/types.h" nogil:
@@ -40,7 +41,6 @@ cdef extern from "unistd.h" nogil:
     ssize_t c_write "write"(int fd, const void* source, size_t count)
     int c_fdatasync "fdatasync"(int fd)
     int c_ftruncate "ftruncate"(int fd, off_t length)
-    int c_close "close"(int fd)
     int c_dup2 "dup2"(int fd, int target)
 
 cdef extern from "fcntl.h" nogil:
@@ -121,9 +121,7 @@ cdef int fill_spares() except -1:
 
 
 cdef int close_descriptor(int fd) noexcept:
-    """Closes the file. Its descriptor stays as a spare one if any of these was given up.
-
-    The last descriptor of an unlinked file frees its blocks, which may take milliseconds."""
+    """Closes the file. Its descriptor stays as a spare one if any of these was given up."""
     cdef int nowhere = -1
     if spares is not None and 0 < len(spares) < SPARES_MAX:
         nowhere = spares[0]
@@ -132,7 +130,7 @@ cdef int close_descriptor(int fd) noexcept:
             c_fcntl(fd, F_SETFD, FD_CLOEXEC)
         else:
             nowhere = -1
-            c_close(fd)
+            close_soon(fd)
     if nowhere >= 0:
         spares.append(fd)
     return 0

@@ -14,8 +14,6 @@ the table in the manifest does that once for all new tables.
 
 import os
 
-import zstandard
-
 from engine.coding.buffer cimport append, discard, reserve
 from engine.coding.murmur cimport key_hash
 from engine.coding.varint cimport load64, store32
@@ -179,6 +177,10 @@ cdef class TableWriter:
         cdef size_t size = self._blocks.raw.used, at
         cdef uint64_t plain_bytes, trained_bytes
         cdef Compressor trained
+        try:
+            import zstandard       # takes a megabyte, and few tables get this far
+        except (ImportError, OSError):
+            return 0               # no descriptor is left for its files: the next table tries again
         try:
             dictionary = zstandard.train_dictionary(
                 self._dictionary_bytes,

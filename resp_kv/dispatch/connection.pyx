@@ -52,7 +52,7 @@ from resp_kv.resp.unread cimport Unread
 
 from resp_kv.commands.permission import check
 from resp_kv.errors import CommandError, ProtocolError
-from resp_kv.replication.replicator import HERE, LOCAL, STARTED, WAIT
+from resp_kv.replication.replies import HERE, LOCAL, STARTED, WAIT
 from resp_kv.dispatch.resolving import ONLY_LISTENING, RUN_AT_ONCE, WHILE_LISTENING, call, resolve
 from resp_kv.resp.values import BLOCKED, QUEUED
 

@@ -36,7 +36,8 @@ from resp_kv.commands.connections.transactions import end
 from resp_kv.commands.permission import check_again
 from resp_kv.commands.row cimport Command
 from resp_kv.errors import CommandError
-from resp_kv.replication.batches import BATCH_COMMANDS_MAX
+from resp_kv.node.traffic cimport Traffic
+from resp_kv.replication.batches import BATCH_COMMANDS_MAX, depart
 from resp_kv.replication.batches cimport gather, may_join, touches_others
 from resp_kv.replication.blocking import pops
 from resp_kv.replication.crossing import Crossing
@@ -51,6 +52,7 @@ from resp_kv.replication.places cimport are_together, is_crossing, locked_by, na
 from resp_kv.replication.redirects import Redirects
 from resp_kv.replication.remote import may_go_without_keys
 from resp_kv.replication.remote cimport check_keys
+from resp_kv.replication.replies import HERE, LOCAL, STARTED, WAIT
 from resp_kv.replication.surveys import LISTENER_COUNTS, QUESTION, Surveys
 from resp_kv.replication.walks import WALK_MS_MAX, Question, Walk
 from resp_kv.resp.encoding import encoded_reply
@@ -58,7 +60,6 @@ from resp_kv.resp.values import BLOCKED, OK
 
 log = logging.getLogger("resp_kv.replication.replicator")
 
-LOCAL, HERE, STARTED, WAIT = object(), object(), object(), object()
 CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
 KEY_TOO_LONG = f"ERR a key has at most {KEY_BYTES_MAX} bytes"
 SWEEPING = frozenset(("flushdb", "flushall"))
@@ -82,6 +83,13 @@ class Replicator:
                     node.note_replica_error)
         self.redirects.prepare(line)
         return line
+
+    def depart(self):
+        """All clients were served: the batches that they have gathered leave."""
+        cdef Traffic traffic = self.node.traffic
+        cdef list batches = traffic.departing
+        traffic.departing = []
+        depart(batches, traffic.observed != 0)
 
     # -- for a connection ---------------------------------------------------------------------
 

@@ -10,6 +10,9 @@ Which commands may run while others are owed is not decided here (connection.pyx
 
 cimport cython
 
+# What Replicator.start says of a command. They stand here so that a node without others need not load that.
+LOCAL, HERE, STARTED, WAIT = object(), object(), object(), object()
+
 
 @cython.no_gc              # the line lets go of its replies when they are written or forgotten
 cdef class Reply(Sink):

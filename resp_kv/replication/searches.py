@@ -15,7 +15,7 @@ from resp_kv.replication.blocking import MOVING, patience_ms
 from resp_kv.replication.escrow import Escrow
 from resp_kv.replication.places import are_together
 from resp_kv.replication.queues import LEAVES, Queues
-from resp_kv.replication.replicator import WAIT
+from resp_kv.replication.replies import WAIT
 from resp_kv.replication.search import Search
 from resp_kv.resp.values import BLOCKED
 

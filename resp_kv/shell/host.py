@@ -225,6 +225,7 @@ class ServerHost(Host):
         driver = self.server.driver
         histogram = driver.turn_histogram
         shown = {"turns": driver.turns, "longest_turn_usec": driver.longest_turn_usec,
+                 "longest_turn_cpu_usec": driver.longest_turn_cpu_usec,
                  "turns_over_10ms": sum(histogram[14:]),
                  "turn_usec_histogram": ",".join(f"{1 << i}={n}"
                                                  for i, n in enumerate(histogram) if n)}

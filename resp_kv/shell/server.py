@@ -34,14 +34,13 @@ from resp_kv.shell.file_limit import FileLimit
 from resp_kv.shell.host import ServerHost, written
 from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.library_file import LibraryFile
-from resp_kv.shell.memory_limit import memory_limit
+from resp_kv.shell.memory import memory_limit, settle_memory
 from resp_kv.shell.preflight import CannotStart, bound, cannot_listen
 from resp_kv.shell.signals import Signals
 from resp_kv.shell.sockets.driver import Driver
 from resp_kv.shell.sockets.rounds import Rounds
 from resp_kv.shell.storage.background import Background
 from resp_kv.shell.storage.census import Census
-from resp_kv.shell.storage.conversion import give_leaves
 from resp_kv.shell.storage.copies import Copies
 from resp_kv.shell.storage.databases import databases_at_start
 from resp_kv.shell.storage.keeping_disk import KeepingDisk
@@ -104,6 +103,7 @@ class Server:
         await self.show_metrics()
         await self.show_console()
         pidfile.write(self.config.get("pidfile"))      # not before: it may be that of a server which runs
+        settle_memory()
         self.loop.add_reader(self.driver.epoll_fd, self.driver.turn)
         signals.follow_all()
         signals.read_again = self.read_certificates
@@ -162,7 +162,8 @@ class Server:
         self.census = Census(self.engine, self.loop, self.clock)
         self.cluster = None
         if self.config.get("cluster-enabled"):
-            from resp_kv.shell.cluster.cluster_shell import ClusterShell  # takes memory
+            from resp_kv.shell.cluster.cluster_shell import ClusterShell  # these two take memory
+            from resp_kv.shell.storage.conversion import give_leaves
 
             give_leaves(self.engine, keyspaces)
             self.cluster = ClusterShell(self, store, shared)

@@ -13,8 +13,7 @@ bytes are kept in memory where the system has a folder for that.
 import os
 import shutil
 
-from cluster.node import DOCUMENT_FILE
-from cluster.placement.document import from_json
+from cluster.placement.document import DOCUMENT_FILE, from_json
 from engine.engine import Engine
 from engine.files.disk_faulty import FaultyDisk
 from engine.options import Options

@@ -11,7 +11,7 @@ So the time between two backups can be restored only where these are the same in
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from cluster.node import DOCUMENT_FILE
+from cluster.placement.document import DOCUMENT_FILE
 from engine.files.file_names import segment_name
 from resp_kv.cli.backups.target import Target, bytes_of, same_source
 from resp_kv.cli.failure import Failure

@@ -11,8 +11,7 @@ import tempfile
 from dataclasses import replace
 from pathlib import Path
 
-from cluster.node import DOCUMENT_FILE
-from cluster.placement.document import from_json
+from cluster.placement.document import DOCUMENT_FILE, from_json
 from cluster.topology.voter import FILE as VOTES_FILE
 from engine.errors import EngineError
 from engine.files.file_names import number_of

@@ -19,9 +19,9 @@ from cluster.members.founding import Settings
 from cluster.members.gossip_format import BadGossip
 from cluster.members.membership import Events
 from cluster.members.membership import Options as GossipOptions
-from cluster.node import DOCUMENT_FILE, ClusterNode, Options
+from cluster.node import ClusterNode, Options
 from cluster.placement.databases import shown, whole_in
-from cluster.placement.document import Member, from_json
+from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
 from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.topology.format import decode_answer
@@ -29,8 +29,10 @@ from cluster.topology.news import news
 from cluster.topology.voter import FILE as VOTES_FILE
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.config.addresses import bus_port, is_optional, plain_address
+from resp_kv.errors import CommandError
 from resp_kv.node.cluster_view import LiveView
 from resp_kv.replication.replicator import Replicator
+from resp_kv.replication.replies import LOCAL
 from resp_kv.replication.searches import Searches
 from resp_kv.shell.cluster.caching import Caching
 from resp_kv.shell.cluster.environment import ShellEnvironment
@@ -450,9 +452,6 @@ class Unformed:
         self.cluster_node = cluster_node
 
     def start(self, client, row, args):
-        from resp_kv.errors import CommandError
-        from resp_kv.replication.replicator import LOCAL
-
         if row.first_key == 0 and not (row.is_write or row.movable_keys) and row.name != "exec":
             return LOCAL
         raise CommandError(f"CLUSTERDOWN the cluster is not formed yet: {self.cluster_node.status()}")

@@ -22,7 +22,6 @@ from resp_kv.shell.sockets.tls cimport secured
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
-from resp_kv.replication.batches import depart
 
 log = logging.getLogger("resp_kv.links")
 
@@ -193,10 +192,8 @@ cdef class Links(Turns):
 
     cdef int set_off(self) except -1:
         """All clients were served: what they have gathered leaves."""
-        cdef list batches = self.traffic.departing
-        if batches:
-            self.traffic.departing = []
-            depart(batches, self.traffic.observed != 0)
+        if self.traffic.departing:
+            self.node.replicator.depart()
         if self.coordinator is not None:
             self.coordinator.consulting.depart()
         return 0

@@ -15,5 +15,7 @@ cdef class Turns:
     cdef public Timekeeper timekeeper              # None: the system clock is right
     cdef uint64_t[TURN_BUCKETS] turn_buckets       # turns by the power of two of their microseconds
     cdef readonly uint64_t longest_turn_usec, turns
+    cdef readonly uint64_t longest_turn_cpu_usec   # with whatever the loop did since the turn before
+    cdef uint64_t cpu_ns                           # of this thread when the last turn ended; 0: none has
     cdef uint64_t read_clocks(self) except 0
     cdef int count_turn(self, uint64_t usec) except -1

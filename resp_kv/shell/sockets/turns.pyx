@@ -1,7 +1,7 @@
 """What time it is in a turn of the event loop, and how long turns are busy: the base of what serves them
 (links.pyx, driver.pyx)."""
 
-from posix.time cimport CLOCK_REALTIME, clock_gettime, timespec
+from posix.time cimport CLOCK_REALTIME, CLOCK_THREAD_CPUTIME_ID, clock_gettime, timespec
 from resp_kv.node.traffic cimport monotonic_ns
 
 cdef enum:
@@ -36,7 +36,12 @@ cdef class Turns:
         return monotonic
 
     cdef int count_turn(self, uint64_t usec) except -1:
+        """A turn that was busy for so long by the wall clock. Its CPU time tells our own share of that."""
         cdef int bucket = 0
+        cdef uint64_t cpu_ns = thread_cpu_ns()
+        if self.cpu_ns:
+            self.longest_turn_cpu_usec = max(self.longest_turn_cpu_usec, (cpu_ns - self.cpu_ns) // 1000)
+        self.cpu_ns = cpu_ns
         self.turns += 1
         if usec > self.longest_turn_usec:
             self.longest_turn_usec = usec
@@ -52,6 +57,12 @@ cdef class Turns:
         return [self.turn_buckets[i] for i in range(TURN_BUCKETS)]
 
     def reset_turns(self):
-        self.turns = self.longest_turn_usec = 0
+        self.turns = self.longest_turn_usec = self.longest_turn_cpu_usec = 0
         for i in range(TURN_BUCKETS):
             self.turn_buckets[i] = 0
+
+
+cdef inline uint64_t thread_cpu_ns() noexcept:
+    cdef timespec now
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &now)
+    return <uint64_t>now.tv_sec * 1000000000 + <uint64_t>now.tv_nsec

@@ -19,7 +19,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 
-from resp_kv.shell.storage.syncer import Syncer
+from resp_kv.shell.storage.syncer import Gathering, Syncer
 
 log = logging.getLogger("resp_kv.background")
 
@@ -45,6 +45,7 @@ class Background:
         self.readers = ThreadPoolExecutor(reader_threads, "reader")
         self.urgent = ThreadPoolExecutor(step_threads, "urgent")
         self.syncer = Syncer(loop, self.sync_done)
+        self.gathering = Gathering(loop, self.sync_waiter_count, self.sync_soon)
         self.compactors = ThreadPoolExecutor(step_threads, "step", step_back)
         self.step_threads = step_threads
         self.steps_running = 0
@@ -72,6 +73,8 @@ class Background:
         if self.sync_running:
             self.sync_wanted = True
             return
+        if not self.gathering.is_over():
+            return
         try:
             sync = self.engine.take_sync()
         except Exception as error:
@@ -88,6 +91,9 @@ class Background:
         else:
             self.syncer.submit(sync)
 
+    def sync_waiter_count(self):
+        return self.driver.waiting_counts["sync"]
+
     def sync_done(self, sync, began):
         self.sync_running = False
         self.engine.finish_sync(sync)
@@ -96,6 +102,8 @@ class Background:
             log.error("fsync of the log failed: %s; writes are refused from now on", sync.error)
             self.driver.sync_failed(str(sync.error))
             return
+        if not (self.syncer.is_quick or self.node.traffic.replicated):
+            self.gathering.begin()
         self.driver.synced()
         if self.sync_wanted:
             self.sync_soon()

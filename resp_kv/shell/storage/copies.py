@@ -14,7 +14,7 @@ import asyncio
 import os
 import shutil
 
-from cluster.node import DOCUMENT_FILE
+from cluster.placement.document import DOCUMENT_FILE
 from cluster.topology.voter import FILE as VOTES_FILE
 from engine.errors import EngineError
 from resp_kv.shell.identity import FILE as IDENTITY_FILE

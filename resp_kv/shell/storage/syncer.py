@@ -5,6 +5,9 @@ one queue. An executor would make a future for each, with its locks and callback
 
 On a quick disk that way still costs as much as the fsync. So where all replies wait for it anyway the loop
 syncs by itself, as Redis does, for as long as the disk is quick.
+
+On a slow disk clients split into two groups, of which one writes while the other is synced: then each waits
+for two syncs. So the next sync waits a moment for those that the last one has let go (`Gathering`).
 """
 
 import logging
@@ -16,6 +19,7 @@ log = logging.getLogger("resp_kv.background")
 
 QUICK_S = 0.002
 WEIGHT_OF_LAST = 1 / 8
+GATHER_S = 0.001           # half of the quickest sync that is waited for; a timer knows no less
 
 
 class Syncer:
@@ -64,3 +68,28 @@ class Syncer:
         self.run(sync)
         self.loop.call_soon_threadsafe(self.done, sync, began_s)
         return True
+
+
+class Gathering:
+    """Group commit: holds the next sync back until as many clients wait as did at the end of the last one, or
+    for GATHER_S. Then `sync_soon()` is called. `waiting()` counts the clients."""
+
+    def __init__(self, loop, waiting, sync_soon):
+        self.loop, self.waiting, self.sync_soon = loop, waiting, sync_soon
+        self.expected, self.timer = 0, None
+
+    def begin(self):
+        """A sync has ended, and its clients are about to be answered."""
+        self.expected = self.waiting()
+        if self.expected > 1:
+            self.timer = self.loop.call_later(GATHER_S, self.time_out)
+
+    def is_over(self):
+        if self.timer is not None and self.waiting() >= self.expected:
+            self.timer.cancel()
+            self.timer = None
+        return self.timer is None
+
+    def time_out(self):
+        self.timer = None
+        self.sync_soon()

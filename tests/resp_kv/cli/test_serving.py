@@ -173,3 +173,11 @@ def test_version():
     done = run("--version")
     assert done.returncode == 0
     assert done.stdout == f"resp-kv {resp_kv.__version__} (as Redis {resp_kv.REDIS_VERSION})\n"
+
+
+def test_a_node_without_others_does_not_load_the_cluster():
+    """Which would be megabytes of memory."""
+    program = ("import sys, resp_kv.cli.serving, resp_kv.shell.server; resp_kv.commands.load(); "
+               "print(*sys.modules)")
+    loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
+    assert not {"cluster.node", "resp_kv.replication.replicator", "zstandard"} & set(loaded)

@@ -63,3 +63,48 @@ def test_the_loop_syncs_only_a_quick_disk_and_only_where_all_wait(
     background.syncer.submit = lambda _: done.append(False)
     background.sync_soon(all_wait)
     assert done == [on_the_loop]
+
+
+class Clients:
+    """A slow disk and those who wait for it: the loop, the driver and the engine of a Background."""
+
+    def __init__(self, background, waiting):
+        self.background, self.waiting_counts = background, {"sync": waiting}
+        self.timers, self.submitted = [], []
+        self.sync = SimpleNamespace(error=None)
+        background.loop = background.gathering.loop = background.driver = self
+        background.engine.take_sync, background.engine.finish_sync = lambda: self.sync, id
+        background.node = SimpleNamespace(traffic=SimpleNamespace(replicated=False),
+                                          latency=SimpleNamespace(note=lambda *_: None))
+        background.syncer.submit = lambda _: self.submitted.append(self.waiting_counts["sync"])
+
+    def time(self):
+        return 0.0
+
+    def call_later(self, delay_s, callback):
+        self.timers.append(callback)
+        return SimpleNamespace(cancel=lambda: self.timers.remove(callback))
+
+    def synced(self):
+        self.waiting_counts["sync"] = 0
+
+    def come_back(self, count):
+        self.background.sync_done(self.sync, 0.0)
+        for _ in range(count):
+            self.waiting_counts["sync"] += 1
+            self.background.sync_soon(True)
+
+
+@pytest.mark.parametrize("count", [1, 10])
+def test_on_a_slow_disk_those_who_come_back_share_one_sync(background, count):
+    clients = Clients(background, waiting=count)
+    clients.come_back(count)
+    assert (clients.submitted, clients.timers) == ([count], [])
+
+
+def test_those_who_do_not_come_back_are_waited_for_once(background):
+    clients = Clients(background, waiting=10)
+    clients.come_back(4)
+    assert clients.submitted == []
+    clients.timers.pop()()
+    assert clients.submitted == [4]

@@ -1,0 +1,1 @@
+cdef void close_soon(int fd) noexcept nogil

@@ -1,0 +1,28 @@
+"""The memory of this process: how much it may have, and what its start leaves behind."""
+
+import ctypes
+import gc
+import os
+
+CONTAINER_FILES = ("/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes")
+
+
+def memory_limit():
+    """Bytes: those of the machine, or what its container allows."""
+    limit_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+    for path in CONTAINER_FILES:
+        try:
+            with open(path, encoding="ascii") as file:
+                limit_bytes = min(limit_bytes, int(file.read()))
+        except (OSError, ValueError):             # none there, or "max"
+            continue
+    return limit_bytes
+
+
+def settle_memory():
+    """The start is over. Its garbage goes back to the system, and the garbage collector never walks the
+    rest again: modules and tables would cost each full collection some ten milliseconds."""
+    gc.collect()
+    gc.freeze()
+    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):        # glibc has it
+        trim(0)

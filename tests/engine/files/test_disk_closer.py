@@ -1,0 +1,37 @@
+import os
+import time
+
+import pytest
+
+from engine.files.disk_closer import LARGE_BYTES, WAITING_MAX, handed_over_count
+from engine.files.disk import Disk
+
+
+def opened(path, size, unlinked):
+    with open(path, "wb") as file:
+        file.truncate(size)
+    file = Disk().open(str(path))
+    if unlinked:
+        path.unlink()
+    return file
+
+
+def wait_until_closed(folder):
+    """No descriptor of this process leads into the folder."""
+    while any(str(folder) in os.path.realpath(f"/proc/self/fd/{fd}") for fd in os.listdir("/proc/self/fd")):
+        time.sleep(0.01)
+
+
+@pytest.mark.parametrize("size, unlinked, by_the_thread", [
+    (LARGE_BYTES, True, True), (LARGE_BYTES, False, False), (LARGE_BYTES - 1, True, False)])
+def test_only_what_takes_long_is_left_to_the_thread(tmp_path, size, unlinked, by_the_thread):
+    file, before = opened(tmp_path / "table", size, unlinked), handed_over_count()
+    del file
+    assert handed_over_count() - before == by_the_thread
+    wait_until_closed(tmp_path)
+
+
+def test_more_files_than_may_wait_are_all_closed(tmp_path):
+    files = [opened(tmp_path / str(number), LARGE_BYTES, True) for number in range(2 * WAITING_MAX)]
+    files.clear()
+    wait_until_closed(tmp_path)

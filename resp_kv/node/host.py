@@ -169,7 +169,7 @@ class Host:
         return None
 
     def describe_client(self, client, sock, address):
-        """Set up a new client's socket, and the addresses that CLIENT LIST shows."""
+        """Give a new client the addresses that CLIENT LIST shows."""
 
     def output_too_large(self, client):
         """Whether its unsent replies are over client-output-buffer-limit."""

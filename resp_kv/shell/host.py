@@ -7,7 +7,6 @@ background and answered with a Token.
 import logging
 import os
 import resource
-import socket
 import time
 
 from engine.errors import EngineError
@@ -19,7 +18,6 @@ from resp_kv.shell.sockets.targets import Targets
 
 log = logging.getLogger("resp_kv.server")
 
-KEEPALIVE_S_MAX = 32_767         # Linux refuses more
 DENIED = (
     "DENIED resp-kv runs in protected mode: it listens beyond this machine without a password, so "
     "it talks to clients on the loopback interface only. Set a password (directive requirepass), "
@@ -88,18 +86,11 @@ class ServerHost(Host):
             node.config.get("protected-mode") and node.users.default.any_password)
 
     def describe_client(self, connection, sock, address):
-        """Socket options, and the addresses that CLIENT LIST shows."""
+        """The addresses that CLIENT LIST shows."""
         if not is_tcp(address):
             path = self.server.node.config.get("unixsocket")
             connection.addr = connection.laddr = f"{path}:0"
             return
-        sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
-        keepalive_s = min(self.server.node.config.get("tcp-keepalive"), KEEPALIVE_S_MAX)
-        if keepalive_s:
-            sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, keepalive_s)
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, max(1, keepalive_s // 3))
-            sock.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3)
         connection.addr = written(address)
         connection.laddr = written(sock.getsockname())
 

@@ -38,6 +38,7 @@ from resp_kv.shell.memory import memory_limit, settle_memory
 from resp_kv.shell.preflight import CannotStart, bound, cannot_listen
 from resp_kv.shell.signals import Signals
 from resp_kv.shell.sockets.driver import Driver
+from resp_kv.shell.sockets.listeners import set_client_options
 from resp_kv.shell.sockets.rounds import Rounds
 from resp_kv.shell.storage.background import Background
 from resp_kv.shell.storage.census import Census
@@ -208,6 +209,7 @@ class Server:
                             ("collection-cache-bytes", set_residents), ("max-pair-bytes", set_pair_limit),
                             ("siblings-max", set_siblings),
                             ("vector-clock-max-entries", set_clock_entries),
+                            ("tcp-keepalive", self.driver.listeners.use_keepalive),
                             ("maxclients", lambda _: self.share_files()),
                             ("client-output-buffer-limit", set_output_limits)):
             apply(self.config.get(name))
@@ -304,6 +306,7 @@ class Server:
         return "" if self.clock.agreed else "waits for other nodes to learn the time"
 
     def listen_on(self, sock, backlog, tls=None):
+        set_client_options(sock, self.config.get("tcp-keepalive"))
         sock.listen(backlog)
         sock.setblocking(False)
         if self.doors is None:

@@ -2,12 +2,14 @@
 
 import errno
 import logging
+import socket
 from contextlib import suppress
 
 log = logging.getLogger("resp_kv.driver")
 
 ACCEPTS_A_TURN = 100
 ACCEPT_RETRY_S = 0.5
+KEEPALIVE_S_MAX = 32_767         # Linux refuses more
 
 
 class Listeners:
@@ -25,6 +27,11 @@ class Listeners:
         if tls is not None:
             self.tls[sock.fileno()] = tls
         self.driver.watch(sock.fileno())
+
+    def use_keepalive(self, keepalive_s):
+        """For the clients that come from now on."""
+        for sock in self.sockets.values():
+            set_client_options(sock, keepalive_s)
 
     def stop(self):
         for sock in self.sockets.values():
@@ -77,3 +84,17 @@ class Listeners:
         self.accepting = True
         for fd in self.sockets:
             self.driver.watch(fd)
+
+
+def set_client_options(listener, keepalive_s):
+    """Connections inherit them from their listening socket, which spares each of them five system calls.
+    `keepalive_s` 0: no probes."""
+    if listener.family == socket.AF_UNIX:
+        return
+    keepalive_s = min(keepalive_s, KEEPALIVE_S_MAX)
+    listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+    listener.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, keepalive_s != 0)
+    if keepalive_s:
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPIDLE, keepalive_s)
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPINTVL, max(1, keepalive_s // 3))
+        listener.setsockopt(socket.IPPROTO_TCP, socket.TCP_KEEPCNT, 3)

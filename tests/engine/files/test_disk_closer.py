@@ -3,8 +3,8 @@ import time
 
 import pytest
 
-from engine.files.disk_closer import LARGE_BYTES, WAITING_MAX, handed_over_count
 from engine.files.disk import Disk
+from engine.files.disk_closer import LARGE_BYTES, WAITING_MAX, handed_over_count
 
 
 def opened(path, size, unlinked):

@@ -3,7 +3,8 @@
     plain       redis-benchmark, all clients at one node, which forwards and gathers
     --cluster   redis-benchmark --cluster: a thread per node. Its keys are of one slot per node only
     generator   generator.c, because redis-benchmark cannot send WAIT: both sides with the same one
-    routed      generator.c, each key to the node that owns it: a smart client on all slots
+    routed      generator.c, each key to the node that owns it: a smart client on all slots. Of Redis
+                a third of the reads goes to each process, which shows what it costs to wake three
 
 SET with WAIT 1 is Redis's nearest thing to W=2: the answer comes when the primary and a replica have
 it. A pipeline of pairs blocks at each WAIT; `one WAIT` sends a single one behind the whole pipeline,
@@ -56,6 +57,9 @@ def groups():
                 Case("redis", kind, pipeline),
                 *(Case("resp-kv", kind, pipeline, tool, level)
                   for tool in ("plain", "--cluster") for level in LEVELS)]
+    found["GET routed P=1, generator.c"] = [
+        Case("redis", "get", 1, "generator"), Case("redis", "get", 1, "routed"),
+        Case("resp-kv", "get", 1, "routed", "QUORUM")]
     for pipeline in PIPELINES:
         found[f"SET on two of three P={pipeline}, generator.c"] = [
             Case("redis", "set", pipeline, "generator", wait="each"),

@@ -15,6 +15,7 @@ GOALS = (
     ("set", "cpu_usec", "resp-kv QUORUM routed", "redis SET generator", 1.3),
     ("get", "cpu_usec", "resp-kv QUORUM", "redis GET", 1.5),
     ("get", "cpu_usec", "resp-kv QUORUM --cluster", "redis GET", 1.1),
+    ("get", "cpu_usec", "resp-kv QUORUM routed", "redis GET generator", 1.1),
 )
 WIDTHS = tuple(zip(PERCENTILES, (9, 9, 10)))
 

@@ -1,6 +1,7 @@
 """The table of the faults, what was wanted, and throughput as a line of text."""
 
-BACK_S_WANTED, RATIO_WANTED = 2.0, 10.0
+# Writes of a lost node's keys wait until its lease is over, 0.4 s. So that bounds their latency, too.
+BACK_S_WANTED = 0.7
 REPAIR_SHARE_WANTED, COST_WANTED = 0.05, 0.10
 BARS = "▁▂▃▄▅▆▇█"
 COLUMNS = (("nodes", 6), ("fault", 7), ("lost", 6), ("stale", 6), ("errors", 7), ("in flight", 10),
@@ -37,10 +38,10 @@ def missed(row):
         found.append(f"{len(row['stale'])} reads of less than was acknowledged")
     if row["errors"]:
         found.append(f"{len(row['errors'])} errors, the first: {row['errors'][0]}")
-    if row["back_s"] is None or row["back_s"] > BACK_S_WANTED:
+    if row["back_s"] is None or round(row["back_s"], 1) > BACK_S_WANTED:
         found.append(f"not above 90 % of the capacity within {BACK_S_WANTED} s")
-    if ratio(row) >= RATIO_WANTED:
-        found.append(f"p99.9 is {ratio(row):.1f} times the normal one")
+    if row["fault_ms"]["p99.9"] > BACK_S_WANTED * 1000:
+        found.append(f"p99.9 is {row['fault_ms']['p99.9']:.0f} ms")
     return found
 
 

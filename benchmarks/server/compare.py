@@ -22,6 +22,7 @@ import subprocess
 import sys
 import tempfile
 import time
+from functools import partial
 from pathlib import Path
 
 from benchmarks.server.load import PERCENTILES, SMALL_KEYS, fill, run
@@ -93,10 +94,11 @@ def main(arguments=None):
     tests = SMALL_TESTS if options.small else TESTS | (MORE_TESTS if options.more else DEFAULT_TESTS)
     if options.only:
         tests = {name: test for name, test in tests.items() if re.search(options.only, name, re.I)}
+    peer = partial(redis, "--auto-aof-rewrite-percentage", options.rewrite_percentage, program=options.peer)
+    own = peer if options.control else partial(resp_kv, *options.directives)
     with (contextlib.ExitStack() as stack,
-          Server("resp-kv", *with_tls(options, stack, resp_kv, *options.directives)) as ours,
-          Server("redis", *with_tls(options, stack, redis, "--auto-aof-rewrite-percentage",
-                                    options.rewrite_percentage)) as theirs):
+          Server("resp-kv", *with_tls(options, stack, own)) as ours,
+          Server("redis", *with_tls(options, stack, peer)) as theirs):
         about = describe(options, ours, theirs)
         print("\n".join(f"{name:12} {text}" for name, text in about.items()), flush=True)
         for server in (ours, theirs):
@@ -114,13 +116,13 @@ def main(arguments=None):
         append_line(options.json, about, samples)
 
 
-def with_tls(options, stack, make, *directives):
+def with_tls(options, stack, make):
     """The command of a server, its port, and the one that is measured: another one if TLS is."""
     if not options.tls:
-        return make(*directives), free_port()
+        return make(), free_port()
     folder, port = Path(stack.enter_context(tempfile.TemporaryDirectory())), free_port()
     make_certificates(folder)
-    return make(*directives, "--tls-port", str(port), *tls_options(folder)), free_port(), port, folder
+    return make("--tls-port", str(port), *tls_options(folder)), free_port(), port, folder
 
 
 def parse(arguments):
@@ -132,6 +134,9 @@ def parse(arguments):
     parser.add_argument("--more", action="store_true", help="collections with random members, other sizes")
     parser.add_argument("--small", action="store_true", help="small collections and scripts instead")
     parser.add_argument("--tls", action="store_true", help="both with TLS")
+    parser.add_argument("--peer", default="redis-server", metavar="PROGRAM", help="such as valkey-server")
+    parser.add_argument("--control", action="store_true",
+                        help="the peer in place of resp-kv, too: the differences are the machine's noise")
     parser.add_argument("--only", help="tests whose name matches this regular expression")
     parser.add_argument("--rewrite-percentage", default="0", metavar="P",
                         help="redis's auto-aof-rewrite-percentage (its default is 100): 0 keeps "
@@ -171,6 +176,10 @@ def report(samples, ours, theirs):
               + f"{median(mine, 'generator_share'):6.0%}{median(other, 'generator_share'):6.0%}")
     print("\nload CPU: the load generator's share of one core; near 100 % it, not the server, sets "
           "the throughput\n(the CPU ratio still holds).")
+    tails = [latency(row[ours], 99.9) / latency(row[theirs], 99.9) for row in samples.values()]
+    print(f"p99.9 is at or below the peer's in {sum(tail <= 1 for tail in tails)} of {len(tails)} rows. "
+          f"Its ratio is {min(tails):.2f} to {max(tails):.2f}, "
+          f"with a geometric mean of {statistics.geometric_mean(tails):.2f}.")
 
 
 def median(samples, field):
@@ -192,14 +201,20 @@ def describe(options, ours, theirs):
         "time": time.strftime("%Y-%m-%d %H:%M:%S"),
         "machine": f"{cpu_model()}, {os.cpu_count()} cores, Linux {platform.release()}, "
                    f"Python {platform.python_version()}",
-        "resp-kv": f"{ours.info('server').get('resp_kv_version', '?')} "
+        "resp-kv": "NOT MEASURED: a second peer stands in for it" if options.control else
+                   f"{ours.info('server').get('resp_kv_version', '?')} "
                    f"{' '.join(options.directives) or 'defaults (appendfsync everysec)'}",
-        "redis": f"{theirs.info('server')['redis_version']} appendonly yes, appendfsync everysec, "
+        "redis": f"{version_of(theirs)} appendonly yes, appendfsync everysec, "
                  f"save \"\", auto-aof-rewrite-percentage {options.rewrite_percentage}",
         "commit": revision(),
         "load": f"redis-benchmark, {options.keys} random keys, {options.requests} requests at P=1, "
                 f"{DEEPER} times as many when pipelined, {options.rounds} rounds",
     }
+
+
+def version_of(peer):
+    about = peer.info("server")
+    return f"Valkey {about['valkey_version']}" if "valkey_version" in about else about["redis_version"]
 
 
 def cpu_model():

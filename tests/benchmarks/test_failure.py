@@ -67,6 +67,6 @@ def test_the_picture_is_well_formed(outage):
 
 def test_what_was_missed_is_said():
     row = {"fault": "kill", "nodes": 3, "lost": 2, "stale": [], "errors": ["x"], "back_s": None,
-           "normal_ms": {"p99.9": 1.0}, "fault_ms": {"p99.9": 20.0}}
+           "normal_ms": {"p99.9": 1.0}, "fault_ms": {"p99.9": 800.0}}
     assert len(report.missed(row)) == 4
     assert report.sparkline([0, 4, 8], 1) == "▁|▅█"

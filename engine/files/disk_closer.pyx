@@ -23,7 +23,7 @@ cdef extern from "pthread.h" nogil:
 
 cpdef enum:
     LARGE_BYTES = 1 << 20      # a smaller file is freed in less time than a thread takes to begin
-    WAITING_MAX = 256
+    WAITING_MAX = 32           # each keeps its descriptor meanwhile
 
 cdef pthread_mutex_t lock      # of all below
 cdef int[WAITING_MAX] waiting

@@ -31,7 +31,7 @@ cdef class BlockCache:
     cdef Block peek(self, uint64_t number, uint64_t offset, bint is_meta)
     cdef int put(self, uint64_t number, uint64_t offset, Block block, bint is_meta) except -1
     cdef bint has_room(self, uint32_t length) noexcept
-    cdef bint admits(self, uint64_t number, uint64_t offset, uint32_t length) noexcept
+    cdef bint admits(self, uint64_t number, uint64_t offset) noexcept
     cdef const char* copy_to_lend(self, const char* at, uint32_t size) except NULL
     cdef int mark_damaged(self, uint64_t number, uint64_t offset, object reason) except -1
     cdef object take_damage(self, uint64_t number, uint64_t offset)

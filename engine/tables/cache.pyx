@@ -12,9 +12,9 @@ point read among blocks that lie all over memory is paid for in cache misses and
 takes long strides: going from slot to slot it would leave the table empty behind it and full before it,
 where searches then have far to probe.
 
-A full cache takes a data block of a point read only when it is missed for the second time (`admits`). Most
-blocks of data that is larger than memory are wanted once, for one record. To take each of them in would cost
-an allocation, a copy into cold memory and an eviction, and would push out what is in use.
+Most blocks of data that is larger than memory are wanted once, for one record. To take each of them in would
+cost an allocation, a copy into cold memory and an eviction, and would push out what is in use. So a full
+cache takes a data block that the page cache has only when it is missed for the second time (`admits`).
 
 A table number is never used twice, so a dropped table's blocks need not be looked for: nobody asks
 for them any more and the hand gets to them.
@@ -45,6 +45,7 @@ cdef enum:
     BLOCK_OVERHEAD = 256       # slots at 3/8 to 3/4 full, Block object, the owner's header
     TURNS_DATA_MAX = 2
     TURNS_META = 3
+    FULL_BELOW_BYTES = 32 << 10        # of free room: more than evictions leave, or a block takes unpacked
 
 cdef double GOLDEN_SECTION = 0.618034
 
@@ -144,12 +145,13 @@ cdef class BlockCache:
         """Whether put() would take a block of so many bytes without evicting another."""
         return self.used_bytes + length + BLOCK_OVERHEAD <= self.budget_bytes
 
-    cdef bint admits(self, uint64_t number, uint64_t offset, uint32_t length) noexcept:
+    cdef bint admits(self, uint64_t number, uint64_t offset) noexcept:
         """Whether a data block that was just missed is worth keeping: there is room, or it was missed lately.
-        About as many misses are remembered as there are slots."""
+        About as many misses are remembered as there are slots. Lookups that have waited for loads keep
+        all that they pass, which also tells them of damage."""
         cdef CacheSlot* slot = &self._slots[self._home(number, offset)]
         cdef uint16_t fingerprint = <uint16_t>(hash_of(number, offset) >> 16) | 1
-        if self.has_room(length) or slot.missed == fingerprint:
+        if self.has_room(FULL_BELOW_BYTES) or slot.missed == fingerprint or self.crowding:
             return True
         slot.missed = fingerprint
         return False
@@ -181,6 +183,7 @@ cdef class BlockCache:
         moves there."""
         cdef Block gone = <Block>self._slots[hole].block
         cdef uint64_t i = hole, home
+        cdef uint16_t missed
         self._retired.append(gone)
         Py_DECREF(gone)
         while True:
@@ -189,7 +192,9 @@ cdef class BlockCache:
                 break
             home = self._home(self._slots[i].number, self._slots[i].offset)
             if ((i - home) & self._mask) >= ((i - hole) & self._mask):
+                missed = self._slots[hole].missed          # belongs to the place, not to the block
                 self._slots[hole] = self._slots[i]
+                self._slots[hole].missed = missed
                 hole = i
         self._slots[hole].number = 0
         self.blocks -= 1

@@ -12,7 +12,7 @@ A lookup that is asked again begins again: it needs the metas and blocks that it
 cache that is small for them may have given them away meanwhile, the first for the second and the second
 for the first, for ever. So who misses a block also holds those that it had (hold), install() puts them
 all back, and the cache evicts nothing until they were asked for: each round takes a lookup further by
-a block at least.
+a block at least. (Only in its first round may it read blocks past the cache: read_past.)
 
 run() reads neighbouring blocks with one pread and opens all of a run without the GIL, which is taken a few
 times per run and not per block. It raises nothing: a block that cannot be
@@ -30,7 +30,7 @@ from engine.errors import DamagedFile
 cdef enum:
     RUN_BYTES_MAX = 1 << 20        # stored bytes that one read may fetch
     READ_NOW_BYTES_MAX = 1 << 18   # a larger block would hold up the loop
-    READ_PAST_BYTES_MAX = 1 << 15  # stored or raw: what the buffers of read_past may keep
+    READ_PAST_BYTES_MAX = 1 << 15  # of a stored block, for the buffer of read_past
 
 
 cdef bint open_meta_block(Block block, TableFile source) except -1:

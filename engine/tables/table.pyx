@@ -109,7 +109,7 @@ cdef class Table:
         slot = self._touch(offset, False)
         if slot != NULL:
             return self.search_bytes(slot.at, slot.length, offset, key, key_bytes, out)
-        if self.source is not None and not self.cache.admits(self.number, offset, length):
+        if self.source is not None and not self.cache.admits(self.number, offset):
             piece = read_past(self.cache, self.source, offset, length)
         if piece == NULL:
             block = self._miss(offset, length, False, loads)

@@ -180,7 +180,7 @@ cdef class TableWriter:
         try:
             import zstandard       # takes a megabyte, and few tables get this far
         except (ImportError, OSError):
-            return 0               # no descriptor is left for its files: the next table tries again
+            return 0               # as when no descriptor is left: the table does without, the next one tries
         try:
             dictionary = zstandard.train_dictionary(
                 self._dictionary_bytes,

@@ -76,16 +76,17 @@ class Gathering:
 
     def __init__(self, loop, waiting, sync_soon):
         self.loop, self.waiting, self.sync_soon = loop, waiting, sync_soon
-        self.expected, self.timer = 0, None
+        self.expected, self.until_s, self.timer = 0, 0.0, None
 
     def begin(self):
         """A sync has ended, and its clients are about to be answered."""
         self.expected = self.waiting()
         if self.expected > 1:
+            self.until_s = time.monotonic() + GATHER_S         # no timer fires in the middle of a turn
             self.timer = self.loop.call_later(GATHER_S, self.time_out)
 
     def is_over(self):
-        if self.timer is not None and self.waiting() >= self.expected:
+        if self.timer is not None and (self.waiting() >= self.expected or time.monotonic() >= self.until_s):
             self.timer.cancel()
             self.timer = None
         return self.timer is None

@@ -1,6 +1,7 @@
 import pytest
 
 from engine.errors import DamagedFile
+from engine.options import Options
 from engine.tables.cache import BlockCache
 from tests.engine.table_rig import is_read_at_once, make_table, many
 
@@ -89,3 +90,12 @@ def test_damage_is_found_in_a_block_that_is_not_taken_in(full):
         for entry in entries[-30:]:
             assert table.get(entry[0]) == entry[1:]
     assert caught.value.offset == offset + length
+
+
+def test_blocks_that_shrink_on_disk_do_not_slip_into_a_full_cache(tmp_path):
+    entries, cache = many(40_000, value_bytes=120), BlockCache(256 << 10)
+    table = make_table(tmp_path, 1, entries, Options(), cache=cache)
+    if not is_read_at_once(table.path):
+        pytest.skip("this file system cannot read without waiting")
+    assert table.count_found([entry[0] for entry in entries[::50]]) == 800     # each in a block of its own
+    assert cache.evictions < 80

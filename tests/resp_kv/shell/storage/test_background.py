@@ -95,16 +95,29 @@ class Clients:
             self.background.sync_soon(True)
 
 
+@pytest.fixture
+def clock(monkeypatch):
+    """It stands still."""
+    made = SimpleNamespace(now_s=0.0, monotonic=lambda: made.now_s)
+    monkeypatch.setattr(syncer, "time", made)
+    return made
+
+
 @pytest.mark.parametrize("count", [1, 10])
-def test_on_a_slow_disk_those_who_come_back_share_one_sync(background, count):
+def test_on_a_slow_disk_those_who_come_back_share_one_sync(background, clock, count):
     clients = Clients(background, waiting=count)
     clients.come_back(count)
     assert (clients.submitted, clients.timers) == ([count], [])
 
 
-def test_those_who_do_not_come_back_are_waited_for_once(background):
+@pytest.mark.parametrize("is_busy", [False, True])
+def test_those_who_do_not_come_back_are_waited_for_a_moment(background, clock, is_busy):
     clients = Clients(background, waiting=10)
     clients.come_back(4)
     assert clients.submitted == []
-    clients.timers.pop()()
-    assert clients.submitted == [4]
+    clock.now_s += syncer.GATHER_S
+    if is_busy:
+        background.sync_soon(True)
+    else:
+        clients.timers.pop()()
+    assert (clients.submitted, clients.timers) == ([4], [])

@@ -1,4 +1,4 @@
-"""The memory of this process: how much it may have, and what its start leaves behind."""
+"""The memory of this process: how much it may have, and what its start and its threads leave behind."""
 
 import ctypes
 import gc
@@ -24,5 +24,11 @@ def settle_memory():
     rest again: modules and tables would cost each full collection some ten milliseconds."""
     gc.collect()
     gc.freeze()
-    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):        # glibc has it
+    give_back_free_memory()
+
+
+def give_back_free_memory():
+    """glibc keeps what a thread has freed for that thread: after a compaction, tens of megabytes. In any
+    thread, without the GIL; nothing happens with another C library."""
+    if trim := getattr(ctypes.CDLL(None), "malloc_trim", None):
         trim(0)

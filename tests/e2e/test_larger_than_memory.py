@@ -11,6 +11,7 @@ import time
 import hiredis
 import pytest
 
+from tests.e2e.server import eventually
 from tests.e2e.torture import receive
 from tests.resp_kv.rig import encode
 
@@ -90,6 +91,14 @@ def test_ten_times_the_memory(make_node):
     run(node, 50_000, 4000, empty_bytes + 120 * MIB, sample=15_000)
     info = node.client().info("engine")
     assert info["table_bytes"] > 80 * MIB
+
+
+@pytest.mark.timeout(900)
+def test_what_compactions_have_used_is_given_back(make_node):
+    node = make_node("--memtable-bytes", "8mb", "--block-cache-bytes", "8mb")
+    empty_bytes = node.rss_bytes
+    Load(node, 50_000, 4000).write()
+    eventually(lambda: node.rss_bytes < empty_bytes + 16 * MIB)
 
 
 @pytest.mark.long

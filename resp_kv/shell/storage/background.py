@@ -19,11 +19,13 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import asynccontextmanager, suppress
 from functools import partial
 
+from resp_kv.shell.memory import give_back_free_memory
 from resp_kv.shell.storage.syncer import Gathering, Syncer
 
 log = logging.getLogger("resp_kv.background")
 
 RETRY_S = 1.0
+QUIET_S = 1.0              # without a step, then the memory that steps have used is given back
 NICER = 5                  # a third of the loop's share, where both want the same processor
 
 
@@ -54,6 +56,7 @@ class Background:
         self.held = 0
         self.step_error, self.retry_at = None, 0.0
         self.running_steps = set()
+        self.quiet_timer = None
 
     # -- cold reads ---------------------------------------------------------------------------
 
@@ -151,6 +154,13 @@ class Background:
         self.compactors.submit(self.clean_up, step)
         self.driver.resume_room_waiters()
         self.step_soon()
+        if self.quiet_timer is not None:
+            self.quiet_timer.cancel()
+        self.quiet_timer = self.loop.call_later(QUIET_S, self.give_back_memory)
+
+    def give_back_memory(self):
+        if not self.steps_running and not self.stopping:
+            self.compactors.submit(give_back_free_memory)
 
     def pause(self, merged_bytes):
         """Between two portions of a compaction, on its thread: keep to compaction-rate-limit."""

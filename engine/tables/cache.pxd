@@ -8,11 +8,12 @@ cdef struct CacheSlot:         # one cache line
     uint64_t offset
     const char* at             # the block's bytes
     void* block                # the Block itself, a counted reference
+    uint64_t meta_header       # of a meta its first bytes, which say where its filter ends
     uint32_t length
     uint8_t is_meta
     uint8_t touched            # how many more turns of the hand it survives
     uint16_t missed            # fingerprint of the last block that belongs here and was not taken in
-    uint8_t[24] unused
+    uint8_t[16] unused
 
 
 cdef class BlockCache:

@@ -34,6 +34,7 @@ holds the GIL, which nothing in here gives away half-way.
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from cpython.ref cimport Py_DECREF, Py_INCREF
 from engine.coding.buffer cimport discard
+from engine.coding.varint cimport load64
 from libc.stdlib cimport free
 from libc.string cimport memset
 
@@ -134,6 +135,7 @@ cdef class BlockCache:
         slot.block = <void*>block
         slot.length = block.length
         slot.is_meta = is_meta
+        slot.meta_header = load64(block.at) if is_meta else 0
         slot.touched = TURNS_META if is_meta else 0
         self.blocks += 1
         self.used_bytes += block.length + BLOCK_OVERHEAD

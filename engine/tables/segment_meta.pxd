@@ -32,5 +32,6 @@ cdef void discard_draft(IndexDraft* draft) noexcept nogil
 cdef const char* check_index(const char* at, size_t size, uint64_t file_bytes) noexcept nogil
 cdef const char* check_meta(const char* at, size_t size, uint64_t file_bytes) noexcept nogil
 cdef void open_index(const char* at, IndexView* view) noexcept nogil
+cdef const char* open_filter(const char* at, uint64_t header, MetaView* view) noexcept nogil
 cdef void open_meta(const char* at, MetaView* view) noexcept nogil
 cdef uint32_t find_in_index(const IndexView* view, const char* key, uint32_t key_bytes) noexcept nogil

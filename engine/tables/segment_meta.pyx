@@ -126,10 +126,16 @@ cdef void open_index(const char* at, IndexView* view) noexcept nogil:
 
 
 cdef void open_meta(const char* at, MetaView* view) noexcept nogil:
-    view.lines = load32(at)
-    view.probes = <uint8_t>at[4]
+    open_index(open_filter(at, load64(at), view), &view.index)
+
+
+cdef const char* open_filter(const char* at, uint64_t header, MetaView* view) noexcept nogil:
+    """The first half of open_meta, for who has a copy of the first eight bytes: it touches no memory. Returns
+    where the index begins."""
+    view.lines = <uint32_t>header
+    view.probes = <uint8_t>(header >> 32)
     view.filter = at + META_HEADER_BYTES
-    open_index(view.filter + <size_t>view.lines * LINE_BYTES, &view.index)
+    return view.filter + <size_t>view.lines * LINE_BYTES
 
 
 cdef uint32_t find_in_index(const IndexView* view, const char* key,

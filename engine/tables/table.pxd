@@ -24,7 +24,7 @@ cdef class Table:
     cdef uint32_t _least_bytes, _greatest_bytes
     cdef int lookup(self, const char* key, uint32_t key_bytes, uint64_t hash, Entry* out,
                     Loads loads) except -1
-    cdef const char* lend_meta(self, uint32_t segment, Loads loads) except? NULL
+    cdef const char* lend_meta(self, uint32_t segment, Loads loads, uint64_t* header) except? NULL
     cdef int search_block(self, uint64_t offset, uint32_t length, const char* key, uint32_t key_bytes,
                           Entry* out, Loads loads) except -1
     cdef int search_bytes(self, const char* at, uint32_t size, uint64_t offset, const char* key,

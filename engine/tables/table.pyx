@@ -22,7 +22,7 @@ from engine.tables.block_reader cimport DAMAGED, THERE, BlockView, find_in_block
 from engine.tables.bloom cimport bloom_may_hold
 from engine.tables.cache cimport CacheSlot
 from engine.tables.loads cimport open_meta_block, read_now, read_past
-from engine.tables.segment_meta cimport MetaView, check_index, find_in_index, open_index, open_meta
+from engine.tables.segment_meta cimport MetaView, check_index, find_in_index, open_filter, open_index
 from libc.stdint cimport int64_t, uint32_t, uint64_t
 from libc.string cimport memcmp
 
@@ -52,18 +52,20 @@ cdef class Table:
         `hash` is engine/murmur's key_hash. With `loads` None it waits for the disk. DamagedFile."""
         cdef MetaView meta
         cdef const char* at
+        cdef uint64_t header = 0
         cdef uint32_t i
         if not self.may_span(key, key_bytes):
             return Lookup.ABSENT
         i = find_in_index(&self.top, key, key_bytes)
         if i >= self.top.count:
             return Lookup.ABSENT
-        at = self.lend_meta(i, loads)
+        at = self.lend_meta(i, loads, &header)
         if at == NULL:
             return Lookup.NEEDS_DISK
-        open_meta(at, &meta)
+        at = open_filter(at, header, &meta)
         if not bloom_may_hold(meta.filter, meta.lines, meta.probes, hash):
             return Lookup.ABSENT
+        open_index(at, &meta.index)
         i = find_in_index(&meta.index, key, key_bytes)
         if i >= meta.index.count:
             return Lookup.ABSENT
@@ -78,8 +80,9 @@ cdef class Table:
         order = memcmp(key, self._least, min(key_bytes, self._least_bytes))
         return order > 0 or (order == 0 and key_bytes >= self._least_bytes)
 
-    cdef const char* lend_meta(self, uint32_t segment, Loads loads) except? NULL:
-        """The bytes of a segment's meta, as fetch() finds them, or NULL. They stay until cache.release()."""
+    cdef const char* lend_meta(self, uint32_t segment, Loads loads, uint64_t* header) except? NULL:
+        """The bytes of a segment's meta, as fetch() finds them, or NULL. They stay until cache.release().
+        `header` gets the first eight."""
         cdef uint64_t offset = load64(self.top.offsets + <size_t>segment * 8)
         cdef CacheSlot* slot
         cdef Block block
@@ -88,10 +91,12 @@ cdef class Table:
         else:
             slot = self._touch(offset, True)
             if slot != NULL:
+                header[0] = slot.meta_header
                 return slot.at
             block = self._miss(offset, load32(self.top.lengths + <size_t>segment * 4), True, loads)
         if block is None:
             return NULL
+        header[0] = load64(block.at)
         return block.at
 
     cdef int search_block(self, uint64_t offset, uint32_t length, const char* key, uint32_t key_bytes,

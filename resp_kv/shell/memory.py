@@ -21,7 +21,7 @@ def memory_limit():
 
 def settle_memory():
     """The start is over. Its garbage goes back to the system, and the garbage collector never walks the
-    rest again: modules and tables would cost each full collection some ten milliseconds."""
+    rest again: modules and tables would make each full collection a long turn."""
     gc.collect()
     gc.freeze()
     give_back_free_memory()

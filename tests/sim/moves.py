@@ -6,6 +6,7 @@ with one of those that stay. So only joint quorums keep what is written then.
 """
 
 from cluster.placement.assignment import FILLING
+from cluster.placement.member import GONE
 from cluster.topology.changes import following_of
 from tests.sim.faults import Fault
 from tests.sim.stored import record_of
@@ -84,6 +85,7 @@ class Moves:
             return
         end_ms = world.loop.now_ms + SETTLED_MS
         while not self.is_settled() and world.loop.now_ms < end_ms:
+            self.retire_outsiders()
             world.loop.run(world.loop.now_ms + LOOK_MS)
         if not self.is_settled():
             newest = world.epochs.newest
@@ -92,6 +94,13 @@ class Moves:
             states = [standing.state for standing in newest.standings]
             world.epochs.violated(f"moves stand still: {newest.assignments}, shall be {newest.target}; "
                                   f"members are {states}, still to do {world.changes.left}; {complaints}")
+
+    def retire_outsiders(self):
+        """A node that was removed before it had written its first document down is never let in again. It
+        serves nothing, and waits for its operator to stop it."""
+        for machine, standing in zip(self.world.machines, self.world.epochs.newest.standings):
+            if machine.in_service and machine.document is None and standing.state == GONE:
+                machine.retire()
 
     def is_settled(self):
         document = self.world.epochs.newest

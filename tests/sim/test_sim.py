@@ -87,6 +87,10 @@ def test_no_stand_in_counts_at_level_serial():
     assert failure_of(SCENARIOS["tempest"](4751)) is None
 
 
+def test_a_node_that_is_replaced_before_it_has_kept_a_document_stays_outside():
+    assert failure_of(SCENARIOS["tempest"](201042)) is None
+
+
 @pytest.mark.parametrize("seed", [*range(12), 35])        # 35: an EXPIRE took that clock's time over
 def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):
     failure = failure_of(fast_clock(seed))

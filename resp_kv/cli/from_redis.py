@@ -2,11 +2,11 @@
 
 import json
 
-from conf.loader import ConfigurationError, load
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.running.status import ATTENTION
 from resp_kv.config.config import Config
 from resp_kv.config.directives import DIRECTIVES
+from resp_kv.config.loader import ConfigurationError, load
 
 
 def explain(path, as_json=False):

@@ -12,11 +12,11 @@ import os
 import sys
 from functools import partial
 
-from conf.loader import ConfigurationError
 from resp_kv.cli import processes
 from resp_kv.cli.command_line import hide_secrets
 from resp_kv.cli.failure import Failure, told
 from resp_kv.config import config as configuration
+from resp_kv.config.loader import ConfigurationError
 from resp_kv.shell import preflight, rehearsal
 from resp_kv.shell.host import RESTART
 from resp_kv.shell.logs import start_logging

@@ -1,1 +1,1 @@
-"""Directives: their kinds, defaults and meaning."""
+"""Directives: their kinds, defaults and meaning, and the files that hold them."""

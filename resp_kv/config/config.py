@@ -9,18 +9,17 @@ them refuses (ValueError), all values go back to what they were and are applied 
 import fnmatch
 from functools import cache
 
-from conf import loader, rewrite
-from conf.loader import ConfigurationError, Setting
-from resp_kv.config import foreign
+from resp_kv.config import foreign, loader, rewrite
 from resp_kv.config.contradictions import contradictions
 from resp_kv.config.directives import DIRECTIVES
 from resp_kv.config.kinds import WithoutEffect
+from resp_kv.config.loader import ConfigurationError, Setting
 from resp_kv.config.secrets import shown, without_secret
 from resp_kv.errors import CommandError
 
 
 class Config:
-    """`settings` is a dict of name -> text, or a list of `conf.loader.Setting`.
+    """`settings` is a dict of name -> text, or a list of `resp_kv.config.loader.Setting`.
 
     `notes` are sentences for the log: what stands in the settings and changes nothing. `users` are the
     settings `user`, whose words mean something to resp_kv/users alone.

@@ -38,9 +38,9 @@ from resp_kv.config.kinds import (
     Words,
     YesNo,
 )
-from resp_kv.resp.parser import BULK_BYTES_MAX
 
 MIB = 2**20
+BULK_BYTES_MAX = 1 << 40         # the parser's arithmetic on lengths relies on this bound
 
 
 @dataclass(frozen=True, slots=True)

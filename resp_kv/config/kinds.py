@@ -13,8 +13,8 @@ from hashlib import sha256
 from cluster.placement.copies import shown as shown_copies
 from cluster.placement.databases import SPREAD
 from cluster.placement.databases import shown as shown_databases
-from conf.words import quoted
 from resp_kv.config.secrets import REDACTED
+from resp_kv.config.words import quoted
 
 INT_MAX = 2**31 - 1
 LONG_MAX = 2**63 - 1

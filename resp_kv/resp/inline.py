@@ -1,6 +1,6 @@
 """Words of a line as redis-cli and telnet users write them: the grammar of a configuration line."""
 
-from conf.words import UnbalancedQuotes, split_words
+from resp_kv.config.words import UnbalancedQuotes, split_words
 
 
 def split_line(line: bytes) -> list[bytes] | None:

@@ -18,6 +18,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from libc.stdlib cimport free, realloc
 from libc.string cimport memchr
 
+from resp_kv.config.directives import BULK_BYTES_MAX
 from resp_kv.errors import ProtocolError
 from resp_kv.resp.inline import split_line
 
@@ -27,8 +28,6 @@ cdef enum:
     UNTRUSTED_WORDS_MAX = 10
     UNTRUSTED_BULK_MAX = 16384
     KEPT_WORDS = 1024
-
-BULK_BYTES_MAX = 1 << 40
 
 
 cdef inline bint plain_number(const char* start, const char* end, bint unfinished) noexcept nogil:

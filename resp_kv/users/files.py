@@ -24,7 +24,7 @@ def in_configuration(users):
 
 
 def from_configuration(settings, new):
-    """{name: User} of `conf.loader.Setting`s. `new(name)` makes a User. Raises UsersError."""
+    """{name: User} of `resp_kv.config.loader.Setting`s. `new(name)` makes a User. Raises UsersError."""
     users = {}
     for setting in settings:
         name, *rules = words_of(setting)

@@ -9,7 +9,7 @@
 They count in the order in which they stand. Texts are bytes, as clients send them.
 """
 
-from conf.words import quoted
+from resp_kv.config.words import quoted
 
 SYNTAX = "Syntax error"
 UNKNOWN = "Unknown command or category name in ACL"

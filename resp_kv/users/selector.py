@@ -4,7 +4,7 @@ The rules for commands are kept as they were given, because their order matters,
 one makes idle: `+config|get +config` is `+config`.
 """
 
-from conf.words import UnbalancedQuotes, split_words
+from resp_kv.config.words import UnbalancedQuotes, split_words
 from resp_kv.users.rights import READ, WRITE, Rights
 from resp_kv.users.rules import SYNTAX, RuleError, has_blanks, shown
 

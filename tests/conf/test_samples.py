@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from conf import loader
+from resp_kv.config import loader
 from resp_kv.config.config import read
 
 ROOT = Path(__file__).parents[2]

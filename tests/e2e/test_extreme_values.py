@@ -6,10 +6,10 @@ CONFIG SET may change are tried one by one on a node that runs; the others toget
 
 import pytest
 
-from conf.loader import ConfigurationError
 from resp_kv.config import kinds
 from resp_kv.config.config import Config
 from resp_kv.config.directives import DIRECTIVES
+from resp_kv.config.loader import ConfigurationError
 from tests.e2e.server import Node
 
 # The test needs its own of these.

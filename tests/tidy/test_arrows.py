@@ -1,10 +1,10 @@
 """Imports point one way: engine and cluster know nobody, resp_kv knows them through the shell.
 
-    resp_kv/__main__, cli -> conf, resp_kv/shell, engine (check, dump)
+    resp_kv/__main__, cli -> resp_kv/shell, engine (check, dump)
     resp_kv/shell         -> resp_kv, cluster, engine
-    resp_kv               -> cluster, conf
+    resp_kv               -> cluster
     resp_kv/client        -> itself: it is used where no server is installed
-    cluster, engine, conf -> themselves
+    cluster, engine       -> themselves
 """
 
 import re
@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-OURS = ("resp_kv", "cluster", "engine", "conf")
+OURS = ("resp_kv", "cluster", "engine")
 WORLD = {"asyncio", "os", "random", "secrets", "socket", "threading", "time", "uuid"}
 IMPORT = re.compile(
     r"^\s*(?:c?import\s+([\w., ]+)|from\s+([\w.]+)\s+c?import\b\s*\(?([\w, ]*))", re.MULTILINE
@@ -49,7 +49,7 @@ def allowed(path):
         return set(OURS)
     if inner.startswith("resp_kv.shell"):
         return {"resp_kv", "cluster", "engine"}
-    return {"resp_kv", "cluster", "conf"}
+    return {"resp_kv", "cluster"}
 
 
 @pytest.mark.parametrize("folder", OURS)

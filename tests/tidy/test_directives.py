@@ -3,7 +3,7 @@
 import re
 from pathlib import Path
 
-from conf import loader
+from resp_kv.config import loader
 from resp_kv.config.config import Config, read
 from resp_kv.config.directives import DIRECTIVES
 

@@ -3,7 +3,7 @@
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
-FOLDERS = ("resp_kv", "cluster", "engine", "conf", "tests", "benchmarks")
+FOLDERS = ("resp_kv", "cluster", "engine", "tests", "benchmarks")
 LINES_MAX = 600
 
 

@@ -18,12 +18,12 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from cluster.placement.copies import shortage
-from conf.loader import ConfigurationError, Setting
-from conf.words import UnbalancedQuotes, split_words
 from resp_kv.cli.failure import Failure
 from resp_kv.config.config import Config
 from resp_kv.config.kinds import Copies, Weight
+from resp_kv.config.loader import ConfigurationError, Setting
 from resp_kv.config.secrets import SECRET
+from resp_kv.config.words import UnbalancedQuotes, split_words
 
 FORMAT = 1
 NODES, PORT, DC = 3, 7001, "dc1"              # of a new cluster, where no option says otherwise

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from conf.loader import ConfigurationError
 from resp_kv.config import config as configuration
 from resp_kv.config.config import Config
+from resp_kv.config.loader import ConfigurationError
 from resp_kv.errors import CommandError
 
 DISTRIBUTED = Path("/etc/redis/redis.conf")

@@ -2,8 +2,8 @@
 
 import pytest
 
-from conf.loader import ConfigurationError
 from resp_kv.config.config import Config
+from resp_kv.config.loader import ConfigurationError
 
 GOOD = "0123456789abcdef" * 2
 

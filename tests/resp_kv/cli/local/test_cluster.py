@@ -342,7 +342,7 @@ class TestReplies:
 
 def test_a_node_is_what_is_installed_and_not_what_lies_around(tmp_path):
     """Called inside a source checkout, the folder there must not be taken for the package."""
-    for name in ("resp_kv", "cluster", "engine", "conf"):
+    for name in ("resp_kv", "cluster", "engine"):
         (tmp_path / name).mkdir()
         (tmp_path / name / "__init__.py").write_text("raise SystemExit('the wrong package')\n")
     run = subprocess.run([*local_node.PROGRAM, "--port", "x"], cwd=tmp_path, capture_output=True,

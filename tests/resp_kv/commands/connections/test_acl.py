@@ -258,9 +258,9 @@ def test_without_a_file(rig):
 
 
 def test_users_of_the_configuration(tmp_path):
-    from conf.loader import Setting
     from resp_kv.commands import load
     from resp_kv.config.config import Config
+    from resp_kv.config.loader import Setting
     from resp_kv.users.users import Users
 
     def users(*lines):

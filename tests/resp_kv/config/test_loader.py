@@ -2,8 +2,8 @@
 
 import pytest
 
-from conf import loader
-from conf.loader import ConfigurationError
+from resp_kv.config import loader
+from resp_kv.config.loader import ConfigurationError
 
 
 def pairs(settings):

@@ -2,7 +2,7 @@
 
 import os
 
-from conf.rewrite import replace_file, rewritten
+from resp_kv.config.rewrite import replace_file, rewritten
 
 DEFAULTS = {"port": (["6379"], True), "hz": (["10"], True), "save": (['""'], True)}
 

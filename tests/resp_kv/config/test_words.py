@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from conf.words import UnbalancedQuotes, quoted, split_words
+from resp_kv.config.words import UnbalancedQuotes, quoted, split_words
 
 
 @pytest.mark.parametrize(

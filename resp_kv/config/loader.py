@@ -17,7 +17,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
-from conf.words import UnbalancedQuotes, quoted, split_words
+from resp_kv.config.words import UnbalancedQuotes, quoted, split_words
 
 INCLUDE_DEPTH_MAX = 16
 

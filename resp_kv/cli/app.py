@@ -4,6 +4,7 @@
 options could know. Whatever is wrong ends in one line on standard error and exit code 1.
 """
 
+import json
 import sys
 from enum import StrEnum
 from pathlib import Path
@@ -334,4 +335,4 @@ class Shell(StrEnum):
 def completion(shell: Shell, as_json: Json = False) -> None:
     """Print the completion script for bash, zsh or fish."""
     script = get_completion_script(prog_name="resp-kv", complete_var="_RESP_KV_COMPLETE", shell=shell.value)
-    tell(as_json, {"script": script}, script)
+    print(json.dumps({"script": script}) if as_json else script)

@@ -4,6 +4,8 @@ import contextlib
 import json
 import sys
 
+from resp_kv.cli.output import say
+
 
 class Failure(Exception):
     """A line or more for the person at the terminal; the exit code is 1."""
@@ -21,4 +23,4 @@ def told(as_json=False):
 
 def complain(text, as_json):
     """On standard error."""
-    print(json.dumps({"error": text}) if as_json else f"resp-kv: {text}", file=sys.stderr)
+    say(json.dumps({"error": text}) if as_json else f"resp-kv: {text}", file=sys.stderr)

@@ -1,13 +1,54 @@
-"""How commands speak: results on standard output, as text or JSON; progress on standard error."""
+"""How commands speak: results on standard output, as text or JSON; progress on standard error.
+
+Keys, labels, paths and error messages come from users, so nothing that is printed may act as an escape code
+or as rich markup. All text therefore goes through `say`, `tell`, `print_table` or `progress`. These keep
+line breaks, so a caller passes a name through `escape` before it puts the name into a line.
+"""
 
 import contextlib
 import json
 import sys
 
+from resp_kv.printable import printable
+
+WIDTH = 140                      # of tables where there is no terminal
+
+
+def escape(value: object) -> str:
+    r"""Return bytes, text or any other value as one line for a terminal, with escapes such as \n and \x1b."""
+    return printable(value)
+
+
+def say(text: object = "", *, file=None, end: str = "\n") -> None:
+    """Print `text` with each of its lines escaped, on standard output unless `file` is given."""
+    print("\n".join(map(escape, str(text).split("\n"))), file=file, end=end, flush=True)
+
 
 def tell(as_json, facts, text):
     """One result: `facts` as a line of JSON, or `text` for people."""
-    print(json.dumps(facts) if as_json else text, flush=True)
+    say(json.dumps(facts) if as_json else text)
+
+
+def console(*, stderr=False):
+    """Return a rich Console that interprets neither markup nor emoji codes in what it prints."""
+    from rich.console import Console
+
+    plain = {"stderr": stderr, "markup": False, "emoji": False, "highlight": False}
+    found = Console(**plain)
+    return found if found.is_terminal else Console(width=WIDTH, **plain)
+
+
+def print_table(columns, rows, *, right=(), unwrapped=()):
+    """Print `rows` with each cell escaped. `right` and `unwrapped` name columns that are aligned right, and
+    that are never wrapped."""
+    from rich.table import Table
+
+    table = Table(box=None, pad_edge=False)
+    for column in columns:
+        table.add_column(column, justify="right" if column in right else "left", no_wrap=column in unwrapped)
+    for row in rows:
+        table.add_row(*map(escape, row))
+    console().print(table)
 
 
 @contextlib.contextmanager
@@ -18,10 +59,10 @@ def progress(title, total=None):
     if not sys.stderr.isatty():
         yield lambda count: None
         return
-    from rich.console import Console
-    from rich.progress import Progress, TimeElapsedColumn
+    from rich.progress import Progress, TextColumn, TimeElapsedColumn
 
-    with Progress(*Progress.get_default_columns(), TimeElapsedColumn(), console=Console(stderr=True),
-                  transient=True, redirect_stdout=False) as bars:
-        bar = bars.add_task(title, total=total)
+    _, *columns = Progress.get_default_columns()          # the first one reads the title as markup
+    with Progress(TextColumn("{task.description}", markup=False), *columns, TimeElapsedColumn(),
+                  console=console(stderr=True), transient=True, redirect_stdout=False) as bars:
+        bar = bars.add_task(escape(title), total=total)
         yield lambda count: bars.advance(bar, count)

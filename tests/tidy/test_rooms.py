@@ -17,7 +17,7 @@ FLOORS = {
         "workplace", "steps", "replay", "recovery", "engine", "rescue",
     ),
     "resp_kv": (
-        "errors pattern", "config", "resp", "messages scripting", "users", "node", "commands",
+        "errors pattern printable", "config", "resp", "messages scripting", "users", "node", "commands",
         "replication metrics", "dispatch",
         "shell autoscale", "cli",
     ),

@@ -14,7 +14,6 @@ from resp_kv.config.addresses import (
 )
 from resp_kv.config.kinds import Copies, Level, Password
 
-PAIRS_IN_MEMORY_MIN = 8          # a cache or memtable of fewer of the largest pairs is of no use
 PORT_MAX = 65_535
 SECRET_CHARACTERS_MIN = 32       # whoever answers at a member's address may try secrets at home
 PLACEHOLDER = "change-me"        # in the sample files
@@ -23,7 +22,6 @@ MAKE_A_SECRET = "make one with `openssl rand -hex 32`, the same for every node"
 
 def contradictions(values):
     """(name, what is wrong with it beside the others), one after another."""
-    yield from _pairs(values)
     yield from _levels(values)
     yield from _ports(values)
     yield from _tls(values)
@@ -31,14 +29,6 @@ def contradictions(values):
         yield "requirepass", "is still the one of the sample file: choose a password"
     if values["cluster-enabled"]:
         yield from _strangers(values["cluster-secret"], values["bind"])
-
-
-def _pairs(values):
-    """The largest pair has to pass through both."""
-    for name in ("block-cache-bytes", "memtable-bytes"):
-        if values["max-pair-bytes"] > values[name] // PAIRS_IN_MEMORY_MIN:
-            yield "max-pair-bytes", (f"{values['max-pair-bytes']} is more than an eighth of {name} "
-                                     f"{values[name]}")
 
 
 def _levels(values):

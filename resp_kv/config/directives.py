@@ -153,8 +153,9 @@ general("always-show-logo", YesNo(), "no", "There is no logo.", accepted=True)
 limits = _group("Limits")
 limits("maxclients", Integer(1, INT_MAX), "10000",
        "Clients at the same time; further ones get an error and are closed.", mutable=True)
-limits("max-pair-bytes", Memory(64, 32 * MIB), "10000",
-       "Key plus value of one pair; a larger write is refused and stores nothing.",
+limits("max-pair-bytes", Memory(64, 32 * MIB), "16mb",
+       "Key plus value of one pair, or key plus one item of a collection; a larger write is refused and "
+       "stores nothing.",
        mutable=True, ours=True)
 limits("collection-packed-items", Integer(1, 1024), "64",
        "Items of a hash, set, sorted set, list or stream that may share one record; beyond it each has one.",

@@ -204,7 +204,7 @@ def test_scattered_commands_answer_in_order(cluster, here):
     assert one.ask(b"UNLINK", *names) == b":100\r\n"
     assert one.value(b"MGET", *names) == [None] * 200
     assert one.ask(b"MSET", b"a", b"1", b"b").startswith(b"-ERR wrong number of arguments")
-    assert one.ask(b"MSET", b"a", b"1", b"b", b"x" * 10_001).startswith(b"-ERR key plus value are ")
+    assert one.ask(b"MSET", b"a", b"1", b"b", b"x" * (16 << 20)).startswith(b"-ERR key plus value are ")
     assert other.ask(b"EXISTS", b"a") == b":0\r\n"
 
 
@@ -321,19 +321,13 @@ def test_what_a_cluster_cannot_do_is_said(cluster):
 def test_keys_at_the_limit(cluster):
     clients = cluster.clients()
     client = clients[0]
-    for each in clients:
-        each.config_set("max-pair-bytes", "200kb")
-    try:
-        key = b"k" * 65_529
-        assert client.set(key, "v")
-        assert clients[1].get(key) == b"v"
-        assert client.append(key, "w") == 2
-        for command in ("GET", "INCR"):
-            with pytest.raises(redis.ResponseError, match="a key has at most 65529 bytes"):
-                client.execute_command(command, key + b"k")
-    finally:
-        for each in clients:
-            each.config_set("max-pair-bytes", "10000")
+    key = b"k" * 65_529
+    assert client.set(key, "v")
+    assert clients[1].get(key) == b"v"
+    assert client.append(key, "w") == 2
+    for command in ("GET", "INCR"):
+        with pytest.raises(redis.ResponseError, match="a key has at most 65529 bytes"):
+            client.execute_command(command, key + b"k")
 
 
 # -- messages -------------------------------------------------------------------------------------

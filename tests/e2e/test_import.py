@@ -77,7 +77,7 @@ def test_again_it_copies_what_differs(servers):
 
 def test_what_is_refused_is_named(servers):
     source, target = [redis.Redis(port=port) for port in servers]
-    source.mset({"page": "x" * 20_000, "small": "1"})
+    source.mset({"page": "x" * (16 << 20), "small": "1"})
     done = run_import(*servers)
     assert done.returncode == 1 and "page: " in done.stderr and "max-pair-bytes" in done.stderr
     assert target.get("small") == b"1"

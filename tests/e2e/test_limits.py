@@ -304,7 +304,8 @@ def test_a_slow_reader_without_a_limit_gets_everything(node):
 # -- pairs ----------------------------------------------------------------------------------------
 
 
-def test_max_pair_bytes(node):
+def test_max_pair_bytes(node, configure):
+    configure("max-pair-bytes", "10000")
     client = node.client()
     limit = r"the limit is 10000 \(directive max-pair-bytes\); nothing was stored"
     assert client.set("k" * 1000, "v" * 9000)
@@ -330,8 +331,8 @@ def test_keys_of_10000_bytes(node):
 
 def test_a_larger_limit_can_be_set_while_running(node):
     client = node.client()
-    client.config_set("max-pair-bytes", "1mb")
-    value = os.urandom(1_000_000)
+    client.config_set("max-pair-bytes", "20mb")
+    value = os.urandom(17 << 20)
     assert client.set("a", value)
     node.restart()
     assert node.client().get("a") == value

@@ -27,6 +27,7 @@ from resp_kv.shell.storage.store import EngineStore
 
 START_MS = 1_700_000_000_000
 NODE_ID = "0123456789abcdef0123456789abcdef01234567"
+STRICT_LIMIT = {"max-pair-bytes": "10000"}     # tests reach it without values of 16 MB
 RESUMES_MAX = 10_000
 LOG_RESERVE_BYTES = 64 << 10   # a file system in memory zeroes them at once
 
@@ -64,7 +65,7 @@ class RigClient:
 class Rig:
     def __init__(self, directory, disk=None, **directives):
         settings = {name.replace("_", "-"): str(value) for name, value in directives.items()}
-        self.config = Config(settings)
+        self.config = Config(STRICT_LIMIT | settings)
         options = replace(engine_options(self.config), log_reserve_bytes=LOG_RESERVE_BYTES)
         self.engine = Engine.open(str(directory), options, START_MS, disk)
         self.clock = Clock(START_MS)

@@ -266,14 +266,12 @@ def test_what_tls_needs(settings, told):
         Config(settings)
 
 
-def test_the_largest_pair_fits_the_memory_it_passes_through():
-    with pytest.raises(ConfigurationError, match="max-pair-bytes 1048576 is more than an eighth of "
-                                                 "block-cache-bytes 4194304"):
-        Config({"max-pair-bytes": "1mb", "block-cache-bytes": "4mb"})
-    config = Config({"block-cache-bytes": "4mb"})
-    with pytest.raises(CommandError, match="max-pair-bytes.*an eighth of block-cache-bytes"):
-        config.set({"max-pair-bytes": "1mb"})
-    assert config.get("max-pair-bytes") == 10_000
+def test_small_buffers_go_with_any_pair_limit():
+    config = Config({"memtable-bytes": "1mb", "block-cache-bytes": "1mb", "proto-max-bulk-len": "1mb",
+                     "client-query-buffer-limit": "1mb"})
+    assert config.get("max-pair-bytes") == 16 << 20
+    config.set({"max-pair-bytes": "32mb"})
+    assert config.get("max-pair-bytes") == 32 << 20
 
 
 # What a redis.conf says that somebody has used for years.

@@ -1,11 +1,14 @@
 """`python -m resp_kv`, which is the `resp-kv` command."""
 
+import io
 import os
 import sys
 
 
 def main() -> None:
     os.umask(0o077)      # data, logs, documents with passwords: for the user of the process alone
+    if isinstance(sys.stdout, io.TextIOWrapper):
+        sys.stdout.reconfigure(errors="backslashreplace")      # for letters that the locale does not have
     try:
         run = program(sys.argv[1:])
     except ModuleNotFoundError as error:

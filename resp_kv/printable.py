@@ -10,12 +10,15 @@ SURROGATE_OFFSET = 0xDC00
 UNDECODED_BYTES = range(SURROGATE_OFFSET + 0x80, SURROGATE_OFFSET + 0x100)
 
 
-def printable(value: object) -> str:
+def printable(value: object, reserved: str = "") -> str:
     r"""Return `value` as text, with escapes such as \n, \x1b, \xff and \u202e for what is not printable.
 
+    `reserved` holds ASCII characters that have a meaning in the output's format; they are escaped as well.
     Bytes are read as UTF-8. Backslashes are kept, so escaping twice gives the same text as escaping once.
     """
     text = value.decode("utf-8", "surrogateescape") if isinstance(value, bytes) else str(value)
+    for letter in reserved:
+        text = text.replace(letter, f"\\x{ord(letter):02x}")
     if text.isprintable():
         return text
     return "".join([letter if letter.isprintable() else _escape_sequence(letter) for letter in text])

@@ -22,7 +22,7 @@ from resp_kv.cli.command_line import hide_secrets
 from resp_kv.cli.failure import Failure, told
 from resp_kv.cli.local import cluster as local_cluster
 from resp_kv.cli.local.layout import Wish
-from resp_kv.cli.output import tell
+from resp_kv.cli.output import say, tell
 from resp_kv.cli.running import bench as benches
 from resp_kv.cli.running import doctor as doctors
 from resp_kv.cli.running import repair as repairs
@@ -53,7 +53,7 @@ def main() -> None:
 
 def _print_version(wanted: bool) -> None:
     if wanted:
-        print(f"resp-kv {resp_kv.__version__} (as Redis {resp_kv.REDIS_VERSION})")
+        say(f"resp-kv {resp_kv.__version__} (as Redis {resp_kv.REDIS_VERSION})")
         raise typer.Exit
 
 

@@ -18,7 +18,7 @@ from resp_kv.cli.failure import Failure
 TIMEOUT_S = 30.0
 PORT_MAX = 65_535
 ATOMS: dict[bytes, Callable[[bytes], Any]] = {
-    b"+": bytes.decode, b":": int, b",": float, b"(": int, b"#": b"t".__eq__, b"_": lambda line: None,
+    b"+": os.fsdecode, b":": int, b",": float, b"(": int, b"#": b"t".__eq__, b"_": lambda line: None,
 }
 
 
@@ -96,7 +96,7 @@ class Connection:
         if kind == b"-":
             if text.startswith(b"NOAUTH"):
                 raise Failure(f"{self.address} needs a password: set REDISCLI_AUTH, or give --password")
-            raise Failure(text.decode("utf-8", "replace").removeprefix("ERR "))
+            raise Failure(text.decode("utf-8", "backslashreplace").removeprefix("ERR "))
         if kind in ATOMS:
             return ATOMS[kind](text)
         count = int(text)

@@ -10,7 +10,7 @@ import time
 from datetime import UTC, datetime
 
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import tell
+from resp_kv.cli.output import say, tell
 
 DOCUMENT = "cluster.json"
 
@@ -42,7 +42,7 @@ def heal(directory, moment=None, now_ms=None, as_json=False):
     tell(as_json, {"healed": changed, "moment_ms": moment_ms},
          f"{directory}: {changed} entries came back from the future to {_written(moment_ms)}")
     if not as_json and os.path.exists(os.path.join(directory, DOCUMENT)):
-        print("before any node starts, run on each of the others, with this number: "
+        say("before any node starts, run on each of the others, with this number: "
               f"resp-kv clock DIRECTORY --heal {moment_ms}")
 
 

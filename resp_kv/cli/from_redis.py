@@ -3,6 +3,7 @@
 import json
 
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import say
 from resp_kv.cli.running.status import ATTENTION
 from resp_kv.config.config import Config
 from resp_kv.config.directives import DIRECTIVES
@@ -29,7 +30,7 @@ def explain(path, as_json=False):
         show("Without effect:", without_effect)
         show("As in Redis:", [", ".join(taken)] if taken else [])
         if not problems:
-            print(f"A node starts with it: resp-kv serve {path}")
+            say(f"A node starts with it: resp-kv serve {path}")
     return ATTENTION if problems else 0
 
 
@@ -63,7 +64,7 @@ def idle(settings):
 
 def show(title, lines):
     if lines:
-        print(title)
+        say(title)
         for line in lines:
-            print(f"  {line}")
-        print()
+            say(f"  {line}")
+        say()

@@ -1,11 +1,10 @@
 """`resp-kv check`, `check --salvage` and `dump`: a data directory seen from outside, without a server."""
 
-import json
 import os
 import sys
 
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import progress, tell
+from resp_kv.cli.output import console, escape, progress, say, tell
 
 
 def check(directory, as_json=False):
@@ -59,8 +58,7 @@ def dump(file, as_json=False):
     engine_check, errors = _engine()
     try:
         for line in engine_check.dump_file(str(file)):
-            print(json.dumps({"line": line}) if as_json else line)
-        sys.stdout.flush()
+            tell(as_json, {"line": line}, escape(line))
     except BrokenPipeError:
         os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())  # `| head` had enough
     except (errors.EngineError, OSError, ValueError) as error:
@@ -68,13 +66,11 @@ def dump(file, as_json=False):
 
 
 def _print_damages(damages, otherwise):
-    from rich.console import Console
-
-    console = Console(soft_wrap=True, highlight=False)
+    screen = console()
     for damage in damages:
-        console.print(str(damage), style="bold red", markup=False)
+        screen.print(escape(damage), style="bold red", soft_wrap=True)
     if not damages:
-        print(otherwise)
+        say(otherwise)
 
 
 def _engine():

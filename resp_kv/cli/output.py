@@ -11,7 +11,7 @@ import sys
 
 from resp_kv.printable import printable
 
-WIDTH = 140                      # of tables where there is no terminal
+WIDTH = 160                      # of tables where there is no terminal
 
 
 def escape(value: object) -> str:
@@ -21,7 +21,11 @@ def escape(value: object) -> str:
 
 def say(text: object = "", *, file=None, end: str = "\n") -> None:
     """Print `text` with each of its lines escaped, on standard output unless `file` is given."""
-    print("\n".join(map(escape, str(text).split("\n"))), file=file, end=end, flush=True)
+    print(escape_lines(text), file=file, end=end, flush=True)
+
+
+def escape_lines(text: object) -> str:
+    return "\n".join(map(escape, str(text).split("\n")))
 
 
 def tell(as_json, facts, text):
@@ -38,14 +42,15 @@ def console(*, stderr=False):
     return found if found.is_terminal else Console(width=WIDTH, **plain)
 
 
-def print_table(columns, rows, *, right=(), unwrapped=()):
+def print_table(columns, rows, *, right=(), unwrapped=(), boxed=False):
     """Print `rows` with each cell escaped. `right` and `unwrapped` name columns that are aligned right, and
     that are never wrapped."""
     from rich.table import Table
 
-    table = Table(box=None, pad_edge=False)
+    table = Table() if boxed else Table(box=None, pad_edge=False)
     for column in columns:
-        table.add_column(column, justify="right" if column in right else "left", no_wrap=column in unwrapped)
+        table.add_column(column, justify="right" if column in right else "left", no_wrap=column in unwrapped,
+                         overflow="fold")
     for row in rows:
         table.add_row(*map(escape, row))
     console().print(table)

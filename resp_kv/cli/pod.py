@@ -22,6 +22,7 @@ import typer
 from resp_kv.cli import departure
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import say
 
 NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 POLL_S = 1.0
@@ -35,7 +36,7 @@ def prepare(folder: Folder) -> None:
     """Before the node starts: empty the folder of one that has handed over its data and left."""
     if departure.may_be_emptied(folder):
         departure.empty(folder)
-        print("the node that had this volume has left the cluster: a new one begins")
+        say("the node that had this volume has left the cluster: a new one begins")
 
 
 @app.command()
@@ -48,7 +49,7 @@ def stop(
     """Before the pod is stopped: if the set shall have fewer pods, leave the cluster and wait for that."""
     name, _, number = socket.gethostname().rpartition("-")
     if int(number) < wanted(name):
-        print("this pod comes back: its node stops and keeps its data")
+        say("this pod comes back: its node stops and keeps its data")
         return
     with departure.sent_away(folder), Connection(at, password) as node:
         node.ask("KV.LEAVE")

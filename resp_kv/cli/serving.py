@@ -15,6 +15,7 @@ from functools import partial
 from resp_kv.cli import processes
 from resp_kv.cli.command_line import hide_secrets
 from resp_kv.cli.failure import Failure, told
+from resp_kv.cli.output import say
 from resp_kv.config import config as configuration
 from resp_kv.config.loader import ConfigurationError
 from resp_kv.shell import preflight, rehearsal
@@ -74,7 +75,7 @@ def _try_files(config):
         preflight.check_files(config)
     except preflight.CannotStart as error:
         raise Failure(error) from None
-    print("the configuration is valid")
+    say("the configuration is valid")
 
 
 def _pipe_again(settings):

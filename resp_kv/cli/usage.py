@@ -9,6 +9,8 @@ import os
 import typer
 from typer.core import TyperGroup
 
+from resp_kv.cli.output import escape_lines
+
 OF_THE_PARSER = 2
 
 
@@ -31,4 +33,5 @@ def own_exit_code():
     except Exception as error:             # typer does not export the class of its usage errors
         if not isinstance(error, typer.Exit) and getattr(error, "exit_code", 0) == OF_THE_PARSER:
             error.exit_code = os.EX_USAGE  # type: ignore[attr-defined]
+            error.message = escape_lines(error.message)  # type: ignore[attr-defined]
         raise

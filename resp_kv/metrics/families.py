@@ -13,13 +13,12 @@ from cluster.quorum.levels import text_of
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.node.cluster_view import GONE
+from resp_kv.node.stats import ERROR_CODES
+from resp_kv.printable import printable
 
 PREFIX = "resp_kv_"
 USEC, NSEC = 1e-6, 1e-9
 USEC_SHOWN = range(5, 24)              # powers of two between two bounds of a histogram: 32 us to 8 s
-# Shown as 0 from the start: rate() misses the first error of a series that begins with it.
-ERROR_CODES = ("BUSY CLUSTERDOWN CROSSSLOT ERR EXECABORT IOERR LOADING MISCONF NOAUTH NOPERM NOQUORUM "
-               "NOSCRIPT TIMEOUT WRONGPASS WRONGTYPE").split()
 QUORUM_ERROR_CODES = ("NOQUORUM", "TIMEOUT")
 
 STATS = (
@@ -94,9 +93,10 @@ def gauge(name, text, value):
 
 
 def labelled(family, rows):
-    """A family with {labels: value}."""
+    """A family with {labels: value}. Labels may hold users' text; the library escapes only quotes,
+    backslashes and line feeds."""
     for labels, value in rows.items():
-        family.add_metric(labels, value)
+        family.add_metric(list(map(printable, labels)), value)
     return family
 
 
@@ -106,6 +106,7 @@ def clients(node):
                 sum(client.blocked for client in node.clients.values()))
     for field, name, text in STATS:
         yield counter(name, text, getattr(node.stats, field))
+    # Shown as 0 from the start: rate() misses the first error of a series that begins with it.
     errors = dict.fromkeys(ERROR_CODES, 0) | dict(node.stats.errors)
     yield labelled(CounterMetricFamily(PREFIX + "errors", "Error replies sent to clients.", labels=("code",)),
                    {(code,): count for code, count in errors.items()})

@@ -7,7 +7,14 @@ they are instead of clearing them, because others (the rates, the expiry pacing)
 A rate is the mean over a ring of samples, one a tick: 16 samples at 10 Hz look back 1.6 seconds.
 """
 
+from resp_kv.printable import printable
+
 RATE_SAMPLES = 16
+# The server's own error codes, which are counted however many codes scripts have invented.
+ERROR_CODES = ("BUSY CLUSTERDOWN CROSSSLOT ERR EXECABORT IOERR LOADING MISCONF NOAUTH NOPERM NOQUORUM "
+               "NOSCRIPT TIMEOUT WRONGPASS WRONGTYPE").split()
+ERROR_CODE_LETTERS_MAX = 31
+INFO_SEPARATORS = str.maketrans(dict.fromkeys("#:,=\r\n", "_"))
 
 
 class Rate:
@@ -74,8 +81,14 @@ class Stats:
                 self.start[field] = getattr(getattr(self, source), field)
 
     def note_error(self, code):
-        """Count an error reply by its code word; the list of codes has an end, as in Redis."""
-        if code in self.errors or len(self.errors) < ERROR_CODES_MAX:
+        """Count an error reply by its code word; the list of codes has an end, as in Redis.
+
+        A script chooses its own code, which then is a field name in INFO and a label of a metric. As in
+        Redis, a long one counts as ERR, and separators become underscores."""
+        if code not in self.errors:
+            fits = 0 < len(code) <= ERROR_CODE_LETTERS_MAX
+            code = printable(code.translate(INFO_SEPARATORS)) if fits else "ERR"
+        if code in self.errors or len(self.errors) < ERROR_CODES_MAX or code in ERROR_CODES:
             self.errors[code] = self.errors.get(code, 0) + 1
 
     def tick(self, now_ms):

@@ -131,7 +131,7 @@ def source_of(name):
 
 
 def write_log(level, text):
-    log.log(LEVELS[int(level)], "%s", text.decode(errors="replace"))
+    log.log(LEVELS[int(level)], "%s", text.decode(errors="backslashreplace"))
 
 
 def float_bytes(form, number):

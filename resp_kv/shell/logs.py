@@ -16,6 +16,8 @@ import sys
 import time
 from datetime import UTC, datetime
 
+from resp_kv.printable import printable
+
 LEVELS = {"debug": logging.DEBUG, "verbose": logging.INFO - 1, "notice": logging.INFO,
           "warning": logging.WARNING, "nothing": logging.CRITICAL + 1}
 NAMES = {level: name for name, level in LEVELS.items()}
@@ -51,10 +53,7 @@ def one_line(text):
     """The same text, if it is short and printable; else cut, with escapes such as \\n and \\x1b."""
     if len(text) > CHARACTERS_MAX:
         text = f"{text[:CHARACTERS_MAX]}... ({len(text)} characters)"
-    if text.isprintable():
-        return text
-    return "".join([letter if letter.isprintable() else letter.encode("unicode_escape").decode("ascii")
-                    for letter in text])
+    return printable(text)
 
 
 class Flood(logging.Filter):
@@ -94,7 +93,7 @@ class LogFile(logging.FileHandler):
 def start_logging(config):
     """Write the package's log as the directives loglevel and logfile say; OSError names the file."""
     path = config.get("logfile")
-    handler = LogFile(path) if path else logging.StreamHandler(sys.stdout)
+    handler = LogFile(path, errors="backslashreplace") if path else logging.StreamHandler(sys.stdout)
     handler.setFormatter(JsonFormat() if config.get("log-format") == "json" else LineFormat())
     logging.raiseExceptions = False          # a log that cannot be written must not fill standard error
     root = logging.getLogger()

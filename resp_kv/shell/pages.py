@@ -16,6 +16,7 @@ from prometheus_client import CollectorRegistry
 from prometheus_client.exposition import choose_encoder
 
 from resp_kv.metrics.families import collect
+from resp_kv.printable import printable
 
 log = logging.getLogger("resp_kv.server")
 
@@ -89,7 +90,7 @@ class Pages:
         if path == "/readyz":
             reason = self.not_ready()
             if reason:
-                return "503 Service Unavailable", TEXT, f"{reason}\n".encode()
+                return "503 Service Unavailable", TEXT, f"{printable(reason)}\n".encode()
             return "200 OK", TEXT, b"ok\n"
         return "404 Not Found", TEXT, b"there are /metrics, /healthz and /readyz\n"
 

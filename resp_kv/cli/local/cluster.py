@@ -21,14 +21,13 @@ from pathlib import Path
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local import layout as local_layout
 from resp_kv.cli.local.node import ADDRESS, NodeProcess
-from resp_kv.cli.output import tell
+from resp_kv.cli.output import print_table, tell
 from resp_kv.cli.signals import Signals
 
 POLL_S = 0.1
 STOP_S = 30.0                    # a node flushes its memtable; then it is killed
 KILL_S = 10.0
 AS_ASKED = ("stopped", "ended", "was killed by SIGTERM", "was killed by SIGKILL")
-WIDTH = 160                      # of the table where there is no terminal
 
 
 def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -> int:
@@ -179,21 +178,10 @@ def _print_json(nodes, started):
 
 
 def _print_table(nodes, started):
-    from rich.console import Console
-    from rich.table import Table
-
-    console = Console()
-    if not console.is_terminal:
-        console = Console(width=WIDTH)
-    table = Table()
-    for title in ("node", "address", "bus", "dc", "weight", "pid", "data", "log"):
-        table.add_column(title, overflow="fold")
-    for node in nodes:
-        place = node.place
-        table.add_row(str(node.number), f"{ADDRESS}:{place.port}", str(place.bus_port), place.dc,
-                      place.weight, f"{node.pid}{'' if node in started else ' (ran already)'}",
-                      str(node.folder), str(node.log))
-    console.print(table)
+    rows = [(node.number, f"{ADDRESS}:{node.place.port}", node.place.bus_port, node.place.dc,
+             node.place.weight, f"{node.pid}{'' if node in started else ' (ran already)'}", node.folder,
+             node.log) for node in nodes]
+    print_table(("node", "address", "bus", "dc", "weight", "pid", "data", "log"), rows, boxed=True)
 
 
 def _names(nodes):

@@ -14,6 +14,7 @@ from typing import NamedTuple
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import say
 from resp_kv.cli.running.status import NoSight, look
 
 PREFIX = "resp-kv-bench:"
@@ -119,8 +120,8 @@ def bench(at, password, load, as_json):
         for fd, _ in poll.poll(100 if by_fd else 10):
             hear(by_fd[fd], outcome, poll, by_fd)
         if now - shown >= 1 and not as_json:
-            print(f"{now - began:4.0f} s  {outcome.done / (now - began):9,.0f} commands/s  "
-                  f"{sum(outcome.errors.values()) + outcome.lost} failed", flush=True)
+            say(f"{now - began:4.0f} s  {outcome.done / (now - began):9,.0f} commands/s  "
+                  f"{sum(outcome.errors.values()) + outcome.lost} failed")
             shown = now
     seconds = time.monotonic() - began
     for client in clients:
@@ -177,8 +178,8 @@ def report(outcome, seconds, silence, of_a_core, as_json):
         return
     for name, value in found.items():
         if name != "errors":
-            print(f"{name.replace('_', ' '):>20}  {value:,}" if value is not None else f"{name:>20}  -")
+            say(f"{name.replace('_', ' '):>20}  {value:,}" if value is not None else f"{name:>20}  -")
     for error, count in sorted(outcome.errors.items(), key=lambda pair: -pair[1])[:5]:
-        print(f"{count:>20,}  {error}")
+        say(f"{count:>20,}  {error}")
     if of_a_core > 0.9:
-        print("The load generator was the bottleneck: run several, or redis-benchmark.")
+        say("The load generator was the bottleneck: run several, or redis-benchmark.")

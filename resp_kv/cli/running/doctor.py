@@ -12,6 +12,7 @@ from pathlib import Path
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import say
 from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
 from resp_kv.config import addresses
 
@@ -39,8 +40,8 @@ def doctor(at, password, as_json):
         print(json.dumps({"healthy": not findings, "nodes": answering, "findings": findings}))
     else:
         for finding in findings:
-            print(f"! {finding}")
-        print(f"checked this machine and {answering} node{'s' * (answering != 1)}: "
+            say(f"! {finding}")
+        say(f"checked this machine and {answering} node{'s' * (answering != 1)}: "
               f"{len(findings) or 'nothing'} to fix")
     return ATTENTION if findings else 0
 

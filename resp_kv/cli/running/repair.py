@@ -8,6 +8,7 @@ import sys
 import time
 
 from resp_kv.cli.asking import Connection
+from resp_kv.cli.output import say
 from resp_kv.cli.running.status import ASK_S, ATTENTION, age, look, size
 
 LOOK_S = 0.2
@@ -27,13 +28,13 @@ def repair(at, password, as_json):
         print(json.dumps({"sent": received, "not_compared": left, "unverified": unsure, "away": away}))
         return ATTENTION if left or unsure else 0
     if received:
-        print(f"{received} records were repaired")
+        say(f"{received} records were repaired")
     elif not left:
-        print("nothing differed")
+        say("nothing differed")
     if left:
-        print(f"! {left} will be compared when these nodes are back: {', '.join(away)}")
+        say(f"! {left} will be compared when these nodes are back: {', '.join(away)}")
     elif unsure:
-        print(f"! {unsure} could not be compared with all others: KV.PARTITIONS says why")
+        say(f"! {unsure} could not be compared with all others: KV.PARTITIONS says why")
     return ATTENTION if left or unsure else 0
 
 
@@ -49,7 +50,7 @@ def watch(nodes, password, may_stay, quiet):
         is_over = not left or (may_stay and time.monotonic() - since > PATIENCE_S)
         if not quiet and (is_over or sys.stdout.isatty()):
             count = sum([progress["partitions"] for progress in now])
-            print(f"{count - left} of {count} copies of partitions compared", end="\n" if is_over else "\r")
+            say(f"{count - left} of {count} copies of partitions compared", end="\n" if is_over else "\r")
         if is_over:
             return now, left
         time.sleep(LOOK_S)
@@ -70,7 +71,7 @@ def hints(at, password, as_json):
         print(json.dumps([{"kept_by": address} | row for address, row in kept]))
         return
     for address, row in kept:
-        print(f"{address} keeps {row['count']} writes ({size(row['bytes'])}) for {row['address']}, "
+        say(f"{address} keeps {row['count']} writes ({size(row['bytes'])}) for {row['address']}, "
               f"the oldest for {age(row['oldest-ms'] // 1000)}")
     if not kept:
-        print("no writes wait for any node")
+        say("no writes wait for any node")

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import console, escape, print_table, say
 
 ASK_S = 5.0
 WATCH_S = 1.0
@@ -151,25 +152,20 @@ def row_of(sight, address):
 
 
 def show(sight, wants, clear):
-    from rich.console import Console
-    from rich.table import Table
-
-    console, table = Console(), Table(box=None, pad_edge=False)
-    for number, column in enumerate(COLUMNS):
-        table.add_column(column, justify="right" if number > 2 else "left", no_wrap=not number)
-    for address in sight.members:
-        row = row_of(sight, address)
-        known = "up_seconds" in row
-        table.add_row(row["node"], row["dc"], row["state"], *([
-            age(row["up_seconds"]), f"{row['commands_a_second']:,}", f"{row['clients']:,}",
-            size(row["memory_bytes"]), size(row["disk_bytes"])] if known else ["-"] * 5))
     if clear:
-        console.clear()
-    console.print(table)
+        console().clear()
+    print_table(COLUMNS, [cells_of(row_of(sight, address)) for address in sight.members],
+                right=COLUMNS[3:], unwrapped=("node",))
     for want in wants:
-        console.print(f"! {want}", highlight=False, markup=False, soft_wrap=True)
+        say(f"! {escape(want)}")
     if not wants:
-        print("healthy")
+        say("healthy")
+
+
+def cells_of(row):
+    return row["node"], row["dc"], row["state"], *([
+        age(row["up_seconds"]), f"{row['commands_a_second']:,}", f"{row['clients']:,}",
+        size(row["memory_bytes"]), size(row["disk_bytes"])] if "up_seconds" in row else ["-"] * 5)
 
 
 def age(seconds):

@@ -7,12 +7,14 @@ import json
 import time
 from typing import NamedTuple
 
+from resp_kv.cli.output import print_table
 from resp_kv.cli.running.status import SECTIONS, complaints, look, row_of, show
 
 EVERY_S = 1.0
 COMMANDS_SHOWN = 15
 ASKED = (*SECTIONS, "commandstats")
 COUNTED = "cmdstat_"
+COLUMNS = ("command", "calls/s", "us/call", "of a core", "failed/s")
 
 
 class Counts(NamedTuple):
@@ -76,13 +78,6 @@ def rates(before, now, seconds):
 
 
 def show_commands(busy):
-    from rich.console import Console
-    from rich.table import Table
-
-    table = Table(box=None, pad_edge=False)
-    for column in ("command", "calls/s", "us/call", "of a core", "failed/s"):
-        table.add_column(column, justify="left" if column == "command" else "right")
-    for row in busy:
-        table.add_row(row["command"], f"{row['calls_a_second']:,}", f"{row['usec_a_call']:,}",
-                      f"{row['share_of_a_core']:.1%}", f"{row['failed_a_second']:,}")
-    Console().print(table)
+    print_table(COLUMNS, [
+        (row["command"], f"{row['calls_a_second']:,}", f"{row['usec_a_call']:,}",
+         f"{row['share_of_a_core']:.1%}", f"{row['failed_a_second']:,}") for row in busy], right=COLUMNS[1:])

@@ -14,13 +14,12 @@ import typer
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import tell
+from resp_kv.cli.output import console, escape, print_table, say, tell
 from resp_kv.cli.running import restart as restarts
 from resp_kv.cli.running.status import size
 from resp_kv.config.kinds import Copies
 
 WATCH_S = 0.5
-WIDTH = 140                      # of tables where there is no terminal
 
 app = typer.Typer(no_args_is_help=True, help="Show and change which nodes a running cluster has.")
 At = Annotated[str, typer.Option("--at", metavar="HOST:PORT", help="Any node of the cluster.")]
@@ -49,7 +48,7 @@ def status(
             return
         _print_members(shown["members"], ("address", "dc", "standing", "state", "weight", "votes",
                                           "partitions", "target"))
-        print(f"copies of each key: {Copies().show(shown['replication'])}")
+        say(f"copies of each key: {Copies().show(shown['replication'])}")
         if watch:
             _watch(node, shown)
         else:
@@ -167,27 +166,14 @@ def _change(at, password, plan, as_json, name, *words):
             return
         _print_members(planned["members"], ("address", "partitions", "target", "receives"))
         what = f"{planned['copies']} copies of partitions, about {size(planned['bytes'])},"
-        print(f"{what} would move" if plan else f"{what} move now; see resp-kv cluster status --watch")
+        say(f"{what} would move" if plan else f"{what} move now; see resp-kv cluster status --watch")
 
 
 # -- tables and bars ------------------------------------------------------------------------------
 
-def _console():
-    from rich.console import Console
-
-    console = Console()
-    return console if console.is_terminal else Console(width=WIDTH)
-
-
 def _print_members(members, columns):
-    from rich.table import Table
-
-    table = Table(box=None, pad_edge=False)
-    for column in columns:
-        table.add_column(column, no_wrap=column == "address")
-    for member in members:
-        table.add_row(*[_text(member[column]) for column in columns])
-    _console().print(table)
+    print_table(columns, [[_text(member[column]) for column in columns] for member in members],
+                unwrapped=("address",))
 
 
 def _text(value: Any) -> str:
@@ -200,11 +186,11 @@ def _left(shown):
 
 def _say_what_moves(shown):
     if _left(shown):
-        print(f"epoch {shown['epoch']}: {shown['moving']} partitions are moving, {shown['waiting']} queued")
+        say(f"epoch {shown['epoch']}: {shown['moving']} partitions are moving, {shown['waiting']} queued")
     else:
-        print(f"epoch {shown['epoch']}: all partitions are in place")
+        say(f"epoch {shown['epoch']}: all partitions are in place")
     for sentence in shown["in-the-way"]:
-        print(sentence)
+        say(sentence)
 
 
 def _watch(node, shown):
@@ -214,7 +200,7 @@ def _watch(node, shown):
     total, said = _left(shown), []
     columns = (TextColumn("{task.completed:.0f} of {task.total:.0f} partitions"), BarColumn(),
                TimeRemainingColumn())
-    with Progress(*columns, console=_console()) as progress:
+    with Progress(*columns, console=console()) as progress:
         task = progress.add_task("", total=total)
         while _left(shown):
             time.sleep(WATCH_S)
@@ -223,6 +209,6 @@ def _watch(node, shown):
             progress.update(task, total=total, completed=total - _left(shown))
             for sentence in shown["in-the-way"]:
                 if sentence not in said:
-                    progress.print(sentence)
+                    progress.print(escape(sentence))
                     said.append(sentence)
     _say_what_moves(shown)

@@ -4,6 +4,7 @@ import json
 from datetime import UTC, datetime
 
 from resp_kv.cli.asking import Connection
+from resp_kv.cli.output import print_table, say
 
 COLUMNS = ("node", "dc", "state", "has")
 
@@ -17,22 +18,15 @@ def where(key, db, at, password, as_json):
     if as_json:
         print(json.dumps(found))
         return
-    print(f"slot {found['slot']}, partition {found['partition']}")
+    say(f"slot {found['slot']}, partition {found['partition']}")
     show(found["replicas"], found["coordinator"])
 
 
 def show(replicas, coordinator):
-    from rich.console import Console
-    from rich.table import Table
-
-    table = Table(box=None, pad_edge=False)
-    for column in COLUMNS:
-        table.add_column(column, no_wrap=column == "node")
-    for replica in replicas:
-        mark = " *" if replica["id"] == coordinator else ""
-        table.add_row(replica["address"] + mark, replica["dc"], replica["state"], holding(replica))
-    Console().print(table)
-    print("* coordinator of this key")
+    print_table(COLUMNS, [
+        (replica["address"] + " *" * (replica["id"] == coordinator), replica["dc"], replica["state"],
+         holding(replica)) for replica in replicas], unwrapped=("node",))
+    say("* coordinator of this key")
 
 
 def holding(replica):

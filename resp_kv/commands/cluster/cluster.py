@@ -20,8 +20,10 @@ from resp_kv.commands.parsing import integer
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError
 from resp_kv.node.cluster_view import DOWN, GONE, SUSPECT, UP, NodeLine
+from resp_kv.printable import printable
 from resp_kv.resp.values import OK, Verbatim
 
+NODES_SEPARATORS = " ,=@"        # of a line of CLUSTER NODES
 EPOCH = 1
 DISABLED = "ERR This instance has cluster support disabled"
 
@@ -174,11 +176,11 @@ def is_reached(member):
 
 
 def node_line(client, member):
-    name = f",{member.hostname}" if member.hostname else ""
+    name = f",{printable(member.hostname, NODES_SEPARATORS)}" if member.hostname else ""
     link = "connected" if is_reached(member) else "disconnected"
     slots = "".join([f" {first}-{last}" for first, last in member.ranges])
-    return (f"{member.id} {member.ip}:{member.port}@{member.bus_port}{name} {member.flags} - 0 0 "
-            f"{epoch(client)} {link}{slots}\n")
+    return (f"{member.id} {printable(member.ip, NODES_SEPARATORS)}:{member.port}@{member.bus_port}{name} "
+            f"{member.flags} - 0 0 {epoch(client)} {link}{slots}\n")
 
 
 @reading("slots", since="3.0.0", flags="loading stale", tips=CHANGING, deprecated_since="7.0.0",

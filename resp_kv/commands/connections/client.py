@@ -11,6 +11,7 @@ from resp_kv.commands.portions import portions
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
+from resp_kv.printable import printable
 from resp_kv.resp.values import NO_REPLY, OK, Verbatim
 
 container("client", group="connection", since="2.4.0", complexity="Depends on subcommand.",
@@ -154,7 +155,7 @@ def line_of(client):
 
 
 def as_bytes(value):
-    return value if isinstance(value, bytes) else str(value).encode()
+    return value if isinstance(value, bytes) else printable(value, " ").encode()
 
 
 def marks(client):

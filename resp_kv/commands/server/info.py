@@ -2,6 +2,7 @@
 
 from resp_kv.commands.server import info_sections
 from resp_kv.commands.table import arg, command
+from resp_kv.printable import printable
 from resp_kv.resp.values import Verbatim
 
 SECTIONS = {
@@ -18,6 +19,10 @@ TITLES = {"cpu": "CPU", "resp_kv": "Resp_kv"}
 ONLY_ON_REQUEST = ("commandstats", "latencystats", "engine", "loop", "resp_kv")
 DEFAULT = frozenset(SECTIONS) - frozenset(ONLY_ON_REQUEST)
 GROUPS = {"default": DEFAULT, "all": frozenset(SECTIONS), "everything": frozenset(SECTIONS)}
+# Clients split a value at these characters, so they are escaped in paths and labels. Some sections use them
+# on purpose.
+RESERVED = ",="
+RESERVED_IN = {"commandstats": "", "errorstats": "", "latencystats": "", "keyspace": "", "engine": "="}
 
 
 @command(
@@ -43,5 +48,7 @@ def wanted_sections(words):
 
 def section_text(name, node):
     title = TITLES.get(name, name.capitalize())
-    lines = "".join(f"{field}:{value}\r\n" for field, value in SECTIONS[name](node))
+    reserved = RESERVED_IN.get(name, RESERVED)
+    lines = "".join(f"{field}:{value if type(value) is int else printable(value, reserved)}\r\n"
+                    for field, value in SECTIONS[name](node))
     return f"# {title}\r\n{lines}"

@@ -23,6 +23,7 @@ from pathlib import Path
 from aiohttp import BasicAuth, web
 from aiohttp.http import HttpProcessingError
 
+from resp_kv.printable import printable
 from resp_kv.shell.console.talk import LoginNeeded, ask
 
 log = logging.getLogger("resp_kv.console")
@@ -105,7 +106,8 @@ class Console:
         except LoginNeeded:
             raise web.HTTPUnauthorized(headers=LOG_IN, text="log in with a user of the node\n") from None
         except (OSError, EOFError, TimeoutError, ValueError) as error:
-            raise web.HTTPBadGateway(text=f"{node or 'the node'} does not answer: {error}\n") from None
+            text = printable(f"{node or 'the node'} does not answer: {error}")
+            raise web.HTTPBadGateway(text=text + "\n") from None
         finally:
             if writer is not None:
                 with contextlib.suppress(OSError):
@@ -118,7 +120,7 @@ class Console:
             self.admit(theirs)
             return await asyncio.open_connection(sock=ours)
         if node not in self.members():
-            raise web.HTTPForbidden(text=f"{node} is no member of the cluster\n")
+            raise web.HTTPForbidden(text=f"{printable(node)} is no member of the cluster\n")
         host, _, port = node.rpartition(":")
         return await asyncio.wait_for(asyncio.open_connection(host.strip("[]"), int(port), ssl=self.tls()), 2)
 

@@ -46,3 +46,12 @@ def test_error_codes_have_an_end():
     stats.note_error("CODE1")
     assert len(stats.errors) == ERROR_CODES_MAX
     assert stats.errors["CODE1"] == 2
+
+
+def test_codes_that_scripts_invent_do_not_crowd_out_the_servers_own():
+    stats = Stats(None, None)
+    for number in range(ERROR_CODES_MAX + 50):
+        stats.note_error(f"lock:{number}")
+    stats.note_error("NOQUORUM")
+    stats.note_error("lock:0")
+    assert (stats.errors["NOQUORUM"], stats.errors["lock_0"]) == (1, 2)

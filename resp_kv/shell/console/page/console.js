@@ -23,9 +23,25 @@ async function ask(commands, node = "") {
 // Other errors of the cluster's commands only say that this node has no cluster.
 const refusal = (answer) => answer.error?.startsWith("NOPERM") ? answer.error : null;
 
+// Control characters and those that reverse the text around them are shown as escapes. So are bytes that are
+// not UTF-8, which arrive as single surrogates.
+const UNPRINTABLE = /(?![\t\n])[\p{Cc}\p{Cs}\p{Bidi_Control}]/gu;
+
+function printable(text) {
+  return `${text}`.replace(UNPRINTABLE, (letter) => {
+    const code = letter.charCodeAt(0), digits = code.toString(16).padStart(4, "0");
+    return code < 0x100 || (code >= 0xdc80 && code <= 0xdcff) ? `\\x${digits.slice(2)}` : `\\u${digits}`;
+  });
+}
+
+// All text enters the page here.
+function write(element, text) {
+  element.textContent = printable(text);
+}
+
 function made(name, text, kind) {
   const element = document.createElement(name);
-  if (text !== undefined) element.textContent = text;
+  if (text !== undefined) write(element, text);
   if (kind) element.className = kind;
   return element;
 }
@@ -123,8 +139,8 @@ function complaints(address, info) {
 
 function showVerdict(wants) {
   const text = wants.length ? wants.map((want) => `! ${want}`).join("\n") : "✓ healthy";
-  if (at("verdict").textContent === text) return;      // or a screen reader says it again
-  at("verdict").textContent = text;
+  if (at("verdict").textContent === printable(text)) return;      // or a screen reader says it again
+  write(at("verdict"), text);
   at("verdict").className = wants.length ? "bad" : "good";
 }
 
@@ -142,15 +158,15 @@ function drawRing(members) {
       fill: COLOURS[number % COLOURS.length], class: member.state === "down" ? "down" : "up",
     });
     const title = drawn("title", {});
-    title.textContent = `${member.address}: ${member.partitions} partitions, ${member.state}`;
+    write(title, `${member.address}: ${member.partitions} partitions, ${member.state}`);
     path.append(title);
     const label = drawn("text", { x: 80 * Math.cos((a + b) / 2), y: 80 * Math.sin((a + b) / 2), class: "label" });
-    label.textContent = b - a > 0.15 && members.length > 1 ? number + 1 : "";
+    write(label, b - a > 0.15 && members.length > 1 ? number + 1 : "");
     parts.push(path, label);
     from = to;
   });
   const text = drawn("text", { x: 0, y: 0 });
-  text.textContent = members.length === 1 ? "1 node" : `${members.length} nodes`;
+  write(text, members.length === 1 ? "1 node" : `${members.length} nodes`);
   at("ring").replaceChildren(...parts, text);
 }
 
@@ -171,8 +187,8 @@ function showLoad(info) {
   if (before && now.at > before.at) {
     const rate = (now.commands - before.commands) * 1e6 / (now.at - before.at);
     const time = now.calls > before.calls ? (now.spent - before.spent) / (now.calls - before.calls) : 0;
-    at("rate").textContent = Math.round(rate).toLocaleString("en");
-    at("time").textContent = `${time.toFixed(1)} µs`;
+    write(at("rate"), Math.round(rate).toLocaleString("en"));
+    write(at("time"), `${time.toFixed(1)} µs`);
     drawLine("rates", rates, rate);
     drawLine("times", times, time);
   }
@@ -205,14 +221,14 @@ async function lookAtKey(key, database) {
   if (where.error) {
     const [plain] = await askIn(database, [["GET", key]]);
     if (kind.error) throw new Error(kind.error);
-    at("where").textContent = kind.value === "none" ? "There is no such key." : `A ${kind.value} on this node alone.`;
+    write(at("where"), kind.value === "none" ? "There is no such key." : `A ${kind.value} on this node alone.`);
     at("versions").replaceChildren(...(plain.value ? [made("pre", plain.value)] : []));
     return;
   }
   const place = where.value;
-  at("where").textContent = `Slot ${place.slot}, partition ${place.partition}; replicas: ` + place.replicas.map((replica) =>
+  write(at("where"), `Slot ${place.slot}, partition ${place.partition}; replicas: ` + place.replicas.map((replica) =>
     `${replica.address} (${replica.answered === "yes" ? (replica.siblings ? `${replica.siblings} versions`.replace(/^1 versions/, "1 version") : "has nothing")
-      : "does not answer"})`).join(", ");
+      : "does not answer"})`).join(", "));
   const names = Object.fromEntries((nodes.value ?? place.replicas).map((node) => [node.id, node.address]));
   const isCollection = kind.value && !["none", "string"].includes(kind.value);
   const found = (versions.value ?? []).map((version) =>
@@ -235,7 +251,7 @@ function card(key, database, version, names, context) {
         : ["KV.SET", key, version.value, "CONTEXT", context, ...(version.ttl > 0 ? ["PX", `${left}`] : [])]]);
       await lookAtKey(key, database);
       at("key").focus();
-      if (answer.error) at("where").textContent = answer.error;
+      if (answer.error) write(at("where"), answer.error);
     });
     box.append(button);
   }
@@ -250,15 +266,15 @@ function showMoves(topology) {
   at("progress").hidden = !left;
   if (!left) {
     firstMoves = null;
-    at("moves").textContent = "All partitions are in place.";
+    write(at("moves"), "All partitions are in place.");
     return;
   }
   if (!firstMoves || left > firstMoves.left) firstMoves = { left, at: performance.now() };
   const done = firstMoves.left - left;
   const estimate = done ? `about ${age((performance.now() - firstMoves.at) / SECOND * left / done)}` : "not known yet";
   at("progress").value = done / firstMoves.left;
-  at("moves").textContent = `${topology.moving} partitions are moving, ${topology.waiting} are queued. ${
-    topology["in-the-way"].join(" ") || `Time left: ${estimate}.`}`;
+  write(at("moves"), `${topology.moving} partitions are moving, ${topology.waiting} are queued. ${
+    topology["in-the-way"].join(" ") || `Time left: ${estimate}.`}`);
 }
 
 async function lookAtTheRest() {
@@ -268,7 +284,7 @@ async function lookAtTheRest() {
     [row.address ?? row.member ?? row.id, `${row.count}`, size(row.bytes ?? 0)]),
   refusal(hints) ?? "No hints are waiting.");
   showProofs(partitions.value ?? []);
-  if (refusal(partitions)) at("proofs").textContent = partitions.error;
+  if (refusal(partitions)) write(at("proofs"), partitions.error);
   fill(at("slow"), ["when", "took", "command", "client"], (slow.value ?? []).map(([, time, usec, words, client]) =>
     [new Date(time * SECOND).toLocaleTimeString(), `${(usec / SECOND).toFixed(1)} ms`, words.join(" ").slice(0, 120), client]),
   slow.error ?? "None.");
@@ -281,10 +297,10 @@ async function lookAtTheRest() {
 function showProofs(partitions) {
   const ages = partitions.map((partition) => partition["verified-age-ms"]);
   const never = ages.filter((age) => age < 0).length;
-  at("proofs").textContent = !ages.length ? "A single node has no replicas to compare." : never
+  write(at("proofs"), !ages.length ? "A single node has no replicas to compare." : never
     ? `${never} of ${ages.length} partitions have not been verified yet.`
     : `All ${ages.length} partitions are verified. The oldest verification is ${
-      age(Math.max(...ages) / SECOND)} old.`;
+      age(Math.max(...ages) / SECOND)} old.`);
   const step = Math.ceil(ages.length / CELLS_MAX) || 1;
   at("partitions").replaceChildren(...ages.filter((_, number) => number % step === 0).map((age) =>
     made("i", undefined, age < 0 ? "none" : age > 3600 * SECOND ? "old" : "new")));
@@ -305,7 +321,7 @@ async function forEver(work, pause) {
 
 at("look").addEventListener("submit", (event) => {
   event.preventDefault();
-  lookAtKey(at("key").value, +at("database").value).catch((error) => { at("where").textContent = error.message; });
+  lookAtKey(at("key").value, +at("database").value).catch((error) => { write(at("where"), error.message); });
 });
 forEver(lookAtNodes, 2 * SECOND);
 forEver(lookAtTheRest, 5 * SECOND);

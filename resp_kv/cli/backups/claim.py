@@ -12,13 +12,15 @@ removes it. One that only stood still misses its mark, and writes no backup.
 
 import contextlib
 import random
+import re
 import secrets
 import threading
 import time
 
+from resp_kv.cli.backups.target import RUNNING as FOLDER
 from resp_kv.cli.failure import Failure
 
-FOLDER = "running"
+MARK = re.compile(r"\d+-[0-9a-f]{16}")
 RENEW_S = 30
 STALE_S = 300
 PAUSES_S_MAX = (0.5, 1, 2, 4)
@@ -46,8 +48,9 @@ class Claim:
     def take(self):
         self.mark = self.new_mark()
         try:
-            for mark in self.target.listed(FOLDER).keys() - {self.mark}:
-                self.outlive(mark)
+            for mark, size in self.target.listed(FOLDER).items():
+                if mark != self.mark and not size and MARK.fullmatch(mark):
+                    self.outlive(mark)
         except BaseException:
             self.target.remove(FOLDER, self.mark)
             raise
@@ -82,8 +85,6 @@ class Claim:
 
     def outlive(self, mark):
         made = mark.partition("-")[0]
-        if not made.isdecimal():
-            return
         if time.time() - int(made) < STALE_S:
             raise Taken(f"another backup is writing to {self.target.url}: try again when it is done. If it "
                         f"was killed, wait {STALE_S // 60} minutes or remove {FOLDER}/{mark} there")

@@ -4,9 +4,10 @@ All nodes into one folder, as `resp-kv local` has them: the cluster as it was, o
 into its own data folder, for a cluster that is put back in its place.
 """
 
+import contextlib
 import hashlib
+import os
 import secrets
-import shutil
 import tempfile
 from dataclasses import replace
 from pathlib import Path
@@ -29,25 +30,53 @@ LATEST = (IDENTITY_FILE, VOTES_FILE)       # a generation or a ballot must not b
 
 
 def restore(target, point, folder: Path, address, port, as_json):
-    """Raises Failure, and leaves no folder behind then."""
-    if folder.exists() and (not folder.is_dir() or any(folder.iterdir())):
-        raise Failure(f"{folder} is not empty: choose another folder, or move away what is there")
+    """Raises Failure, and leaves the folder as it was then."""
     node, is_cluster = chosen(point.tables["nodes"], address)[0], point.tables["cluster"]
     alone = bool(address) or not is_cluster
-    try:
+    with staged(folder) as stage:
         if alone:
-            fetch_node(target, point, node, folder)
+            fetch_node(target, point, node, stage)
             if not is_cluster:
-                give_new_id(folder)
+                give_new_id(stage)
         else:
-            fetch_cluster(target, point, folder, port)
-    except BaseException:
-        shutil.rmtree(folder, ignore_errors=True)
-        raise
+            fetch_cluster(target, point, stage, port)
     command = f"resp-kv {'serve' if alone else 'local'} --dir {folder}"
     besides = f" ... (with the configuration of {address})" if alone and is_cluster else ""
     tell(as_json, {"name": point.name, "folder": str(folder)},
          f"{point.name} is in {folder}; start it with:\n  {command}{besides}")
+
+
+@contextlib.contextmanager
+def staged(folder):
+    """Gives a private folder inside `folder`, whose files move up when the block succeeds.
+
+    A failure deletes only that one: `folder` may be a mount point, or get somebody else's files meanwhile."""
+    is_new = not folder.exists()
+    try:
+        check_empty(folder)
+        folder.mkdir(parents=True, exist_ok=True, mode=0o700)
+        with tempfile.TemporaryDirectory(prefix="restoring-", dir=folder) as name:
+            stage = Path(name)
+            yield stage
+            check_empty(folder, stage.name)
+            for path in list(stage.iterdir()):
+                path.rename(folder / path.name)
+        descriptor = os.open(folder, os.O_RDONLY)
+        try:
+            os.fsync(descriptor)
+        finally:
+            os.close(descriptor)
+    except OSError as error:
+        raise Failure(f"cannot write {folder}: {error}") from None
+    finally:
+        if is_new:
+            with contextlib.suppress(OSError):         # succeeds only if nothing was restored
+                folder.rmdir()
+
+
+def check_empty(folder, *besides):
+    if folder.exists() and (not folder.is_dir() or set(os.listdir(folder)) - {*besides}):
+        raise Failure(f"{folder} is not empty: choose another folder, or move away what is there")
 
 
 def fetch_cluster(target, point, folder, port):

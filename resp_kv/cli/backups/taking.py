@@ -62,17 +62,18 @@ def take(target, at, password, keep):
         with progress("flushing memtables"):
             hlc = max(each(NodeCopy.start))
         each(lambda copy: copy.cut(hlc))
-        earlier = same_source(target.backups(), [copy.facts["node_id"] for copy in copies],
-                              facts["cluster_id"])
+        backups = target.backups()
+        earlier = same_source(backups, [copy.facts["node_id"] for copy in copies], facts["cluster_id"])
         for copy in copies:
             copy.leave_out_old_log(earlier[-1]["nodes"] if earlier else [])
-        known = known_files(target, earlier)
-        new_bytes = sum([file.bytes for copy in copies for file in copy.files if file.place not in known])
-        with progress("copying", new_bytes) as advance:
-            nodes = each(lambda copy: copy.store(target, known, advance))
-        claim.renew()
-        name = free_name(target, hlc >> 16)
-        target.write(name, facts | {"moment_ms": hlc >> 16, "hlc": hlc, "nodes": nodes})
+        known = known_files(target, backups)       # of all: a file that any backup needs is never rewritten
+        new = [file for copy in copies for file in copy.files if file.place not in known]
+        name, new_bytes = free_name(target, hlc >> 16), sum([file.bytes for file in new])
+        with target.pending([name, *(file.place for file in new)]):
+            with progress("copying", new_bytes) as advance:
+                nodes = each(lambda copy: copy.store(target, known, advance))
+            claim.renew()
+            target.write(name, facts | {"moment_ms": hlc >> 16, "hlc": hlc, "nodes": nodes})
         gone = [*(backup["name"] for backup in earlier), name][:-keep]
         if keep:
             target.forget(gone)

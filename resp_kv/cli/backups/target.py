@@ -3,21 +3,31 @@
     2026-12-23T18-04-05.120Z.json   one backup: its nodes, and for each file its sum and where it lies
     files/NODE-FILE-CHANGED-BYTES   what they hold; tables never change, so the next backup has them already
     running/TOKEN                   a backup that is being made (claim.py)
+    running/pending-TOKEN.json      files that are about to be written, or to be deleted
 
-The .json is written last, so a backup is whole or not there. What no .json names is left over from one that
-was broken off, and goes with the next `forget`.
+The backup's .json is written last, so a backup is whole or not there.
+
+The place may hold other people's files, so a file is deleted only if one of our manifests records it. The
+pending manifest is written before its files are touched. So whatever an aborted run leaves behind is on
+record too, and goes with the next `forget`.
 """
 
 import contextlib
 import hashlib
 import json
 import os
+import re
+import secrets
 from typing import Any, NamedTuple
 
 from resp_kv.cli.failure import Failure
 
 FORMAT = 2                     # 1 had tables alone: no log, and no hlc
 PIECE_BYTES = 1 << 20
+RUNNING = "running"
+BACKUP_NAME = re.compile(r"(\d[\dT.-]*Z)\.json")
+PENDING_NAME = re.compile(r"pending-[0-9a-f]{16}\.json")
+BUCKET_PROTOCOLS = frozenset({"s3", "s3a", "gs", "gcs", "abfs", "az", "oss"})
 
 
 class Stored(NamedTuple):
@@ -38,6 +48,10 @@ def bytes_of(nodes):
     return sum([file.bytes for node in nodes for file in node["files"]])
 
 
+def places_of(backups):
+    return {file.place for backup in backups for node in backup["nodes"] for file in node["files"]}
+
+
 def same_source(backups, node_ids, cluster_id=None):
     """Those of the backups, oldest first, that were made of the cluster with these nodes, which may have
     been replaced one by one. A restored copy has the same nodes, and another `cluster_id`."""
@@ -54,6 +68,9 @@ class Target:
     """Whatever goes wrong with the place is a Failure."""
 
     def __init__(self, url):
+        scheme, colon, rest = url.partition(":")
+        if colon and scheme in BUCKET_PROTOCOLS and not rest.startswith(("//", ":")):
+            raise Failure(f"{url} is not a valid backup destination: write {scheme}://BUCKET/FOLDER")
         try:
             import fsspec
             self.files, self.root = fsspec.url_to_fs(url, use_listings_cache=False)
@@ -61,7 +78,24 @@ class Target:
             raise Failure(f"{url} needs another package: {error}") from None
         except (ValueError, OSError) as error:
             raise Failure(f"{url} is not a valid backup destination: {error}") from None
-        self.url = url
+        self.url, protocol = url, self.files.protocol
+        self.in_bucket = (protocol if isinstance(protocol, str) else protocol[0]) in BUCKET_PROTOCOLS
+        if self.in_bucket:
+            self.check_bucket()
+
+    def check_bucket(self):
+        """Raises Failure if the store says that there is no such bucket."""
+        bucket = self.root.lstrip("/").partition("/")[0]
+        if not bucket:
+            raise Failure(f"{self.url} names no bucket")
+        try:
+            if not self.files.exists(bucket):          # also false for a store that is down or refuses us
+                self.files.ls(bucket)
+        except FileNotFoundError:
+            raise Failure(f"there is no bucket {bucket}: check the name in {self.url}, or create the bucket "
+                          "first") from None
+        except Exception:                  # the first real request reports it, and --every tries again
+            return
 
     def path(self, *names):
         return "/".join([self.root.rstrip("/"), *names])
@@ -79,7 +113,7 @@ class Target:
 
     def names(self):
         """Of all backups, the oldest first."""
-        return sorted([name.removesuffix(".json") for name in self.listed() if name.endswith("Z.json")])
+        return sorted([found[1] for name in self.listed() if (found := BACKUP_NAME.fullmatch(name))])
 
     def backups(self):
         """All, the oldest first."""
@@ -113,13 +147,37 @@ class Target:
             self.sync()
 
     def forget(self, names):
-        """These backups, and the files that none of the others has."""
-        for name in names:
-            self.remove(f"{name}.json")
-        needed = {file.place for backup in self.backups()
-                  for node in backup["nodes"] for file in node["files"]}
-        for place in self.listed("files").keys() - needed:
-            self.remove("files", place)
+        """Delete these backups, and those of their files and of aborted runs that no other backup has."""
+        aborted = self.read_pending()
+        places = places_of(map(self.read, names)).union(*aborted.values())
+        with self.pending(places):
+            for name in names:
+                self.remove(f"{name}.json")
+            with self.failures():
+                self.sync()
+            for place in places - places_of(self.backups()):
+                self.remove("files", place)
+        for name in aborted:
+            self.remove(RUNNING, name)
+
+    @contextlib.contextmanager
+    def pending(self, places):
+        """Record these files while the block writes or deletes them. The record stays if the block fails."""
+        name = f"pending-{secrets.token_hex(8)}.json"
+        self.keep(RUNNING, name, [json.dumps({"format": FORMAT, "pending": sorted(places)}).encode()])
+        with self.failures():
+            self.sync(RUNNING)
+        yield
+        self.remove(RUNNING, name)
+
+    def read_pending(self):
+        """{name: places} of the pending manifests. One that cannot be understood is left alone."""
+        found = {}
+        for name in filter(PENDING_NAME.fullmatch, self.listed(RUNNING)):
+            with contextlib.suppress(ValueError, KeyError, TypeError):
+                found[name] = {place for place in json.loads(self.content(RUNNING, name))["pending"]
+                               if "/" not in place}
+        return found
 
     # -- files --------------------------------------------------------------------------------
 
@@ -144,7 +202,8 @@ class Target:
         """Write a file; its sum."""
         digest = hashlib.sha256()
         with self.failures():
-            self.files.makedirs(self.path(folder), exist_ok=True)
+            if not self.in_bucket:         # a bucket needs no folders, and this call would create the bucket
+                self.files.makedirs(self.path(folder), exist_ok=True)
             with self.files.open(self.path(folder, name), "wb") as file:
                 for piece in pieces:
                     digest.update(piece)

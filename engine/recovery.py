@@ -140,7 +140,7 @@ def sweep(disk, directory, names, state, current):
         if (
             (name.endswith(".sst") and number and number not in state.tables)
             or (name.endswith(".log") and 0 < number < state.log)
-            or (name.startswith("MANIFEST-") and name != current)
+            or (name.startswith("MANIFEST-") and number and name != current)
         ):
             left.append(name)
     if left:

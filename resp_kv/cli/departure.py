@@ -7,8 +7,9 @@ the last copy.
 
 import contextlib
 import json
-import shutil
 from pathlib import Path
+
+from resp_kv.shell.storage.own_files import remove_own
 
 SENT_AWAY = "sent-away"          # a file in the folder: the node was asked to leave, by who will empty it
 PROOF = (SENT_AWAY, "node.json", "cluster.json")
@@ -43,10 +44,8 @@ def may_be_emptied(folder: Path) -> bool:
 
 
 def empty(folder: Path) -> None:
-    """The folder itself may be the root of a volume, and stays. What allows this goes last, should it be cut
-    short."""
+    """Delete the node's files. The folder may be the root of a volume: it stays, and so do other files in it.
+    What allows this goes last, should it be cut short."""
     for each in sorted(folder.iterdir(), key=lambda path: path.name in PROOF):
-        if each.is_dir() and not each.is_symlink():
-            shutil.rmtree(each)
-        else:
-            each.unlink()
+        remove_own(each)
+    (folder / SENT_AWAY).unlink(missing_ok=True)

@@ -10,6 +10,7 @@ import logging
 import os
 import secrets
 import socket
+import stat
 import sys
 import time
 from functools import partial
@@ -329,6 +330,8 @@ class Server:
         if not path:
             return
         if os.path.exists(path):
+            if not stat.S_ISSOCK(os.stat(path).st_mode):
+                raise FileExistsError("it exists and is not a socket")
             os.unlink(path)
         sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
         sock.bind(path)

@@ -142,4 +142,4 @@ def test_a_copy_that_is_no_more(node):
             client.execute_command("KV.BACKUP", *words)
     assert client.execute_command("KV.BACKUP", "READ", moment_ms, "node.json", 0, 10) == b'{"format":'
     assert client.execute_command("KV.BACKUP", "END", moment_ms) == b"OK"
-    assert not (node.data / "backup").exists()
+    assert not (node.data / "kv-backup.tmp").exists()

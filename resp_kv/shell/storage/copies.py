@@ -1,8 +1,8 @@
 """Copies of all that a node holds, made of hard links: they take no time, and no space until compaction has
 replaced the tables.
 
-    DIR/checkpoint    renewed by SAVE and BGSAVE, for whoever copies files himself
-    DIR/backup        as everything was at one moment, for KV.BACKUP, which reads it piece by piece
+    DIR/checkpoint       renewed by SAVE and BGSAVE, for whoever copies files himself
+    DIR/kv-backup.tmp    as everything was at one moment, for KV.BACKUP, which reads it piece by piece
 
 A backup is made in two steps. `begin_backup` links the tables, which takes each node its own time. Then all
 nodes are given one timestamp that is later than all their tables, and `cut_backup` adds the log since. A
@@ -13,14 +13,11 @@ copy that nobody has read for a while is forgotten.
 import asyncio
 import os
 import shutil
+from pathlib import Path
 
-from cluster.placement.document import DOCUMENT_FILE
-from cluster.topology.voter import FILE as VOTES_FILE
 from engine.errors import EngineError
-from resp_kv.shell.identity import FILE as IDENTITY_FILE
-from resp_kv.shell.library_file import FILE as LIBRARY_FILE
+from resp_kv.shell.storage.own_files import BACKUP, CHECKPOINT, SMALL_FILES, check_replaceable
 
-SMALL_FILES = (IDENTITY_FILE, DOCUMENT_FILE, VOTES_FILE, LIBRARY_FILE)
 AHEAD_MS_MAX = 60_000
 LOOK_S = 0.005
 IDLE_S = 600.0
@@ -31,7 +28,7 @@ class Copies:
     def __init__(self, disk, engine, background, node):
         self.disk, self.engine, self.background, self.node = disk, engine, background, node
         self.directory, self.loop, self.clock = disk.directory, background.loop, background.clock
-        self.backup = os.path.join(self.directory, "backup")
+        self.backup = os.path.join(self.directory, BACKUP)
         self.moment_ms, self.read_s = 0, 0.0
         self.first_segment = None          # of the log behind the backup's tables, until it is cut
         shutil.rmtree(self.backup, ignore_errors=True)
@@ -45,7 +42,7 @@ class Copies:
         """Move everything written so far to tables; with `copy`, renew the checkpoint too."""
         await self.empty_memory()
         if copy:
-            await self.link_all(os.path.join(self.directory, "checkpoint"))
+            await self.link_all(os.path.join(self.directory, CHECKPOINT))
         self.node.host.note_saved()
 
     async def empty_memory(self, moment_ms=0):
@@ -73,6 +70,8 @@ class Copies:
     def renew(self, path):
         """That folder becomes a copy of everything; the old one goes."""
         fresh = path + ".new"
+        check_replaceable(Path(path))
+        check_replaceable(Path(fresh))
         shutil.rmtree(fresh, ignore_errors=True)
         self.engine.link_tables(fresh)
         self.copy_small_files(fresh)

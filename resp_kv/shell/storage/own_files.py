@@ -1,0 +1,49 @@
+"""The names of what a node writes into its data folder.
+
+That folder may hold other things too, as with `dir ./`. Code that clears a folder therefore deletes these
+names only.
+"""
+
+import contextlib
+import re
+from pathlib import Path
+
+from cluster.placement.document import DOCUMENT_FILE
+from cluster.topology.voter import FILE as VOTES_FILE
+from engine.files.file_names import CURRENT, LOCK
+from resp_kv.shell.identity import FILE as IDENTITY_FILE
+from resp_kv.shell.library_file import FILE as LIBRARY_FILE
+from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
+
+SMALL_FILES = (IDENTITY_FILE, DOCUMENT_FILE, VOTES_FILE, LIBRARY_FILE)
+CHECKPOINT, BACKUP = "checkpoint", "kv-backup.tmp"
+FOLDERS = (CHECKPOINT, BACKUP, KEPT_LOG)
+NUMBERED = re.compile(r"MANIFEST-\d{6,}|\d{6,}\.(?:sst|log|log\.cut)")
+
+
+def is_own(path: Path) -> bool:
+    """Return whether a node writes a file or folder of this name, finished or not."""
+    name = path.name.removesuffix(".new")
+    if path.is_dir():
+        return name in FOLDERS
+    return name in (*SMALL_FILES, CURRENT, LOCK) or NUMBERED.fullmatch(name) is not None
+
+
+def remove_own(path: Path) -> None:
+    """Delete one of a node's files or folders. A folder that also holds other things stays, with those."""
+    if not is_own(path):
+        return
+    if path.is_symlink() or not path.is_dir():
+        path.unlink(missing_ok=True)
+        return
+    for inner in list(path.iterdir()):
+        remove_own(inner)
+    with contextlib.suppress(OSError):
+        path.rmdir()
+
+
+def check_replaceable(folder: Path) -> None:
+    """Raise OSError if `folder` exists and holds something that a node did not write."""
+    for path in folder.iterdir() if folder.exists() else ():
+        if not is_own(path):
+            raise OSError(f"{path} was not written by resp-kv: move it out of {folder}")

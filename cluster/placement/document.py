@@ -194,6 +194,9 @@ def from_json(text):
     except (ValueError, RecursionError) as error:
         raise DocumentError(f"the topology document is not JSON: {error}") from None
     need(isinstance(fields, dict) and "format" in fields, "it has no format")
+    if fields["format"] == 1:
+        raise DocumentError("the topology document is that of an earlier release: start its node once, which "
+                            "converts it")
     if fields["format"] not in (FORMAT, FORMAT_WITH_DATABASES):
         raise DocumentError(f"the topology document has format {fields['format']!r}, this version of resp-kv "
                             f"reads formats {FORMAT} and {FORMAT_WITH_DATABASES}: run the version that wrote "

@@ -35,11 +35,14 @@ as late; so it is given up (`doubt`), and the next rounds give another one.
 
     record := verified_hlc:u64 line_hlc:u64 refilling:u8 tenure:u32     under the key 0x4001 partition:u16
     an empty one under 0x4001 0xFFFF: partitions without a record are refilling, too
+
+The first release wrote records without a tenure. Its partitions never moved, so their tenure is epoch 1.
 """
 
 from struct import Struct
 
 RECORD = Struct("<QQBI")
+RECORD_WITHOUT_TENURE = Struct("<QQB")
 PREFIX = b"\x40\x01"
 LOST = PREFIX + b"\xff\xff"
 
@@ -54,7 +57,7 @@ class Watermarks:
     def load(self, partition):
         """Read one partition's record; before anything else is asked of it."""
         self.stamps[partition], text = self.store.fetch_stamped(key_of(partition))
-        row = (0, 0, self.lost, 0) if text is None else RECORD.unpack(text)
+        row = (0, 0, self.lost, 0) if text is None else row_in(text)
         self.set(partition, row[0], row[1], bool(row[2]), row[3])
 
     def verified(self, partition):
@@ -144,6 +147,13 @@ class Watermarks:
 def note_lost_disk(store, clock):
     """Every partition of this node is to be refilled. Sync the log before anybody is answered."""
     store.keep(LOST, clock.now_ms << 16, b"")
+
+
+def row_in(text):
+    """Return (verified_hlc, line_hlc, refilling, tenure) of a stored record."""
+    if len(text) == RECORD_WITHOUT_TENURE.size:
+        return *RECORD_WITHOUT_TENURE.unpack(text), 1
+    return RECORD.unpack(text)
 
 
 def key_of(partition):

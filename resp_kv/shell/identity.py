@@ -15,6 +15,7 @@ import os
 import secrets
 
 from cluster.placement.databases import SPREAD
+from cluster.placement.format_1 import implied_disk
 from cluster.versions.hlc import actor_of
 from resp_kv.shell.durable_file import NO_SPACE, replace_file
 
@@ -48,7 +49,8 @@ class Identity:
                 raise IdentityError(f"{self.path} has format {stored['format']}, this version of "
                                     f"resp-kv reads format {FORMAT}: use a newer one")
             self.node_id, self.generation = str(stored["node_id"]), int(stored["generation"])
-            self.disk, self.swaps = str(stored.get("disk", self.disk)), int(stored.get("swaps", 0))
+            self.disk = str(stored["disk"]) if "disk" in stored else implied_disk(self.node_id)
+            self.swaps = int(stored.get("swaps", 0))
             numbers = [int(number) for number in stored["databases"]]
         except FileNotFoundError:
             return

@@ -112,7 +112,7 @@ class LocalNodes:
             except (OSError, ValueError):
                 continue                   # it has not joined yet
         newest = max(documents, key=lambda document: document["epoch"], default={"members": ()})
-        return {member["node_id"] for member in newest["members"] if member["state"] == departure.GONE}
+        return {member["node_id"] for member in newest["members"] if member.get("state") == departure.GONE}
 
 
 def address_of(node):

@@ -39,6 +39,7 @@ from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.cluster.keeper import Keeper
 from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.cluster.relay import Relay
+from resp_kv.shell.cluster.upgrade import upgrade_document
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.preflight import cannot_listen
 from resp_kv.shell.sockets.link import Link
@@ -159,6 +160,7 @@ class ClusterShell(Events):
             self.identity.disk)
 
     def stored_document(self):
+        upgrade_document(self.directory, self.identity.databases)
         text = read_file(self.path_of(DOCUMENT_FILE))
         return None if text is None else from_json(text)
 

@@ -132,7 +132,9 @@ def test_who_leaves_stands_in_until_it_has_left():
 
 
 def test_an_unknown_format_says_what_to_do():
-    with pytest.raises(DocumentError, match="format 1, this version of resp-kv reads formats 2 and 3"):
+    with pytest.raises(DocumentError, match="format 4, this version of resp-kv reads formats 2 and 3"):
+        from_json(changed(format=4))
+    with pytest.raises(DocumentError, match="earlier release: start its node once"):
         from_json(changed(format=1))
 
 

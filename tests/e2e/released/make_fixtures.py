@@ -1,0 +1,220 @@
+"""Write the data fixtures of a release: the folders of a single node, and those of a cluster of three.
+
+    python -m tests.e2e.released.make_fixtures COMMIT CHECKOUT
+
+CHECKOUT is a folder with that commit, built by `make build`. Each fixture is an archive of
+
+    node0/data, ...   data folders after kill -9: tables, and newer writes that are only in the log
+    backups           a backup from before those writes, if the release has `resp-kv backup`
+    expected.json     read commands with the release's replies: at the end, and at the time of the backup
+
+In the cluster, the last node is killed before the newer writes, so the other two keep hints for it.
+
+The nodes run two years in the past, by libfaketime (the Debian package of that name). A cluster refuses
+timestamps from the future, and the fixtures must open on a machine whose clock is behind this one's.
+"""
+
+import argparse
+import json
+import tarfile
+import tempfile
+from pathlib import Path
+
+from tests.e2e.released import contents
+from tests.e2e.released.release import (
+    RECORDED,
+    Program,
+    ReleaseCluster,
+    ReleaseNode,
+    ask,
+    maps,
+    pairs,
+)
+from tests.e2e.server import eventually
+
+DATABASES = (0, 1, 2, 15)
+FLUSHED = 3
+FAR_MS = 7_258_118_400_000           # an expiry time in the year 2200
+SIZES = {"small": 5, "large": 300}   # large collections are stored as several records
+LIBRARY = ("#!lua name=fixture\nredis.register_function{function_name='echo', flags={'no-writes'}, "
+           "callback=function(keys, args) return args[1] end}")
+
+
+class Writer:
+    """Writes through one node, and remembers every key that it has named."""
+
+    def __init__(self, node):
+        self.link, self.keys, self.database = node.link(), {}, 0
+
+    def knows(self, command):
+        return ask(self.link, "COMMAND", "INFO", command) != [None]
+
+    def select(self, database):
+        self.database = database
+        ask(self.link, "SELECT", database)
+
+    def __call__(self, command, key, *words):
+        self.keys.setdefault(self.database, {})[key] = None
+        return ask(self.link, *command.split(), key, *words)
+
+    def record(self, *others):
+        functions = [["FCALL_RO", "echo", 0, "hello"]] if self.knows("FCALL_RO") else []
+        return contents.record(self.link, self.keys, [*functions, *others])
+
+
+def write_first(write):
+    """The writes that end up in tables."""
+    for database in (*DATABASES, FLUSHED):
+        write.select(database)
+        write_strings(write)
+        if database < 2 and write.knows("HSET"):
+            for size, count in SIZES.items():
+                write_collections(write, size, range(count))
+                write("PEXPIREAT", f"{size}:hash", FAR_MS + count)
+                write("XGROUP CREATE", f"{size}:stream", "workers", 0)
+                consume(write, f"{size}:stream", "first")
+            write("PFADD", "hyperloglog", *range(50))
+            write("GEOADD", "places", 13.361389, 38.115556, "Palermo", 15.087269, 37.502669, "Catania")
+    ask(write.link, "FLUSHDB")
+    write("SET", "after the flush", "stays")
+    if write.knows("FCALL_RO"):
+        ask(write.link, "FUNCTION", "LOAD", LIBRARY)
+
+
+def write_strings(write):
+    for number in range(20):
+        write("SET", f"key:{number}", f"value {number} of database {write.database}")
+    write("SET", "\x00\xff\r\n{binary}", "\xfe\x00\r\n")
+    write("SET", "empty", "")
+    write("SET", "long", "0123456789" * 900)
+    write("SETBIT", "bits", 100, 1)
+    write("INCRBY", "counter", 100)
+    write("INCRBYFLOAT", "float", 1.5)
+    write("SET", "expiring", "later", "PXAT", FAR_MS)
+    write("SET", "persisted", "for good", "PXAT", FAR_MS)
+    write("SET", "expired", "gone", "PX", 1)
+    write("PEXPIREAT", "key:0", FAR_MS + 1)
+    write("DEL", "key:1")
+    for key in ("siblings", "siblings:deleted", "siblings:later"):
+        context = write("KV.SET", key, "base")
+        write("KV.SET", key, "left", "CONTEXT", context)
+        if key == "siblings:deleted":
+            write("KV.DEL", key, "CONTEXT", context)
+        else:
+            write("KV.SET", key, "right", "CONTEXT", context, "PXAT", FAR_MS)
+
+
+def write_collections(write, size, numbers):
+    for number in numbers:
+        write("HSET", f"{size}:hash", f"field {number}", number)
+        write("SADD", f"{size}:set", f"member {number}")
+        write("ZADD", f"{size}:zset", number / 4, f"member {number}")
+        write("RPUSH", f"{size}:list", f"element {number}")
+        write("XADD", f"{size}:stream", f"{number + 1}-1", "job", number)
+
+
+def consume(write, key, consumer):
+    """Read two entries in the group, and leave one of them pending."""
+    [[_, entries]] = ask(write.link, "XREADGROUP", "GROUP", "workers", consumer, "COUNT", 2,
+                         "STREAMS", key, ">")
+    write("XACK", key, "workers", entries[0][0])
+
+
+def write_tail(write):
+    """The writes that are only in the log, and in a cluster also in hints."""
+    for database in DATABASES:
+        write.select(database)
+        write("SET", "new", f"in the log of database {database}")
+        write("SET", "key:2", "overwritten")
+        write("DEL", "key:3")
+        write("PEXPIREAT", "key:4", FAR_MS + 2)
+        write("PERSIST", "persisted")
+        write("INCR", "counter")
+        write("KV.SET", "siblings:later", "third", "CONTEXT", "")
+        if database < 2 and write.knows("HSET"):
+            for size, count in SIZES.items():
+                write_collections(write, size, [count])
+                write("HINCRBY", f"{size}:hash", "field 1", 10)
+                write("HDEL", f"{size}:hash", "field 2")
+                write("SREM", f"{size}:set", "member 2")
+                write("ZREM", f"{size}:zset", "member 2")
+                write("LPOP", f"{size}:list")
+                write("XDEL", f"{size}:stream", "5-1")
+                consume(write, f"{size}:stream", "second")
+
+
+def save_and_back_up(program, folder, nodes, write):
+    """Put everything into tables. Return the replies that belong to the backup, or None without one."""
+    for node in nodes:
+        ask(node.link(), "SAVE")
+    if not write.knows("KV.BACKUP"):
+        return None
+    program.tool("backup", folder / "backups", "--at", f"127.0.0.1:{nodes[0].port}")
+    return write.record()
+
+
+def one_node(program, folder):
+    (folder / "node0").mkdir()
+    with ReleaseNode(program, folder / "node0") as node:
+        write = Writer(node)
+        write_first(write)
+        ask(write.link, "SWAPDB", 2, 15)
+        backup = save_and_back_up(program, folder, [node], write)
+        write_tail(write)
+        return {"backup": backup, "end": write.record()}
+
+
+def three_nodes(program, folder):
+    with ReleaseCluster(program, folder) as cluster:
+        write = Writer(cluster[0])
+        ask(write.link, "KV.CONSISTENCY", "WRITE", "ALL")
+        write_first(write)
+        for _ in range(2):                 # the second round sets the line below which tombstones may go
+            repair(cluster)
+        backup = save_and_back_up(program, folder, cluster.nodes, write)
+        cluster.kill(2)
+        cluster.wait_for_down(2)
+        ask(write.link, "KV.CONSISTENCY", "WRITE", "QUORUM")
+        write_tail(write)
+        assert sum(row["count"] for node in cluster.running() for row in maps(node.link(), "KV.HINTS"))
+        return {"backup": backup, "end": write.record(["KV.RING", "PARTITIONS"])}
+
+
+def repair(cluster):
+    for link in [node.link() for node in cluster.nodes]:
+        ask(link, "KV.REPAIR", "ALL")
+        eventually(lambda link=link: not any(
+            pairs(ask(link, "KV.REPAIR"))[f"partitions_{state}"] for state in ("waiting", "comparing")))
+
+
+def pack(folder, archive):
+    def anonymous(member):
+        member.uid, member.gid, member.uname, member.gname = 0, 0, "", ""
+        return None if Path(member.name).name == "log" else member       # what a node has printed
+
+    with tarfile.open(archive, "w:xz") as tar:
+        for path in sorted(folder.iterdir()):
+            tar.add(path, path.name, filter=anonymous)
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.partition("\n")[0])
+    parser.add_argument("commit")
+    parser.add_argument("checkout", type=Path)
+    options = parser.parse_args()
+    library = next(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), None)
+    if library is None:
+        parser.error("libfaketime is missing: apt-get install libfaketime")
+    program = Program(options.checkout.resolve(), (
+        "env", f"LD_PRELOAD={library}", "FAKETIME=-730d", "FAKETIME_DONT_FAKE_MONOTONIC=1"))
+    (RECORDED / options.commit).mkdir(exist_ok=True)
+    for name, make in (("one-node", one_node), ("three-nodes", three_nodes)):
+        with tempfile.TemporaryDirectory() as scratch:
+            folder, archive = Path(scratch), RECORDED / options.commit / f"{name}.tar.xz"
+            (folder / "expected.json").write_text(json.dumps(make(program, folder)))
+            pack(folder, archive)
+        print(f"{archive}: {archive.stat().st_size} bytes")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,92 @@
+"""Nodes and tools that run from another checkout, such as that of a released commit.
+
+A checkout is a folder in which `make build` has run. The recorders use this module for releases, and the
+tests use it for today's code, so that both are asked in the same way.
+"""
+
+import subprocess
+import sys
+from pathlib import Path
+
+from tests.e2e.cluster import SECRET, Cluster, accepted
+from tests.e2e.server import Node, eventually
+from tests.e2e.two_servers import TIMEOUT_S, Link
+
+RECORDED = Path(__file__).parent
+RELEASES = ("aec4b5b", "4d75ed3")        # oldest first; each has a folder in RECORDED
+
+
+class Program:
+    """The resp-kv of a checkout, or without one the resp-kv under test. `prefix` precedes each command."""
+
+    def __init__(self, checkout=None, prefix=()):
+        # -I keeps the current folder, which is today's checkout, off the module path.
+        self.python = (*prefix, *((f"{checkout}/.venv/bin/python", "-IB") if checkout else (sys.executable,)))
+
+    def output(self, *arguments):
+        """Run its Python with these arguments, and return the standard output."""
+        done = subprocess.run([*self.python, *map(str, arguments)], capture_output=True, text=True,
+                              timeout=TIMEOUT_S)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    def tool(self, *arguments):
+        return self.output("-m", "resp_kv", *arguments)
+
+
+class ReleaseNode(Node):
+    def __init__(self, program, folder, *options):
+        super().__init__(folder, *options)
+        self.program = program
+        self.seed = f"{self.host}:{self.port + 10_000}"
+
+    def command(self, *options):
+        return [*self.program.python, "-m", "resp_kv", "serve", "--port", str(self.port),
+                "--dir", str(self.data), *self.options, *options]
+
+
+class ReleaseCluster(Cluster):
+    """A Cluster that uses only directives and replies which every release has."""
+
+    def __init__(self, program, folder, *options, **named):
+        self.program = program
+        super().__init__(folder, *options, **named)
+
+    def make_node(self, place, number, options):
+        return ReleaseNode(self.program, place, "--cluster-enabled", "yes", "--cluster-secret", SECRET,
+                           "--node-server", f"server-{number}", "--read-request-timeout", "60000",
+                           "--write-request-timeout", "60000", *options)
+
+    def is_settled(self, client, state):
+        level = "ALL" if len(self.running()) == len(self) else "QUORUM"
+        return accepted(lambda: client.execute_command("KV.GET", "", "LEVEL", level))
+
+    def wait_for_down(self, number):
+        """Wait until the running nodes have declared a node down."""
+        address = f"{self[number].host}:{self[number].port}"
+        for node in self.running():
+            link = node.link()
+            eventually(lambda link=link: any(
+                row["address"] == address and row["state"] == "down" for row in maps(link, "KV.NODES")))
+
+
+def ask(link, *words):
+    """Return the reply with Latin-1 text in place of bytes, as JSON can hold it. An error fails the test."""
+    reply = link.ask(*[str(word).encode("latin-1") for word in words])
+    assert not reply.startswith(b"-"), (words[:3], reply)
+    return as_text(Link.parse(reply))
+
+
+def as_text(value):
+    if isinstance(value, list):
+        return [as_text(each) for each in value]
+    return value.decode("latin-1") if isinstance(value, bytes) else value
+
+
+def pairs(flat):
+    return dict(zip(flat[::2], flat[1::2], strict=True))
+
+
+def maps(link, *words):
+    """Return a reply that is an array of maps."""
+    return [pairs(row) for row in ask(link, *words)]

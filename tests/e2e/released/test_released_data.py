@@ -1,0 +1,135 @@
+"""Data folders and backups that released versions have written open whole (make_fixtures.py)."""
+
+import json
+import tarfile
+
+import pytest
+
+from tests.e2e.cluster import SMALL
+from tests.e2e.released.contents import differences, live_keys
+from tests.e2e.released.release import (
+    RECORDED,
+    RELEASES,
+    Program,
+    ReleaseCluster,
+    ReleaseNode,
+    ask,
+    maps,
+)
+from tests.e2e.server import eventually
+from tests.e2e.two_servers import free_port
+
+TODAY = Program()
+WITH_BACKUPS = RELEASES[1:]
+OPTIONS = (*SMALL, "--hint-window", str(2**31 - 1))        # the hints of a fixture are years old
+
+
+def unpack(release, name, folder):
+    """Return the fixture's expected replies."""
+    with tarfile.open(RECORDED / release / f"{name}.tar.xz") as tar:
+        tar.extraction_filter = getattr(tarfile, "data_filter", None)        # from Python 3.11.4 on
+        tar.extractall(folder)
+    return json.loads((folder / "expected.json").read_text())
+
+
+def stopped_cluster(folder):
+    """Return the three nodes in a folder, with free ports in place of those that they once had."""
+    cluster = ReleaseCluster(TODAY, folder, *OPTIONS, start=False)
+    ports = {json.loads((node.data / "node.json").read_text())["node_id"]: node.port
+             for node in cluster.nodes}
+    for node in cluster.nodes:
+        document = json.loads((node.data / "cluster.json").read_text())
+        for member in document["members"]:
+            member |= {"port": ports[member["node_id"]], "bus_port": ports[member["node_id"]] + 10_000}
+        (node.data / "cluster.json").write_text(json.dumps(document))
+    return cluster
+
+
+def assert_whole(node, recorded):
+    link = node.link()
+    assert differences(link, recorded) == []
+    for database, keys in live_keys(recorded).items():
+        ask(link, "SELECT", database)
+        assert sorted(ask(link, "KEYS", "*")) == keys
+
+
+def assert_takes_writes(node):
+    """Writes build on the old values, also in a database other than 0."""
+    link = node.link()
+    for database in (0, 1):
+        ask(link, "SELECT", database)
+        assert ask(link, "INCR", "counter") == 102
+        context, values = ask(link, "KV.GET", "siblings")
+        ask(link, "KV.SET", "siblings", "+".join(values), "CONTEXT", context)
+        assert ask(link, "KV.GET", "siblings")[1] == ["right+left"]
+
+
+def hints_of(cluster, field):
+    return sum(row[field] for node in cluster.nodes[:2] for row in maps(node.link(), "KV.HINTS"))
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_single_node_opens_whole(release, tmp_path):
+    expected = unpack(release, "one-node", tmp_path)
+    TODAY.tool("check", tmp_path / "node0/data")
+    with ReleaseNode(TODAY, tmp_path / "node0", *OPTIONS) as node:
+        assert_whole(node, expected["end"])
+        node.restart()
+        assert_whole(node, expected["end"])
+        assert_takes_writes(node)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_cluster_opens_whole_and_delivers_its_hints(release, tmp_path):
+    expected = unpack(release, "three-nodes", tmp_path)
+    with stopped_cluster(tmp_path) as cluster:
+        cluster[0].start()
+        cluster.kill(0)                    # what its first start has written must open, too
+        cluster[0].start(wait=False)
+        cluster.start(1)
+        kept = eventually(lambda: hints_of(cluster, "count"))
+        assert all(row["purged-below-ms"] > 0 for row in maps(cluster[0].link(), "KV.PARTITIONS"))
+        cluster.start(2)
+        eventually(lambda: not hints_of(cluster, "count"))
+        assert hints_of(cluster, "replayed") >= kept and hints_of(cluster, "dropped") == 0
+
+        cluster.kill(0)
+        cluster.kill(1)
+        alone = cluster[2].link()          # the node that had missed the last writes
+        ask(alone, "KV.CONSISTENCY", "READ", "ONE")
+        assert differences(alone, expected["end"]) == []
+
+        cluster.mend()
+        assert_whole(cluster[0], expected["end"])
+        assert_takes_writes(cluster[1])
+        assert "Traceback" not in "".join(node.log for node in cluster.nodes)
+
+
+@pytest.mark.parametrize("release", RELEASES)
+def test_a_majority_can_change_the_topology_while_a_node_has_not_come_back(release, tmp_path):
+    expected = unpack(release, "three-nodes", tmp_path)
+    with stopped_cluster(tmp_path) as cluster:
+        cluster[0].start(wait=False)
+        cluster.start(1)
+        assert_whole(cluster[1], expected["end"])
+        assert ask(cluster[0].link(), "KV.WEIGHT", f"127.0.0.1:{cluster[0].port}", 2) == "OK"
+
+
+@pytest.mark.parametrize("release", WITH_BACKUPS)
+def test_the_backup_of_a_single_node_is_restored(release, tmp_path):
+    expected = unpack(release, "one-node", tmp_path)
+    TODAY.tool("restore", tmp_path / "backups", tmp_path / "restored/data")
+    with ReleaseNode(TODAY, tmp_path / "restored", *OPTIONS) as node:
+        assert_whole(node, expected["backup"])
+
+
+@pytest.mark.parametrize("release", WITH_BACKUPS)
+def test_the_backup_of_a_cluster_is_restored(release, tmp_path):
+    expected = unpack(release, "three-nodes", tmp_path)
+    TODAY.tool("restore", tmp_path / "backups", tmp_path / "restored", "--port", free_port(3))
+    for number in range(3):
+        (tmp_path / f"restored/node{number}").mkdir()
+        (tmp_path / f"restored/node-{number + 1}").rename(tmp_path / f"restored/node{number}/data")
+    with stopped_cluster(tmp_path / "restored") as cluster:
+        cluster.mend()
+        assert_whole(cluster[0], expected["backup"])

@@ -40,6 +40,7 @@ DEVIATIONS = 5.6        # phi = 8: one false suspicion in 10^8 intervals of a no
 REPORTERS_WANTED = 2
 HEARTBEATS = 4          # so many must be missing, however regular they were
 WEIGHT_OF_LAST = 1 / 32  # of an interval in the running mean
+TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MIN, TIMEOUT_MS_MAX = 4000, 400, 600_000
 
 
 class Limits(NamedTuple):
@@ -289,6 +290,11 @@ class Detector:
             self.states[member] = state
             self.alive[member] = state in (UP, SUSPECT)
             self.on_change(member, before, state)
+
+
+def period_of(timeout_ms):
+    """Return the heartbeat period for a node timeout. A timeout of 0 stands for the default."""
+    return min(max(timeout_ms or TIMEOUT_MS_DEFAULT, TIMEOUT_MS_MIN), TIMEOUT_MS_MAX) // HEARTBEATS
 
 
 def members_with(column):

@@ -117,6 +117,7 @@ class Membership:
         options = self.options
         self.me, self.generation = check_member(me._replace(weight=float(me.weight))), generation
         self.tick_ms = options.period_ms / TICKS_PER_PERIOD
+        self.period_ms_max, self.limits = options.period_ms, Limits.of_period(options.period_ms)
         self.founding = Founding(self.me, generation, seeds, settings, place)
         self.document = self.table = self.detector = None
         self.index = -1         # this node's, in the document
@@ -151,6 +152,19 @@ class Membership:
         if self.timer is not None:
             self.timer.cancel()
             self.timer = None
+
+    def use_period(self, period_ms):
+        """Judge silence by this heartbeat period from now on.
+
+        Nodes are changed one at a time, and the others would suspect one that slowed down. So this node's
+        own heartbeat never gets slower than it was at the start."""
+        self.options = self.options._replace(period_ms=min(period_ms, self.period_ms_max))
+        self.tick_ms = self.options.period_ms / TICKS_PER_PERIOD
+        self.next_period = min(self.next_period, self.env.monotonic_ms + self.options.period_ms)
+        self.limits = Limits.of_period(period_ms)
+        if self.detector is not None:
+            self.detector.limits = self.limits
+            self.detector.forgive(self.env.monotonic_ms)
 
     def tick(self, now):
         """To be called each `tick_ms`, with the monotonic time."""
@@ -402,8 +416,7 @@ class Membership:
         first = int(self.env.clock.now_ms // self.options.period_ms) % FIRST_HEARTBEAT_MAX
         table = Table(document, index, self.me, self.generation, self.options.marks_max, first)
         inherited = table.inherit(self.table) if self.table else []
-        limits = Limits.of_period(self.options.period_ms)
-        detector = Detector(table.rows, index, limits, now, self.events.on_change, document.present)
+        detector = Detector(table.rows, index, self.limits, now, self.events.on_change, document.present)
         if self.detector:
             detector.inherit(self.detector, inherited)
         self.document, self.table, self.detector, self.index = document, table, detector, index

@@ -286,10 +286,12 @@ cluster("cluster-secret", Secret(), "",
         "process of this machine is, and no other machine; then `bind` must name loopback addresses only.",
         ours=True)
 cluster("cluster-port", Integer(0, 65535), "0", "Bus port; 0 is the client port plus 10000.")
-cluster("cluster-node-timeout", Integer(400, 600_000), "4000",
+cluster("cluster-node-timeout", Integer(0, LONG_MAX), "4000",
         "Milliseconds of silence after which a node is suspected; it counts as down when a second node "
-        "agrees. The same on each node, which sends a heartbeat four times as often. Above "
-        "write-request-timeout, a frozen node that wakes up runs nothing that was given up meanwhile.")
+        "agrees. 0 is the default, other values are cut to 400 to 600000. The same on each node, which sends "
+        "a heartbeat four times as often; after CONFIG SET never less often than at its start. Above "
+        "write-request-timeout, a frozen node that wakes up runs nothing that was given up meanwhile.",
+        mutable=True)
 cluster("cluster-partitions", PowerOfTwo(1, 16384), "256",
         "Pieces that the slots are cut into, for placing and moving; fixed once the cluster is "
         "founded.", ours=True)

@@ -14,7 +14,7 @@ import os
 import random
 
 from cluster.bus.wire import BadFrame, frame_of
-from cluster.members.detector import HEARTBEATS
+from cluster.members.detector import period_of
 from cluster.members.founding import Settings
 from cluster.members.gossip_format import BadGossip
 from cluster.members.membership import Events
@@ -84,7 +84,7 @@ class ClusterShell(Events):
             document=self.stored_document(), votes=votes, seeds=self.seeds(),
             founding=Settings(config.get("cluster-partitions"), config.get("replication-factor"), True,
                               tuple(self.identity.databases)),
-            gossip=GossipOptions(period_ms=config.get("cluster-node-timeout") // HEARTBEATS), events=self)
+            gossip=GossipOptions(period_ms=period_of(config.get("cluster-node-timeout"))), events=self)
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
         self.replicator = Replicator(self.node, self.coordinator, self.cluster_node.locks,
@@ -423,6 +423,7 @@ class ClusterShell(Events):
                      "vector-clock-max-entries", "cluster-redirect", "cluster-unknown-outcome", "hint-window",
                      "hint-bytes-max", "repair-rate-limit", "repair-interval"):
             self.config.subscribe(name, lambda _: self.use_config())
+        self.config.subscribe("cluster-node-timeout", lambda ms: self.membership.use_period(period_of(ms)))
 
     def use_config(self):
         self.cluster_node.use_options(self.options())

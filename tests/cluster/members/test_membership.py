@@ -2,7 +2,7 @@ from dataclasses import replace
 
 import pytest
 
-from cluster.members.detector import DOWN, UNREACHABLE, UP
+from cluster.members.detector import DOWN, UNREACHABLE, UP, period_of
 from cluster.members.founding import FOUNDERS_MAX, Founding, Settings
 from cluster.members.gossip_format import (
     BadGossip,
@@ -335,6 +335,25 @@ def test_a_shorter_period_makes_everything_faster():
     network.kill(nodes[1])
     network.run(900)
     assert all(node.detector.states[nodes[1].index] == DOWN for node in network.nodes.values())
+
+
+@pytest.mark.parametrize(("timeout_ms", "period_ms"), [(0, 1000), (1, 100), (15_000, 3750), (2**62, 150_000)])
+def test_every_timeout_has_a_usable_period(timeout_ms, period_ms):
+    assert period_of(timeout_ms) == period_ms
+
+
+@pytest.mark.parametrize(("period_ms", "least_ms", "most_ms"), [(100, 0, 3500), (15_000, 50_000, 100_000)])
+def test_the_period_changes_node_by_node_without_false_alarms(period_ms, least_ms, most_ms):
+    network, nodes = cluster(3, delay_ms=(1, 5), refuses=False)
+    for node in nodes:
+        node.use_period(period_ms)
+        network.run(20_000)
+    assert [node.events.changes for node in nodes] == [[], [], []]
+    network.kill(nodes[2])
+    network.run(least_ms)
+    assert downs(nodes[:2]) == []
+    network.run(most_ms - least_ms)
+    assert downs(nodes[:2]) == [(0, 2), (1, 2)]
 
 
 def test_a_stopped_node_is_quiet():

@@ -16,8 +16,9 @@
 docs/engine.md goes through all doors.
 """
 
+from engine.batch import Batch
 from engine.engine import Engine
-from engine.entries.batch import Batch
 from engine.options import Options
+from engine.record import Record
 
-__all__ = ["Batch", "Engine", "Options"]
+__all__ = ["Batch", "Engine", "Options", "Record"]

@@ -14,7 +14,7 @@ FLOORS = {
     ),
     "engine": (
         "errors options", "coding", "entries", "files", "log memory", "tables", "reading",
-        "workplace", "steps", "replay", "recovery", "engine", "rescue",
+        "workplace", "steps", "replay", "recovery", "engine", "rescue batch disk record snapshot",
     ),
     "resp_kv": (
         "errors pattern printable", "config", "resp", "messages scripting", "users", "node", "commands",

@@ -26,6 +26,34 @@ class HungUp(Failure):
     """The other side has ended the connection, or speaks something else."""
 
 
+class Unsupported(Failure):
+    """The server is a Redis, or a resp-kv that is too old for this tool."""
+
+
+class UnknownCommand(Failure):
+    """The server does not have the command."""
+
+
+class Fields(dict):
+    """A map that a node has sent. A field that the node's version lacks raises Unsupported, not KeyError."""
+
+    def __init__(self, address, pairs):
+        super().__init__(pairs)
+        self.address = address
+
+    def __missing__(self, name):
+        raise too_old(self.address, f"does not report {name}")
+
+
+def too_old(address, lack):
+    return Unsupported(f"{address} runs an older resp-kv, which {lack}: update it (docs/operations.md), or "
+                       "use the tools of its own version")
+
+
+def not_ours(address):
+    return Unsupported(f"{address} is a Redis, not resp-kv: name a node with --at HOST:PORT")
+
+
 def secured(sock):
     """With TLS, if the environment says so. Names are not looked at, as between nodes."""
     authorities, certificate = os.environ.get("RESP_KV_CACERT"), os.environ.get("RESP_KV_CERT")
@@ -84,6 +112,11 @@ class Connection:
                 [b"$%d\r\n%s\r\n" % (len(word), word) for word in encoded]))
             self.stream.flush()
             return self.reply(raw)
+        except UnknownCommand:
+            # Every resp-kv has HELLO and INFO.
+            if words[0] in ("HELLO", "INFO") or "resp_kv_version:" not in self.ask("INFO", "server"):
+                raise not_ours(self.address) from None
+            raise too_old(self.address, f"has no {words[0]}") from None
         except (OSError, EOFError, ValueError) as error:
             kind = Failure if isinstance(error, TimeoutError) else HungUp
             raise kind(f"{self.address} does not answer: {error}") from None
@@ -96,7 +129,8 @@ class Connection:
         if kind == b"-":
             if text.startswith(b"NOAUTH"):
                 raise Failure(f"{self.address} needs a password: set REDISCLI_AUTH, or give --password")
-            raise Failure(text.decode("utf-8", "backslashreplace").removeprefix("ERR "))
+            failure = UnknownCommand if text.startswith(b"ERR unknown command") else Failure
+            raise failure(text.decode("utf-8", "backslashreplace").removeprefix("ERR "))
         if kind in ATOMS:
             return ATOMS[kind](text)
         count = int(text)
@@ -104,7 +138,7 @@ class Connection:
             text = None if count < 0 else self.bulk(count)[4 if kind == b"=" else 0:]
             return text if raw or text is None else text.decode("utf-8", "replace")
         if kind == b"%":
-            return {self.reply(raw): self.reply(raw) for _ in range(count)}
+            return Fields(self.address, [(self.reply(raw), self.reply(raw)) for _ in range(count)])
         if kind in (b"*", b"~"):
             return [self.reply(raw) for _ in range(count)]
         raise ValueError(f"a reply that begins with {kind!r}")

@@ -12,7 +12,7 @@ import time
 from array import array
 from typing import NamedTuple
 
-from resp_kv.cli.asking import Connection
+from resp_kv.cli.asking import Connection, Unsupported
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
 from resp_kv.cli.running.status import NoSight, look
@@ -107,7 +107,7 @@ def bench(at, password, load, as_json):
     """Raises Failure where nobody answers at the beginning."""
     try:
         addresses = list(look(at, password).members)
-    except NoSight:                        # it takes GET and SET all the same
+    except (NoSight, Unsupported):         # it takes GET and SET all the same
         addresses = [at]
     clients = [Client(load, addresses, password, turn) for turn in range(load.clients)]
     poll, by_fd = select.poll(), {}

@@ -6,7 +6,7 @@ same command line: so whatever version is installed by then.
 
 import time
 
-from resp_kv.cli.asking import Connection
+from resp_kv.cli.asking import Connection, Unsupported
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import progress, tell
 from resp_kv.cli.running.status import Sight, info_of, look
@@ -65,6 +65,8 @@ def restart_one(address, password):
         before = info_of(node, "server")
         try:
             node.ask("KV.RESTART")
+        except Unsupported:
+            raise
         except Failure as failure:
             if "does not answer" not in str(failure):        # the end of the connection is the answer
                 raise Failure(f"{address}: {failure}") from None

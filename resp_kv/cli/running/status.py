@@ -9,7 +9,7 @@ import time
 from collections.abc import Sequence
 from typing import Any, NamedTuple
 
-from resp_kv.cli.asking import Connection
+from resp_kv.cli.asking import Connection, Fields, Unsupported, not_ours
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say
 
@@ -65,16 +65,19 @@ def status(at, password, as_json, watch):
 # -- asking ---------------------------------------------------------------------------------------
 
 def look(at, password, sections=SECTIONS):
-    """A Sight, with these sections of INFO. Raises Failure when `at` does not answer, or NoSight."""
+    """A Sight, with these sections of INFO. Raises Failure when `at` does not answer, NoSight, or
+    Unsupported."""
     with Connection(at, password, ASK_S) as node:
         own = info_of(node, *sections)
         if "redis_version" in own and "resp_kv_version" not in own:
-            raise NoSight(f"{at} is a Redis, not resp-kv: name a node with --at HOST:PORT")
+            raise not_ours(at)
         if own.get("cluster_enabled") != "1":
             return Sight({at: {}}, {at: own})
         serves = "cluster_state:ok" in node.ask("CLUSTER", "INFO")
         try:
             topology = node.ask("KV.TOPOLOGY", "STATUS")
+        except Unsupported:
+            raise
         except Failure as failure:
             if str(failure).startswith("NOPERM"):
                 raise NoSight(f"{failure}: allow it, or name another user in RESP_KV_USER") from None
@@ -98,7 +101,7 @@ def by_address(member):
 
 def info_of(node, *sections):
     lines = node.ask("INFO", *(sections or SECTIONS)).splitlines()
-    return dict([line.partition(":")[::2] for line in lines if ":" in line])
+    return Fields(node.address, [line.partition(":")[::2] for line in lines if ":" in line])
 
 
 # -- the verdict ----------------------------------------------------------------------------------

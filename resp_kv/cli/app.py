@@ -219,8 +219,10 @@ def import_(
         str, typer.Argument(metavar="URL|FILE", help="redis://:password@host:6379; with /3, that database. "
                                                      "Or a file that export or a Redis has written.")],
     target: Annotated[
-        str, typer.Option("--to", metavar="URL", help="The node that takes the data.")
+        str, typer.Option("--to", metavar="URL", help="The node that takes the data; with /1, into "
+                                                     "that database.")
     ] = "redis://127.0.0.1:6379",
+    db: Annotated[int | None, typer.Option("--db", min=0, help="Only this database of the source.")] = None,
     as_json: Json = False,
 ) -> None:
     """Copy a running Redis, or what is in a dump.rdb: all types, expiry times, databases.
@@ -229,14 +231,14 @@ def import_(
     differs is copied.
     """
     from resp_kv.cli.transfer import (  # redis-py takes long to load, no server needs it
-        exporting,
         importing,
+        loading,
     )
 
     if "://" in source:
-        importing.import_from(source, target, as_json)
+        importing.import_from(source, target, db, as_json)
     elif Path(source).exists():
-        exporting.take_in(source, target, as_json)
+        loading.import_file(source, target, db, as_json)
     else:
         raise Failure(f"there is no file {source}. To copy from a running server, write redis://HOST:PORT")
 

@@ -7,7 +7,7 @@ import pytest
 import redis
 
 from resp_kv.cli.transfer import importing
-from resp_kv.cli.transfer.importing import content
+from resp_kv.cli.transfer.values import content
 from tests.e2e.server import ROOT
 from tests.e2e.two_servers import redis_server, resp_kv_server
 
@@ -171,8 +171,8 @@ def test_databases_that_the_asked_node_does_not_list(cluster, servers, monkeypat
     for database in 0, 7:
         cluster[0].client(db=database).set("unlisted", "1")
     cluster.catch_up()
-    _, copied = importing.copy(f"redis://127.0.0.1:{cluster[0].port}", f"redis://127.0.0.1:{servers[1]}")
-    assert copied == 2
+    importing.import_from(f"redis://127.0.0.1:{cluster[0].port}", f"redis://127.0.0.1:{servers[1]}")
+    assert [redis.Redis(port=servers[1], db=database).get("unlisted") for database in (0, 7)] == [b"1", b"1"]
 
 
 @pytest.mark.parametrize("command", ["status", "doctor", "backup"])

@@ -51,7 +51,7 @@ def restore(
     from resp_kv.cli.backups import merging, points, restoring
 
     selection = merging.Selection(db, tuple(key or ()), match)
-    if bool(to) == bool(folder) or str(folder).startswith(("redis:", "rediss:")):
+    if bool(to) == bool(folder) or str(folder).startswith(("redis:", "rediss:", "unix:")):
         raise Failure("give a destination: either --to redis://HOST:PORT, or a new folder")
     if folder and (selection != merging.Selection() or scratch):
         raise Failure("--db, --key, --match and --scratch need --to: a folder always gets everything")

@@ -4,27 +4,17 @@ They arrive as new writes. So they replace keys of the same name, and win over t
 """
 
 import os
-from itertools import islice
 from typing import NamedTuple
-from urllib.parse import urlsplit
-
-from redis import RedisError
 
 from resp_kv.cli.backups.scratch import running
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import progress, tell
-from resp_kv.cli.transfer.exporting import databases_of
-from resp_kv.cli.transfer.importing import (
-    KEYS_AT_ONCE,
-    REFUSED_SHOWN,
-    at,
-    connected,
-    fields,
-    held,
-    restore,
-    servers_of,
-    shown,
-)
+from resp_kv.cli.transfer.batches import read_batches, scan, write
+from resp_kv.cli.transfer.libraries import load_libraries, read_libraries
+from resp_kv.cli.transfer.pipeline import Pipeline
+from resp_kv.cli.transfer.servers import Server
+from resp_kv.cli.transfer.totals import Outcome, Result, Totals, reporting_aborts
+from resp_kv.cli.transfer.urls import destinations
 
 
 class Selection(NamedTuple):
@@ -38,16 +28,20 @@ class Selection(NamedTuple):
 def restore_into(target, point, url, selection, *, folder, port, as_json):
     """Raises Failure, also when a key was refused or nothing was found of what was asked for."""
     merge = Merge(url, selection)
-    try:
-        with running(target, point, folder, port) as backup_url:
-            merge.copy_from(backup_url)
-    except (RedisError, OSError) as error:
-        raise Failure(f"stopped after {merge.count} keys: {error}. It is safe to run this again") from None
-    tell(as_json, {"name": point.name, "keys": merge.count, "not_restored": merge.missed},
-         f"{merge.count} keys of {point.name} are in {shown(url)}")
-    if merge.missed:
-        raise Failure("\n  ".join([f"{merge.missed} keys were not restored:", *merge.reasons]))
-    if not merge.count and selection != Selection():
+    totals = merge.totals
+
+    def report(complete=False):
+        facts = totals.facts()
+        summary = {"name": point.name, "keys": facts.pop("copied"),
+                   "not_restored": facts["refused"] + facts["unconfirmed"]}
+        tell(as_json, summary | facts | {"complete": complete},
+             f"{summary['keys']} keys of {point.name} are in {merge.server.name}{totals.details()}")
+
+    with reporting_aborts(totals, report, as_json), running(target, point, folder, port) as backup_url:
+        merge.copy_from(Server(backup_url))
+    report(complete=True)
+    totals.check("restored")
+    if not totals.counts()[Outcome.COPIED] and selection != Selection():
         raise Failure("the backup has no such keys, or they have expired since. Try an earlier one (--name)")
 
 
@@ -58,41 +52,40 @@ class Merge:
         if selection.keys and selection.match is not None:
             raise Failure("give --key or --match, not both")
         self.selection = selection._replace(database=selection.database or 0) if selection.keys else selection
-        self.client = connected(url)
-        self.renumbers = bool(urlsplit(url).path.strip("/"))
-        if self.renumbers and self.selection.database is None:
-            raise Failure(f"{shown(url)} names a database: say with --db which one of the backup goes there")
-        self.count, self.missed, self.reasons = 0, 0, []
+        self.server, self.totals = Server(url), Totals()
+        if self.server.database is not None and self.selection.database is None:
+            raise Failure(f"{self.server.name} names a database: say with --db which one of the backup goes "
+                          "there")
 
-    def copy_from(self, url):
-        source, database = connected(url), self.selection.database
-        databases = databases_of(source, url)
-        if database is not None and database not in databases:
-            raise Failure(f"--db {database}: the backup has the databases 0 to {databases[-1]}")
+    def copy_from(self, source):
+        databases, chosen = source.databases(), self.selection.database
+        if chosen is not None and chosen not in databases:
+            raise Failure(f"--db {chosen}: the backup has the databases 0 to {databases[-1]}")
+        numbers = list(filter(source.count_keys, databases)) if chosen is None else [chosen]
+        plan = destinations(numbers, self.server.database)
+        self.server.check_databases(plan.values())
         if self.selection == Selection():
-            for library in source.function_list(withcode=True):
-                self.client.function_load(fields(library)[b"library_code"], replace=True)
-        for number in databases if database is None else [database]:
-            for server in [at(source, number)] if self.selection.keys else servers_of(source, url, number):
-                self.copy_database(server, number)
+            load_libraries(self.server, read_libraries(source), self.totals)
+        for number, destination in plan.items():
+            self.copy_database(source, number, Pipeline(self.server, destination))
 
-    def copy_database(self, server, number):
+    def copy_database(self, source, number, into):
         _, named, match = self.selection
-        keys = map(os.fsencode, named) if named else server.scan_iter(match, KEYS_AT_ONCE)
-        there = self.client if self.renumbers else at(self.client, number)
-        with progress(f"restoring database {number}", None if named or match else server.dbsize()) as advance:
-            while some := list(islice(keys, KEYS_AT_ONCE)):
-                self.copy_keys(server, there, some)
-                advance(len(some))
+        parts = [(None, map(os.fsencode, named))] if named else [
+            (address, scan(client, match)) for address, client in source.shards(number)]
+        total = None if named or match else source.count_keys(number)
+        with progress(f"restoring database {number}", total) as advance:
+            for address, keys in parts:
+                for batch in read_batches(Pipeline(source, number, address), keys):
+                    self.copy_batch(batch, into)
+                    advance(len(batch))
 
-    def copy_keys(self, server, there, keys):
-        found = {key: (payload, life_ms) for key, (payload, life_ms) in zip(keys, held(server, keys))
-                 if payload is not None}
-        missed = restore(there, list(found.items()))
-        self.count += len(found) - len(missed)
+    def copy_batch(self, batch, into):
+        outcome, reason = Outcome.EXPIRED, ""
         if self.selection.keys:
-            missed += [(key, f"not in database {self.selection.database} of the backup, or expired since")
-                       for key in keys if key not in found]
-        self.missed += len(missed)
-        self.reasons += [f"{key.decode('utf-8', 'replace')}: {why}"
-                         for key, why in missed[:REFUSED_SHOWN - len(self.reasons)]]
+            outcome = Outcome.REFUSED
+            reason = f"not in database {self.selection.database} of the backup, or expired since"
+        absent = [value.key for value in batch if value.payload is None]
+        self.totals.record(into.database, [Result(key, outcome, reason) for key in absent])
+        ahead_ms = self.server.clock_offset_ms
+        write(into, [value.shifted(ahead_ms) for value in batch if value.payload is not None], self.totals)

@@ -9,7 +9,6 @@ import random
 import secrets
 import signal
 import socket
-import sys
 import tempfile
 import time
 from dataclasses import replace
@@ -22,7 +21,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import BUS_OFFSET
 from resp_kv.cli.local.node import ADDRESS, PROGRAM, NodeProcess
 from resp_kv.cli.output import progress
-from resp_kv.cli.transfer.importing import fields
+from resp_kv.cli.transfer.servers import fields
 
 PORTS = range(8200, 9000)              # their bus ports lie below those of outgoing connections
 SETTINGS = ("memtable-bytes 64mb", "block-cache-bytes 32mb", "read-request-timeout 60000",
@@ -37,9 +36,6 @@ def running(target, point, folder, port):
 
     `folder`: where the files may lie, None for the system's choice; `port`: the first, None for any."""
     with contextlib.ExitStack() as afterwards:
-        for number in signal.SIGTERM, signal.SIGHUP:
-            if signal.getsignal(number) is signal.SIG_DFL:
-                afterwards.callback(signal.signal, number, signal.signal(number, leave))
         home = Path(afterwards.enter_context(temporary(folder)))
         layout = fetch_cluster(target, point, home, port or free_ports(len(point.tables["nodes"])))
         password = secrets.token_hex(16)
@@ -127,10 +123,6 @@ def url_of(node):
 def kill(node):
     node.signal(signal.SIGKILL)
     node.end()
-
-
-def leave(number, _):
-    sys.exit(128 + number)
 
 
 def temporary(folder):

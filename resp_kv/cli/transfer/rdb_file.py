@@ -9,14 +9,15 @@ Source: rdb.h and rdb.c of Redis 7.2 name the entries and their numbers.
 """
 
 import contextlib
-import mmap
 import os
-import time
+import tempfile
 from itertools import count, repeat
 from struct import error as StructError
-from struct import pack, unpack_from
+from struct import pack, unpack
 
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import escape
+from resp_kv.cli.transfer.values import Value
 from resp_kv.commands.keys.dump import FOOTER_BYTES, VERSION, VERSION_MAX
 from resp_kv.commands.keys.rdb_bytes import crc64
 from resp_kv.commands.keys.rdb_reader import Reader, written_length
@@ -31,9 +32,11 @@ CHUNK_BYTES = 1 << 20
 @contextlib.contextmanager
 def written(path):
     """A Writer of a file that has its name only when all is in it and on the disk."""
-    part = f"{path}.part"
+    check_replaceable(path)
+    folder, name = os.path.split(path)
+    descriptor, part = tempfile.mkstemp(".part", f"{name[:100]}.", folder or ".")
     try:
-        with open(part, "wb") as file:
+        with open(descriptor, "wb") as file:
             writer = Writer(file)
             yield writer
             writer.finish()
@@ -42,6 +45,18 @@ def written(path):
         with contextlib.suppress(OSError):
             os.unlink(part)
         raise
+
+
+def check_replaceable(path):
+    """Raises Failure unless the path is free, an empty file or an earlier export."""
+    if not os.path.lexists(path):
+        return
+    if os.path.isfile(path):
+        with open(path, "rb") as file:
+            start = file.read(len(MAGIC))
+        if start == MAGIC or not (start or os.path.islink(path)):
+            return
+    raise Failure(f"{escape(path)} exists and is no RDB file: choose another name, or remove it first")
 
 
 class Writer:
@@ -75,27 +90,80 @@ def string(text):
     return written_length(len(text)) + text
 
 
-def entries(path, step=lambda count: None):
-    """("key", database, name, payload, deadline_ms) and ("library", code), in the order of the file; `step`
-    hears how many bytes are done. Raises Failure for what is damaged, or no such file."""
+@contextlib.contextmanager
+def opened(path):
+    """An RdbFile. It stays the same file, even if Redis saves a new one under its name meanwhile."""
+    with contextlib.ExitStack() as afterwards:
+        with failures(path):
+            file = RdbFile(path, FileText(afterwards.enter_context(open(path, "rb"))))
+        yield file
+
+
+@contextlib.contextmanager
+def failures(path):
     try:
-        with open(path, "rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as text:
-            version = check(path, text)
-            yield from read(text, version, step)
+        yield
     except (OSError, ValueError) as error:
-        raise Failure(f"cannot read {path}: {error}") from None
+        raise Failure(f"cannot read {escape(path)}: {error}") from None
     except StructError:
-        raise Failure(f"{path} is damaged, or holds what only modules of Redis can read") from None
+        raise Failure(f"{escape(path)} is damaged, or holds what only modules of Redis can read") from None
+
+
+class RdbFile:
+    """Raises Failure for what is damaged. `step` hears how many bytes are done."""
+
+    def __init__(self, path, text):
+        self.path, self.text, self.size = path, text, len(text)
+        self.version = check(escape(path), text)
+
+    def survey(self, now_ms, step):
+        """The databases that have a key which has not expired at that time, and the code of each library."""
+        live, codes = set(), []
+        with failures(self.path):
+            for kind, database, name, _, deadline_ms in entries(self.text, step):
+                if kind == LIBRARY:
+                    codes.append(name)
+                elif not 0 < deadline_ms <= now_ms:
+                    live.add(database)
+        return live, codes
+
+    def keys(self, step):
+        """(database, Value) of each key, in the order of the file."""
+        with failures(self.path):
+            for kind, database, name, place, deadline_ms in entries(self.text, step):
+                if kind != LIBRARY:
+                    yield database, Value(name, payload_of(kind, self.text[place], self.version), deadline_ms)
+
+
+class FileText:
+    """A file that is sliced like bytes. Unlike a memory map, it takes no memory for what was read before."""
+
+    def __init__(self, file):
+        self.file, self.size = file, file.seek(0, os.SEEK_END)
+
+    def __len__(self):
+        return self.size
+
+    def __getitem__(self, place):
+        self.file.seek(place.start)
+        return self.file.read(place.stop - place.start)
+
+
+class FileReader(Reader):
+    def number(self, form, octets):
+        return unpack(form, self.octets(octets))[0]
 
 
 def check(path, text):
     """The version; Failure unless every byte is as it was written."""
+    if not len(text):
+        raise ValueError("it is empty")
     digits = text[len(MAGIC):len(MAGIC) + 4]
-    if text[:len(MAGIC)] != MAGIC or not digits.isdigit():
+    if text[0:len(MAGIC)] != MAGIC or not digits.isdigit():
         raise Failure(f"{path} is no dump.rdb")
     if int(digits) > VERSION_MAX:
         raise Failure(f"{path} has version {int(digits)}, known are those up to {VERSION_MAX}")
-    stored, crc = unpack_from("<Q", text, len(text) - 8)[0], 0
+    stored, crc = unpack("<Q", text[len(text) - 8:len(text)])[0], 0
     for start in range(0, len(text) - 8, CHUNK_BYTES) if stored else ():
         crc = crc64(text[start:min(start + CHUNK_BYTES, len(text) - 8)], crc)
     if crc != stored:
@@ -103,8 +171,9 @@ def check(path, text):
     return int(digits)
 
 
-def read(text, version, step):
-    reader, database, deadline_ms, told = Reader(text), 0, 0, 0
+def entries(text, step):
+    """(type, database, name, slice of the value, deadline_ms). A library has its code for a name."""
+    reader, database, deadline_ms, told = FileReader(text), 0, 0, 0
     reader.at = len(MAGIC) + 4
     while True:
         kind = reader.number("B", 1)
@@ -118,11 +187,11 @@ def read(text, version, step):
         elif kind == NOTE:
             reader.string(), reader.string()
         elif kind == LIBRARY:
-            yield "library", reader.string()
+            yield kind, None, reader.string(), None, 0
         elif kind == MILLISECONDS:
-            deadline_ms = reader.number("<Q", 8)
+            deadline_ms = max(reader.number("<q", 8), 1)
         elif kind == SECONDS:
-            deadline_ms = reader.number("<i", 4) * 1000
+            deadline_ms = max(reader.number("<i", 4) * 1000, 1)
         elif kind == USES:
             reader.number("B", 1)
         elif kind == IDLE:
@@ -130,7 +199,7 @@ def read(text, version, step):
         else:
             name, start = reader.string(), reader.at
             pass_value(reader, kind)
-            yield "key", database, name, payload_of(kind, text[start:reader.at], version), deadline_ms
+            yield kind, database, name, slice(start, reader.at), deadline_ms
             deadline_ms = 0
             step(reader.at - told)
             told = reader.at
@@ -147,7 +216,3 @@ def payload_of(kind, value, version):
     """As RESTORE takes it."""
     text = bytes([kind]) + value + pack("<H", version)
     return text + pack("<Q", crc64(text))
-
-
-def is_over(deadline_ms):
-    return 0 < deadline_ms <= time.time() * 1000

@@ -1,0 +1,143 @@
+"""A Redis or resp-kv server that a URL names, with the other nodes of its cluster."""
+
+import time
+from collections.abc import Iterable
+from contextlib import suppress
+from functools import cached_property
+from typing import Any
+
+from redis import Connection, ConnectionPool, Redis, RedisError, ResponseError
+from redis.connection import parse_url
+from redis.exceptions import AskError
+
+from resp_kv.cli.failure import Failure
+from resp_kv.cli.transfer.urls import database_in, shown
+
+Address = tuple[str, int]
+
+FAR_APART = ("a", "b")           # slots 15495 and 3300
+CLOCK_TOLERANCE_MS = 1000
+# RESP2, because Redis before 6.0 speaks nothing else.
+DEFAULTS = {"socket_timeout": 60, "protocol": 2}
+
+
+class Server:
+    """`name` is the URL without its password. `database` is the one that the URL names, or None.
+
+    The constructor raises Failure unless the server answers. Methods raise RedisError."""
+
+    def __init__(self, url: str) -> None:
+        self.database, self.name = database_in(url), shown(url)
+        try:
+            options = parse_url(url)  # type: ignore[no-untyped-call]
+            self.options: dict[str, Any] = DEFAULTS | options | {"decode_responses": False}
+            self.client = self.client_of(self.database or 0)
+            self.client.ping()
+        except (RedisError, OSError, ValueError, TypeError) as error:
+            raise Failure(f"cannot reach {self.name}: {error}") from None
+
+    def pool_of(self, database: int, address: Address | None = None, **more: Any) -> ConnectionPool:
+        """Return connections to this server, or with the same login to the node at `address`."""
+        options: dict[str, Any] = self.options | more | {"db": database}
+        if address is not None:
+            if options.pop("path", None):
+                del options["connection_class"]
+            options |= {"host": address[0] or options.get("host", "localhost"), "port": address[1]}
+        return ConnectionPool(**options)
+
+    def client_of(self, database: int, address: Address | None = None, **more: Any) -> Any:
+        return Redis(connection_pool=self.pool_of(database, address, **more))
+
+    @cached_property
+    def is_resp_kv(self) -> bool:
+        return "resp_kv_version" in self.client.info("server")
+
+    @cached_property
+    def is_cluster(self) -> bool:
+        return bool(self.client.info("cluster").get("cluster_enabled"))
+
+    # -- databases ----------------------------------------------------------------------------
+
+    def databases(self) -> list[int]:
+        """Return the databases that the URL stands for and that may hold keys."""
+        if self.database is not None:
+            return [self.database]
+        if self.is_resp_kv:                # its INFO may be old, and describes one node
+            return list(range(int(self.client.config_get("databases")["databases"])))
+        listed = {int(name[2:]) for name in self.client.info("keyspace")}
+        return sorted(listed | {0} if self.is_cluster else listed)     # other nodes may have keys
+
+    def check_databases(self, numbers: Iterable[int]) -> None:
+        """Raise Failure unless the server has all of these databases."""
+        for number in numbers:
+            try:
+                self.client_of(number).ping()
+            except ResponseError as error:
+                raise Failure(f"{self.name} has no database {number} ({error})") from None
+
+    def count_keys(self, database: int) -> int:
+        return sum([client.dbsize() for _, client in self.shards(database)])
+
+    def shards(self, database: int) -> list[tuple[Address | None, Any]]:
+        """Return (address, client) of the nodes whose SCANs together show each key of the database once."""
+        if not self.is_cluster or (self.is_resp_kv and is_whole(self.client_of(database))):
+            return [(None, self.client_of(database))]
+        more: dict[str, Any] = {"redis_connect_func": ask_for_share} if self.is_resp_kv else {}
+        slots = self.client_of(0, **more).execute_command("CLUSTER", "SLOTS")
+        addresses = sorted({((host or b"").decode(), port) for _, _, (host, port, *_), *_ in slots})
+        return [(address, self.client_of(database, address, **more)) for address in addresses]
+
+    # -- time ---------------------------------------------------------------------------------
+
+    @cached_property
+    def clock_offset_ms(self) -> int:
+        """How far the server's clock is ahead of this machine's; 0 if they agree, or if TIME is denied."""
+        before_ms = local_ms()
+        try:
+            seconds, microseconds = self.client.time()
+        except ResponseError:
+            return 0
+        theirs_ms, after_ms = int(seconds * 1000 + microseconds // 1000), local_ms()
+        agree = before_ms - CLOCK_TOLERANCE_MS <= theirs_ms <= after_ms + CLOCK_TOLERANCE_MS
+        return 0 if agree else theirs_ms - (before_ms + after_ms) // 2
+
+    def now_ms(self) -> int:
+        return self.clock_offset_ms + local_ms()
+
+    @cached_property
+    def has_expire_time(self) -> bool:
+        """Whether PEXPIRETIME works, which came with Redis 7.0."""
+        try:
+            self.client.pexpiretime(FAR_APART[0])
+        except ResponseError as error:
+            return isinstance(error, AskError) or str(error).startswith("MOVED ")
+        return True
+
+
+def ask_for_share(connection: Connection) -> None:
+    """Log in and read the map of slots, after which resp-kv shows the node's share whatever `cluster-scan`
+    says. It uses its own library name, or redis-py clients on this host would count as cluster clients."""
+    link: Any = connection
+    link.on_connect()
+    link.send_command("CLIENT", "SETINFO", "LIB-NAME", "resp-kv")
+    with suppress(ResponseError):          # its user may lack the right
+        link.read_response()
+    link.send_command("CLUSTER", "SLOTS")
+    link.read_response()
+
+
+def is_whole(client: Any) -> bool:
+    """Return whether resp-kv keeps all keys of the client's database together, so every node shows all."""
+    with suppress(ResponseError):          # or a node with `cluster-redirect yes` answers MOVED
+        client.readonly()
+    first, second = [fields(client.execute_command("KV.WHERE", key))[b"partition"] for key in FAR_APART]
+    return bool(first == second)
+
+
+def fields(reply: Any) -> dict[bytes, Any]:
+    """Return a map, which RESP2 sends as a list."""
+    return reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))
+
+
+def local_ms() -> int:
+    return time.time_ns() // 1_000_000

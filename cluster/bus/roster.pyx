@@ -5,6 +5,7 @@ topology document who holds what; silence.pyx knows who owes an answer.
 """
 
 from cluster.bus.wire cimport STRICT
+from cluster.quorum.plan cimport readable
 from cpython.bytes cimport PyBytes_AS_STRING
 
 from cluster.quorum import levels
@@ -91,11 +92,11 @@ cdef class Roster:
 
     cdef bint reaches(self, Plan plan, Need need, int level, bint sloppy) except -1:
         """Whether a level can be met by those who are there now. Beside stand-ins one replica at least has
-        to live, except at level ANY."""
+        to live that can be read, except at level ANY."""
         cdef uint32_t living = self.living(plan)
         if need.possible(0, living):
             return True
-        if not sloppy or (living == 0 and not need.hint_counts):
+        if not sloppy or (living & readable(plan) == 0 and not need.hint_counts):
             return False
         for position in self.stand_ins(plan, level):
             living |= 1 << <int>position

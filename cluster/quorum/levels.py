@@ -48,15 +48,18 @@ def text_of(code):
     return TEXTS.get(code, str(code))
 
 
-def need(code, places, here, sets=()):
+def need(code, places, here, sets=(), copies=0):
     """The Need of a level for one key.
 
     places  the data centre of each replica, in the order of the replicas
     here    the coordinator's data centre
     sets    replicas as bits. The level is to be met in each set: in one, or, while a replica moves, in those
             that hold the key now and in those that will. None: all of them together
+    copies  replicas in the larger set of a move. Up to this number, a level that exceeds a smaller set asks
+            for all of that set
     """
-    asked = [groups(code, places, here, among) for among in dict.fromkeys(sets or [(1 << len(places)) - 1])]
+    asked = [groups(min(code, among.bit_count()) if code <= copies else code, places, here, among)
+             for among in dict.fromkeys(sets or [(1 << len(places)) - 1])]
     return Need([group for each in asked for group in each], code == ANY, len(asked[0]))
 
 

@@ -105,7 +105,7 @@ cdef class Plan:
 @lru_cache(maxsize=1024)
 def shared_need(level, writing, places, here, sets, count):
     """`count`: replicas in the larger of the old set and the new one. Raises levels.BadLevel."""
-    cdef Need need = levels.need(level, places, here, sets)
+    cdef Need need = levels.need(level, places, here, sets, count)
     need.leased = (levels.is_leased(need.total, count) if writing
                    else levels.is_answered_alone(level, need.total, count, len(set(places)) > 1))
     return need

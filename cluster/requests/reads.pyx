@@ -107,8 +107,18 @@ cdef class Reads(Course):
                 return 0
             return self.requests.finish(request, NO_QUORUM, outcome.refused_at_once(
                 need.total, need.counted(self.roster.living(request.plan))))
+        if request.plan.count > request.plan.readable and self.waits_for_newcomers(request):
+            return 0
         self.ask_enough(request)
         return self.judge(request)
+
+    def waits_for_newcomers(self, Request request):
+        """Delay a read for a moment while writes need new replicas that this node has not met yet. The write
+        that follows the read in a command such as INCR cannot wait, and would be refused."""
+        cdef Plan plan = request.plan
+        return (self.roster.living(plan) != self.roster.expected(plan)
+                and not self.roster.can_meet(plan, request.level, True)
+                and self.requests.waits_for_company(request))
 
     def read_at(self, int member, bytes key, uint32_t timeout_ms, Sink sink):
         """What one replica has of a stored key, whatever the others have."""

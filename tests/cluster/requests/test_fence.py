@@ -52,6 +52,33 @@ def test_a_write_needs_its_level_among_the_old_and_among_the_new(nodes):
     assert refused.text == "NOQUORUM 2 responses are required but only 1 replica is alive; nothing was done"
 
 
+def test_nobody_stands_in_for_the_only_replica_that_can_be_read(tmp_path):
+    """The newcomer lives, but cannot be read yet: a stand-in alone would say that the key does not exist."""
+    nodes = Nodes(tmp_path, 4, (0,))
+    nodes.write(0, b"a", b"1")
+    document = changed(nodes.document, assignments=(Assignment(2, FILLING, (0,), (0, 1)),))
+    for node in nodes:
+        node.coordinator.defaults.sloppy = True
+        node.whole.use_document(document)
+    nodes.run()
+    nodes.down(0)
+    assert nodes.read(2, b"a").text.startswith("NOQUORUM")
+    nodes.close()
+
+
+def test_a_number_of_replicas_can_be_asked_for_while_they_are_filled(tmp_path):
+    nodes = Nodes(tmp_path, 3, (0,))
+    document = changed(nodes.document, assignments=(Assignment(2, FILLING, (0,), (0, 1)),))
+    for node in nodes:
+        node.whole.use_document(document)
+    nodes.hold(0, 1)
+    written = nodes.write(0, b"a", b"1", level=2)
+    assert not written.done
+    assert nodes.let_go() and written.succeeded
+    assert nodes.read(2, b"a", level=2).request.value == b"1"
+    nodes.close()
+
+
 def test_reads_ask_none_that_is_being_filled(nodes):
     go_over(nodes, FILLING)
     nodes.write(4, b"a", b"1")

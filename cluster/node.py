@@ -35,6 +35,7 @@ from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.repair.anti_entropy import Repairer
 from cluster.repair.hints import Hints
 from cluster.repair.moves import Moves
+from cluster.repair.origin import has_data, was_member
 from cluster.repair.watermarks import note_lost_disk
 from cluster.requests.coordinator import Coordinator
 from cluster.requests.journal import Journal
@@ -94,7 +95,8 @@ class ClusterNode(membership.Events):
         self.membership = membership.Membership(
             env, me, generation, seeds, founding or Settings(1, 1, True), document=document,
             options=gossip, events=self)
-        self.membership.founding.has_data = env.store.greatest_hlc() > 0
+        self.membership.founding.has_data = has_data(env.store)
+        self.membership.founding.was_member = document is not None or was_member(env.store)
         self.register = Register(env, self.membership, votes)
         self.admission = Admission(env, self.membership, self.register)
         self.upkeep = Upkeep(env, self.membership, self.register, self.has_handed_over)
@@ -281,6 +283,9 @@ class ClusterNode(membership.Events):
         self.env.store.has_room()
         note_lost_disk(self.env.store, self.env.clock)
         self.events.on_adopt(node_id, generation)
+
+    def on_unprepared(self):
+        self.events.on_unprepared()
 
     def on_outdone(self, generation):
         self.events.on_outdone(generation)

@@ -5,7 +5,7 @@ The founders are the seeds and, should its own address not be among them, this n
 other one, directly, and says
 
     its plan   a hash of the founders' addresses, the partitions and the replication
-    its view   a hash of who stands at each address, once it has met them all
+    its view   a hash of who stands at each address and who has data, once it has met them all
 
 and founds the cluster when everybody's last word is the plan and the view that it has itself. The
 plans must be equal, or a node that names one more seed than the others would found a cluster of its
@@ -16,6 +16,14 @@ document is a function of plan and view.
 No vote is needed, and nobody leads. A founder that hears the others too late gets the document from
 one that has it. Whoever comes when the cluster is there, and was no founder, asks to be let in
 (cluster/topology/admission.py).
+
+**One founder may have data**, such as a single node that becomes a cluster. Then it alone writes the first
+document, and the others get it from there. That document places every partition on this node, with a move to
+its replicas already begun, so reads go to the data until all replicas have copied it (repair/moves.py). The
+databases keep the physical numbers under which the data is stored.
+
+Two founders with data are refused. Merging would let the later write of each key win, and let a delete on one
+node remove a key of the other, without anybody being told.
 """
 
 import json
@@ -26,9 +34,14 @@ from cluster.members.gossip_format import Newcomer
 from cluster.placement.claim import claim
 from cluster.placement.databases import SPREAD
 from cluster.placement.document import check_member, found
+from cluster.placement.moving import copied_from
 
 FOUNDERS_MAX = 200
 INCOMPLETE = bytes(8)
+NAMED_MAX = 5                      # founders with data that a refusal lists
+HAS_DATA = ("a node that joins a cluster begins with an empty directory, and this one has data: move the "
+            "directory away and start again. To keep its keys, serve that directory without cluster-enabled "
+            "and copy them into the cluster with `resp-kv import`")
 
 
 class Settings(NamedTuple):
@@ -45,13 +58,18 @@ def hash_of(value):
 
 
 class Founding:
-    """`seeds` are (host, bus port) pairs; `place` is the placement function (see document.found)."""
+    """`seeds` are (host, bus port) pairs; `place` is the placement function (see document.found).
+
+    The owner describes this node's directory before the first meeting: `has_data`; `was_member`, if a cluster
+    has written to it; `databases`, the physical numbers in use; and `is_prepared`, which is False while the
+    data is in a form that other nodes cannot copy."""
 
     def __init__(self, me, generation, seeds, settings, place=claim):
         if len(seeds) > FOUNDERS_MAX:
             raise ValueError(f"{len(seeds)} cluster-seeds; the limit is {FOUNDERS_MAX}")
         self.me, self.generation = check_member(me._replace(weight=float(me.weight))), generation
         self.settings, self.place, self.has_data = settings, place, False
+        self.was_member, self.is_prepared, self.databases = False, True, settings.databases
         own = [seed for seed in seeds if me.is_at(seed)] or [(me.ip, me.bus_port)]
         self.own = own[0]
         others = [tuple(seed) for seed in seeds if not me.is_at(seed)]
@@ -67,7 +85,16 @@ class Founding:
         return sorted([self.me, *(word.place for word in self.words.values())])
 
     def view(self):
-        return INCOMPLETE if len(self.words) < len(self.others) else hash_of(self.members())
+        if len(self.words) < len(self.others):
+            return INCOMPLETE
+        # A release that ignores data at founding hashes the members only, and so never agrees.
+        with_data = self.with_data()
+        return hash_of([self.members(), with_data] if with_data else self.members())
+
+    def with_data(self):
+        """Return the founders that have data, as far as this node has met them."""
+        places = [word.place for word in self.words.values() if word.has_data]
+        return sorted([*places, self.me] if self.has_data else places)
 
     def hear(self, newcomer):
         """The last word of a node counts, and at an address that of the last node."""
@@ -87,17 +114,42 @@ class Founding:
         for (host, port), word in sorted(self.words.items()):
             if word.plan != self.plan:
                 return (f"the node at {host}:{port} has other cluster-seeds, cluster-partitions, "
-                        "replication-factor or cluster-whole-databases than this one, or data that was "
-                        "stored with others: they must be the same on every founder")
+                        "replication-factor or cluster-whole-databases than this one: they must be the same "
+                        "on every founder")
+        names = sorted(f"{place.ip}:{place.port}" for place in self.with_data())
+        if len(names) > 1:
+            return (f"{len(names)} founders have data ({', '.join(names[:NAMED_MAX])}), and only one may. "
+                    "Nothing was changed. Keep one, and restart the others with empty directories. Unless "
+                    "their data is a copy, then serve each old directory without cluster-enabled and copy "
+                    "its keys into the cluster with `resp-kv import`")
         return ""
 
-    def waiting_for(self):
-        return ", ".join(f"{host}:{port}" for host, port in self.others if (host, port) not in self.words)
+    def progress(self):
+        """Return what the founding waits for, in a sentence."""
+        missing = [f"{host}:{port}" for host, port in self.others if (host, port) not in self.words]
+        if missing:
+            return f"waiting for {', '.join(missing)}"
+        with_data = self.with_data()
+        if with_data and not self.to_meet():
+            return f"waiting until {with_data[0].ip}:{with_data[0].port} has prepared its data"
+        return "waiting until the founders agree"
+
+    def may_join_as(self, document, member):
+        """Return whether this node may be that member of a cluster that others have founded: it has no data,
+        or only data that the cluster knows of."""
+        if not self.has_data:
+            return True
+        return document.members[member].node_id == self.me.node_id and (
+            self.was_member or all(where.old == (member,) for where in document.assignments))
 
     def document(self):
         """The document, once there is one; else None. Raises DocumentError where the founders cannot
         make a cluster."""
         if len(self.words) < len(self.others) or self.to_meet() or self.complaint():
             return None
+        if self.with_data() and not self.has_data:
+            return None
         partitions, replication, distinct, databases = self.settings
-        return found(self.members(), partitions, replication, self.place, distinct, databases)
+        document = found(self.members(), partitions, replication, self.place, distinct,
+                         self.databases if self.has_data else databases)
+        return copied_from(document, document.indices[self.me.node_id]) if self.has_data else document

@@ -25,7 +25,7 @@ handshake must have proved who the sender is.
 from typing import NamedTuple
 
 from cluster.members.detector import DOWN, UP, Detector, Limits
-from cluster.members.founding import Founding
+from cluster.members.founding import HAS_DATA, Founding
 from cluster.members.gossip import FIRST_HEARTBEAT_MAX, Table
 from cluster.members.gossip_format import (
     ANSWER,
@@ -71,6 +71,10 @@ class Events:
 
     def on_document(self, document):
         """There is a new document: write it down. Members are indices into this one from now on."""
+
+    def on_unprepared(self):
+        """The founders agree, and wait for this node's data. Set `founding.is_prepared` once other nodes can
+        copy it; until then this is called at every tick."""
 
     def on_change(self, member, before, now):
         """A member's state (see cluster.detector); `alive` has changed already."""
@@ -125,6 +129,7 @@ class Membership:
         self.founded = False    # its document is the first one, and its own
         self.removed = False    # it was a member, and is none any more
         self.refusal = ""       # the last sentence with which this node was refused
+        self.complaint = ""     # the last objection to the other founders that was reported
         self.next_period = 0
         self.urgent = False     # there are reports that should not wait for the period's end
         self.timer = None
@@ -223,9 +228,7 @@ class Membership:
         """What keeps this node from being a member, in a sentence; nothing if it is one."""
         if self.document is not None:
             return ""
-        waiting = self.founding.waiting_for()
-        return self.refusal or self.founding.complaint() or (
-            f"waiting for {waiting}" if waiting else "waiting until the founders agree")
+        return self.refusal or self.founding.complaint() or self.founding.progress()
 
     # A period
 
@@ -312,16 +315,28 @@ class Membership:
         return encode_founding(kind, self.founding.word())
 
     def found_if_agreed(self):
+        before, self.complaint = self.complaint, self.founding.complaint()
+        if self.complaint not in ("", before):
+            self.events.on_refusal(self.complaint)
         try:
             document = self.founding.document()
         except DocumentError as error:
-            if self.refusal != str(error):
-                self.refusal = str(error)
-                self.events.on_refusal(self.refusal)
+            self.stay_out(str(error))
             return
-        if document is not None:
+        if document is not None and not self.founding.is_prepared:
+            self.events.on_unprepared()
+        if document is not None and self.founding.is_prepared:
             self.founded = True
             self.change_document(document)
+            for member in document.present if self.founding.has_data else ():
+                if member != self.index:
+                    self.tell(member)
+
+    def stay_out(self, sentence):
+        """Record why this node cannot become a member, and report it once."""
+        if self.refusal != sentence:
+            self.refusal = sentence
+            self.events.on_refusal(sentence)
 
     def receive_founding(self, from_id, payload, now):
         newcomer = decode_founding(payload)
@@ -392,12 +407,16 @@ class Membership:
         """Become a member of a cluster that others have founded. Raises BadGossip."""
         if generation > GENERATION_MAX:
             raise BadGossip(f"generation {generation} leaves no room for another")
+        if not self.founding.may_join_as(document, member):
+            self.stay_out(HAS_DATA)
+            return
         node_id = document.members[member].node_id
         if node_id != self.me.node_id or generation >= self.generation:
             self.me = self.me._replace(node_id=node_id)
             self.generation = max(generation, self.generation) + GENERATION_LEAP
             self.events.on_adopt(node_id, self.generation)
         self.change_document(document)
+        self.urgent = True      # writes may need this node, and nobody asks it before its first heartbeat
 
     def change_document(self, document):
         if self.me.node_id not in document.indices:

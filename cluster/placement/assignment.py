@@ -7,6 +7,9 @@
 
 One replica moves at a time, so every majority of the old ones meets every majority of the new ones. The
 stages follow each other in this order, or FILLING goes back to AT_REST where a move is given up.
+
+The exception is a cluster that is founded on the data of one node: all new replicas copy from it in one move,
+and FILLING ends when every one of them has everything.
 """
 
 from typing import NamedTuple
@@ -32,6 +35,11 @@ class Assignment(NamedTuple):
     def newcomer(self):
         """The member that is to hold it and did not, or None."""
         return next((member for member in self.new if member not in self.old), None)
+
+    @property
+    def newcomers(self):
+        """All members that are to hold it and did not. The first is `newcomer`, which takes the steps."""
+        return [member for member in self.new if member not in self.old]
 
     @property
     def written(self):

@@ -6,6 +6,7 @@ Pure functions of a topology document: whoever takes a step, or only plans one, 
 from dataclasses import replace
 
 from cluster.placement.assignment import AT_REST, FILLING, at_rest
+from cluster.placement.document import checked
 from cluster.placement.member import DEAD
 
 
@@ -41,6 +42,19 @@ def distance(document, leaver, newcomer):
 def begun(where, replicas):
     """The Assignment of a partition at rest that is to go there."""
     return where._replace(stage=FILLING, new=replicas)
+
+
+def copied_from(document, founder):
+    """Return the first document of a cluster in which this founder has all the data: each partition is there,
+    and is being copied to all of its replicas at once."""
+    return checked(replace(document, assignments=tuple([
+        at_rest(replicas) if replicas == (founder,) else begun(at_rest((founder,)), replicas)
+        for replicas in document.target])))
+
+
+def is_first_copy(where):
+    """Return whether this move was begun by `copied_from`."""
+    return where.stage == FILLING and where.since == 1
 
 
 def went_on(where):

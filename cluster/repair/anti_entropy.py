@@ -22,10 +22,12 @@ from typing import NamedTuple
 
 from cluster.bus.wire import frame_of
 from cluster.placement.assignment import AT_REST, FILLING
+from cluster.placement.moving import is_first_copy
 from cluster.repair.absorption import Absorption
 from cluster.repair.answers import Answers
 from cluster.repair.format import (
     ANSWER,
+    COMPLETE,
     ENDLESS,
     IDLE,
     KNOWN,
@@ -161,11 +163,12 @@ class Repairer:
         return part is not None and not part.closed and not part.refilling
 
     def knows(self, partition, since):
-        """KNOWS and IDLE bits (format.py)."""
+        """KNOWS, IDLE and COMPLETE bits (format.py)."""
         is_known = partition < len(self.assignments) and self.saved_epoch >= since and (
             self.assignments[partition].since >= since
             and not self.coordinator.leases.is_given(partition, since))
-        return KNOWS * is_known | IDLE * (not self.runs_commands(partition))
+        return (KNOWS * is_known | IDLE * (not self.runs_commands(partition))
+                | COMPLETE * (is_known and self.has_filled(partition)))
 
     def compare_epochs(self, member, message):
         """Whether the other knows the partition where this node knows it. If not, one of them will soon."""
@@ -264,7 +267,9 @@ class Repairer:
         running = sum(part.round is not None for part in self.parts.values())
         if running >= URGENT_ROUNDS_MAX:
             return
-        due = [(not part.asked, part.due_ms, part.partition) for part in self.parts.values()
+        # All newcomers copy a founder's partitions in the same order, since each move waits for the last one.
+        due = [(not part.asked, 0 if is_first_copy(part.where) else part.due_ms, part.partition)
+               for part in self.parts.values()
                if part.round is None and part.due_ms <= now_ms and not part.closed]
         for rest, _, partition in sorted(due):
             part = self.parts[partition]

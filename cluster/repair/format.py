@@ -23,7 +23,8 @@
                                            SOME, the same: others were refused, which come from the future
     MARK       verified:u64 line:u64       DONE: written down
     KNOWN      (partition:u16 since:u32)*  DONE, a byte for each: KNOWS, what that epoch says of the partition
-                                             is on the other's disk; IDLE, it runs no command of it
+                                             is on the other's disk; IDLE, it runs no command of it;
+                                             COMPLETE, it knows that and has copied all of the partition
 
     ranges := count:u16 (start:text end:text)*        text := length:u32 bytes
     sweeps := (database:u8 hlc:u64 actor:u64)*        the last FLUSHALL or FLUSHDB of each database
@@ -47,7 +48,7 @@ EQUAL, DIFFERENT, ALL, STOPPED, REFILLING, HELD, SOME, PARTING, SWEPT = range(10
 ANSWERS = {ROOT: (EQUAL, DIFFERENT, SWEPT), LEAVES: (DONE,), EXCHANGE: (DONE, HELD, ALL, STOPPED),
            PUSH: (DONE, SOME), MARK: (DONE,), KNOWN: (DONE,)}
 ENDLESS = (1 << 64) - 1
-KNOWS, IDLE = 1, 2
+KNOWS, IDLE, COMPLETE = 1, 2, 4
 HEAD = Struct("<BBHIQQQ")
 PLACE = Struct("<HI")
 SWEEP = Struct("<BQQ")

@@ -9,6 +9,9 @@
     FILLING ──▶ AT_REST    given up, by an old replica: the newcomer has been down for long. Not sooner: who
                            is impatient ends no move at all
 
+A cluster that is founded on one node's data begins with moves that have several newcomers. The first of them
+takes the steps, and asks the others whether they have copied the partition, too.
+
 Members of which an operator has said that they are dead are waited for nowhere: whoever is left of the old
 replicas has all that there is, and is all who could answer a reader.
 
@@ -30,7 +33,7 @@ from functools import partial
 
 from cluster.placement.assignment import AT_REST, FILLED, FILLING
 from cluster.placement.moving import begun, given_up, newcomers, next_replicas, stepped, went_on
-from cluster.repair.format import IDLE, KNOWN, KNOWN_MAX, KNOWS, encode_known
+from cluster.repair.format import COMPLETE, IDLE, KNOWN, KNOWN_MAX, KNOWS, encode_known
 from cluster.repair.shrinking import Shrinking, are_most, loses_majority
 from cluster.topology.upkeep import DEAD_AFTER_MS
 
@@ -39,6 +42,7 @@ PAUSE_MS, BUSY_PAUSE_MS = 400, 2500        # between two documents: without clie
 SMALL_PARTITIONS = 1024    # with more of them the pause grows as the document does
 PROPOSERS_MAX = 8          # for whom a node leaves time; more of them get into each other's way a little
 BEGUN_MAX = 64             # partitions that are filled here, or wait for it
+ASKED_MAX = 4 * KNOWN_MAX  # partitions about which one member is asked at a time
 
 
 class Moves:
@@ -54,7 +58,7 @@ class Moves:
         self.document, self.me = None, -1
         self.look_ms = self.next_ms = 0
         self.is_proposing = False
-        self.seen = {}                     # (partition, since) -> {member: KNOWS and IDLE bits}
+        self.seen = {}                     # (partition, since) -> {member: bits of Repairer.knows}
         self.absent = {}                   # member -> since when it is down
 
     def use_document(self, document, me):
@@ -142,10 +146,17 @@ class Moves:
         if newcomer is None:
             return went_on(where) if self.leads(where.new) and self.keeps_majority(partition, where) else None
         if newcomer == self.me:
-            return went_on(where) if self.repairer.has_filled(partition) else None
-        is_dead = newcomer in self.document.dead or (
-            now_ms - self.absent.get(newcomer, now_ms) >= self.dead_after_ms)
+            is_filled = self.repairer.has_filled(partition) and not self.still_filling(partition, where)
+            return went_on(where) if is_filled else None
+        is_dead = any(member in self.document.dead
+                      or now_ms - self.absent.get(member, now_ms) >= self.dead_after_ms
+                      for member in where.newcomers)
         return given_up(where) if is_dead and self.leads(where.old) else None
+
+    def still_filling(self, partition, where):
+        """Return the newcomers after the first that have not reported a complete copy."""
+        answers = self.seen.get((partition, where.since), {})
+        return [member for member in where.newcomers[1:] if not answers.get(member, 0) & COMPLETE]
 
     def keeps_majority(self, partition, where):
         return not loses_majority(where) or self.shrinking.prepare(
@@ -191,14 +202,20 @@ class Moves:
             if (where.stage == FILLED or loses_majority(where)) and self.ends(where):
                 for member in where.old:
                     asked.setdefault(member, []).append((partition, where.since))
+            elif where.stage == FILLING and where.newcomer == self.me and self.repairer.has_filled(partition):
+                for member in self.still_filling(partition, where):
+                    asked.setdefault(member, []).append((partition, where.since))
         for member, places in asked.items():
-            places = places[:KNOWN_MAX]
-            if member == self.me:
-                self.heard(member, places, [self.repairer.knows(*place) for place in places])
-            elif self.is_alive(member):
-                self.repairer.questions.ask(
-                    member, self.repairer.parts[places[0][0]], KNOWN, encode_known(places),
-                    partial(self.answered, member, places))
+            for at in range(0, min(len(places), ASKED_MAX), KNOWN_MAX):
+                self.ask(member, places[at:at + KNOWN_MAX])
+
+    def ask(self, member, places):
+        if member == self.me:
+            self.heard(member, places, [self.repairer.knows(*place) for place in places])
+        elif self.is_alive(member):
+            self.repairer.questions.ask(
+                member, self.repairer.parts[places[0][0]], KNOWN, encode_known(places),
+                partial(self.answered, member, places))
 
     def answered(self, member, places, message, error):
         if error is None and len(message.content) == len(places):

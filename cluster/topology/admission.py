@@ -7,6 +7,7 @@ told why not. Several seeds may be asked at once: the second finds that it is so
 What was written before joining would be in the way: a newcomer has an empty directory.
 """
 
+from cluster.members.founding import HAS_DATA
 from cluster.members.gossip_format import encode_refusal
 from cluster.topology.changes import joined
 
@@ -26,8 +27,7 @@ class Admission:
         """What to answer at once, None: it will be told."""
         place = newcomer.place
         if newcomer.has_data:
-            return encode_refusal("a node that joins a cluster begins with an empty directory, and this one "
-                                  "has data: move it away, and load it through a client afterwards")
+            return encode_refusal(HAS_DATA)
         if place.node_id in self.asked or len(self.asked) >= ADMITTED_AT_ONCE:
             return None
         self.asked[place.node_id] = None

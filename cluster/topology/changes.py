@@ -16,6 +16,7 @@ from cluster.placement.claim import claim
 from cluster.placement.copies import copies_in, machines_of, shortage
 from cluster.placement.errors import DocumentError
 from cluster.placement.member import DEAD, GONE, IN, LEAVING, MEMBERS_MAX, Standing, check_member
+from cluster.placement.moving import is_first_copy
 from cluster.placement.placement import Placement
 from cluster.placement.voters import choose_voters
 
@@ -175,10 +176,11 @@ def replicated(document, replication):
 
 def aborted(document):
     """Partitions stay where they are. What is read at its new place already goes on to it; who was leaving
-    stays, and who is dead still has to be made good for."""
+    stays, and who is dead still has to be made good for. Copying a founder's data goes on, too: without it
+    there would be a single copy."""
     epoch = document.epoch + 1
-    assignments = tuple([at_rest(where.old, epoch) if where.stage == FILLING else where
-                         for where in document.assignments])
+    assignments = tuple([at_rest(where.old, epoch) if where.stage == FILLING and not is_first_copy(where)
+                         else where for where in document.assignments])
     standings = tuple([standing._replace(state=IN) if standing.state == LEAVING else standing
                        for standing in document.standings])
     dead = [number for number, standing in enumerate(standings) if standing.state == DEAD]

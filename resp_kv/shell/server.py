@@ -35,6 +35,7 @@ from resp_kv.shell.file_limit import FileLimit
 from resp_kv.shell.host import ServerHost, written
 from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.library_file import LibraryFile
+from resp_kv.shell.member_folder import refuse_member
 from resp_kv.shell.memory import memory_limit, settle_memory
 from resp_kv.shell.preflight import CannotStart, bound, cannot_listen
 from resp_kv.shell.signals import Signals
@@ -134,6 +135,9 @@ class Server:
         folder = os.stat(self.directory)
         if folder.st_mode & 0o077 and folder.st_uid == os.geteuid():     # a pod's volume belongs to root
             log.warning("other users of this machine can look into %s: chmod 700 it", self.directory)
+        store = EngineStore(self.engine)
+        if not self.config.get("cluster-enabled"):
+            refuse_member(self.directory, store)
         self.identity = Identity(self.directory, databases_at_start(
             self.engine, self.directory, self.config.get("cluster-whole-databases"),
             self.config.get("cluster-partitions")))
@@ -143,7 +147,6 @@ class Server:
         if alone:
             self.clock.recover(self.engine.greatest_hlc)
         self.library_file = LibraryFile(self.directory)
-        store = EngineStore(self.engine)
         if not self.identity.written:
             store.refuse_until(self.identity.write)
         shared = Shared(store, self.clock, self.identity.actor, self.config.get("max-pair-bytes"))
@@ -164,10 +167,8 @@ class Server:
         self.census = Census(self.engine, self.loop, self.clock)
         self.cluster = None
         if self.config.get("cluster-enabled"):
-            from resp_kv.shell.cluster.cluster_shell import ClusterShell  # these two take memory
-            from resp_kv.shell.storage.conversion import give_leaves
+            from resp_kv.shell.cluster.cluster_shell import ClusterShell  # it takes memory
 
-            give_leaves(self.engine, keyspaces)
             self.cluster = ClusterShell(self, store, shared)
             self.cluster.open()
         self.follow_config(shared)

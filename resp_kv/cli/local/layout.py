@@ -24,6 +24,7 @@ from resp_kv.config.kinds import Copies, Weight
 from resp_kv.config.loader import ConfigurationError, Setting
 from resp_kv.config.secrets import SECRET
 from resp_kv.config.words import UnbalancedQuotes, split_words
+from resp_kv.shell.identity import FILE as IDENTITY_FILE
 
 FORMAT = 1
 NODES, PORT, DC = 3, 7001, "dc1"              # of a new cluster, where no option says otherwise
@@ -97,6 +98,11 @@ class Layout:
 def settle(folder: Path, wish: Wish) -> Layout:
     """The layout to start; Failure when the wish makes no sense, or not with what is there."""
     remembered = read(folder)
+    if remembered is None and (folder / IDENTITY_FILE).exists():
+        beside = f"{folder.resolve()}-cluster"
+        raise Failure(f"{folder} is the data folder of a single node, and a cluster here would start without "
+                      f"its keys. To grow it, stop the node and make it the first one: mkdir {beside} && mv "
+                      f"{folder.resolve()} {beside}/node-1 && resp-kv local --dir {beside}")
     layout = _new(wish) if remembered is None else _again(folder, remembered, wish)
     config = _check_settings(layout.settings)
     if remembered is None:
@@ -108,6 +114,9 @@ def read(folder: Path) -> Layout | None:
     path = folder / "cluster.json"
     try:
         stored = json.loads(path.read_text(encoding="utf-8"))
+        if "cluster_id" in stored:
+            raise Failure(f"{folder} is the data folder of one member of a cluster: start it with resp-kv "
+                          "serve --cluster-enabled yes, or name the folder that holds node-1, node-2, ...")
         if stored["format"] != FORMAT:
             raise Failure(f"{path} has format {stored['format']}, this resp-kv reads {FORMAT}")
         places = tuple(Place(int(node["port"]), str(node["dc"]), str(node["weight"]))

@@ -153,6 +153,10 @@ class NodeProcess:
             if reply != "PONG":
                 return f"answers PING with {reply!r}"
             reply = ask(self.place.port, "CLUSTER", "INFO", password=password)
+            if "cluster_slots_assigned:0" in reply.splitlines():
+                why = ask(self.place.port, "DBSIZE", password=password)
+                if why.startswith("-CLUSTERDOWN"):
+                    return f"says '{why[1:]}'"
         except OSError:
             return "does not answer"
         lines = dict(line.partition(":")[::2] for line in reply.splitlines())

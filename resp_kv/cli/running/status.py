@@ -28,13 +28,16 @@ class NoSight(Failure):
 class Sight(NamedTuple):
     """`members`: {address: row of KV.TOPOLOGY STATUS, {} for a node without others}; `told`: {address: INFO
     of those who answer}; `serves`: whether CLUSTER INFO says ok; `moving`: partitions; `hints`: [(address of
-    who keeps them, row of KV.HINTS), ...]."""
+    who keeps them, row of KV.HINTS), ...]; `single_copy`: partitions that wait for their second copy;
+    `unformed`: why the node is no member yet."""
 
     members: dict[str, dict[str, Any]]
     told: dict[str, dict[str, str]]
     serves: bool = True
     moving: int = 0
     hints: Sequence[tuple[str, dict[str, Any]]] = ()
+    single_copy: int = 0
+    unformed: str = ""
 
     @property
     def away(self) -> list[str]:
@@ -81,7 +84,7 @@ def look(at, password, sections=SECTIONS):
         except Failure as failure:
             if str(failure).startswith("NOPERM"):
                 raise NoSight(f"{failure}: allow it, or name another user in RESP_KV_USER") from None
-            return Sight({at: {}}, {at: own}, False)       # it has not met the others yet
+            return Sight({at: {}}, {at: own}, False, unformed=str(failure))
     members = {member["address"]: member for member in sorted(topology["members"], key=by_address)}
     told, hints = {}, []
     for address in members:
@@ -91,7 +94,8 @@ def look(at, password, sections=SECTIONS):
                 hints += [(address, row) for row in node.ask("KV.HINTS") if row["count"]]
         except Failure:
             continue
-    return Sight(members, told, serves, topology["moving"] + topology["waiting"], hints)
+    return Sight(members, told, serves, topology["moving"] + topology["waiting"], hints,
+                 topology.get("single-copy", 0))
 
 
 def by_address(member):
@@ -108,7 +112,9 @@ def info_of(node, *sections):
 
 def complaints(sight):
     """What wants a look, a sentence each, the worst first."""
-    if not sight.serves:
+    if sight.unformed:
+        yield sight.unformed
+    elif not sight.serves:
         yield "not every key can be read and written: too few replicas are reachable"
     for address, member in sight.members.items():
         if member.get("state") == "down":
@@ -116,6 +122,9 @@ def complaints(sight):
                    f"resp-kv cluster remove {address}")
         elif address not in sight.told:
             yield f"{address} does not answer from here: look at its log, and at the firewall"
+    if sight.single_copy:
+        yield (f"{sight.single_copy} partitions have only one complete copy so far: keep all nodes running "
+               "until they have moved")
     for address, info in sight.told.items():
         yield from complaints_about(address, info)
     if sight.hints:

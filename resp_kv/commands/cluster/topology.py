@@ -42,6 +42,8 @@ change_command = partial(
 
 def cluster_of(client):
     cluster = client.node.cluster
+    if cluster is None and client.node.traffic.replicated:
+        raise CommandError(f"ERR this node is not part of a cluster yet: {client.node.replicator.why()}")
     if cluster is None or not cluster.ready:
         raise CommandError("ERR this node is not part of a cluster")
     return cluster
@@ -213,6 +215,8 @@ def status(client):
         } for number, line in enumerate(shown) if line.state != GONE],
         "moves": [move(shown, partition, where) for partition, where in moving[:SHOWN_MAX]],
         "in-the-way": obstacles(document, shown, moving, waiting),
+        "single-copy": sum(len(readable) == 1 < len(target)
+                           for readable, target in zip(document.placement, document.target)),
     }
 
 

@@ -20,7 +20,7 @@ from cluster.members.gossip_format import BadGossip
 from cluster.members.membership import Events
 from cluster.members.membership import Options as GossipOptions
 from cluster.node import ClusterNode, Options
-from cluster.placement.databases import shown, whole_in
+from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
 from cluster.repair.anti_entropy import Options as RepairOptions
@@ -31,11 +31,13 @@ from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.config.addresses import bus_port, is_optional, plain_address
 from resp_kv.errors import CommandError
 from resp_kv.node.cluster_view import LiveView
+from resp_kv.replication.places import WALKS
 from resp_kv.replication.replicator import Replicator
 from resp_kv.replication.replies import LOCAL
 from resp_kv.replication.searches import Searches
 from resp_kv.shell.cluster.caching import Caching
 from resp_kv.shell.cluster.environment import ShellEnvironment
+from resp_kv.shell.cluster.founder import Founder
 from resp_kv.shell.cluster.keeper import Keeper
 from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.cluster.relay import Relay
@@ -51,6 +53,8 @@ TICK_S = 0.01
 IDLE_TICK_S = 0.05             # while there are no requests
 PEERS_MS = 100                 # between two looks at connections
 RETIRE_S, RETIRE_LOOK_S, RETIRE_S_MAX = 0.2, 0.01, 1.0
+# Commands without keys that an empty founder would answer as if the cluster had no data.
+NEED_DATA = frozenset({*WALKS, "exec", "function|list", "function|dump"})
 
 
 class ClusterShell(Events):
@@ -83,10 +87,12 @@ class ClusterShell(Events):
             self.environment, self.own_member(), self.identity.generation, self.options(),
             document=self.stored_document(), votes=votes, seeds=self.seeds(),
             founding=Settings(config.get("cluster-partitions"), config.get("replication-factor"), True,
-                              tuple(self.identity.databases)),
+                              numbers_of(config.get("cluster-whole-databases"),
+                                         config.get("cluster-partitions"))),
             gossip=GossipOptions(period_ms=period_of(config.get("cluster-node-timeout"))), events=self)
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
+        self.founder = Founder(self.server, self.shared, self.membership.founding)
         self.replicator = Replicator(self.node, self.coordinator, self.cluster_node.locks,
                                      siblings_max=config.get("siblings-max"))
         self.searches = self.replicator.searches = Searches(self.replicator)
@@ -98,7 +104,7 @@ class ClusterShell(Events):
         self.driver.coordinator = self.coordinator
         self.server.background.garbage = self.cluster_node.garbage
         self.node.traffic.replicated = True
-        self.node.replicator = Unformed(self.cluster_node)
+        self.node.replicator = Unformed(self.why_unformed)
         if self.cluster_node.document is not None:
             self.on_document(self.cluster_node.document)
         else:
@@ -117,6 +123,7 @@ class ClusterShell(Events):
                     raise cannot_listen(error, host, port, "cluster-port") from None
                 continue
             log.info("bus: ready for other nodes on %s port %d", host, port)
+        self.founder.is_running = True
         self.membership.start()
         self.loop.call_later(TICK_S, self.tick)
 
@@ -144,6 +151,13 @@ class ClusterShell(Events):
 
     def start(self, work):
         self.server.start(work)
+
+    def why_unformed(self):
+        """Return why this node is no member yet, with the first seed that refuses its connection."""
+        complaints = self.peers.complaints
+        refusals = [f"node at {host}:{port}: {complaints[host, port]}"
+                    for host, port in self.membership.founding.others if (host, port) in complaints]
+        return "; ".join([self.cluster_node.status(), *refusals[:1]])
 
     def seeds(self):
         return [(host.strip("[]"), int(port)) for host, _, port in (
@@ -232,12 +246,18 @@ class ClusterShell(Events):
         for link in [*self.peers.outgoing.values(), *self.peers.incoming]:
             self.identify(link)
         if self.node.cluster is None:
+            # The log must not get ahead of the first document: after a crash, the records of a member
+            # without a document would count as data that this node brings to a new cluster.
+            self.environment.keeper.wait()
             self.use_databases(document.databases)
             self.node.cluster = LiveView(self.cluster_node, self.shared)
             self.node.use_replicator(self.replicator, True)
         else:
             self.refresh_masters()
         self.tell(document)
+
+    def on_unprepared(self):
+        self.founder.prepare()
 
     def use_databases(self, numbers):
         """As the cluster was founded with; what this node would have chosen counts no more."""
@@ -451,13 +471,13 @@ class Unformed:
 
     coordinator = None
 
-    def __init__(self, cluster_node):
-        self.cluster_node = cluster_node
+    def __init__(self, why):
+        self.why = why
 
     def start(self, client, row, args):
-        if row.first_key == 0 and not (row.is_write or row.movable_keys) and row.name != "exec":
+        if row.first_key == 0 and not (row.is_write or row.movable_keys) and row.name not in NEED_DATA:
             return LOCAL
-        raise CommandError(f"CLUSTERDOWN the cluster is not formed yet: {self.cluster_node.status()}")
+        raise CommandError(f"CLUSTERDOWN the cluster is not formed yet: {self.why()}")
 
 
 def first_address(addresses):

@@ -153,5 +153,6 @@ def identity_of(text, me):
     if me.cluster and other.cluster and me.cluster != other.cluster:
         raise Refusal(f"this node belongs to cluster {me.cluster}, the other one to {other.cluster}")
     if other.node == me.node:
-        raise Refusal(f"both nodes have the id {me.node}: was a data directory copied?")
+        raise Refusal(f"both nodes have the id {me.node}: was a data directory copied? Keep the data "
+                      "on one of them, and restart the other with an empty directory")
     return other

@@ -43,6 +43,10 @@ class Keeper:
             self.write()
         then()
 
+    def wait(self):
+        """Block until the write that is under way has succeeded or failed."""
+        self.pool.submit(lambda: None).result()
+
     def stop(self):
         """What is under way is finished."""
         self.pool.shutdown()

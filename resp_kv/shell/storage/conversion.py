@@ -4,12 +4,16 @@ Alone, each item of a large collection is a record outside of all partitions (cl
 where other nodes would never see it. On a cluster the items lie in leaves (cluster/atomic/leaves.pyx). So
 before such a node serves anybody, all collections that have such records are written anew. Items keep their
 dots. A head gets the next timestamp, or the store could take the old one for just as new.
+
+A single node cannot read leaves, so there is no way back. The conversion therefore waits until the founders
+have agreed, and its first write marks the store as a member's. A node that is refused stays as it was.
 """
 
 import logging
 
 from cluster.atomic.leaves import MARK, by_leaves, bytes_in, level_for
 from cluster.placement.keys import leaf_key, stored_key
+from cluster.repair.origin import mark_as_member
 from cluster.storage.residents import items_prefix
 from cluster.storage.sweeper import END_OF_ITEMS, FIRST_ITEM
 from cluster.versions.head import change_alone, create_alone, decode_head, head_record
@@ -20,13 +24,25 @@ log = logging.getLogger("resp_kv.server")
 PAGE_KEYS = 1000
 
 
+def needs_leaves(engine):
+    return next(iter(engine.scan(FIRST_ITEM, END_OF_ITEMS)), None) is not None
+
+
 def give_leaves(engine, keyspaces):
-    """If there is anything to do. What was not finished is done at the next start."""
-    if next(iter(engine.scan(FIRST_ITEM, END_OF_ITEMS)), None) is None:
+    """Convert all at once, before the node runs. What was not finished is done at the next start."""
+    for _ in conversion(engine, keyspaces):
+        engine.run_steps()
+
+
+def conversion(engine, keyspaces):
+    """Convert in portions: yields after each, so that the caller can have it flushed."""
+    if not needs_leaves(engine):
         return
     log.info("this node was alone: writing its large collections so that other nodes can have them")
-    count = sum([convert(engine, keyspace) for keyspace in keyspaces])
-    store = keyspaces[0].shared.store
+    store, count = keyspaces[0].shared.store, 0
+    mark_as_member(store)
+    for keyspace in keyspaces:
+        count += yield from convert(engine, keyspace)
     for keyspace in keyspaces:
         store.delete_range(FIRST_ITEM, END_OF_ITEMS, keyspace.database, engine.greatest_hlc, 0)
     engine.commit()
@@ -45,8 +61,9 @@ def convert(engine, keyspace):
                 if head.spread and not head.adds:
                     write_anew(engine, keyspace, stored_key(keyspace.database, key), head)
                     count += 1
-        engine.commit()
-        engine.run_steps()
+                    engine.commit()
+                    yield
+        yield
         if cursor == 0:
             return count
 

@@ -8,6 +8,7 @@ import pytest
 from cluster.errors import WriteRefused
 from cluster.placement.assignment import AT_REST, FILLED, FILLING, at_rest
 from cluster.placement.keys import slot_of
+from cluster.placement.moving import copied_from
 from cluster.placement.partitions import partition_of
 from cluster.repair.anti_entropy import Options
 from cluster.topology.changes import recovered, removed
@@ -121,6 +122,42 @@ def test_a_new_member_that_each_write_would_need_waits_until_the_others_have_hea
     assert cluster.stages == []
     cluster.settle()
     assert cluster.document.placement[0] == (0, 1)
+
+
+def founded_on(make, founder, **options):
+    """A cluster whose first document copies the one partition from a founder."""
+    cluster = make(partitions=1, **options)
+    fill(cluster, 0, [founder])
+    cluster.document = copied_from(cluster.document, founder)
+    for number in range(cluster.count):
+        cluster.stop(number)
+        cluster.start(number, wiped=number != founder)
+    return cluster
+
+
+@pytest.mark.parametrize("founder", [0, 1, 3])
+def test_the_data_of_a_founder_is_read_elsewhere_only_when_all_replicas_have_it(make, founder):
+    cluster = founded_on(make, founder, count=4)
+    cluster.stop(2)
+    cluster.run_for(5000)
+    assert len(cluster.held(0, 0)) == len(cluster.held(1, 0)) == 300
+    assert cluster.document.placement[0] == (founder,)
+    cluster.start(2)
+    cluster.run(lambda: cluster.stages)
+    assert len(cluster.held(2, 0)) == 300
+    cluster.settle()
+    assert cluster.stages == [FILLED, AT_REST] and cluster.document.placement[0] == (0, 1, 2)
+    cluster.forget()
+    assert cluster.held(3, 0) == {}
+
+
+def test_the_data_of_a_founder_gets_its_copies_although_a_newcomer_is_removed(make):
+    cluster = founded_on(make, 0, count=4)
+    cluster.stop(2)
+    cluster.decide(lambda document: removed(document, 2))
+    cluster.settle()
+    assert sorted(cluster.document.placement[0]) == [0, 1, 3]
+    assert [len(cluster.held(number, 0)) for number in (0, 1, 3)] == [300] * 3
 
 
 def test_a_replica_is_exchanged_and_the_old_one_forgets(make):

@@ -7,6 +7,7 @@ import pytest
 from cluster.placement.assignment import AT_REST, FILLED, FILLING, Assignment, at_rest
 from cluster.placement.document import checked, found, from_json
 from cluster.placement.member import DEAD, GONE, IN, LEAVING, MEMBERS_MAX, Standing
+from cluster.placement.moving import copied_from
 from cluster.placement.steps import check_follows
 from cluster.topology.changes import (
     Refused,
@@ -250,3 +251,7 @@ def test_what_has_begun_is_given_up_and_what_is_nearly_done_goes_on():
 def test_the_dead_are_made_good_for_all_the_same():
     document = following(founded(5), removed, 4)
     assert aborted(document) is None
+
+
+def test_abort_does_not_leave_the_data_of_a_founder_with_one_copy():
+    assert aborted(copied_from(founded(5), 2)) is None

@@ -80,6 +80,15 @@ def test_a_single_node_opens_whole(release, tmp_path):
 
 
 @pytest.mark.parametrize("release", RELEASES)
+def test_a_single_node_becomes_a_cluster(release, tmp_path):
+    expected = unpack(release, "one-node", tmp_path)
+    with stopped_cluster(tmp_path) as cluster:
+        cluster.mend()
+        assert_whole(cluster[1], expected["end"])
+        assert_takes_writes(cluster[2])
+
+
+@pytest.mark.parametrize("release", RELEASES)
 def test_a_cluster_opens_whole_and_delivers_its_hints(release, tmp_path):
     expected = unpack(release, "three-nodes", tmp_path)
     with stopped_cluster(tmp_path) as cluster:

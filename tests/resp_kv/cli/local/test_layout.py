@@ -33,6 +33,13 @@ def test_data_centres_count_the_nodes(tmp_path):
         assert str(layout) == "--nodes 5 --port 7001 --dc a:3,b:2"
 
 
+def test_the_folder_of_a_node_is_not_taken_for_an_empty_one(tmp_path):
+    (tmp_path / "node.json").write_text("{}")
+    assert f"mv {tmp_path} {tmp_path}-cluster/node-1" in refusal(tmp_path)
+    (tmp_path / "cluster.json").write_text('{"format": 2, "cluster_id": "ab"}')
+    assert "one member of a cluster" in refusal(tmp_path)
+
+
 def test_weights(tmp_path):
     layout = settle(tmp_path, Wish(weight="1,0.50,2"))
     assert [place.weight for place in layout.places] == ["1", "0.5", "2"]

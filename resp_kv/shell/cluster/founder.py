@@ -1,0 +1,72 @@
+"""What a node brings to a new cluster from its directory, and getting that ready for other nodes to copy.
+
+Large collections have to be converted first (storage/conversion.py). That may take minutes, so a running node
+does it in portions, and keeps answering `status` and the other founders.
+"""
+
+import asyncio
+import logging
+from typing import Any
+
+from cluster.errors import StoreError
+from cluster.members.founding import Founding
+from cluster.storage.keyspace import Keyspace
+from cluster.storage.shared import Shared
+from engine.errors import EngineError
+from resp_kv.errors import CommandError
+from resp_kv.shell.storage.conversion import conversion, give_leaves, needs_leaves
+
+log = logging.getLogger("resp_kv.cluster")
+
+STALL_S = 0.01                     # between two looks at whether a flush has made room
+
+
+class Founder:
+    """Describes the directory to `founding`, and finishes the conversion of a node that was a member already.
+
+    `server` is the Server. Set `is_running` when its event loop takes over."""
+
+    def __init__(self, server: Any, shared: Shared, founding: Founding) -> None:
+        self.server, self.store, self.founding = server, shared.store, founding
+        self.is_running = self.is_converting = False
+        # All databases, also those beyond the directive `databases`, which may be raised again.
+        self.keyspaces = [Keyspace(shared, number) for number in server.identity.databases]
+        if founding.was_member:
+            give_leaves(server.engine, self.keyspaces)
+        founding.databases = tuple(server.identity.databases)
+        founding.has_data = founding.has_data or self.has_functions()
+        founding.is_prepared = not needs_leaves(server.engine)
+
+    def has_functions(self) -> bool:
+        """Libraries are data, too: of two with the same name, the cluster would keep only the later one."""
+        try:
+            return bool(self.server.library_file.read())
+        except CommandError:
+            return True            # the file is damaged, which FUNCTION commands report
+
+    def prepare(self) -> None:
+        """Convert the data, at once or in the background; then `founding.is_prepared`."""
+        if not self.is_running:
+            give_leaves(self.server.engine, self.keyspaces)
+            self.founding.is_prepared = True
+        elif not self.is_converting:
+            self.is_converting = True
+            self.server.start(self.convert())
+
+    async def convert(self) -> None:
+        server = self.server
+        try:
+            for _ in conversion(server.engine, self.keyspaces):
+                await asyncio.sleep(0)
+                while not server.stopping.is_set() and not self.store.has_room():
+                    server.background.step_soon()
+                    await asyncio.sleep(STALL_S)
+                if server.stopping.is_set():
+                    return
+        except (EngineError, StoreError, OSError) as error:
+            log.error("cannot prepare the data in %s for the cluster: %s; the next start goes on with it",
+                      server.directory, error)
+            server.status = 1
+            server.request_stop(None)
+        else:
+            self.founding.is_prepared = True

@@ -82,8 +82,7 @@ def test_a_single_node_opens_whole(release, tmp_path):
 @pytest.mark.parametrize("release", RELEASES)
 def test_a_single_node_becomes_a_cluster(release, tmp_path):
     expected = unpack(release, "one-node", tmp_path)
-    with stopped_cluster(tmp_path) as cluster:
-        cluster.mend()
+    with ReleaseCluster(TODAY, tmp_path, *OPTIONS) as cluster:
         assert_whole(cluster[1], expected["end"])
         assert_takes_writes(cluster[2])
 

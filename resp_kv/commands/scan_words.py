@@ -4,7 +4,7 @@ import re
 
 from resp_kv.commands import parsing
 from resp_kv.errors import CommandError, SyntaxFault
-from resp_kv.pattern import matches
+from resp_kv.pattern import TooManySteps, matches_in_time
 
 SCAN_COUNT = 10
 CURSOR = re.compile(rb"([+-]?)(\d+)")
@@ -35,9 +35,18 @@ class ScanOptions:
 
     def chosen(self, elements, name=lambda element: element):
         """Those whose name matches."""
-        if self.pattern is None:
-            return elements
-        return [element for element in elements if matches(self.pattern, name(element))]
+        return matching(self.pattern, elements, name)
+
+
+def matching(pattern, elements, name=lambda element: element):
+    """Return the elements whose name matches a pattern; all of them for None."""
+    if pattern is None:
+        return elements
+    try:
+        return [element for element in elements if matches_in_time(pattern, name(element))]
+    except TooManySteps:
+        raise CommandError("ERR the pattern takes too long to match a key or an element; "
+                           "use a shorter one") from None
 
 
 def scan_cursor(text):

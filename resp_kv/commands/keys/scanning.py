@@ -11,10 +11,9 @@ from functools import partial
 
 from cluster.errors import NeedsDisk
 from cluster.placement.keys import SLOTS
-from resp_kv.commands.scan_words import ScanOptions, scan_cursor
+from resp_kv.commands.scan_words import ScanOptions, matching, scan_cursor
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError
-from resp_kv.pattern import matches
 
 walking_command = partial(command, group="generic", flags="readonly")
 
@@ -61,7 +60,7 @@ def keys(client, args):
     for page in _pages(client.keyspace, 0, PAGE_KEYS):
         if page is not None:
             cursor, names = page
-            found += names if pattern is None else [n for n in names if matches(pattern, n)]
+            found += matching(pattern, names)
             if cursor == 0:
                 return found
         yield

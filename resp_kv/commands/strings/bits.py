@@ -1,14 +1,13 @@
 """Bits of string values: bit 0 is the highest bit of the first byte.
 
-A value is at most a few kilobytes here, so a range of bits is cut out as one Python integer and
-counted or searched as such; that is compiled work inside the interpreter.
+A value may have megabytes, so the loops over all its bits are compiled (bit_loops.pyx).
 """
 
 from functools import partial
-from operator import and_, or_, xor
 
 from resp_kv.commands import parsing
 from resp_kv.commands.limits import check_pair
+from resp_kv.commands.strings.bit_loops import combine, count_ones, find_bit
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 
@@ -17,7 +16,7 @@ bitmap_command = partial(command, group="bitmap")
 KEY = arg("key", "key", key_spec=0)
 UNIT = arg("unit", "oneof", flags=["optional"], since="7.0.0", args=[
     arg("byte", "pure-token", "BYTE"), arg("bit", "pure-token", "BIT")])
-COMBINED = {b"AND": and_, b"OR": or_, b"XOR": xor, b"NOT": None}
+OPERATIONS = frozenset((b"AND", b"OR", b"XOR", b"NOT"))
 UNIT_HISTORY = (("7.0.0", "BYTE and BIT"),)
 
 
@@ -48,15 +47,13 @@ def setbit(client, args):
     record = client.keyspace.get(key)
     old = b"" if record is None else record.value
     check_pair(client, key, max(len(old), (offset >> 3) + 1))
-    value = bytearray(old.ljust((offset >> 3) + 1, b"\0"))
-    mask = 0x80 >> (offset & 7)
-    before = 1 if value[offset >> 3] & mask else 0
-    if bit:
-        value[offset >> 3] |= mask
-    else:
-        value[offset >> 3] &= ~mask
-    if value != old:
-        client.keyspace.put(key, bytes(value), 0 if record is None else record.deadline_ms)
+    at, mask = offset >> 3, 0x80 >> (offset & 7)
+    value = memoryview(old.ljust(at + 1, b"\0"))
+    before = 1 if value[at] & mask else 0
+    if before != bit or at >= len(old):
+        byte = value[at] | mask if bit else value[at] & ~mask
+        client.keyspace.put(key, b"".join((value[:at], bytes([byte]), value[at + 1:])),
+                            0 if record is None else record.deadline_ms)
     return before
 
 
@@ -79,15 +76,6 @@ def _unit_is_bit(word):
     if word.upper() == b"BYTE":
         return False
     raise SyntaxFault()
-
-
-def _cut(value, within):
-    """The bits from within[0] to within[1] of a value, as an integer and its width."""
-    start, end = within
-    first, last = start >> 3, end >> 3
-    number = int.from_bytes(value[first:last + 1], "big") >> (7 - (end & 7))
-    width = end - start + 1
-    return number & ((1 << width) - 1), width
 
 
 def _bits_within(value, start, end, in_bits):
@@ -117,7 +105,7 @@ def bitcount(client, args):
     if parsing.crossed(start, end):
         return 0
     within = _bits_within(record.value, start, end, in_bits)
-    return 0 if within is None else _cut(record.value, within)[0].bit_count()
+    return 0 if within is None else count_ones(record.value, *within)
 
 
 @bitmap_command(
@@ -153,12 +141,8 @@ def _first(value, within, bit, *, open_end):
 
     A value without an end given is followed by endless zeros, so a search for 0 ends just past it.
     """
-    number, width = _cut(value, within)
-    if bit == 0:
-        number ^= (1 << width) - 1
-    if number:
-        return within[0] + width - number.bit_length()
-    return within[1] + 1 if bit == 0 and open_end else -1
+    found = find_bit(value, *within, bit)
+    return within[1] + 1 if found < 0 and bit == 0 and open_end else found
 
 
 @bitmap_command(
@@ -175,32 +159,15 @@ def _first(value, within, bit, *, open_end):
 )
 def bitop(client, args):
     operation, target, sources = args[1].upper(), args[2], args[3:]
-    if operation not in COMBINED:
+    if operation not in OPERATIONS:
         raise SyntaxFault()
     if operation == b"NOT" and len(sources) != 1:
         raise CommandError("ERR BITOP NOT must be called with a single source key.")
     client.keyspace.need(args[2:])
-    length, result = _combined(operation, map(client.keyspace.get, sources))
-    if length:
-        client.keyspace.put(target, result.to_bytes(length, "little"))
+    records = map(client.keyspace.get, sources)
+    result = combine(operation, (b"" if record is None else record.value for record in records))
+    if result:
+        client.keyspace.put(target, result)
     elif client.keyspace.exists(target):
         client.keyspace.delete(target)
-    return length
-
-
-def _combined(operation, records):
-    """(length of the longest value, all of them combined as one little-endian number).
-
-    Shorter values count as if zero bytes followed, which are the high end of such a number. One value is
-    held at a time, however many there are.
-    """
-    combine = COMBINED[operation]
-    length, result = 0, None
-    for record in records:
-        value = b"" if record is None else record.value
-        length = max(length, len(value))
-        number = int.from_bytes(value, "little")
-        result = number if result is None else combine(result, number)
-    if operation == b"NOT":
-        result ^= (1 << 8 * length) - 1
-    return length, result
+    return len(result)

@@ -24,26 +24,32 @@ from libc.string cimport memcpy, memset
 cdef class Rows:
     """The bit rows of one pair of strings; row i is for the first i bytes of `a`.
 
-    where   for each byte value, the columns of `b` that hold it
+    where   for each byte value of `a`, the columns of `b` that hold it; `place` says which row that is
     kept    rows 0, stride, 2 * stride, ...
     block   the `stride` rows from kept row number `loaded` on
     """
 
     cdef bytes a, b
     cdef Py_ssize_t words, stride, loaded
+    cdef Py_ssize_t place[256]
     cdef uint64_t *where
     cdef uint64_t *kept
     cdef uint64_t *block
     cdef readonly Py_ssize_t length
 
     def __cinit__(self, bytes a, bytes b):
-        cdef Py_ssize_t row_bytes
+        cdef Py_ssize_t row_bytes, places = 1
+        cdef unsigned char byte
+        for byte in a:                     # other bytes share row 0: a row may have megabytes
+            if self.place[byte] == 0:
+                self.place[byte] = places
+                places += 1
         self.a, self.b = a, b
         self.words = max(1, (len(b) + 63) >> 6)
         self.stride = <Py_ssize_t>sqrt(<double>len(a)) + 1
         self.loaded = -1
         row_bytes = self.words * sizeof(uint64_t)
-        self.where = <uint64_t *>calloc(256, row_bytes)
+        self.where = <uint64_t *>calloc(places, row_bytes)
         self.kept = <uint64_t *>malloc((len(a) // self.stride + 1) * row_bytes)
         self.block = <uint64_t *>malloc(self.stride * row_bytes)
         if self.where == NULL or self.kept == NULL or self.block == NULL:
@@ -61,13 +67,13 @@ cdef class Rows:
         cdef Py_ssize_t i, rows = len(self.a), columns = len(self.b), words = self.words
         cdef Py_ssize_t row_bytes = words * sizeof(uint64_t)
         for i in range(columns):
-            self.where[b[i] * words + (i >> 6)] |= <uint64_t>1 << (i & 63)
+            self.where[self.place[b[i]] * words + (i >> 6)] |= <uint64_t>1 << (i & 63)
         memset(self.block, 0xff, row_bytes)
         for i in range(rows + 1):
             if i % self.stride == 0:
                 memcpy(self.kept + i // self.stride * words, self.block, row_bytes)
             if i < rows:
-                _step(self.block, self.where + a[i] * words, words)
+                _step(self.block, self.where + self.place[a[i]] * words, words)
         for i in range(columns):
             self.length += not (self.block[i >> 6] >> (i & 63)) & 1
 
@@ -80,7 +86,7 @@ cdef class Rows:
         for i in range(first, min(first + self.stride - 1, len(self.a))):
             memcpy(row + words, row, words * sizeof(uint64_t))
             row += words
-            _step(row, self.where + a[i] * words, words)
+            _step(row, self.where + self.place[a[i]] * words, words)
         self.loaded = number
 
     cdef bint _grows(self, Py_ssize_t i, Py_ssize_t j) noexcept:

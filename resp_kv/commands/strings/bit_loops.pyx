@@ -1,0 +1,101 @@
+"""The loops of BITCOUNT, BITPOS and BITOP. Bit 0 is the highest bit of the first byte.
+
+As Python integers, a bitmap of megabytes would be converted and copied several times while all clients wait.
+"""
+
+from libc.stdint cimport uint8_t, uint64_t
+from libc.string cimport memcpy, memset
+
+
+def count_ones(bytes value not None, Py_ssize_t start, Py_ssize_t end):
+    """Return how many of the bits from `start` to `end`, both included, are 1."""
+    cdef const uint8_t* text = value
+    cdef Py_ssize_t at = start, count = 0
+    check_range(value, start, end)
+    while at <= end:
+        if at & 63 == 0 and at + 63 <= end:
+            count += ones_in(word_at(text + (at >> 3)))
+            at += 64
+        else:
+            count += bit_at(text, at)
+            at += 1
+    return count
+
+
+def find_bit(bytes value not None, Py_ssize_t start, Py_ssize_t end, bint bit):
+    """Return the first place from `start` to `end`, both included, that holds `bit`; -1 if none does."""
+    cdef const uint8_t* text = value
+    cdef uint64_t without = 0 if bit else ~<uint64_t>0
+    cdef Py_ssize_t at = start
+    check_range(value, start, end)
+    while at <= end:
+        if at & 63 == 0 and at + 63 <= end and word_at(text + (at >> 3)) == without:
+            at += 64
+        elif bit_at(text, at) == bit:
+            return at
+        else:
+            at += 1
+    return -1
+
+
+def combine(bytes operation not None, values):
+    """Return the AND, OR or XOR of some values, or the NOT of one. Zero bytes follow the shorter ones.
+
+    Only one of `values` is held at a time, however many there are."""
+    cdef bytearray result = None
+    cdef bytes value
+    for value in values:
+        if result is None:
+            result = bytearray(value)
+            continue
+        if len(value) > len(result):
+            result += bytes(len(value) - len(result))
+        merge(operation[0], result, len(result), value, len(value))
+    if operation == b"NOT":
+        invert(result, len(result))
+    return bytes(result)
+
+
+cdef void merge(char operation, uint8_t* result, Py_ssize_t result_bytes, const uint8_t* value,
+                Py_ssize_t value_bytes) noexcept:
+    """`operation` is the first letter of its name. The result is at least as long as the value."""
+    cdef Py_ssize_t i
+    if operation == c"A":
+        for i in range(value_bytes):
+            result[i] &= value[i]
+        memset(result + value_bytes, 0, result_bytes - value_bytes)
+    elif operation == c"O":
+        for i in range(value_bytes):
+            result[i] |= value[i]
+    else:
+        for i in range(value_bytes):
+            result[i] ^= value[i]
+
+
+cdef void invert(uint8_t* text, Py_ssize_t size) noexcept:
+    cdef Py_ssize_t i
+    for i in range(size):
+        text[i] ^= 0xFF
+
+
+cdef int check_range(bytes value, Py_ssize_t start, Py_ssize_t end) except -1:
+    if start < 0 or end >= 8 * len(value):
+        raise ValueError("the bits lie outside the value")
+    return 0
+
+
+cdef inline bint bit_at(const uint8_t* text, Py_ssize_t at) noexcept:
+    return text[at >> 3] >> (7 - (at & 7)) & 1
+
+
+cdef inline uint64_t word_at(const uint8_t* text) noexcept:
+    cdef uint64_t word
+    memcpy(&word, text, 8)
+    return word
+
+
+cdef inline Py_ssize_t ones_in(uint64_t word) noexcept:
+    """Sum the bits in pairs, nibbles and bytes: the build does not assume an instruction for it."""
+    word -= word >> 1 & 0x5555555555555555ULL
+    word = (word & 0x3333333333333333ULL) + (word >> 2 & 0x3333333333333333ULL)
+    return <Py_ssize_t>(((word + (word >> 4)) & 0x0F0F0F0F0F0F0F0FULL) * 0x0101010101010101ULL >> 56)

@@ -374,7 +374,7 @@ cdef class Engine:
     def page(self, start, end, Py_ssize_t limit, int offset=-1, int byte=0, bint tombstones=False):
         """(records, next start or None): up to `limit` records with start <= key < end (an empty
         end: no bound) and, with offset >= 0, key[offset] == byte, ascending. Looks at a bounded
-        number of entries, so there may be fewer although more follow. Raises NeedsDisk."""
+        number of entries and bytes, so there may be fewer although more follow. Raises NeedsDisk."""
         self.check_open()
         return page_records(self.page_cursor(), self.loads, as_bytes(start), as_bytes(end), limit, offset,
                             byte, tombstones)

@@ -5,7 +5,8 @@ more as long as the node's loop has time to spare, quickly less when it has not.
 processor counts as work: several nodes, or other programs, may share one. Where clients take all there is, a
 little is done all the same, and a share of their requests besides: so it ends, and they hardly notice.
 
-A record is up to RECORD_BYTES of key and value.
+A record is up to RECORD_BYTES of key and value. What a message has beyond BULK_FROM_BYTES belongs to large
+values, which are copied and not looked at one by one: it counts by BULK_RECORD_BYTES.
 """
 
 FULL, LEAST = 30_000.0, 1000.0     # records a second: what an idle node can do, and what is always done
@@ -15,6 +16,7 @@ QUIET = 50.0                       # requests a second that are nobody's load
 LOOK_MS = 100
 MORE, LESS = 1.1, 0.7
 RECORD_BYTES = 256
+BULK_FROM_BYTES, BULK_RECORD_BYTES = 128 << 10, 4096
 BURST_S = 0.1
 LEARN_MS = 1000.0                  # over which the load is averaged
 
@@ -66,4 +68,4 @@ class Pace:
 
 def records_in(size):
     """How many records so many bytes count for."""
-    return size / RECORD_BYTES
+    return min(size, BULK_FROM_BYTES) / RECORD_BYTES + max(0, size - BULK_FROM_BYTES) / BULK_RECORD_BYTES

@@ -47,6 +47,7 @@ from cluster.versions.state import DamagedState
 STORED_KEY_BYTES_MAX = PREFIX_BYTES + KEY_BYTES_MAX - HINT_PREFIX_BYTES
 BATCH = 64                        # hints under way to one target ...
 FAR_BATCH = 512                   # ... and to one in another data centre, where each batch takes a while
+BATCH_BYTES = 1 << 20             # no more pages are added to a batch of this size
 LANES_AT_ONCE = 16                # looked into in one turn
 HINT_RECORDS = 1.5                # what a hint costs for the pace: stored there, and taken away here
 QUICK_MS = 10                     # a batch that takes longer shows that the target is busy
@@ -226,6 +227,8 @@ class Replay:
                 if self.failed or len(found) >= enough or self.lane == LANES:
                     break
                 found += self.next_page()
+                if sum([version.size for version in found]) >= BATCH_BYTES:
+                    break
         except NeedsDisk:
             if not found:
                 self.env.when_loaded(self.next_batch)

@@ -1,9 +1,8 @@
 """The conflict journal: versions that lost against a concurrent one, kept for a while.
 
 A last-write-wins store drops the loser of two concurrent writes in silence. Here its value can be
-looked up (KV.CONFLICTS) until newer losers push it out: `entries_max` in all, and as many bytes as
-that many pairs of the largest size would have at a tenth of it. It is in memory: what a restart forgets was
-overruled before.
+looked up (KV.CONFLICTS) until newer losers push it out: `entries_max` in all, and BYTES_PER_ENTRY for each
+of them on average. It is in memory: what a restart forgets was overruled before.
 """
 
 from collections import OrderedDict

@@ -20,6 +20,7 @@ from engine.errors import NeedsDisk
 # Entries that a page looks at, wanted or not: about a millisecond.
 cdef Py_ssize_t PAGE_ENTRIES_MAX = 4096
 cdef enum:
+    PAGE_BYTES_MAX = 1 << 20   # a page of records ends behind the one that reaches this
     ENTRY_BYTES = 256          # in a page of names, so much of a value counts as one more entry
     RUN_MAX = 32               # after so many keys in a row that are not chosen, it jumps
     JUMP_ENTRIES = 64          # what a jump counts as
@@ -59,17 +60,18 @@ def page_records(MergeCursor cursor, Loads loads, bytes start, bytes end, Py_ssi
     cdef Entry* e = &cursor.entry
     cdef const char* bound = end
     cdef uint32_t bound_bytes = len(end)
-    cdef Py_ssize_t looked_at = 0
+    cdef Py_ssize_t looked_at = 0, found_bytes = 0
     cdef list found = []
     if seek(cursor, start, end) == NEEDS_DISK:
         cursor.hold(loads)
         raise NeedsDisk("a page of records")
     while cursor.valid and below(e, bound, bound_bytes):
-        if len(found) >= limit or looked_at >= PAGE_ENTRIES_MAX:
+        if len(found) >= limit or looked_at >= PAGE_ENTRIES_MAX or found_bytes >= PAGE_BYTES_MAX:
             return found, e.key[:e.key_bytes]
         looked_at += 1
         if (e.kind == PUT or (tombstones and e.kind != COVERED)) and chosen(e, offset, byte):
             found.append(make_record(e))
+            found_bytes += e.key_bytes + e.value_bytes
         if cursor.advance() == NEEDS_DISK:
             if found:
                 return found, found[len(found) - 1].key + b"\0"

@@ -17,6 +17,9 @@ a block at least. (Only in its first round may it read blocks past the cache: re
 run() reads neighbouring blocks with one pread and opens all of a run without the GIL, which is taken a few
 times per run and not per block. It raises nothing: a block that cannot be
 had keeps its reason, and the next lookup that needs this block raises DamagedFile with it.
+
+A block may hold a value of megabytes, and its stored length does not show that. So run() stops at
+LOADED_BYTES_MAX, and those who still miss a block want it again. The block wanted first is always read.
 """
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
@@ -29,6 +32,7 @@ from engine.errors import DamagedFile
 
 cdef enum:
     RUN_BYTES_MAX = 1 << 20        # stored bytes that one read may fetch
+    LOADED_BYTES_MAX = 16 << 20    # raw bytes after which one run() leaves the other blocks to the next
     READ_NOW_BYTES_MAX = 1 << 18   # a larger block would hold up the loop
     READ_PAST_BYTES_MAX = 1 << 15  # of a stored block, for the buffer of read_past
 
@@ -111,13 +115,17 @@ cdef class Loads:
         return 0
 
     def run(self):
-        """Reads everything. Call it once, in any thread."""
+        """Reads the blocks, up to LOADED_BYTES_MAX. Call it once, in any thread."""
         cdef Decompressor decompressor = Decompressor()
+        cdef Load first = next(iter(self._wanted.values()), None)
+        cdef int64_t room = LOADED_BYTES_MAX
         for run in _runs(sorted(self._wanted.values())):
-            try:
-                _read_run(decompressor, run)
-            except (OSError, MemoryError) as error:
-                _fail(run, f"it cannot be read: {error}")
+            _try_run(decompressor, run, &room)
+            if room <= 0:
+                break
+        if first is not None and first.block is None and first.damage is None:
+            room = 1
+            _try_run(decompressor, [first], &room)
 
     def install(self, BlockCache cache):
         """Hands over what run() got. On the loop."""
@@ -174,7 +182,15 @@ cdef int _fail(list run, str reason) except -1:
     return 0
 
 
-cdef int _read_run(Decompressor decompressor, list run) except -1:
+cdef int _try_run(Decompressor decompressor, list run, int64_t* room) except -1:
+    try:
+        return _read_run(decompressor, run, room)
+    except (OSError, MemoryError) as error:
+        return _fail(run, f"it cannot be read: {error}")
+
+
+cdef int _read_run(Decompressor decompressor, list run, int64_t* room) except -1:
+    """Opens blocks while there is `room`, from which their raw bytes are taken."""
     cdef Load load
     cdef TableFile source = (<Load>run[0]).source
     cdef uint64_t offset = (<Load>run[0]).offset
@@ -191,7 +207,7 @@ cdef int _read_run(Decompressor decompressor, list run) except -1:
             got = source.file.read_into(stored.at, size, offset)
         if got != <int64_t>size:
             return _fail(run, f"the file ends {size - got} bytes too early")
-        while first < count:
+        while first < count and room[0] > 0:
             with nogil:
                 open_run(decompressor, source, stored.at + at, offset + at,
                          lengths.at + <size_t>first * 4, count - first, &raw, &pieces)
@@ -200,6 +216,7 @@ cdef int _read_run(Decompressor decompressor, list run) except -1:
                 load = run[first + i]
                 _take(load, <Piece*>pieces.at + i)
                 at += load.length
+                room[0] -= 0 if load.block is None else load.block.length
             first += opened
     finally:
         discard(&stored)

@@ -60,6 +60,7 @@ log = logging.getLogger("resp_kv.dispatch.connection")
 
 cdef enum:
     COLD_MAX = 1024                   # cold reads of one connection under way
+    COLD_BYTES_MAX = 16 << 20         # of their answers that have not left
     RETRIES_MAX = 8                   # then a command reads synchronously: a cache too small
     UNREAD_KEPT = 64 * 1024
     # Of a client that has not said its password: bytes of an unfinished command, and of unread replies.
@@ -438,9 +439,8 @@ cdef class Connection(Session):
     # -- waiting ------------------------------------------------------------------------------
 
     cdef int wait(self, int reason) except -1:
-        self.waiting = reason
-        if reason == WAIT_DISK:
-            self.retries += 1
+        self.waiting = WAIT_OUTPUT if self.cold and self.owes_enough(self.out) else reason
+        self.retries += self.waiting == WAIT_DISK
         return 0
 
     cdef int defer(self, Command row) except -1:
@@ -453,11 +453,15 @@ cdef class Connection(Session):
         return 1
 
     cdef int read_again(self) except -1:
-        """Blocks have come: ask again for every reply that the disk still owes, in order."""
+        """Blocks have come: ask again for the replies that the disk still owes, in order."""
         cdef ColdRead read
         cdef Parser words = Parser()
         cdef bytes arg
-        for read in self.replies.undone(ColdRead):
+        cdef list reads = self.replies.of_kind(ColdRead)
+        cdef Py_ssize_t held = sum([read.answer.size for read in reads])
+        for read in reads:
+            if read.done_with or (held > COLD_BYTES_MAX and read is not self.replies.first):
+                continue
             words.restart()
             for arg in read.args:
                 words.add(PyBytes_AS_STRING(arg), PyBytes_GET_SIZE(arg))
@@ -468,7 +472,7 @@ cdef class Connection(Session):
                 self.fail(read.row, error.text)
                 read.done_with = True
             if read.done_with:
-                self.cold -= 1
+                self.cold, held = self.cold - 1, held + read.answer.size
                 self.took(read.row)
         self.replies.drain()
         self.reply = self.out

@@ -54,12 +54,12 @@ cdef class Replies:
         self.count -= 1
         return reply
 
-    def undone(self, kind):
-        """Those of this class that are not done with, in order."""
+    def of_kind(self, kind):
+        """Those of this class, in order."""
         cdef Reply reply = self.first
         found = []
         while reply is not None:
-            if not reply.done_with and isinstance(reply, kind):
+            if isinstance(reply, kind):
                 found.append(reply)
             reply = reply.later
         return found

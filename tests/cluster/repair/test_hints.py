@@ -455,3 +455,17 @@ def test_a_keeper_that_copies_the_partition_itself_hands_over_all_the_same(mesh_
     mesh.nodes[3].replica.apply_all([Version(key, start_hlc + 1, 4, value=b"new")])
     mesh.down()
     assert value_at(mesh, 0, b"k") == b"old" and value_at(mesh, 3, b"k") == b"new"
+
+
+def test_large_hints_of_one_lane_are_handed_over_a_few_at_a_time(mesh_of, monkeypatch):
+    mesh, sizes, send = mesh_of(3, hint_bytes_max=1 << 30), [], Replay.send
+    names, lane = [b"key:%d" % number for number in range(5000)], stored_key(0, b"key:0")[2]
+    keys = [key for key in names if stored_key(0, key)[2] == lane][:8]
+    monkeypatch.setattr(Replay, "send", lambda replay, found: (
+        sizes.append(sum(version.size for version in found)), send(replay, found)))
+    mesh.down(2)
+    for key in keys:
+        assert mesh.set(0, key, bytes(600_000)).ok
+    mesh.down()
+    assert [value_at(mesh, 2, key) for key in keys] == [bytes(600_000)] * 8
+    assert max(sizes) < 2 << 20

@@ -6,6 +6,7 @@
       +- StoreError      the text goes to the client as it is
            +- WrongType         the key holds a value of another type than the command is for
            +- PairTooLarge      key plus value over max-pair-bytes: nothing was stored
+           |    +- KeyTooLong   the key alone is too long
            +- WriteRefused      disk full, failed fsync, ...: nothing was stored, reads go on
            +- DamagedStore      a stored block is damaged: file and offset are named
       +- Stalled         no room in memory until a flush is done: run the request again then
@@ -46,6 +47,13 @@ class PairTooLarge(StoreError):
             f"ERR key plus value are {pair_bytes} bytes, the limit is {limit_bytes} "
             "(directive max-pair-bytes); nothing was stored"
         )
+
+
+class KeyTooLong(PairTooLarge):
+    """No directive raises this limit."""
+
+    def __init__(self, what, limit_bytes):
+        StoreError.__init__(self, f"ERR {what} has at most {limit_bytes} bytes; nothing was stored")
 
 
 class WriteRefused(StoreError):

@@ -464,7 +464,7 @@ cdef class KeyspaceView:
     cpdef check_items(self, key, changes):
         for subkey, value in changes:
             if value is not None:
-                self.check_size(len(key) + len(subkey), len(value))
+                self.check_size(len(key), len(subkey) + len(value))
 
     cpdef check_size(self, key_bytes, value_bytes):
         check_pair(key_bytes, min(value_bytes, LENGTH_MAX), self.view.pair_bytes_max)

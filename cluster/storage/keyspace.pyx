@@ -23,7 +23,7 @@ from cluster.versions.state import blind as blind_state
 from cluster.placement.keys import place_in, run_of, slot_of, stored_key
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.residents import items_prefix
-from cluster.storage cimport limits
+from cluster.storage cimport limits, long_names
 from cluster.storage.residents cimport Resident, Residents
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, SLOTS, WHOLE, encode_key
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
@@ -432,9 +432,8 @@ cdef class Keyspace:
         """Whether a collection may stay in its head."""
         cdef Shared shared = self.shared
         cdef dict items = head.parts[head.tag]
-        if len(items) > 1:
-            return len(items) <= shared.packed_items_max and packed_bytes(head) <= shared.packed_bytes_max
-        return True
+        return len(items) <= 1 or (
+            len(items) <= shared.packed_items_max and packed_bytes(head) <= shared.packed_bytes_max)
 
     cdef int write_apart(self, bytes key, Head head, value, dict changes, Py_ssize_t items_bytes) except -1:
         """Write items that have records of their own, and keep the value in memory."""
@@ -447,19 +446,20 @@ cdef class Keyspace:
         cdef Shared shared = self.shared
         cdef Row row
         cdef bytes subkey, text
-        cdef Py_ssize_t prefix_bytes = PyBytes_GET_SIZE(prefix), subkey_bytes
+        cdef Py_ssize_t prefix_bytes = PyBytes_GET_SIZE(prefix)
         if len(changes) > 1:
             shared.set_aside_items(prefix_bytes - PREFIX_BYTES - 1, changes)
         row.hlc, row.actor, row.deadline_ms, row.annotation = 0, shared.actor, 0, 0
         memcpy(shared.stored, PyBytes_AS_STRING(prefix), prefix_bytes)
         for subkey, text in changes.items():
-            subkey_bytes = PyBytes_GET_SIZE(subkey)
-            memcpy(shared.stored + prefix_bytes, PyBytes_AS_STRING(subkey), subkey_bytes)
-            row.hlc, row.tombstone = shared.clock.tick(), text is None
-            row.value, row.value_bytes = NULL, 0
+            subkey, text = long_names.stored_item(prefix_bytes, subkey, text)
+            memcpy(shared.stored + prefix_bytes, PyBytes_AS_STRING(subkey), len(subkey))
+            row.hlc, row.tombstone, row.value, row.value_bytes = shared.clock.tick(), text is None, NULL, 0
             if text is not None:
                 row.value, row.value_bytes = PyBytes_AS_STRING(text), <uint32_t>PyBytes_GET_SIZE(text)
-            shared.store.write(<char*>shared.stored, <uint32_t>(prefix_bytes + subkey_bytes), &row)
+            shared.store.write(<char*>shared.stored, <uint32_t>(prefix_bytes + len(subkey)), &row)
+            if row.value_bytes + len(subkey) > limits.LARGE_ITEM_BYTES:
+                shared.residents.note_large_item(prefix, row.value_bytes + len(subkey))
         shared.writes += 1
         return row.hlc
 

@@ -1,11 +1,8 @@
 """How large a key, its value and the items of a collection may be, on one node or on a cluster."""
 
-from cluster.errors import PairTooLarge
+from cluster.errors import KeyTooLong, PairTooLarge
 from cluster.placement.keys cimport KEY_BYTES_MAX
 from cpython.bytes cimport PyBytes_GET_SIZE
-
-cdef enum:
-    SUBKEY_BYTES_MAX = 65_000      # of an item, with its key: more would be no key for the store
 
 LENGTH_MAX = 1 << 62
 
@@ -14,7 +11,7 @@ cpdef int check_pair(Py_ssize_t key_bytes, Py_ssize_t value_bytes, int64_t pair_
     """Raise PairTooLarge for what no database takes. Only sizes that a thing in memory can have, so that
     their sum is a number."""
     if key_bytes > KEY_BYTES_MAX:
-        raise PairTooLarge(key_bytes + value_bytes, min(pair_bytes_max, KEY_BYTES_MAX))
+        raise KeyTooLong("a key", KEY_BYTES_MAX)
     if key_bytes + value_bytes > pair_bytes_max:
         raise PairTooLarge(key_bytes + value_bytes, pair_bytes_max)
     return 0
@@ -24,12 +21,11 @@ cdef Py_ssize_t check_items(Py_ssize_t key_bytes, dict changes, int64_t pair_byt
     """The bytes of all items; raises PairTooLarge where one of them is too large."""
     cdef Py_ssize_t total = 0, size
     cdef bytes subkey, value
+    if key_bytes > COLLECTION_KEY_BYTES_MAX:
+        raise KeyTooLong("the key of a collection", COLLECTION_KEY_BYTES_MAX)
     for subkey, value in changes.items():
-        size = PyBytes_GET_SIZE(subkey)
-        if key_bytes + size > SUBKEY_BYTES_MAX:
-            raise PairTooLarge(key_bytes + size, SUBKEY_BYTES_MAX)
         if value is not None:
-            size += PyBytes_GET_SIZE(value)
+            size = PyBytes_GET_SIZE(subkey) + PyBytes_GET_SIZE(value)
             check_pair(key_bytes, size, pair_bytes_max)
             total += size
     return total

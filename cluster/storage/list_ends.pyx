@@ -6,6 +6,7 @@ They store what `Keyspace.collection`, the `List` and `Keyspace.keep` would, wit
 from cluster.collections.list cimport List, end_position, number_in
 from cluster.collections.tree cimport Item, item_at
 from cluster.placement.keys cimport PREFIX_BYTES
+from cluster.storage.limits cimport LARGE_ITEM_BYTES
 from cluster.storage.residents cimport Resident
 from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport FOUND
@@ -32,6 +33,8 @@ cdef Py_ssize_t push_again(Keyspace keyspace, const char* key, Py_ssize_t key_by
     cdef bytes position = end_position(left, row.hlc, shared.actor), text = value[:value_bytes]
     write_item(shared, resident, position, &row)
     values.tree.put(number_in(position), position, text)
+    if value_bytes > LARGE_ITEM_BYTES:
+        shared.residents.note_large_item(resident.prefix, value_bytes)
     shared.residents.note(resident, row.hlc)
     return values.tree.size
 

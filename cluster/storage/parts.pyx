@@ -16,13 +16,13 @@ So any collection can be read to its end, within a bounded memory.
 from cluster.errors import DamagedStore, NeedsDisk
 from cluster.collections.fields cimport HASH_BITS, text_hash
 from cluster.collections.tree cimport Place, item_at, step
+from cluster.storage.long_names cimport StoredItem, item_in, stored_name
 from cluster.storage.store cimport ABSENT, PENDING
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdlib cimport free, qsort, realloc
 from libc.string cimport memcpy, memmove
 
 cdef enum:
-    KEY_BYTES_MAX = 65_535         # of the store
     OUTLINES_MAX = 10_000
     PAGES_MAX = 4
     LATER_MAX = 10_000             # names that come to a page, before it is made anew
@@ -73,12 +73,11 @@ cdef class Page(Walk):
         free(self.texts)
 
     cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil:
-        cdef const char* text = key + self.prefix_bytes
-        cdef uint32_t text_bytes = key_bytes - self.prefix_bytes
-        cdef uint64_t hash = text_hash(text, text_bytes)
+        cdef StoredItem item = item_in(key + self.prefix_bytes, key_bytes - self.prefix_bytes, row)
+        cdef uint64_t hash = text_hash(item.name, item.name_bytes)
         if hash < self.low or hash >= self.top or not is_live(row, self.birth_hlc):
             return 1
-        self.keep_name(hash, text, text_bytes)
+        self.keep_name(hash, item.name, item.name_bytes)
         while self.held_bytes() > self.bytes_max and self.top - self.low > 1:
             self.halve()
         return 1
@@ -250,14 +249,14 @@ cdef class Parts:
     cdef list read_items(self, bytes prefix, uint64_t birth_hlc, names, bint synchronous):
         """[(name, value), ...] of those that are there. All that is not in memory is asked for at once."""
         cdef list items = []
-        cdef bytes name, key
+        cdef bytes name, stored, key
+        cdef StoredItem item
         cdef bint pending = False
         cdef int answer
         cdef Row row
         for name in names:
-            if PyBytes_GET_SIZE(prefix) + PyBytes_GET_SIZE(name) > KEY_BYTES_MAX:
-                continue
-            key, answer = prefix + name, PENDING
+            stored = stored_name(PyBytes_GET_SIZE(prefix), name)
+            key, answer = prefix + stored, PENDING
             while answer == PENDING:
                 answer = self.store.read(PyBytes_AS_STRING(key), <uint32_t>PyBytes_GET_SIZE(key), &row)
                 if answer != PENDING or not synchronous:
@@ -266,7 +265,8 @@ cdef class Parts:
             if answer == PENDING:
                 pending = True
             elif answer != ABSENT and is_live(&row, birth_hlc):
-                items.append((name, PyBytes_FromStringAndSize(row.value, row.value_bytes)))
+                item = item_in(stored, <uint32_t>len(stored), &row)
+                items.append((name, PyBytes_FromStringAndSize(item.value, item.value_bytes)))
         if pending:
             raise NeedsDisk
         return items

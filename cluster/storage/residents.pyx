@@ -1,6 +1,7 @@
 """Large collections: a record for each item on disk, and the whole value in memory while it is in use.
 
     item record   key = stored key with the top bit set | tag | subkey      a blind record of its own
+                  (a very long subkey stands in the value: long_names.pyx)
 
 The top bit takes the items of all collections out of the way of walks over keys: SCAN, DBSIZE and hash
 trees see the heads alone, however large a collection is. What is older than the birth in its head is of an
@@ -19,6 +20,7 @@ without, goes when for a minute nobody has asked for all of it.
 from collections import deque
 
 from cluster.errors import StoreError
+from cluster.storage.long_names cimport StoredItem, item_in
 from cluster.storage.parts cimport range_below
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.ref cimport Py_REFCNT
@@ -27,6 +29,7 @@ from libc.string cimport memcmp, memcpy
 
 cdef enum:
     PORTION_ITEMS = 512        # made into objects at once: others get the interpreter in between
+    PORTION_BYTES = 1 << 20
     ITEM_OVERHEAD_BYTES = 150
     SHED_MIN = 10_000          # items; fewer are given back at once
     WHOLE_MS = 60_000          # so long a value that is too large is kept after it was last needed
@@ -57,10 +60,11 @@ cdef class ItemsWalk(Walk):
     cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil:
         if row.tombstone or row.hlc < self.birth_hlc:
             return 1
-        self.keep_item(key + self.prefix_bytes, key_bytes - self.prefix_bytes)
-        self.keep_item(row.value, row.value_bytes)
+        cdef StoredItem item = item_in(key + self.prefix_bytes, key_bytes - self.prefix_bytes, row)
+        self.keep_item(item.name, item.name_bytes)
+        self.keep_item(item.value, item.value_bytes)
         self.held += 1
-        if self.held == PORTION_ITEMS:
+        if self.held == PORTION_ITEMS or self.used >= PORTION_BYTES:
             with gil:
                 self.hand_over()
         return 1
@@ -358,6 +362,12 @@ cdef class Residents:
                 and hlc >> 16 > resident.whole_ms + WHOLE_MS:
             return self.forget(resident.prefix)
         return self.weigh(resident)
+
+    def note_large_item(self, bytes prefix, Py_ssize_t item_bytes):
+        """Raise the average size of a collection's items, which its earlier items may have set far lower."""
+        cdef Resident resident = self.held.get(prefix)
+        if resident is not None and item_bytes > resident.item_bytes:
+            resident.item_bytes += (item_bytes - resident.item_bytes) / max(1, len(resident.value))
 
     cdef int wrote_part(self, Collection value, dict changes, uint64_t hlc) except -1:
         """Items of a value that has a part of a large collection were written, the last at `hlc`."""

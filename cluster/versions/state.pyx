@@ -67,6 +67,7 @@ __all__ = [
 cdef enum:
     STATE_VERSION = 1
     SIBLINGS_MAX = 100
+    SIBLINGS_BYTES_MAX = 32 << 20      # of their values: all are one record, and travel in one frame
 
 
 class DamagedState(ValueError):
@@ -76,9 +77,9 @@ class DamagedState(ValueError):
 class TooManySiblings(StoreError):
     """A causal write that would leave more siblings than allowed. Nothing was stored."""
 
-    def __init__(self, siblings_max):
+    def __init__(self, reason):
         super().__init__(
-            f"TOOMANYSIBLINGS this key has {siblings_max} siblings, no more are kept; read them with "
+            f"TOOMANYSIBLINGS {reason}; read them with "
             "KV.GET and resolve them with KV.SET key value CONTEXT context, or replace them all with SET")
 
 
@@ -217,7 +218,9 @@ cpdef State put(State local, Context context, uint64_t hlc, uint64_t actor, byte
         if not context.has(dot_of(sibling)):
             kept.append(sibling)
     if len(kept) > siblings_max:
-        raise TooManySiblings(siblings_max)
+        raise TooManySiblings(f"this key has {siblings_max} siblings, no more are kept")
+    if len(kept) > 1 and value and sum([len(sibling.value) for sibling in kept]) > SIBLINGS_BYTES_MAX:
+        raise TooManySiblings(f"the siblings of this key would have more than {SIBLINGS_BYTES_MAX >> 20} MB")
     return make_state(with_pair(join(local.seen, context), dot), added_up(kept))
 
 

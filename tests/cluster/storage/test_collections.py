@@ -327,14 +327,3 @@ def test_a_large_one_in_use_keeps_its_type_and_its_deadline(rig, keys):
     rig.advance(100)
     write(keys, b"h", c=b"1")
     assert (fields(keys, b"h"), rig.run("PTTL", "h")) == ({b"c": b"1"}, -1)
-
-
-def test_a_name_that_is_no_key_for_the_store_is_refused(rig, keys):
-    keys.shared.pair_bytes_max = 1 << 20
-    write_many(keys, b"h")
-    keys.collection(b"h", Hash)
-    value = keys.collection(b"h", Hash)
-    value.set(bytes(65_000), b"1")
-    with pytest.raises(PairTooLarge):
-        keys.keep(b"h", value)
-    assert asked(rig, keys, lambda: fields(keys, b"h")) == MANY

@@ -27,6 +27,8 @@ from libc.string cimport memcmp, memcpy
 from cluster.versions.state import DamagedState
 
 COMPLAINT_BYTES_MAX = 500
+cdef Py_ssize_t REPLY_BODY_BYTES_MAX = 256 << 20       # a reply is not stored, and may hold many large values
+REPLY_BYTES_MAX = REPLY_BODY_BYTES_MAX
 
 
 class BadFrame(ValueError):
@@ -97,7 +99,7 @@ cdef Py_ssize_t take_frame(const char* text, Py_ssize_t size, Frame* out) except
     out.kind = text[8]
     check(text + 9, b"\r\n$62\r\n", 7)
     memcpy(&out.header, text + 16, HEADER_BYTES)
-    at = bulk(text, size, at, &out.key_bytes)
+    at = bulk(text, size, at, &out.key_bytes, FRAME_BYTES_MAX)
     if at == 0:
         return 0
     out.key = text + at
@@ -105,7 +107,8 @@ cdef Py_ssize_t take_frame(const char* text, Py_ssize_t size, Frame* out) except
     if length > size:
         return 0
     check(text + length - 2, b"\r\n", 2)
-    at = bulk(text, size, length, &out.body_bytes)
+    at = bulk(text, size, length, &out.body_bytes,
+              REPLY_BODY_BYTES_MAX if out.kind == REPLY else <Py_ssize_t>FRAME_BYTES_MAX)
     if at == 0:
         return 0
     out.body = text + at
@@ -122,7 +125,8 @@ cdef inline int check(const char* text, const char* wanted, int count) except -1
     return 0
 
 
-cdef Py_ssize_t bulk(const char* text, Py_ssize_t size, Py_ssize_t at, Py_ssize_t* length) except -1:
+cdef Py_ssize_t bulk(const char* text, Py_ssize_t size, Py_ssize_t at, Py_ssize_t* length,
+                     Py_ssize_t most) except -1:
     """Place behind `$length\\r\\n`, 0 while that has not come."""
     cdef Py_ssize_t number = 0, first = at + 1
     if at >= size:
@@ -132,8 +136,8 @@ cdef Py_ssize_t bulk(const char* text, Py_ssize_t size, Py_ssize_t at, Py_ssize_
     at += 1
     while at < size and 48 <= text[at] <= 57:
         number = number * 10 + text[at] - 48
-        if number > FRAME_BYTES_MAX:
-            raise BadFrame(f"a part of a frame is longer than {FRAME_BYTES_MAX} bytes")
+        if number > most:
+            raise BadFrame(f"a part of a frame is longer than {most} bytes")
         at += 1
     if at + 2 > size:
         return 0

@@ -13,13 +13,16 @@ from cluster.atomic.execution import MOVED_ON
 from cluster.atomic.serial import Serial
 from cluster.bus.results cimport DECLINED, MOVED, SUCCESS
 from cluster.bus.roster cimport Roster
+from cluster.bus.wire import REPLY_BYTES_MAX
 from cluster.quorum.levels import LOCAL
 from cluster.requests.request cimport Request
 from cluster.storage.shared cimport Shared
 from resp_kv.replication.job import NOBODY
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
 
-REPLY_BYTES_MAX = 60 << 20         # between nodes, whose frames have an end
+JOB_BYTES_MAX = 60 << 20           # between nodes, whose frames have an end
+JOB_TOO_LONG = (f"ERR on a cluster one command, or a transaction, has at most {JOB_BYTES_MAX >> 20} MB; "
+                "nothing was done")
 CHASED_MS_MIN = 2000               # however short the time-out is
 
 
@@ -71,7 +74,11 @@ cdef class Errand(Sink):
         if self.member == self.coordinator.roster.me:
             self.run_here(job.stored)
             return True
-        return self.coordinator.execute(self.member, job.stored[0], job.encoded(), job.levels.write,
+        cdef bytes body = job.encoded()
+        if len(body) > JOB_BYTES_MAX:
+            self.answer(None, JOB_TOO_LONG)
+            return True
+        return self.coordinator.execute(self.member, job.stored[0], body, job.levels.write,
                                         job.levels.write_timeout_ms, job.flags(), self, job.taker[1])
 
     cdef int done(self, Request request) except -1:

@@ -24,6 +24,7 @@ from collections import OrderedDict, deque
 from functools import partial
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
+from cluster.errors import StoreError
 from resp_kv.errors import CommandError
 from resp_kv.replication.blocking import UNDOING, adding_anew, asking_scores, undoing
 from resp_kv.replication.gathered import Gathered
@@ -34,7 +35,8 @@ from resp_kv.replication.remote import check_keys
 HELD, DELIVERED, RETURNED = 0, 1, 2
 HELD_MS = 15_000                     # longer than any reply is under way
 TURN_MS = 1000
-BYTES_MAX = 16 << 20                 # then the oldest are forgotten
+BYTES_MAX = 128 << 20                # then the oldest are forgotten
+POP_BYTES_MAX = 60 << 20             # of one: it travels in a frame
 POP_BYTES = 500                      # of one, beside its command
 EARLY_MAX = 100_000
 
@@ -73,6 +75,9 @@ class Escrow:
         undo = Job(known_row(words), words, job.db, 2, None, job.levels)
         undo.prepare(self.node)
         key, body, (member, number) = undo.stored[0], undo.encoded(), job.taker
+        if len(body) > POP_BYTES_MAX:
+            raise StoreError(f"ERR on a cluster a blocking command pops at most {POP_BYTES_MAX >> 20} MB; "
+                             "nothing was done")
         frame = frame_of("P", key, body, request=number, member=member, status=HELD, flags=undo.flags(),
                          level=job.levels.write, timeout_ms=job.levels.write_timeout_ms)
         line = self.ledger.enter(frame)

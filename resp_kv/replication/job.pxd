@@ -17,6 +17,7 @@ cdef class Job:
     cdef public Instant instant        # from its first run on
     cdef public bint anywhere          # any replica may be the coordinator
     cdef public bint of_many           # clients: it does not wait for keys (batches.pyx)
+    cdef bint is_batch                 # of commands that go one by one if their replies are large
     cdef public bint replaces          # of several: whether all are blind
     cdef public bint must_lock         # it reads a large collection
     cpdef prepare(self, node)

@@ -18,7 +18,7 @@ from resp_kv.replication.places import SORTS, WALKS
 from resp_kv.replication.places cimport locked_by, named_by, reads_together
 from resp_kv.replication.remote cimport (
     DB, NUMBERS, OF_MANY, READ_LEVEL, READ_TIMEOUT_MS, TRANSACTION, WATCHED, check_row, decoded_lines)
-from resp_kv.resp.encoding cimport write_command
+from resp_kv.resp.encoding cimport text_bytes_in, write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK
@@ -26,7 +26,12 @@ from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK
 cdef int SERIAL = levels.SERIAL
 log = logging.getLogger("resp_kv.replication.job")
 
+cdef enum:
+    BATCH = 64                           # among the flags of its frame: see Job.is_batch
+    BATCH_REPLY_BYTES_MAX = 8 << 20
+
 NOBODY = -1, 0
+BATCH_TOO_LARGE = "ERR the replies of these commands are too large to go together; nothing was done"
 TOO_LONG = ("ERR on a cluster a script is ended when it has run for longer than both busy-reply-threshold "
             "and write-request-timeout; nothing was done")
 BLIND = frozenset(("del", "unlink", "mset", "setex", "psetex"))
@@ -102,7 +107,7 @@ cdef class Job:
 
     cpdef int flags(self) except -1:
         """What its coordinator has to know: the protocol's version, and sloppy or not."""
-        return (RESP3 if self.resp == 3 else 0) | self.levels.flags
+        return (RESP3 if self.resp == 3 else 0) | (BATCH if self.is_batch else 0) | self.levels.flags
 
     cdef object run(self, node, view):
         """The reply value. Raises NeedsDisk while something has to be read."""
@@ -145,7 +150,13 @@ cdef class Job:
         if any([keyspaces[db].dot(key) != dot for (db, key), dot in self.watched.items()]):
             return NULL_ARRAY
         need_all(self, keyspaces)
-        replies = [guest.call(row, args) for row, args in self.queued]
+        cdef list replies = []
+        cdef Py_ssize_t reply_bytes = 0
+        for row, args in self.queued:
+            replies.append(guest.call(row, args))
+            reply_bytes += text_bytes_in(replies[-1]) if self.is_batch else 0
+            if reply_bytes > BATCH_REPLY_BYTES_MAX:
+                raise StoreError(BATCH_TOO_LARGE)
         return [OK if reply is NO_REPLY else reply for reply in replies]
 
     # -- in parts -----------------------------------------------------------------------------
@@ -214,7 +225,7 @@ def together(jobs, home):
     cdef Job one, first = jobs[0]
     job = Job(None, None, first.db, first.resp, home, first.levels)
     job.queued = [command for one in jobs for command in one.commands()]
-    job.replaces = all([one.is_blind() for one in jobs])
+    job.is_batch, job.replaces = True, all([one.is_blind() for one in jobs])
     job.stored = list(dict.fromkeys([key for one in jobs for key in one.stored]))
     return job
 
@@ -251,7 +262,7 @@ cpdef Job decoded_job(node, bytes body, dict header):
     if len(lines[0]) > NUMBERS:
         job.user = node.users.sent(lines[0][NUMBERS])
     if transaction:
-        job.queued, job.of_many = commands, transaction == OF_MANY
+        job.queued, job.of_many, job.is_batch = commands, transaction == OF_MANY, flags & BATCH != 0
         try:
             job.watched = {(int(words[0]), words[1]): dot_of(words[2:]) for words in lines[1:1 + watched]}
         except (ValueError, IndexError):

@@ -67,9 +67,12 @@ cdef class Line:
     cdef public bint closed, chosen        # chosen: by KV.CONSISTENCY
     cdef public bint cuts                  # it ends where an outcome is unknown: see cluster-unknown-outcome
     cdef public bint knows_map             # it goes by CLUSTER SLOTS: see redirects.py
+    cdef Py_ssize_t window, blind_window   # tickets that may be under way; the same for a GET of unknown size
     cdef int writing                       # commands under way that are no plain reads
     cdef readonly bint alone               # something is under way that may touch any key
     cdef readonly dict gathering           # unit -> Batch that has not left yet (batches.pyx)
+    cdef int expect(self, Py_ssize_t value_bytes) noexcept
+    cdef bint may_read(self, bytes stored) except -1
     cdef int count_read(self, bint found) except -1
     cdef int look(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
                   Row* row) except -1

@@ -5,6 +5,10 @@ Many commands of a pipeline are under way at once; each has a Ticket in the conn
 plain writes with plain writes (they go the same way and keep their order), everything else only comes
 when what is under way has ended. So a client sees its own commands as if they ran one by one.
 
+Values may have megabytes, so the number of tickets follows their size: it shrinks at once to what makes
+WINDOW_BYTES, and grows by one with each reply. A GET goes by the size of this node's own version; where that
+is not at hand, a connection starts with few.
+
 Nobody here knows a socket: when the ticket at the head of the line is done its owner goes into
 `traffic.woken`, and the driver lets that connection go on.
 """
@@ -23,17 +27,21 @@ from cluster.versions.head cimport is_head, is_spread
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport take_shown
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.stdint cimport uint64_t
+from libc.stdint cimport uint32_t, uint64_t
 from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
 from resp_kv.node.traffic cimport monotonic_ns
 
-from cluster.errors import WrongType
+from cluster.errors import StoreError, WrongType
 from cluster.quorum import levels
 from cluster.quorum.outcome import is_lost
 
 log = logging.getLogger(__name__)
 
 cdef int SERIAL = levels.SERIAL
+cdef enum:
+    WINDOW_BYTES = 32 << 20
+    FIRST_BLIND_WINDOW = 16
+    UNCHECKED_READS = 2            # of a pipeline: a client that waits for each reply pays for no look at sizes
 
 
 @cython.no_gc              # the line lets go of its tickets when they are answered or it is closed
@@ -90,6 +98,10 @@ cdef class Ticket(Reply):
             return 0
         self.done_with = True
         line.give_back(self)
+        line.window = min(line.window + 1, TICKETS_MAX)
+        line.blind_window = min(line.blind_window + 1, TICKETS_MAX)
+        if self.value is not None:
+            line.expect(PyBytes_GET_SIZE(self.value))
         if self.error is not None:
             line.note_error(self.error)
         if self.series is not None:
@@ -131,6 +143,7 @@ cdef class Line:
         self.coordinator, self.traffic, self.owner = coordinator, traffic, owner
         self.shared, self.note_error = shared, note_error
         self.replies, self.busy, self.slots, self.gathering = replies, {}, set(), {}
+        self.window, self.blind_window = TICKETS_MAX, FIRST_BLIND_WINDOW
         self.follow_defaults()
 
     def follow_defaults(self):
@@ -213,7 +226,7 @@ cdef class Line:
             self.moved(stored)
         ticket = Ticket.__new__(Ticket)
         ticket.line, ticket.form, ticket.use = self, AS_VALUE, READ_USE
-        if not self.take(ticket, stored):
+        if not self.may_read(stored) or not self.take(ticket, stored):
             return -2 if self.is_gathered(stored) else 0
         if level or not self.coordinator.consulting.ask(
                 stored, self.read_level, self.read_timeout_ms, self.flags, ticket):
@@ -226,6 +239,7 @@ cdef class Line:
         cdef bytes stored
         cdef Ticket ticket
         check_pair(key_bytes, value_bytes, self.shared.pair_bytes_max)
+        self.expect(value_bytes)
         stored = stored_bytes(database, key, key_bytes)
         if self.moved is not None and database == 0:
             self.moved(stored)
@@ -256,6 +270,30 @@ cdef class Line:
         ticket.silent = silent
         return ticket if self.take(ticket, tuple(dict.fromkeys(keys))) else None
 
+    # -- bytes under way ----------------------------------------------------------------------
+
+    cdef int expect(self, Py_ssize_t value_bytes) noexcept:
+        """Narrow the windows to as many values of this size as may be under way."""
+        if value_bytes > WINDOW_BYTES // TICKETS_MAX:
+            self.window = min(self.window, max(1, WINDOW_BYTES // value_bytes))
+            self.blind_window = min(self.blind_window, self.window)
+        return 0
+
+    cdef bint may_read(self, bytes stored) except -1:
+        """Return whether one more GET may start, after `window` has been fitted to its value."""
+        cdef Row row
+        cdef int found = PENDING
+        if self.replies.count < UNCHECKED_READS:
+            return True
+        if self.coordinator.roster.plan_of(PyBytes_AS_STRING(stored)).mine >= 0:
+            try:
+                found = self.shared.store.read(PyBytes_AS_STRING(stored), <uint32_t>len(stored), &row)
+            except StoreError:
+                pass                       # other replicas may be able to read it
+        if found == FOUND:
+            self.expect(row.value_bytes)
+        return found != PENDING or self.replies.count < self.blind_window
+
     # -- commands that leave together: batches.pyx ---------------------------------------------
 
     cdef Ticket join(self, Claim batch, list keys, bint everything, bint silent):
@@ -263,7 +301,7 @@ cdef class Line:
         `everything`; None: wait."""
         cdef Ticket ticket
         cdef dict held = batch.keys
-        if self.replies.count >= TICKETS_MAX or (self.alone and not batch.everything) or (
+        if self.replies.count >= self.window or (self.alone and not batch.everything) or (
                 everything and not batch.everything and self.replies.count != len(batch.tickets)):
             return None
         if batch.slot is None and is_claimed(self, keys[0]):
@@ -317,7 +355,7 @@ cdef class Line:
 
     cdef int take(self, Ticket ticket, object key) except -1:
         """Stand in the line, if nothing under way is in the way."""
-        if self.alone or self.replies.count >= TICKETS_MAX:
+        if self.alone or self.replies.count >= self.window:
             return 0
         if ticket.use == SOLE_USE:
             for one in key:

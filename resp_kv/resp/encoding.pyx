@@ -4,6 +4,8 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.string cimport memchr
 from resp_kv.resp.parser cimport Parser
 
+from resp_kv.resp.values import Encoded, MapOf, SetOf
+
 cdef enum:
     ELEMENTS_MAX = 1 << 30
 
@@ -14,6 +16,27 @@ cpdef bytes encoded_reply(value, bint resp3):
     out.resp3 = resp3
     out.encode(value)
     return out.start[:out.size]
+
+
+cdef Py_ssize_t text_bytes_in(value) except -1:
+    """The bytes of all strings in a reply value: what it takes when encoded, but for numbers and headers."""
+    cdef type kind = type(value)
+    cdef Py_ssize_t total = 0
+    if kind is bytes:
+        return PyBytes_GET_SIZE(value)
+    if kind is Encoded:
+        return len(value.text)
+    if kind is list or kind is tuple or kind is set or kind is frozenset:
+        parts = value
+    elif kind is dict:
+        parts = value.items()
+    elif kind is SetOf or kind is MapOf:
+        parts = value.items if kind is SetOf else value.pairs
+    else:
+        return 0
+    for part in parts:
+        total += text_bytes_in(part)
+    return total
 
 
 def encoded_commands(commands):

@@ -71,9 +71,10 @@ def parsed(text):
 
 class Node(plain.Node):
     clients_made = 0
+    settings = {"memtable_bytes": "1mb", "block_cache_bytes": "1mb"}
 
     def open(self, folder):
-        self.rig = Rig(folder, memtable_bytes="1mb", block_cache_bytes="1mb")
+        self.rig = Rig(folder, **self.settings)
         self.clock, self.engine, self.store = self.rig.clock, self.rig.engine, self.rig.store
         self.rig.node.waiting.call_later = self.set_timer
 

@@ -15,7 +15,9 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
 
-from cluster.bus.wire import BadFrame
+from cluster.bus.wire import REPLY_BYTES_MAX, BadFrame
+
+cdef Py_ssize_t STASH_BYTES_MAX = REPLY_BYTES_MAX + FRAME_BYTES_MAX
 
 
 cdef class Link:
@@ -85,7 +87,7 @@ cdef class Link:
         cdef char* grown
         if count == 0 or self.closed:
             return 0
-        if wanted > (2 * FRAME_BYTES_MAX if self.ready else STRANGER_BYTES_MAX):
+        if wanted > (STASH_BYTES_MAX if self.ready else <Py_ssize_t>STRANGER_BYTES_MAX):
             raise BadFrame("a frame is too long")
         if wanted > self.stash_capacity:
             while capacity < wanted:
@@ -103,8 +105,8 @@ cdef class Link:
         self.receive(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text), coordinator)
 
     cdef bint add(self, bytes frame) except -1:
-        """False: it cannot take more."""
-        if self.closed or self.is_full():
+        """False: it cannot take more, or the request is so long that the other side would hang up."""
+        if self.closed or self.is_full() or (self.outgoing and PyBytes_GET_SIZE(frame) > FRAME_BYTES_MAX):
             return False
         self.out.raw(PyBytes_AS_STRING(frame), PyBytes_GET_SIZE(frame))
         self.frames_out += 1

@@ -70,6 +70,7 @@ def test_celery(doors, jobs, celery_worker):
     assert chain(jobs.add.s(1, 2), jobs.add.s(3))().get(timeout=WAIT_S) == 6
     assert jobs.add.apply_async((2, 2), countdown=0.1).get(timeout=WAIT_S) == 4
     assert jobs.second_time.delay().get(timeout=WAIT_S) == "done"
+    assert jobs.add.delay("a" * 7000, "b").get(timeout=WAIT_S) == "a" * 7000 + "b"
 
 
 @pytest.mark.parametrize("doors", ["a node dies midway"], indirect=True)

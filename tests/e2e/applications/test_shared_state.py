@@ -52,6 +52,14 @@ def test_a_rate_limiter(doors):
     assert [allow(keys=["limit"], args=[now, minute, 3]) for now in (4, minute + 2, minute + 3)] == [0, 1, 1]
 
 
+@pytest.mark.parametrize("doors", ["one node", "three nodes"], indirect=True)
+@pytest.mark.parametrize("database", [0, 1])
+def test_a_bitmap_of_user_ids(doors, database):
+    one, other = [door.client(db=database) for door in doors]
+    assert [one.setbit("active", user, 1) for user in (100_000, 10_000_000, 100_000)] == [0, 0, 1]
+    assert (other.bitcount("active"), other.bitpos("active", 1)) == (2, 100_000)
+
+
 @pytest.fixture
 def django_settings(doors):
     import django
@@ -75,6 +83,8 @@ def test_django(doors, django_settings):
     cache = caches["default"]
     cache.set("page", {"text": ["hello"]}, 30)
     assert cache.get("page") == {"text": ["hello"]} and not cache.add("page", 1)
+    cache.set("long page", "p" * 12_000)
+    assert cache.get("long page") == "p" * 12_000
     cache.set("count", 1)
     assert cache.incr("count") == 2 and cache.get_many(["page", "count", "none"]).keys() == {"page", "count"}
     sessions = import_module(django_settings.SESSION_ENGINE).SessionStore

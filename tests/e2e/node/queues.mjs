@@ -13,6 +13,7 @@ await events.waitUntilReady();
 const worker = new Worker('numbers', async (job) => {
   if (job.name === 'broken') throw new Error('as it should');
   if (job.name === 'second time' && job.attemptsMade === 0) throw new Error('not yet');
+  if (job.name === 'report') return 'r'.repeat(job.data.n);
   return 2 * job.data.n;
 }, { connection, concurrency: 5 });
 
@@ -26,6 +27,9 @@ if (process.env.VICTIM) process.kill(Number(process.env.VICTIM), 'SIGKILL'); // 
 assert.equal(await result(later), 42);
 assert.equal(await add('second time', 5, { attempts: 3, backoff: 20 }), 10);
 assert.equal(await add('urgent', 1, { priority: 2 }), 2);
+const report = await queue.add('report', { n: 12000 });
+assert.equal(await result(report), 'r'.repeat(12000));
+assert.equal((await queue.getJob(report.id)).returnvalue, 'r'.repeat(12000));
 await assert.rejects(add('broken', 1), /as it should/);
 
 const repeated = new Promise((done) => {

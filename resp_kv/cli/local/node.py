@@ -146,7 +146,7 @@ class NodeProcess:
     # -- asking it ----------------------------------------------------------------------------
 
     def lacks(self) -> str | None:
-        """What keeps it from being ready, or None."""
+        """What keeps it from being ready, or None. Raises Failure if it is too old to tell."""
         try:
             password = self.layout.value_of("requirepass")
             reply = ask(self.place.port, "PING", password=password)
@@ -161,6 +161,9 @@ class NodeProcess:
             return "does not answer"
         lines = dict(line.partition(":")[::2] for line in reply.splitlines())
         if lines.get("cluster_state") == "ok":
+            if "cluster_members_connected" not in lines:
+                raise Failure(f"node {self.number} runs an older resp-kv: stop all nodes with `resp-kv local "
+                              f"--stop --dir {self.folder.parent}`, then start them again")
             # That takes a majority; level ALL and FLUSHALL take everybody.
             is_alone = lines["cluster_members_connected"] != lines["cluster_known_nodes"]
             return "has no connection to another node yet" if is_alone else None

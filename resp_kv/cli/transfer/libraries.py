@@ -11,8 +11,14 @@ from resp_kv.cli.transfer.totals import NAME_BYTES_SHOWN, Totals
 
 
 def read_libraries(source: Server) -> list[bytes]:
-    """Return the code of each library. Raises ResponseError before Redis 7, or without the permission."""
-    return [fields(library)[b"library_code"] for library in source.client.function_list(withcode=True)]
+    """Return the code of each library. Raises ResponseError without the permission."""
+    try:
+        libraries = source.client.function_list(withcode=True)
+    except ResponseError as error:
+        if str(error).startswith("unknown command"):       # Redis before 7, or the first resp-kv
+            return []
+        raise
+    return [fields(library)[b"library_code"] for library in libraries]
 
 
 def load_libraries(target: Server, codes: Sequence[bytes], totals: Totals) -> None:

@@ -15,6 +15,8 @@ from typer.testing import CliRunner
 
 from resp_kv.cli.app import app
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.transfer.libraries import read_libraries
+from resp_kv.cli.transfer.servers import Server
 from tests.e2e.released.release import RECORDED
 from tests.e2e.two_servers import redis_server
 
@@ -39,7 +41,7 @@ class OldNode(socketserver.StreamRequestHandler):
         info = {field: 0 for subject, fields in SURFACE.items()
                 if subject.startswith("INFO ") and subject.endswith(where) for field in fields}
         info |= {"cluster_enabled": int(where == "in a cluster"), "refused": "", "step_error": ""}
-        text = {"HELLO": "", "CLUSTER": "cluster_state:ok",
+        text = {"HELLO": "", "CLIENT": "OK", "PING": "PONG", "CLUSTER": "cluster_state:ok",
                 "INFO": "\r\n".join(f"{field}:{value}" for field, value in info.items())}[name]
         return f"${len(text)}\r\n{text}\r\n"
 
@@ -47,7 +49,7 @@ class OldNode(socketserver.StreamRequestHandler):
 @contextlib.contextmanager
 def old_node(where):
     with socketserver.ThreadingTCPServer(("127.0.0.1", 0), OldNode) as server:
-        server.where = where
+        server.where, server.daemon_threads = where, True
         threading.Thread(target=server.serve_forever, args=(0.01,)).start()
         try:
             yield server.server_address[1]
@@ -68,6 +70,13 @@ def test_tools_name_an_older_node(where, tools, tmp_path):
     with old_node(where) as port:
         for tool in tools:
             assert f"127.0.0.1:{port} runs an older resp-kv" in complaint_of(tool, port, tmp_path), tool
+
+
+def test_export_finds_no_function_libraries_in_an_older_node():
+    with old_node("on one node") as port:
+        source = Server(f"redis://127.0.0.1:{port}")
+        with contextlib.closing(source.client.connection_pool):
+            assert read_libraries(source) == []
 
 
 @pytest.mark.skipif(not shutil.which("redis-server"), reason="redis-server is not installed")

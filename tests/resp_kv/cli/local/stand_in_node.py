@@ -1,7 +1,8 @@
 """Takes the arguments of `resp-kv serve` and answers what `resp-kv local` asks; no data, no build.
 
 The environment makes it misbehave, by the name of its folder: STAND_IN_EXITS=node-2 ends at once,
-STAND_IN_NOT_OK=node-2 never says that the cluster is fine, STAND_IN_STUBBORN=node-2 ignores SIGTERM.
+STAND_IN_NOT_OK=node-2 never says that the cluster is fine, STAND_IN_STUBBORN=node-2 ignores SIGTERM,
+STAND_IN_OLD=node-2 answers as the first release does.
 """
 
 import json
@@ -34,7 +35,7 @@ def answer(words):
     text = f"process_id:{os.getpid()}\r\n"
     if words[0] == "CLUSTER":
         text = (f"cluster_state:{'fail' if misbehaves('NOT_OK') else 'ok'}\r\n"
-                "cluster_known_nodes:3\r\ncluster_members_connected:3\r\n")
+                "cluster_known_nodes:3\r\n" + "cluster_members_connected:3\r\n" * (not misbehaves("OLD")))
     return f"${len(text)}\r\n{text}\r\n".encode()
 
 

@@ -238,6 +238,11 @@ def test_a_node_that_does_not_come_up(cluster):
     assert not cluster.answers(1)
 
 
+def test_a_node_of_an_older_release_is_named(cluster):
+    status, _, err = ended(cluster.run(STAND_IN_OLD="node-2"))
+    assert status == 1 and err.startswith("resp-kv: node 2 runs an older resp-kv: stop all nodes")
+
+
 def test_a_cluster_that_does_not_become_ready(cluster):
     for wait_s in (0.5, 5, 50):
         status, _, err = ended(cluster.run("--wait", str(wait_s), STAND_IN_NOT_OK="node-3"))

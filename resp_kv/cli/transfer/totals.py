@@ -56,7 +56,8 @@ class Totals:
         rows = [(blake2b(b"%d %b" % (database, key), digest_size=12).digest(), int(outcome),
                  f"{escape(key[:NAME_BYTES_SHOWN])}: {escape(reason)}" if reason else None)
                 for key, outcome, reason in results]
-        self.keys.executemany(RECORD, rows)
+        with self.keys:                    # commit, or a full disk would roll back all earlier batches too
+            self.keys.executemany(RECORD, rows)
 
     def counts(self) -> Counter[Outcome]:
         rows = self.keys.execute("SELECT outcome, count(*) FROM keys GROUP BY outcome")

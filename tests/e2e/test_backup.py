@@ -105,6 +105,8 @@ def test_keys_as_they_were_between_two_backups(node, configure, tmp_path):
 
 def test_one_node(tmp_path, monkeypatch):
     backups, (one, two) = tmp_path / "backups", folders(tmp_path)
+    (backups / "files").mkdir(parents=True)
+    (backups / "files" / "contract.pdf").write_text("mine")
     with Node(one) as server:
         client = server.client()
         fill(client)
@@ -116,7 +118,8 @@ def test_one_node(tmp_path, monkeypatch):
             client.delete("after the cut")
             run("backup", backups, "--at", f"127.0.0.1:{server.port}", "--keep", "2")
     names = run("backup", backups, "--list").split("\n")[:-1]
-    assert len(names) == 2
+    assert len(names) == 2 and (backups / "files" / "contract.pdf").exists()
+    assert list((backups / "running").iterdir()) == []
     assert "resp-kv serve --dir" in run("restore", backups, two / "data")
     with Node(two) as server:
         client = server.client()

@@ -13,8 +13,8 @@ from resp_kv.scripting.state import LuaFailed, State, TooMuch
 
 log = logging.getLogger("resp_kv.scripts")
 
-MEMORY_BYTES_MAX = 64 << 20
-ALL_MEMORY_BYTES_MAX = 256 << 20         # where a single call of Lua's own asks for more it is refused
+MEMORY_BYTES_MAX = 128 << 20             # several copies of the largest value
+ALL_MEMORY_BYTES_MAX = 384 << 20         # where a single call of Lua's own asks for more it is refused
 NO_MEMORY = f"ERR not enough memory: scripts have {MEMORY_BYTES_MAX >> 20} MB"
 LEVELS = (logging.DEBUG, logging.INFO, logging.INFO, logging.WARNING)
 

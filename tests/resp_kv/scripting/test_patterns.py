@@ -143,7 +143,7 @@ def test_sizes_have_an_end(rig):
     assert rig.run("EVAL", "return {(''):rep(1e15), ('ab'):rep(3), ('a'):rep(-1), string.rep(12, 2)}", 0) == [
         b"", b"ababab", b"", b"1212"]
     assert "not enough memory" in str(rig.run(
-        "EVAL", "local t = {} for i = 1, 80 do t[i] = ('x'):rep(1e6) end return #table.concat(t)", 0))
+        "EVAL", "local t = {} for i = 1, 150 do t[i] = ('x'):rep(1e6) end return #table.concat(t)", 0))
 
 
 @pytest.mark.parametrize("call, problem", [

@@ -9,6 +9,7 @@ from collections import deque
 from functools import partial
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, TIMED_OUT
+from cluster.bus.transfer cimport transfer_ms
 from cluster.bus.wire cimport CONSULTED, HINTED, OUTCOME, REPLY, STALE
 from cluster.quorum.plan cimport EVERYONE
 from cluster.quorum.tally cimport Tally
@@ -291,6 +292,12 @@ cdef class Requests:
     def expire(self, Request request):
         """A client in a hurry is told sooner than answers are given up: who has not answered yet may be far
         away, and need no hint."""
+        cdef uint64_t least_ms = request.began_ms + transfer_ms(bytes_in(request))
+        if self.env.monotonic_ms < least_ms:
+            request.queue.remove(request)
+            self.await_expiry(request, least_ms - self.env.monotonic_ms)
+            request.timeout_ms = least_ms - request.began_ms
+            return
         cdef str text = request.course.give_up(request) if request.result == OPEN else None
         if request.tally.open and self.env.monotonic_ms < request.heard_until_ms:
             request.queue.remove(request)
@@ -301,6 +308,13 @@ cdef class Requests:
             self.forget(request)
         if text is not None:
             self.finish(request, TIMED_OUT, text)
+
+
+cdef Py_ssize_t bytes_in(Request request) except -1:
+    """Of the values that it writes, or has read so far."""
+    if request.changes is not None:
+        return sum([change.size for change in request.changes])
+    return 0 if request.value is None else len(request.value)
 
 
 cdef inline uint64_t patience_ms(double usual_ms) noexcept:

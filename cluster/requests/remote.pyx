@@ -5,6 +5,7 @@ Only what that node says it has not begun may be run elsewhere.
 """
 
 from cluster.bus.results cimport DECLINED, MOVED, NO_QUORUM, SUCCESS, TIMED_OUT
+from cluster.bus.transfer cimport transfer_ms
 from cluster.bus.wire cimport APPLIED, EXECUTE, NOT_BEGUN, REPLY, STALE, Header, make_frame, zero
 from cluster.requests.request cimport Sink
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -28,6 +29,7 @@ cdef class RemoteCommands(Course):
         frozen finds frames in its socket whose clients were told long ago that the outcome is unknown, and
         may have written since."""
         cdef Header header
+        timeout_ms = max(timeout_ms, transfer_ms(PyBytes_GET_SIZE(body)))
         cdef Request request = self.requests.make(
             self, self.roster.plan_of(PyBytes_AS_STRING(key)), sink, level, timeout_ms)
         zero(&header)

@@ -41,7 +41,7 @@ cdef int SERIAL = levels.SERIAL
 cdef enum:
     WINDOW_BYTES = 32 << 20
     FIRST_BLIND_WINDOW = 16
-    UNCHECKED_READS = 2            # of a pipeline: a client that waits for each reply pays for no look at sizes
+    UNCHECKED_READS = 2            # of a pipeline, so that a lone GET pays for no look at sizes
 
 
 @cython.no_gc              # the line lets go of its tickets when they are answered or it is closed

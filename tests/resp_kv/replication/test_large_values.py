@@ -94,3 +94,18 @@ def test_members_longer_than_a_key_of_the_engine(nodes):
         assert nodes.clients[score].run("ZADD", "z", score, member) == 1
     assert nodes.clients[1].run("ZREM", "z", members[1]) == 1
     assert nodes.clients[2].run("ZRANGE", "z", 0, -1) == members[::2]
+
+
+@pytest.mark.parametrize(("number", "words"), [
+    (0, ("SET", "k", bytes(12 * MB))), (1, ("SET", "k", bytes(12 * MB))), (1, ("RPUSH", "l", bytes(12 * MB))),
+    (0, ("GET", "k"))], ids=["SET", "forwarded SET", "forwarded RPUSH", "GET"])
+def test_a_large_value_gets_more_time_than_the_time_out(nodes, number, words):
+    client = nodes.clients[number]
+    client.run("SET", "k", bytes(12 * MB))
+    for other in {0, 1, 2} - {number}:
+        nodes.hold(number, other)
+    assert client.send(*words) == b""
+    for _ in range(25):
+        nodes.pass_ms(100)
+    nodes.let_go()
+    assert client.output()[:1] in (b"+", b":", b"$")

@@ -298,8 +298,9 @@ def plans_of(document, me, older=None, plans=()):
     """A Plan of each partition, as one member sees it. Those of an `older` document hold where nothing that
     they say has changed: most documents move a few partitions."""
     members, dcs = document.members, [member.dc for member in document.members]
-    same = older is not None and (older.members, older.standings) == (members, document.standings)
+    same = older is not None and (older.members, older.standings, older.target) == (
+        members, document.standings, document.target)
     return [plans[partition] if same and where == older.assignments[partition] else
             Plan(partition, written := where.written, partial(document.fallbacks, partition),
-                 map(dcs.__getitem__, written), me, dcs[me], where)
+                 map(dcs.__getitem__, written), me, dcs[me], where, len(document.target[partition]))
             for partition, where in enumerate(document.assignments)]

@@ -16,9 +16,12 @@ cdef class Plan:
     places      the data centre of each replica;  here: this node's data centre
     assignment  while a replica moves (placement/assignment.py): who of them may be read, who was there and
                 who will be. `replicas` are those that take writes, the readable ones first
+    copies      how many replicas it is to have in the end. A read may ask for so many already, and then
+                hears all that there are; a write may not, since it promises that number of copies
     """
 
-    def __init__(self, int partition, replicas, fallbacks, places, int me, str here, assignment=None):
+    def __init__(self, int partition, replicas, fallbacks, places, int me, str here, assignment=None,
+                 int copies=0):
         if len(replicas) > REPLICAS_MAX:
             raise ValueError(f"at most {REPLICAS_MAX} replicas, not {len(replicas)}")
         self.partition, self.count = partition, len(replicas)
@@ -36,6 +39,8 @@ cdef class Plan:
         self.may_lease = len(set(self.sets)) == 1 and 3 <= self.count <= HOLDERS_MAX
         self.read_needs, self.write_needs = {}, {}
         self.last_read_level = self.last_write_level = -1      # no level: 0 may come from another node
+        for level in range(self.readable + 1, copies + 1):
+            self.read_needs[level] = self.need(levels.ALL, False)
 
     cdef int use(self, assignment) except -1:
         self.since, self.readable = assignment.since, len(assignment.readable)

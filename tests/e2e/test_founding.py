@@ -221,8 +221,8 @@ def test_a_cluster_of_one_grows_and_its_folder_is_no_single_node_any_more(tmp_pa
             document.unlink(missing_ok=True)
         cluster.start(0)
         cluster.nodes.append(cluster.newcomer("second"))
-        cluster.start(1)
-        assert contents(cluster[1]) == expected
+        cluster.start(1, *SLOW)
+        assert contents(cluster[1], "TWO") == expected
         count(cluster[1], 101)
 
         (tmp_path / "back").mkdir()                # the way back

@@ -36,3 +36,11 @@ def test_while_a_replica_moves(stage, replicas, readable, former):
     assert (plan.since, plan.replicas, plan.readable, plan.former) == (7, replicas, readable, former)
     assert plan.need_of(levels.QUORUM, False).pairs() == [(0b0111, 2)]
     assert sorted(plan.need_of(levels.QUORUM, True).pairs()) == [(0b0111, 2), (0b1110, 2)]
+
+
+def test_a_read_may_ask_for_replicas_that_are_still_to_come_and_a_write_may_not():
+    plan = Plan(0, (0,), (), ("dc1",), 0, "dc1", copies=3)
+    assert plan.need_of(3, False).total == 1
+    for level, writing in (3, True), (4, False):
+        with pytest.raises(BadLevel):
+            plan.need_of(level, writing)

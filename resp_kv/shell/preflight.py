@@ -110,6 +110,9 @@ def make_data_folder(path):
             return  # a full disk serves reads
         raise CannotStart(f"cannot write in the data folder {path} (dir): {error.strerror}") from None
     warn_of_redis_data(path)
+    if os.path.exists(os.path.join(path, "node-1", "node.json")):
+        log.warning("%s holds the nodes of a local cluster, whose data is not read: `resp-kv local --dir %s` "
+                    "starts them", path, path)
 
 
 def warn_of_redis_data(path):

@@ -90,9 +90,10 @@ def counted_keys(args, at, error="ERR numkeys should be greater than 0"):
 
 
 def collections(client, keys, kind):
-    """The collections of several keys, asked for at once."""
+    """The collections of several keys, asked for at once. A key that is named again is not read again."""
     client.keyspace.need(keys)
-    return [client.keyspace.collection(key, kind) for key in keys]
+    opened = {key: client.keyspace.collection(key, kind) for key in dict.fromkeys(keys)}
+    return [opened[key] for key in keys]
 
 
 def first_filled(client, keys, kind):

@@ -164,6 +164,12 @@ limits("collection-packed-bytes", Memory(0, MIB), "1kb",
        "Bytes of the items that may share one record; with more each has its own.", mutable=True, ours=True)
 limits("proto-max-bulk-len", Memory(MIB, BULK_BYTES_MAX), "512mb",
        "Length of one argument of a command.", mutable=True)
+limits("max-reply-bytes", Memory(MIB, BULK_BYTES_MAX), "256mb",
+       "Size of one reply with several elements, or of all replies of a transaction; a larger read is "
+       "refused.", mutable=True, ours=True)
+limits("max-expanded-bytes", Memory(MIB, BULK_BYTES_MAX), "256mb",
+       "What the compressed parts of one RESTORE may expand to; a larger value is refused and stores "
+       "nothing.", mutable=True, ours=True)
 limits("client-query-buffer-limit", Memory(MIB), "1gb",
        "Bytes that one client may pile up: of an unfinished command, or of commands that wait until it "
        "reads its replies.", mutable=True)

@@ -51,6 +51,7 @@ from resp_kv.resp.parser cimport INCOMPLETE, Parser
 from resp_kv.resp.unread cimport Unread
 
 from resp_kv.commands.permission import check
+from resp_kv.commands.reply_limit import check_reply, is_short
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.replication.replies import HERE, LOCAL, STARTED, WAIT
 from resp_kv.dispatch.resolving import ONLY_LISTENING, RUN_AT_ONCE, WHILE_LISTENING, call, resolve
@@ -334,7 +335,7 @@ cdef class Connection(Session):
                 self.generator, self.generator_row, self.generator_args = value, row, args
                 self.generator_nsec = 0
                 return self.step_generator()
-            self.reply.encode(value)
+            self.reply.encode(value if row.is_write or is_short(value) else check_reply(self, row, value))
         except NeedsDisk:
             return self.wait(WAIT_DISK)
         except Stalled:

@@ -6,6 +6,7 @@ option or a case of its general handler, which does the whole command). Their ge
 stay complete, so this file is a shortcut and never the only home of a behaviour.
 """
 
+from cluster.errors import StoreError
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.row cimport Row
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint64_t
@@ -16,10 +17,14 @@ from resp_kv.dispatch.plain cimport plain_value
 from resp_kv.resp.numbers cimport parse_integer, write_number
 from resp_kv.resp.parser cimport Arg
 
+from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.commands.scripts import eval as scripts
 from resp_kv.dispatch import hot_collections
 from resp_kv.dispatch.called import Called
 from resp_kv.errors import CommandError, NotAnInteger
+from resp_kv.resp import sizes
+
+cdef Py_ssize_t ELEMENT_BYTES = sizes.ELEMENT_BYTES, SHORT_BYTES = sizes.SHORT_BYTES
 
 
 cdef int fast_ping(object connection) except -1:
@@ -61,14 +66,18 @@ cdef int fast_mget(object connection) except -1:
     cdef Row row
     cdef Py_ssize_t i, before = c.reply.size
     cdef int answer
-    cdef bint pending = False, collection
+    cdef bint pending = False, measured = False, collection
     c.reply.header(b'*', c.argc - 1)
     for i in range(1, c.argc):
         if i % PREFETCH_MAX == 1:
             prefetch_keys(c.keyspace, c.line, &c.argv[i], c.argc - i)
         answer = c.keyspace.find_of_any_type(c.argv[i].text, c.argv[i].size, &row, &collection)
         if answer == FOUND and not collection:
+            if pending:
+                continue
             c.reply.bulk(row.value, row.value_bytes)
+            if not measured and c.reply.size - before > SHORT_BYTES:
+                measured, pending = True, check_rest_of_mget(c, i + 1, before)
         elif answer != PENDING:
             c.reply.null()
         else:
@@ -77,6 +86,27 @@ cdef int fast_mget(object connection) except -1:
         c.reply.truncate(before)
         return MUST_WAIT
     return DONE
+
+
+cdef bint check_rest_of_mget(Connection c, Py_ssize_t first, Py_ssize_t before) except -1:
+    """Refuse a reply over max-reply-bytes before the keys from `first` on are copied. Returns whether one of
+    them has to come from disk."""
+    cdef Row row
+    cdef Py_ssize_t i, size = c.reply.size - before, bytes_max = c.node.config.get("max-reply-bytes")
+    cdef uint64_t hits = c.keyspace.shared.hits, misses = c.keyspace.shared.misses
+    cdef int answer
+    cdef bint pending = False, collection
+    for i in range(first, c.argc):
+        answer = c.keyspace.find_of_any_type(c.argv[i].text, c.argv[i].size, &row, &collection)
+        pending |= answer == PENDING
+        size += ELEMENT_BYTES + (row.value_bytes if answer == FOUND and not collection else 0)
+        if size > bytes_max:
+            break
+    c.keyspace.shared.hits, c.keyspace.shared.misses = hits, misses
+    if size > bytes_max:
+        c.reply.truncate(before)
+        raise StoreError(ReplyTooLarge(bytes_max).text)        # the error that a cold read may end in
+    return pending
 
 
 cdef int fast_mset(object connection) except -1:

@@ -26,6 +26,9 @@ from resp_kv.resp.numbers cimport parse_integer, write_number
 
 from resp_kv.commands.doubles import double
 from resp_kv.errors import NotAFloat
+from resp_kv.resp import sizes
+
+cdef Py_ssize_t SHORT_BYTES = sizes.SHORT_BYTES
 
 
 cdef object opened(Connection c, bytes key, kind, names=None):
@@ -286,6 +289,7 @@ cdef int fast_rpop(object connection) except -1:
 cdef int fast_lrange(object connection) except -1:
     cdef Connection c = <Connection>connection
     cdef int64_t start, stop, size
+    cdef Py_ssize_t before = c.reply.size
     cdef Place place
     if not parse_integer(c.argv[2].text, c.argv[2].size, &start) \
             or not parse_integer(c.argv[3].text, c.argv[3].size, &stop):
@@ -301,6 +305,9 @@ cdef int fast_lrange(object connection) except -1:
         place = found.tree.at(start)
         while start <= stop:
             reply_text(c, <bytes>item_at(place).value)
+            if c.reply.size - before > SHORT_BYTES:        # the general path measures it
+                c.reply.truncate(before)
+                return USE_HANDLER
             step(&place)
             start += 1
     return DONE

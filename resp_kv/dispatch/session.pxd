@@ -54,7 +54,7 @@ cdef class Session:
     cdef public object subscriptions   # messages/channels.py; None: it has never listened
     cdef readonly bint listening       # on RESP2, where it can do little else
     cdef public bint tracked           # what it reads is remembered: messages/tracking.py
-    cdef list aside                    # messages that came while a command of its own ran
+    cdef bytearray aside               # messages that came while a command of its own ran
     cdef public bint told              # it stands in traffic.told
     cdef public bint may_wait          # for keys: not inside a transaction
     cdef readonly bint queued          # it stands in node.waiting

@@ -1,11 +1,18 @@
 """A client as commands, CLIENT LIST and others see it. What it sends is run in connection.pyx."""
 
+import logging
+
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from resp_kv.commands.row cimport PLAIN_SET
 from resp_kv.resp.parser cimport Arg
 from resp_kv.users.rights cimport WRITE, allowed
 
 from resp_kv.resp.values import BLOCKED
+
+log = logging.getLogger("resp_kv.driver")
+
+cdef enum:
+    UNCHECKED_BYTES = 1 << 20          # so few unsent messages can wait for the periodic check
 
 
 cdef class Session:
@@ -136,10 +143,12 @@ cdef class Session:
             return
         if self.node.current_client is self:
             if self.aside is None:
-                self.aside = []
-            self.aside.append(message)
+                self.aside = bytearray()
+            self.aside += message
+            check_unsent(self, len(self.aside))
         else:
             self.out.raw(PyBytes_AS_STRING(message), PyBytes_GET_SIZE(message))
+            check_unsent(self, self.out.size - self.out.sent)
         if not self.told:
             self.told = True
             self.traffic.told.append(self)
@@ -148,15 +157,14 @@ cdef class Session:
         """The same, but not before the replies that it is owed: they may show what was there before."""
         if self.replies.count and self.node.current_client is not self and not self.closing:
             self.replies.end().raw(PyBytes_AS_STRING(message), PyBytes_GET_SIZE(message))
+            check_unsent(self, self.replies.end().size)
         else:
             self.tell(message)
 
     cdef int write_aside(self) except -1:
-        cdef bytes message
-        messages, self.aside = self.aside, None
-        for message in messages:
-            self.reply.raw(PyBytes_AS_STRING(message), PyBytes_GET_SIZE(message))
-        return 0
+        cdef bytearray messages = self.aside
+        self.aside = None
+        return self.reply.raw(messages, len(messages))
 
     def listen(self):
         """Its subscriptions have changed, or its protocol: RESP2 cannot tell messages from replies."""
@@ -188,3 +196,16 @@ cdef class Session:
     @property
     def waits_with(self):
         return self.node.waiting.memo(self) if self.queued else None
+
+
+cdef int check_unsent(Session client, Py_ssize_t unsent_bytes) except -1:
+    """Stop sending messages to a client that is over its hard limit, and close it. One command can cause any
+    number of messages, so this cannot wait for the periodic check."""
+    if unsent_bytes > UNCHECKED_BYTES:
+        hard_limit = client.node.config.get("client-output-buffer-limit")["pubsub"][0]
+        if 0 < hard_limit < unsent_bytes:
+            log.warning("client %d at %s is too slow for its replies: closed (directive "
+                        "client-output-buffer-limit)", client.id, client.addr)
+            client.closing = True
+            client.node.host.call_later(0, client.kill)        # its channels are being walked just now
+    return 0

@@ -1,5 +1,6 @@
 """Replies of several parts of one command, as one."""
 
+from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import OK
 
@@ -7,15 +8,21 @@ SUMMED = frozenset(("del", "unlink", "exists", "touch"))
 
 
 class Gathered:
-    """Replies of several parts: `then([replies], first error)` when all are there."""
+    """Replies of several parts: `then([replies], first error)` when all are there. Replies beyond
+    `bytes_max` are not kept, and are an error."""
 
-    def __init__(self, count, then):
+    def __init__(self, count, then, bytes_max=None):
+        self.bytes_max, self.bytes = bytes_max, 0
         self.replies, self.missing, self.error, self.then = [None] * count, count, None, then
 
     def slot(self, number):
         def take(reply, error):
             if error is None and reply is not None and reply[:1] == b"-":
                 error = reply[1:-2].decode(errors="replace")
+            if self.bytes_max is not None and reply is not None:
+                self.bytes += len(reply)
+                if self.bytes > self.bytes_max:
+                    reply, error = None, ReplyTooLarge(self.bytes_max).text
             self.replies[number] = reply
             self.error = self.error or error
             self.missing -= 1
@@ -24,13 +31,29 @@ class Gathered:
         return take
 
 
-def joined(name, parts, replies, resp3):
-    """The reply to the whole command, from those to its parts."""
-    if name == "mset":
-        return encoded_reply(OK, resp3)
-    if name in SUMMED:
-        return encoded_reply(sum([int(reply[1:-2]) for reply in replies]), resp3)
-    elements = {}
-    for (_, positions), reply in zip(parts, replies, strict=True):
-        elements.update(zip(positions, elements_of(reply), strict=True))
-    return b"*%d\r\n" % len(elements) + b"".join([elements[i] for i in range(len(elements))])
+def gather_parts(job, parts, bytes_max, then):
+    """A Gathered for the parts of a command over several slots: `then(reply to the whole, error)`."""
+
+    def ended(replies, error):
+        try:
+            reply = None if error is not None else joined(job, parts, replies, bytes_max)
+        except ReplyTooLarge as refusal:
+            reply, error = None, refusal.text
+        then(reply, error)
+
+    return Gathered(len(parts), ended, bytes_max)
+
+
+def joined(job, parts, replies, bytes_max):
+    """The reply to the whole command, from those to its parts. Raises ReplyTooLarge."""
+    if job.row.name == "mset":
+        return encoded_reply(OK, False)
+    if job.row.name in SUMMED:
+        return encoded_reply(sum([int(reply[1:-2]) for reply in replies]), False)
+    of_key = {}
+    for part, reply in zip(parts, replies, strict=True):
+        of_key.update(zip(part.args[1:], elements_of(reply), strict=True))
+    elements = [of_key[key] for key in job.args[1:]]
+    if sum(map(len, elements)) > bytes_max:
+        raise ReplyTooLarge(bytes_max)
+    return b"".join([b"*%d\r\n" % len(elements), *elements])

@@ -11,6 +11,7 @@ from cluster.placement.keys cimport PREFIX_BYTES, stored_key
 from cluster.quorum import levels
 from libc.stdint cimport int64_t
 from resp_kv.commands.connections.transactions import selected
+from resp_kv.commands.reply_limit import check_reply, run_within_limit
 from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
@@ -21,6 +22,7 @@ from resp_kv.replication.remote cimport (
 from resp_kv.resp.encoding cimport text_bytes_in, write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.writer cimport ReplyBuffer
+from resp_kv.resp.sizes import is_short
 from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK
 
 cdef int SERIAL = levels.SERIAL
@@ -141,7 +143,10 @@ cdef class Job:
                 raise StoreError(TOO_LONG)
 
     cpdef object run_for(self, Guest guest, view):
-        return guest.run(self.row, self.args) if self.queued is None else self.run_transaction(guest)
+        if self.queued is not None:
+            return self.run_transaction(guest)
+        reply = guest.run(self.row, self.args)
+        return reply if is_short(reply) else check_reply(guest, self.row, reply)
 
     def run_transaction(self, Guest guest):
         keyspaces = guest.node.keyspaces
@@ -150,31 +155,37 @@ cdef class Job:
         if any([keyspaces[db].dot(key) != dot for (db, key), dot in self.watched.items()]):
             return NULL_ARRAY
         need_all(self, keyspaces)
+        if self.is_batch:
+            replies = self.run_batch(guest)
+        else:
+            replies = run_within_limit(guest, self.queued, lambda row, args: guest.call(row, args))
+        return [OK if reply is NO_REPLY else reply for reply in replies]
+
+    def run_batch(self, Guest guest):
+        """The commands of a pipeline. Each has max-reply-bytes to itself."""
         cdef list replies = []
         cdef Py_ssize_t reply_bytes = 0
         for row, args in self.queued:
-            replies.append(guest.call(row, args))
-            reply_bytes += text_bytes_in(replies[-1]) if self.is_batch else 0
+            reply = guest.call(row, args)
+            try:
+                replies.append(reply if is_short(reply) else check_reply(guest, row, reply))
+            except CommandError as refusal:
+                replies.append(refusal.with_traceback(None))
+            reply_bytes += text_bytes_in(replies[-1])
             if reply_bytes > BATCH_REPLY_BYTES_MAX:
                 raise StoreError(BATCH_TOO_LARGE)
-        return [OK if reply is NO_REPLY else reply for reply in replies]
+        return replies
 
     # -- in parts -----------------------------------------------------------------------------
 
     def by_slot(self):
-        """[(Job of one slot, positions of its keys among all), ...]"""
+        """A Job for each slot. MGET asks once for a key that it names several times."""
         step = 2 if self.row.name == "mset" else 1
         groups = {}
-        for position, at in enumerate(range(1, len(self.args), step)):
-            groups.setdefault(slot_of(self.args[at]), []).append((position, at))
-        parts = []
-        for places in groups.values():
-            words = [self.args[0]]
-            for _, at in places:
-                words += self.args[at:at + step]
-            parts.append((Job(self.row, words, self.db, self.resp, self.home, self.levels),
-                          [position for position, _ in places]))
-        return parts
+        words = list(dict.fromkeys(self.args[1:])) if self.row.name == "mget" else self.args[1:]
+        for at in range(0, len(words), step):
+            groups.setdefault(slot_of(words[at]), [self.args[0]]).extend(words[at:at + step])
+        return [Job(self.row, part, self.db, self.resp, self.home, self.levels) for part in groups.values()]
 
     def check_pairs(self):
         """MSET stores all pairs or none of them as far as their sizes go."""

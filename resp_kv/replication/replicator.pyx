@@ -44,7 +44,7 @@ from resp_kv.replication.crossing import Crossing
 from resp_kv.replication.emigration import Emigration
 from resp_kv.replication.errands import ReplySink
 from resp_kv.replication.errands cimport Commission, Errand
-from resp_kv.replication.gathered import SUMMED, Gathered, joined
+from resp_kv.replication.gathered import SUMMED, Gathered, gather_parts
 from resp_kv.replication.job cimport Job, decoded_job
 from resp_kv.replication.line cimport Line
 from resp_kv.replication.places import WALKS, is_on_the_map
@@ -282,9 +282,8 @@ class Replicator:
         if ticket is None:
             return WAIT
         parts = job.by_slot()
-        gathered = Gathered(len(parts), lambda replies, error: ticket.resolve(
-            None if error is not None else joined(name, parts, replies, job.resp == 3), error))
-        for number, (part, _) in enumerate(parts):
+        gathered = gather_parts(job, parts, self.node.config.get("max-reply-bytes"), ticket.resolve)
+        for number, part in enumerate(parts):
             self.run(part, gathered.slot(number))
         return STARTED
 

@@ -23,6 +23,7 @@ from cluster.placement.partitions import slots_of
 from cluster.quorum.levels import LOCAL_ONE, QUORUM
 from cluster.storage.keyspace import Keyspace
 from resp_kv.commands.keys.scanning import BUCKETS, SURVEY_CURSOR
+from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.commands.scan_words import ScanOptions, scan_cursor
 from resp_kv.commands.table import row_of
 from resp_kv.errors import ProtocolError
@@ -199,7 +200,7 @@ class Survey:
 
     def __init__(self, surveys, order, then, is_wanted):
         self.surveys, self.order, self.then, self.is_wanted = surveys, order, then, is_wanted
-        self.failures = 0
+        self.failures, self.bytes_max = 0, surveys.node.config.get("max-reply-bytes")
 
     def start(self):
         ranges = {}
@@ -208,7 +209,7 @@ class Survey:
         self.ask(self.order, ranges)
 
     def ask(self, order, ranges):
-        gathered = Gathered(len(ranges), self.answered)
+        gathered = Gathered(len(ranges), self.answered, self.bytes_max)
         for number, (member, own) in enumerate(ranges.items()):
             self.surveys.walk_at(member, order, own, gathered.slot(number), self.is_wanted)
 
@@ -231,7 +232,7 @@ class Scan(Survey):
     def __init__(self, surveys, order, then, is_wanted):
         super().__init__(surveys, order, then, is_wanted)
         self.position = self.end = scan_cursor(order.args[1]) % SURVEY_CURSOR
-        self.left, self.found = ScanOptions(order.args[2:]).count, []
+        self.left, self.found, self.found_bytes = ScanOptions(order.args[2:]).count, [], 0
 
     def start(self):
         member, first, last = next(self.surveys.runs_from(self.position // BUCKETS))
@@ -243,6 +244,9 @@ class Scan(Survey):
         cursor, page = elements_of(replies[0])
         stopped_at, names = int(cursor.split()[1]), elements_of(page)
         self.found += names
+        self.found_bytes += len(page)
+        if self.found_bytes > self.bytes_max:
+            return self.then(None, ReplyTooLarge(self.bytes_max).text)
         self.left -= max(len(names), 1)
         self.position = stopped_at or self.end
         if self.position and not stopped_at and self.left > 0 and self.is_wanted():

@@ -15,6 +15,9 @@ local concat, unpack, random_seed = table.concat, unpack, math.randomseed
 local READONLY = "Attempt to modify a readonly table"
 local STEPS = 300               -- instructions before the first look at the clock: it says when the next one is due
 local DEPTH_MAX = 1000          -- of tables in a reply
+local REPLY_BYTES_MAX = 64 * 2^20
+local ELEMENT_BYTES = 16        -- counted for each element of a reply, beside its text
+local REPLY_TOO_LARGE = "ERR the reply of a script has at most 64 MB; what it writes was done"
 
 -- Read-only tables ---------------------------------------------------------------------------------
 
@@ -240,14 +243,28 @@ function redis.debug() end
 -- Replies --------------------------------------------------------------------------------------------
 
 local encode
+local reply_bytes = 0
+
+-- Tables may hold one string or table many times, so a small value can stand for a reply of any size.
+local function charge(size)
+  reply_bytes = reply_bytes + size
+  if reply_bytes > REPLY_BYTES_MAX then error({err = REPLY_TOO_LARGE}, 0) end
+end
 
 local function number(value)
   if value ~= value or value >= 2^63 or value <= -2^63 then return "-9223372036854775808" end
   return format("%.0f", value < 0 and -floor(-value) or floor(value))
 end
 
-local function bulk(text) return "$" .. #text .. "\r\n" .. text .. "\r\n" end
-local function line(mark, text) return mark .. text:gsub("[\r\n]", " ") .. "\r\n" end
+local function bulk(text)
+  charge(#text)
+  return "$" .. #text .. "\r\n" .. text .. "\r\n"
+end
+
+local function line(mark, text)
+  charge(#text)
+  return mark .. text:gsub("[\r\n]", " ") .. "\r\n"
+end
 
 local function encode_pairs(of, mark, with_values, resp, depth)
   local items, count = {}, 0
@@ -261,6 +278,7 @@ local function encode_pairs(of, mark, with_values, resp, depth)
 end
 
 local function encode_table(value, resp, depth)
+  charge(0)
   if depth > DEPTH_MAX then error({err = "ERR reached lua stack limit"}, 0) end
   local field = rawget(value, "err")
   if type(field) == "string" then return line("-", field) end
@@ -281,6 +299,7 @@ local function encode_table(value, resp, depth)
   if type(field) == "table" and type(field.string) == "string" and type(field.format) == "string" then
     if resp.client ~= 3 then return bulk(field.string) end
     local text = sub(field.format .. "   ", 1, 3) .. ":" .. field.string
+    charge(#text)
     return "=" .. #text .. "\r\n" .. text .. "\r\n"
   end
   local items, at = {}, 1
@@ -295,6 +314,7 @@ end
 
 function encode(value, resp, depth)
   local kind = type(value)
+  reply_bytes = reply_bytes + ELEMENT_BYTES
   if kind == "string" then return bulk(value) end
   if kind == "number" then return ":" .. number(value) .. "\r\n" end
   if kind == "table" then return encode_table(behind[value] or value, resp, depth) end
@@ -344,7 +364,7 @@ function api.setresp(version) resp.script = version end
 -- Whether it went well; then the encoded reply, or the error, its source and line. KEYS and ARGV are globals of a
 -- script, arguments of a function of a library. `seed`: for one that may ask for random numbers.
 function api.run(body, of_library, seed, client_resp, keys, argv)
-  resp.client, resp.script = client_resp, 2
+  resp.client, resp.script, reply_bytes = client_resp, 2, 0
   if seed then random_seed(seed) end
   if not of_library then globals.KEYS, globals.ARGV = keys, argv end
   debug.sethook(look_at_clock, "", STEPS)

@@ -271,6 +271,8 @@ cdef class State:
             outcome = self.run_plain_command(lua, top)
             if outcome:
                 return outcome
+        if bytes_on(lua) > self.given_max:             # it may name one long string thousands of times
+            return self.push_error(lua, self.no_memory)
         words = words_on(lua)
         if words is None:
             return self.push_error(lua, b"ERR Lua redis lib command arguments must be strings or integers")
@@ -311,7 +313,7 @@ cdef class State:
     cdef int run_function(self, lua_State* lua) except -1:
         """The number of its results, which are on the stack, or ERROR."""
         cdef int i
-        if self.is_full():
+        if self.is_full() or bytes_on(lua) > self.given_max:
             return self.push_error(lua, self.no_memory)
         function = self.functions[<int>lua_tonumber(lua, GLOBALS - 2)]
         value = function(*[self.taken(lua, i) for i in range(1, lua_gettop(lua) + 1)])
@@ -365,6 +367,17 @@ cdef bint word_at(lua_State* lua, int at, char* digits, Arg* word) noexcept:
     else:
         return False
     return True
+
+
+cdef size_t bytes_on(lua_State* lua) noexcept:
+    """The length of all strings on the stack."""
+    cdef size_t size, total = 0
+    cdef int i
+    for i in range(1, lua_gettop(lua) + 1):
+        if lua_type(lua, i) == STRING:
+            lua_tolstring(lua, i, &size)
+            total += size
+    return total
 
 
 cdef list words_on(lua_State* lua):

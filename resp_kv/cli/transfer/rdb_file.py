@@ -11,7 +11,6 @@ Source: rdb.h and rdb.c of Redis 7.2 name the entries and their numbers.
 import contextlib
 import os
 import tempfile
-from itertools import count, repeat
 from struct import error as StructError
 from struct import pack, unpack
 
@@ -20,8 +19,9 @@ from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.values import Value
 from resp_kv.commands.keys.dump import FOOTER_BYTES, VERSION, VERSION_MAX
 from resp_kv.commands.keys.rdb_bytes import crc64
+from resp_kv.commands.keys.rdb_expansion import skip_value
 from resp_kv.commands.keys.rdb_reader import Reader, written_length
-from resp_kv.commands.keys.rdb_values import STRING, collection
+from resp_kv.commands.scripts.transport import CODE_BYTES_MAX
 
 MAGIC = b"REDIS"
 END, DATABASE, SECONDS, MILLISECONDS, SIZES, NOTE, USES, IDLE, LIBRARY = (
@@ -123,6 +123,8 @@ class RdbFile:
             for kind, database, name, _, deadline_ms in entries(self.text, step):
                 if kind == LIBRARY:
                     codes.append(name)
+                    if sum(map(len, codes)) > CODE_BYTES_MAX:
+                        raise ValueError(f"its libraries have more than {CODE_BYTES_MAX >> 20} MB of code")
                 elif not 0 < deadline_ms <= now_ms:
                     live.add(database)
         return live, codes
@@ -185,7 +187,7 @@ def entries(text, step):
         elif kind == SIZES:
             reader.count(), reader.count()
         elif kind == NOTE:
-            reader.string(), reader.string()
+            reader.skip_string(), reader.skip_string()
         elif kind == LIBRARY:
             yield kind, None, reader.string(), None, 0
         elif kind == MILLISECONDS:
@@ -198,18 +200,11 @@ def entries(text, step):
             reader.count()
         else:
             name, start = reader.string(), reader.at
-            pass_value(reader, kind)
+            skip_value(reader, kind)       # still compressed: the target decides whether it is too large
             yield kind, database, name, slice(start, reader.at), deadline_ms
             deadline_ms = 0
             step(reader.at - told)
             told = reader.at
-
-
-def pass_value(reader, kind):
-    if kind == STRING:
-        reader.string()
-    else:
-        collection(kind, reader, zip(count(1), repeat(0)).__next__)
 
 
 def payload_of(kind, value, version):

@@ -8,6 +8,7 @@ from functools import partial
 
 from resp_kv.commands.parsing import check_attribute, integer
 from resp_kv.commands.portions import portions
+from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
@@ -94,11 +95,11 @@ def client_info(client, args):
     summary="One line about each connection, or about those asked for.",
 )
 def client_list(client, args):
-    lines = []
+    lines, budget = [], ReplyBudget(client)
     for others in portions(listed(client, args), LISTED_AT_ONCE):
         if lines:
             yield
-        lines += [line_of(other) + b"\n" for other in others if not other.closed]
+        lines += [budget.charge(line_of(other) + b"\n") for other in others if not other.closed]
     return Verbatim(b"".join(lines))
 
 

@@ -18,6 +18,7 @@ from cluster.placement.keys import KEY_BYTES_MAX, stored_key, unit_of
 from resp_kv.commands.limits import set_aside
 from resp_kv.commands.parsing import integer_or_none
 from resp_kv.commands.portions import portions
+from resp_kv.commands.reply_limit import run_within_limit
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK
@@ -220,7 +221,7 @@ def waits(ask, *arguments):
 
 def run(client, queued):
     return client.keyspace.shared.on_the_spot(
-        lambda: [run_one(client, row, args) for row, args in queued])
+        lambda: run_within_limit(client, queued, lambda row, args: run_one(client, row, args)))
 
 
 def run_one(client, row, args):

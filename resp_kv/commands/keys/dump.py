@@ -13,6 +13,7 @@ from struct import pack, unpack_from
 from resp_kv.commands import parsing
 from resp_kv.commands.keys import rdb_values
 from resp_kv.commands.keys.rdb_bytes import crc64
+from resp_kv.commands.keys.rdb_expansion import Expansion, skip_value
 from resp_kv.commands.keys.rdb_reader import Reader
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.strings.registers import SKETCH_BYTES, is_sketch
@@ -57,10 +58,24 @@ def _value_in(client, key, payload):
             if not is_sketch(value):
                 check_pair(client, key, len(value))
             return value
-        return rdb_values.collection(text[0] if text else None, reader, client.keyspace.stamp,
-                                     partial(check_pair, client, key))
+        return _collection_in(client, key, text[0] if text else None, reader)
     except StructError:
         raise CommandError(BAD_FORMAT) from None
+
+
+def _collection_in(client, key, kind, reader):
+    """Refuses what expands too far: compressed parts at once, and the entries of a stream one by one, since
+    they may share their fields."""
+    bytes_max = client.node.config.get("max-expanded-bytes")
+    skip_value(Reader(reader.text), kind, Expansion(bytes_max))
+    entries = Expansion(bytes_max)
+    entries.add(-len(reader.text))
+
+    def check_entry(size):
+        check_pair(client, key, size)
+        entries.add(size)
+
+    return rdb_values.collection(kind, reader, client.keyspace.stamp, check_entry)
 
 
 @payload_command(

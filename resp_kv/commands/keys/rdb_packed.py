@@ -12,6 +12,7 @@ from struct import error as StructError
 from struct import unpack_from
 
 END = 0xff
+MANY = 0xffff
 
 
 def byte_at(text, at):
@@ -30,12 +31,20 @@ def integer_at(text, at, octets):
     return int.from_bytes(piece(text, at, octets), "little", signed=True)
 
 
+def count_at(text, at):
+    """The entries that a header announces; None for "many". A part with more entries is refused."""
+    (count,) = unpack_from("<H", text, at)
+    return None if count == MANY else count
+
+
 def listpack(text):
     """The entries: bytes, or int where Redis has packed a number."""
     if len(text) < 7 or unpack_from("<I", text)[0] != len(text):
         raise StructError
-    at, entries = 6, []
+    at, entries, count = 6, [], count_at(text, 4)
     while byte_at(text, at) != END:
+        if len(entries) == count:
+            raise StructError
         value, size = listpack_entry(text, at)
         entries.append(value)
         at += size + backwards_bytes(size)
@@ -75,8 +84,10 @@ def ziplist(text):
     """The entries, as those of a listpack."""
     if len(text) < 11 or unpack_from("<I", text)[0] != len(text):
         raise StructError
-    at, entries = 10, []
+    at, entries, count = 10, [], count_at(text, 8)
     while byte_at(text, at) != END:
+        if len(entries) == count:
+            raise StructError
         at += 5 if text[at] == 0xfe else 1
         value, size = ziplist_entry(text, at)
         entries.append(value)

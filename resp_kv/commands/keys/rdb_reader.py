@@ -18,6 +18,7 @@ INTEGERS = {0: ("<b", 1), 1: ("<h", 2), 2: ("<i", 4)}
 PACKED = 3
 INTEGER_TEXT_BYTES_MAX = 11     # Redis tries the integer forms up to this length
 PART_BYTES_MAX = 64 << 20       # of a part of a collection when it is unpacked
+LZF_RATIO_MAX = 88              # its longest copy makes 264 bytes of 3
 
 
 class Reader:
@@ -69,10 +70,22 @@ class Reader:
         packed_bytes, size = self.count(), self.count()
         packed = self.octets(packed_bytes)
         (check or check_part)(size)
-        value = lzf_decompressed(packed, size)
+        value = lzf_decompressed(packed, size) if size <= LZF_RATIO_MAX * packed_bytes else None
         if value is None:
             raise StructError
         return value
+
+    def skip_string(self):
+        """Go past a string without unpacking it: the size that a packed one states, else 0."""
+        (count, code), size = self.length(), 0
+        if code == PACKED:
+            count, size = self.count(), self.count()
+        elif code in INTEGERS:
+            count = INTEGERS[code][1]
+        if count is None or count > len(self.text) - self.at:
+            raise StructError
+        self.at += count
+        return size
 
 
 def check_part(size):

@@ -11,6 +11,7 @@ from functools import partial
 
 from cluster.errors import NeedsDisk
 from cluster.placement.keys import SLOTS
+from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.scan_words import ScanOptions, matching, scan_cursor
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError
@@ -56,11 +57,11 @@ def _pages(keyspace, cursor, count):
 def keys(client, args):
     check_complete(client)
     pattern = None if args[1] == b"*" else args[1]
-    found = []
+    found, budget = [], ReplyBudget(client)
     for page in _pages(client.keyspace, 0, PAGE_KEYS):
         if page is not None:
             cursor, names = page
-            found += matching(pattern, names)
+            found += budget.charge(matching(pattern, names))
             if cursor == 0:
                 return found
         yield
@@ -94,11 +95,11 @@ def scan(client, args):
         raise CommandError("ERR this cursor belongs to a SCAN over all nodes, which cannot go on in a "
                            "transaction, a script or another database")
     check_complete(client)
-    left, found = options.count, []
+    left, found, budget = options.count, [], ReplyBudget(client)
     for page in _pages(client.keyspace, cursor, min(left, PAGE_KEYS)):
         if page is not None:
             cursor, names = page
-            found += of_type(client.keyspace, options.chosen(names), options.type)
+            found += budget.charge(of_type(client.keyspace, options.chosen(names), options.type))
             left -= max(len(names), 1)
             if cursor == 0 or left <= 0:
                 return [b"%d" % cursor, found]

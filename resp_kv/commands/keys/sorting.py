@@ -5,12 +5,15 @@ element itself. Elements of equal weight stand in the order of their bytes, whic
 a Redis that runs with LC_COLLATE=C.
 """
 
+from collections import Counter
+
 from cluster.collections.list import List
 from cluster.errors import WrongType
 from cluster.placement.databases import is_whole
 from resp_kv.commands import elements, parsing
 from resp_kv.commands.doubles import bound
 from resp_kv.commands.permission import reads_all_keys
+from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.table import KEY, arg, family, row_of
 from resp_kv.commands.whole_values import whole_value
 from resp_kv.errors import CommandError, SyntaxFault
@@ -99,14 +102,17 @@ class Pattern:
     def key(self, element):
         return self.before + element + self.after
 
-    def looked_up(self, client, found):
-        """What belongs to each element, None for what there is not."""
+    def looked_up(self, client, found, budget):
+        """What belongs to each element, None for what there is not. Each value that is read is charged to
+        `budget`."""
         if self.text == b"#":
             return found
         if not self.star:
             return [None] * len(found)
-        client.keyspace.need([self.key(element) for element in found])
-        return [self.value(client, self.key(element)) for element in found]
+        distinct = dict.fromkeys(found)
+        client.keyspace.need(map(self.key, distinct))
+        values = {element: budget.charge(self.value(client, self.key(element))) for element in distinct}
+        return [values[element] for element in found]
 
     def value(self, client, key):
         value = whole_value(client, key)
@@ -127,7 +133,8 @@ def number(text):
 
 
 def in_order(client, options, found):
-    weights = found if options.by is None else Pattern(options.by).looked_up(client, found)
+    weights = found if options.by is None else Pattern(options.by).looked_up(
+        client, found, ReplyBudget(client))
     ranked: list
     if options.alphabetic:
         ranked = [(weight is not None, weight or b"", element)
@@ -150,7 +157,12 @@ def _sort(client, args, *, storing):
         found = in_order(client, options, found)
     found = options.chosen(found)
     if options.get:
-        columns = [Pattern(text).looked_up(client, found) for text in options.get]
+        ReplyBudget(client).charge(None, len(found) * len(options.get))
+        budget, of_pattern = ReplyBudget(client), {}
+        for text, times in Counter(options.get).items():
+            column = Pattern(text).looked_up(client, found, ReplyBudget(client))
+            of_pattern[text] = budget.charge(column, times)
+        columns = [of_pattern[text] for text in options.get]
         found = [value for row in zip(*columns, strict=True) for value in row]
     if options.target is None:
         return found

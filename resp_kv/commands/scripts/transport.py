@@ -3,6 +3,7 @@
     payload  =  (0xF5, string: the code of a library)*  version u16  CRC-64 u64 of all before it
 """
 
+from functools import partial
 from struct import error as StructError
 from struct import pack, unpack_from
 
@@ -49,17 +50,18 @@ def codes_in(payload):
     if len(footer) < FOOTER_BYTES or unpack_from("<H", footer)[0] > VERSION_MAX \
             or crc64(payload[:-8]) != unpack_from("<Q", footer, 2)[0]:
         raise CommandError("ERR DUMP payload version or checksum are wrong")
-    reader, codes = Reader(text), []
+    reader, codes, total = Reader(text), [], 0
     try:
         while reader.at < len(text):
             if reader.number("B", 1) != LIBRARY:
                 raise CommandError("ERR given type is not a function")
-            codes.append(reader.string(check_code))
+            codes.append(reader.string(partial(check_code, total)))
+            total += len(codes[-1])
     except StructError:
         raise CommandError("ERR Failed loading library name and code") from None
     return codes
 
 
-def check_code(size):
-    if size > CODE_BYTES_MAX:
-        raise CommandError(f"ERR the code of a library has at most {CODE_BYTES_MAX >> 20} MB")
+def check_code(before, size):
+    if before + size > CODE_BYTES_MAX:
+        raise CommandError(f"ERR the libraries of a payload may expand to at most {CODE_BYTES_MAX >> 20} MB")

@@ -24,7 +24,7 @@ def intersection(sets, limit=0):
 
 
 def union(sets):
-    return list(dict.fromkeys([member for set_ in sets for member in set_.members()]))
+    return list(dict.fromkeys(member for set_ in sets for member in set_.members()))
 
 
 def difference(sets):

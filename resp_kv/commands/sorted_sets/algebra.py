@@ -1,5 +1,6 @@
 """Several sorted sets as one, with weights. Plain sets take part; each of their members has the score 1."""
 
+from copy import copy
 from math import isnan
 
 from cluster.collections.set import Set
@@ -93,7 +94,8 @@ class Request:
             raise SyntaxFault()
         keys, words = args[at + 1:at + 1 + count], args[at + 1 + count:]
         client.keyspace.need(keys)
-        self.sources = [Source(client, key) for key in keys]
+        opened = {key: Source(client, key) for key in dict.fromkeys(keys)}
+        self.sources = [copy(opened[key]) for key in keys]       # each has a weight of its own
         self.aggregate, self.with_scores, self.limit = added, False, 0
         while words:
             token = words[0].upper()

@@ -152,6 +152,11 @@ def xack(client, args):
 # -- how far a group is -------------------------------------------------------------------------
 
 
+def counter(number):
+    """A count or a time as a reply can hold it: it stops at the ends of a signed 64-bit integer."""
+    return max(min(number, parsing.INT64_MAX), parsing.INT64_MIN)
+
+
 def first_id(stream):
     return stream.entries.first()[0] if len(stream) else LEAST
 
@@ -184,4 +189,4 @@ def lag(stream, group, is_replicated):
     disagree = read_so_far > stream.entries_added and (is_replicated or group.last_id < first_id(stream))
     if read_so_far == UNKNOWN or disagree or gap_behind(stream, group.last_id):
         read_so_far = entries_up_to(stream, group.last_id)
-    return None if read_so_far == UNKNOWN else stream.entries_added - read_so_far
+    return None if read_so_far == UNKNOWN else counter(stream.entries_added - read_so_far)

@@ -1,10 +1,13 @@
 """What consumers have and have not acknowledged: XPENDING shows it, XCLAIM and XAUTOCLAIM take it over."""
 
+from collections import Counter
+
 from cluster.collections.stream import LEAST, MOST
 from resp_kv.commands import parsing
+from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import read, shown_entry, stream_command
-from resp_kv.commands.streams.groups import no_such_group, text
+from resp_kv.commands.streams.groups import counter, no_such_group, text
 from resp_kv.commands.table import KEY, arg
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY
@@ -59,7 +62,7 @@ def xpending(client, args):
     for id, each in pending.between(first, last, count if not least_idle_ms else -1):
         idle_ms = max(now_ms - each.delivered_ms, 0)
         if idle_ms >= least_idle_ms and len(found) < count:
-            found.append([ids.shown(id), each.consumer.name, idle_ms, each.count])
+            found.append([ids.shown(id), each.consumer.name, idle_ms, counter(each.count)])
     return found
 
 
@@ -126,6 +129,10 @@ def xclaim(client, args):
         at += 1
     now_ms = client.node.now_ms
     options = ClaimOptions(args[at:], now_ms)
+    if not options.only_ids and len(set(wanted)) < len(wanted):
+        budget = ReplyBudget(client)
+        for id, times in Counter(wanted).items():
+            budget.charge(stream.entries.get(id), times - 1)
     if options.last_id > group.last_id:
         stream.move_group(group, options.last_id, group.entries_read)
     consumer = stream.see_consumer(group, args[3], now_ms)
@@ -159,7 +166,7 @@ def claim(stream, group, consumer, id, options, now_ms, least_idle_ms):
         count = options.count
     elif not options.only_ids:
         count += 1
-    stream.deliver(group, id, consumer, options.delivered_ms, count)
+    stream.deliver(group, id, consumer, options.delivered_ms, counter(count))
     return True
 
 

@@ -1,15 +1,21 @@
 """XREAD and XREADGROUP: what has come behind an id, from several streams at once."""
 
-from cluster.collections.stream import MOST, UNKNOWN, Stream
+from collections import Counter
+
+from cluster.collections.stream import LEAST, MOST, UNKNOWN, Stream
 from resp_kv.commands import parsing
 from resp_kv.commands.limits import check_pair
+from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import shown_entry, stream_command
-from resp_kv.commands.streams.groups import entries_up_to, gap_behind, text
+from resp_kv.commands.streams.groups import counter, entries_up_to, gap_behind, text
 from resp_kv.commands.table import KEYS, arg
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY, MapOf
 
+REPEATED_ENTRIES_MAX = 100_000
+TOO_MANY_REPEATS = (f"ERR streams that are named more than twice may give {REPEATED_ENTRIES_MAX} entries "
+                    "at most: name each stream once")
 ONLY_GROUPS = ("ERR The {} option is only supported by XREADGROUP. You called XREAD instead.")
 LAST_OF_GROUP = (
     "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer "
@@ -96,7 +102,24 @@ def opened(client, options):
             wanted.append(None)
         else:
             wanted.append(ids.parsed(word))
+    if len(streams) < len(wanted):
+        check_repeats(client, options, streams)
     return streams, wanted
+
+
+def check_repeats(client, options, streams):
+    """Refuse, before anything is delivered, what could give the same entries too often. Naming a stream twice
+    is bounded by the data, and reads a consumer's old and new entries at once."""
+    budget, entries = ReplyBudget(client), 0
+    for key, times in Counter(options.keys).items():
+        if times > 2:
+            stream = streams[key]
+            pending = 0 if options.group is None else len(stream.groups[options.group].pending)
+            entries += times * min(len(stream) + pending, options.count or REPEATED_ENTRIES_MAX)
+            if entries > REPEATED_ENTRIES_MAX:
+                raise CommandError(TOO_MANY_REPEATS)
+            found = sorted(entries_behind(stream, LEAST, 0), key=lambda entry: -sum(map(len, entry[1])))
+            budget.charge(found[:options.count or None], times)
 
 
 def entries_behind(stream, id, count):
@@ -180,7 +203,7 @@ def again(stream, group, consumer, id, count, now_ms):
         if words is None:
             shown.append([ids.shown(pending_id), NULL_ARRAY])
             continue
-        stream.deliver(group, pending_id, consumer, now_ms, pending.count + 1)
+        stream.deliver(group, pending_id, consumer, now_ms, counter(pending.count + 1))
         shown.append(shown_entry((pending_id, words)))
     return shown
 
@@ -199,7 +222,7 @@ def advance(stream, group, new_ids, *, is_alone):
             entries_read += 1
         else:
             entries_read = entries_up_to(stream, max(id, group.last_id))
-    stream.advance_group(group, last_id, entries_read, is_alone)
+    stream.advance_group(group, last_id, counter(entries_read), is_alone)
 
 
 def deliver(client, stream, group, new_ids, options):

@@ -10,6 +10,7 @@ from functools import partial
 
 from resp_kv.commands import parsing
 from resp_kv.commands.limits import check_pair, check_string_length, set_aside
+from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK
@@ -224,8 +225,11 @@ def psetex(client, args):
 def mget(client, args):
     keys = args[1:]
     client.keyspace.need(keys)
-    records = [client.keyspace.record(key) for key in keys]
-    return [None if record is None or record.type != "string" else record.value for record in records]
+    budget, values = ReplyBudget(client), {}       # one copy of a value, however often its key is named
+    for key in keys:
+        record = client.keyspace.record(key)
+        values[key] = budget.charge(None if record is None or record.type != "string" else record.value)
+    return [values[key] for key in keys]
 
 
 @string_command(

@@ -501,13 +501,17 @@ def test_the_first_error_is_that_of_the_whole(reply, error):
     assert ended == ["ERR x"]
 
 
+def job_of(line):
+    return SimpleNamespace(row=SimpleNamespace(name=line.split()[0].decode()), args=line.split())
+
+
 def test_arrays_are_joined_as_they_stand():
     assert elements_of(b"*3\r\n$2\r\nab\r\n$-1\r\n$0\r\n\r\n") == [b"$2\r\nab\r\n", b"$-1\r\n", b"$0\r\n\r\n"]
     assert elements_of(b"*2\r\n_\r\n$4\r\n\r\n\r\n\r\n") == [b"_\r\n", b"$4\r\n\r\n\r\n\r\n"]
-    parts = [(None, [2, 0]), (None, [1])]
+    parts = [job_of(b"mget c a"), job_of(b"mget b")]
     replies = [b"*2\r\n$1\r\nc\r\n$1\r\na\r\n", b"*1\r\n$-1\r\n"]
-    assert joined("mget", parts, replies, False) == b"*3\r\n$1\r\na\r\n$-1\r\n$1\r\nc\r\n"
-    assert joined("del", parts, [b":2\r\n", b":5\r\n"], False) == b":7\r\n"
+    assert joined(job_of(b"mget a b c"), parts, replies, 100) == b"*3\r\n$1\r\na\r\n$-1\r\n$1\r\nc\r\n"
+    assert joined(job_of(b"del a b c"), parts, [b":2\r\n", b":5\r\n"], 100) == b":7\r\n"
 
 
 def test_errors_of_the_store_are_words_for_the_client(nodes, monkeypatch):

@@ -8,6 +8,7 @@
     consumer  name, seen, [active: 21], ids that it has
 
 An entry with flag 2 has the fields of the node's first one, and names none; one with flag 1 was deleted.
+Counters are unsigned here and signed in replies, so those that a reply could not hold are lowered on reading.
 """
 
 from struct import error as StructError
@@ -16,7 +17,7 @@ from struct import pack
 from cluster.collections.stream import ID, LEAST, UNKNOWN, Stream
 from resp_kv.commands.keys.rdb_packed import END, backwards_bytes, listpack
 from resp_kv.commands.keys.rdb_reader import written_length, written_string
-from resp_kv.commands.streams.groups import entries_up_to
+from resp_kv.commands.streams.groups import counter, entries_up_to
 
 PLAIN, WITH_COUNTS, WITH_ACTIVITY = 15, 19, 21
 ENTRIES_IN_A_NODE = 100
@@ -108,7 +109,7 @@ def stream_in(reader, kind, check):
     if kind != PLAIN:
         read_id(reader)
         deleted_id, added = read_id(reader), reader.count()
-    stream.set_id(last_id, added, deleted_id)
+    stream.set_id(last_id, counter(max(added, length)), deleted_id)
     for _ in range(reader.count()):
         read_group(reader, kind, stream)
     return stream
@@ -158,12 +159,12 @@ def read_group(reader, kind, stream):
         entries_read = entries_up_to(stream, last_id)
     else:
         entries_read = reader.count()
-        entries_read = UNKNOWN if entries_read == UINT64 else entries_read
+        entries_read = entries_read if entries_read == counter(entries_read) else UNKNOWN
     stream.create_group(name, last_id, entries_read)
     group, pending = stream.groups[name], {}
     for _ in range(reader.count()):
         id = reader.octets(ID_BYTES)
-        pending[id] = reader.number("<q", 8), reader.count()
+        pending[id] = max(reader.number("<q", 8), 0), counter(reader.count())
     for _ in range(reader.count()):
         consumer_name = reader.string()
         if consumer_name in group.consumers:

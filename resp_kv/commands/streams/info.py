@@ -7,7 +7,7 @@ from resp_kv.commands import parsing
 from resp_kv.commands.help import help_command, wrong_subcommand
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import shown_entry
-from resp_kv.commands.streams.groups import first_id, lag, text
+from resp_kv.commands.streams.groups import counter, first_id, lag, text
 from resp_kv.commands.table import arg, container, family
 from resp_kv.errors import CommandError
 
@@ -44,7 +44,7 @@ def info_stream(client, args):
     shown = {
         "length": len(stream), "radix-tree-keys": nodes, "radix-tree-nodes": nodes + 1,
         "last-generated-id": ids.shown(stream.last_id),
-        "max-deleted-entry-id": ids.shown(stream.deleted_id), "entries-added": stream.entries_added,
+        "max-deleted-entry-id": ids.shown(stream.deleted_id), "entries-added": counter(stream.entries_added),
         "recorded-first-entry-id": ids.shown(first_id(stream)),
     }
     if full:
@@ -63,7 +63,7 @@ def whole_group(client, stream, group, count):
         "name": group.name, "last-delivered-id": ids.shown(group.last_id),
         "entries-read": None if group.entries_read == UNKNOWN else group.entries_read,
         "lag": lag(stream, group, client.node.traffic.replicated), "pel-count": len(group.pending),
-        "pending": [[ids.shown(id), each.consumer.name, each.delivered_ms, each.count]
+        "pending": [[ids.shown(id), each.consumer.name, each.delivered_ms, counter(each.count)]
                     for id, each in pending],
         "consumers": [whole_consumer(each, count) for _, each in sorted(group.consumers.items())],
     }
@@ -74,7 +74,7 @@ def whole_consumer(consumer, count):
     return {
         "name": consumer.name, "seen-time": consumer.seen_ms, "active-time": consumer.active_ms,
         "pel-count": len(consumer.pending),
-        "pending": [[ids.shown(id), each.delivered_ms, each.count] for id, each in pending],
+        "pending": [[ids.shown(id), each.delivered_ms, counter(each.count)] for id, each in pending],
     }
 
 
@@ -102,7 +102,7 @@ def info_consumers(client, args):
     now_ms = client.node.now_ms
     return [{
         "name": consumer.name, "pending": len(consumer.pending),
-        "idle": max(now_ms - consumer.seen_ms, 0),
+        "idle": counter(max(now_ms - consumer.seen_ms, 0)),
         "inactive": -1 if consumer.active_ms < 0 else max(now_ms - consumer.active_ms, 0),
     } for _, consumer in sorted(group.consumers.items())]
 

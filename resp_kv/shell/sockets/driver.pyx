@@ -182,7 +182,7 @@ cdef class Driver(Links):
         connection.receive(self.buffer, count)
         self.node.current_client = None
         connection.greedy = connection.waiting == WAIT_SHARE
-        if connection.waiting:
+        if connection.waiting or self.brake.holds_back(connection, count):
             if connection.waiting == WAIT_ROOM and self.traffic.slow_links == 0:
                 self.brake.note_waiter()
             self.park(connection)

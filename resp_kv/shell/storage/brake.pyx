@@ -4,13 +4,20 @@ Without it they would run at full speed into the engine's stop (write_room() 0),
 for the whole of a flush. The engine says how many microseconds it would like to pass for each KiB of
 log; they are added up batch by batch, and once a millisecond is owed (a timer knows no less), writes
 wait that long, as they would wait for room, and their sockets are not read. Reads go on.
+
+One value of a megabyte owes as much as thousands of small writes. Its debt is kept apart and paid only by
+clients that are sending a large command, so small writes do not wait for it.
 """
 
+from resp_kv.dispatch.session cimport WAIT_ROOM
 from resp_kv.shell.storage.store cimport EngineStore
 
 cdef double LEAST_USEC = 1000
 # Nobody waits longer at a time: what a huge batch owes beyond that is forgiven.
-cdef double MOST_USEC = 100_000
+cdef double MOST_USEC = 100_000, LARGE_MOST_USEC = 1_000_000
+cdef enum:
+    LARGE_COMMAND_BYTES = 64 << 10     # that have arrived of an unfinished one; also what one read takes
+    LARGE_BYTES_MAX = 64 << 20         # large commands that write nothing excuse no more of the log
 
 
 cdef class Brake:
@@ -32,11 +39,19 @@ cdef class Brake:
 
     cdef int apply(self) except -1:
         cdef double usec_per_kib = self.engine.write_delay_usec_per_kib()
-        self.owed_usec += (self.engine.written_position - self.seen_position) / 1024.0 * usec_per_kib
-        self.seen_position = self.engine.written_position
+        cdef uint64_t written = self.engine.written_position - self.seen_position
+        cdef uint64_t large = min(written, self.large_bytes)
+        self.seen_position, self.large_bytes = self.engine.written_position, self.large_bytes - large
+        self.owed_usec += (written - large) / 1024.0 * usec_per_kib
+        self.large_owed_usec += large / 1024.0 * usec_per_kib
         if usec_per_kib == 0:
-            self.owed_usec = 0
-        elif self.owed_usec >= LEAST_USEC and not self.store.braked:
+            self.owed_usec = self.large_owed_usec = 0
+        if self.large_owed_usec >= LEAST_USEC and not self.holds_large:
+            self.large_owed_usec, self.holds_large = min(self.large_owed_usec, LARGE_MOST_USEC), True
+            self.loop.call_later(self.large_owed_usec / 1e6, self.let_large_go)
+            self.delay_usec += <uint64_t>self.large_owed_usec
+            self.large_owed_usec = 0
+        if self.owed_usec >= LEAST_USEC and not self.store.braked:
             self.owed_usec = min(self.owed_usec, MOST_USEC)
             self.store.braked = True
             self.loop.call_later(self.owed_usec / 1e6, self.let_go)
@@ -48,9 +63,26 @@ cdef class Brake:
         self.store.braked = False
         self.release()
 
+    def let_large_go(self):
+        self.holds_large = False
+        self.release()
+
+    cdef bint holds_back(self, Connection connection, Py_ssize_t count) except -1:
+        """Note that `count` bytes were read of a client that waits for nothing. Return whether it waits for
+        room now, because it is sending a large command while those are in debt."""
+        cdef Py_ssize_t arrived = connection.unread.size - connection.unread.at
+        if arrived < LARGE_COMMAND_BYTES:
+            return False
+        if arrived - count < LARGE_COMMAND_BYTES:
+            count = arrived + LARGE_COMMAND_BYTES          # the earlier reads, and the one that will end it
+        self.large_bytes = min(self.large_bytes + count, <uint64_t>LARGE_BYTES_MAX)
+        if self.holds_large:
+            connection.waiting = WAIT_ROOM
+        return self.holds_large
+
     cpdef int note_waiter(self) except -1:
         """A write has to wait."""
-        if self.store.braked:
+        if self.store.braked or self.holds_large:
             self.delayed_writes += 1
         else:
             self.stalled_writes += 1

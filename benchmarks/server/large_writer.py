@@ -102,7 +102,8 @@ def write_large(port: int, rate: float, written: "Synchronized[int]") -> None:
         began = time.monotonic()
         for number in count():
             time.sleep(max(0.0, began + number / rate - time.monotonic()))
-            sock.sendall(b"*3\r\n$3\r\nSET\r\n$9\r\nlarge:%03d\r\n$%d\r\n" % (number % LARGE_KEYS, VALUE_BYTES))
+            key = b"large:%03d" % (number % LARGE_KEYS)
+            sock.sendall(b"*3\r\n$3\r\nSET\r\n$%d\r\n%b\r\n$%d\r\n" % (len(key), key, VALUE_BYTES))
             sock.sendall(value)
             if sock.recv(100) != b"+OK\r\n":
                 return

@@ -371,7 +371,8 @@ copies("hint-bytes-max", Memory(MIB), "1gb",
 copies("read-request-timeout", Integer(1, INT_MAX), "5000",
        "Milliseconds that a read waits for replicas.", mutable=True, ours=True)
 copies("write-request-timeout", Integer(1, INT_MAX), "2000",
-       "Milliseconds that a write waits for replicas.", mutable=True, ours=True)
+       "Milliseconds that a write waits for replicas; at least 500 for each MB that it carries.",
+       mutable=True, ours=True)
 copies("vector-clock-max-entries", Integer(1, 1000), "10",
        "Pairs that the vector clock of a key keeps; the oldest go first.", mutable=True, ours=True)
 copies("siblings-max", Integer(1, 10_000), "100",

@@ -141,8 +141,9 @@ def _first(value, within, bit, *, open_end):
 
     A value without an end given is followed by endless zeros, so a search for 0 ends just past it.
     """
-    found = find_bit(value, *within, bit)
-    return within[1] + 1 if found < 0 and bit == 0 and open_end else found
+    start, end = within
+    found = find_bit(value, start, end, bit)
+    return end + 1 if found < 0 and bit == 0 and open_end else found
 
 
 @bitmap_command(

@@ -83,8 +83,8 @@ def test_django(doors, django_settings):
     cache = caches["default"]
     cache.set("page", {"text": ["hello"]}, 30)
     assert cache.get("page") == {"text": ["hello"]} and not cache.add("page", 1)
-    cache.set("long page", "p" * 12_000)
-    assert cache.get("long page") == "p" * 12_000
+    cache.set("long-page", "p" * 12_000)
+    assert cache.get("long-page") == "p" * 12_000
     cache.set("count", 1)
     assert cache.incr("count") == 2 and cache.get_many(["page", "count", "none"]).keys() == {"page", "count"}
     sessions = import_module(django_settings.SESSION_ENGINE).SessionStore

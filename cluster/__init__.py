@@ -1,0 +1,1 @@
+"""The Dynamo part of resp-kv: placement, versions, quorums and repair."""

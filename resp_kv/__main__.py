@@ -4,11 +4,17 @@ import io
 import os
 import sys
 
+from resp_kv.cli.failure import complain
+from resp_kv.shadowing import shadowing_error
+
 
 def main() -> None:
     os.umask(0o077)      # data, logs, documents with passwords: for the user of the process alone
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(errors="backslashreplace")      # for letters that the locale does not have
+    if (problem := shadowing_error()) is not None:
+        complain(problem, "--json" in sys.argv)
+        sys.exit(1)
     try:
         run = program(sys.argv[1:])
     except ModuleNotFoundError as error:

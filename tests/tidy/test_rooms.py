@@ -17,8 +17,8 @@ FLOORS = {
         "workplace", "steps", "replay", "recovery", "engine", "rescue batch disk record snapshot",
     ),
     "resp_kv": (
-        "errors pattern printable", "config", "resp", "messages scripting", "users", "node", "commands",
-        "replication metrics", "dispatch",
+        "errors pattern printable shadowing", "config", "resp", "messages scripting", "users", "node",
+        "commands", "replication metrics", "dispatch",
         "shell autoscale", "cli",
     ),
 }

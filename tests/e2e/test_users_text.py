@@ -58,7 +58,7 @@ def test_labels_of_a_cluster(tmp_path):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("words", [
-    (HOSTILE,), ("status", HOSTILE), ("status", b"--" + HOSTILE), ("check", HOSTILE),
+    (HOSTILE,), ("dump", "x", HOSTILE), ("dump", b"--" + HOSTILE), ("check", HOSTILE),
     ("config", "--from", HOSTILE), ("serve", "--port", HOSTILE)])
 def test_mistakes_on_the_command_line(words):
     assert r"\x1b[2" in resp_kv(*words).lower()

@@ -9,8 +9,7 @@ PAST_THE_OUTPUT = re.compile(r"(?<![\w.])print\((?!json\.dumps)|rich\.(console|t
 
 def test_the_command_line_prints_through_one_module():
     assert [str(path.relative_to(ROOT)) for path in sources("resp_kv/cli")
-            if path.name not in ("output.py", "importing.py")
-            and PAST_THE_OUTPUT.search(path.read_text())] == []
+            if path.name != "output.py" and PAST_THE_OUTPUT.search(path.read_text())] == []
 
 
 def test_the_console_sets_text_in_one_place_and_never_markup():

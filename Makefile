@@ -29,13 +29,14 @@ COMPILED := .venv/.compiled
 RUNTIME := .venv/.runtime
 RUNNABLE := .venv/.runnable
 READY := .venv/.ready
+LOWEST := build/lowest
 INSTALL := RESP_KV_MODULES=no $(BIN)/python -m pip install -q --disable-pip-version-check --no-compile --no-build-isolation
 
 .DEFAULT_GOAL := help
 ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
-.PHONY: help build serve cluster test test-fast test-e2e sim property-long crash-long lint lint-deploy types format docs bench bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
+.PHONY: help build serve cluster test test-fast test-e2e test-lowest sim property-long crash-long lint lint-deploy types format docs bench bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
 	check clean distclean $(LEFT_OVER)
 
 help:  ## print the targets
@@ -61,6 +62,17 @@ test-fast: $(READY)  ## unit and tidy tests only, a minute
 
 test-e2e: $(READY)  ## real processes and real clients only
 	$(BIN)/pytest $(SIDE_BY_SIDE) tests/e2e
+
+# The libraries come first on the path, so that the compiled modules and the test tools of .venv are reused.
+test-lowest: $(READY) $(LOWEST)/.installed  ## the lowest versions of libraries that pyproject.toml allows
+	LOWEST=yes PYTHONPATH="$(abspath $(LOWEST))" $(BIN)/pytest tests/package/test_libraries.py \
+		tests/resp_kv/autoscale/test_kubernetes.py tests/resp_kv/cli/test_output.py tests/resp_kv/metrics $(ARGS)
+
+$(LOWEST)/.installed: pyproject.toml | $(READY)
+	@rm -rf $(LOWEST)
+	@$(BIN)/python -m pip install -q --disable-pip-version-check --no-compile --no-warn-conflicts \
+		--target $(LOWEST) $$($(BIN)/python tests/package/lowest.py autoscale client | tr -d ' ')
+	@touch $@
 
 fuzz: $(READY)  ## hostile bytes, SECONDS_OF_FUZZ=60 for each format
 	FUZZ_SECONDS=$(SECONDS_OF_FUZZ) $(BIN)/pytest tests/fuzz

@@ -17,7 +17,7 @@ from urllib3.exceptions import HTTPError
 from resp_kv.autoscale.scaler import CannotChange
 
 CONFLICT = 409
-ASK_S = 10.0
+ASK_S = 10                       # an int: older clients, such as 31, ignore a float and wait for ever
 
 
 class StatefulSets:

@@ -2,12 +2,14 @@
 
 import http.server
 import json
+import socket
 import threading
 
 import pytest
 
 kubernetes = pytest.importorskip("kubernetes")
 
+from resp_kv.autoscale import kubernetes as provisioner  # noqa: E402
 from resp_kv.autoscale.kubernetes import StatefulSets  # noqa: E402
 from resp_kv.autoscale.scaler import CannotChange  # noqa: E402
 
@@ -102,3 +104,15 @@ def test_what_is_wrong_is_told_in_a_sentence(server):
     server.server_close()
     with pytest.raises(CannotChange, match="does not answer"):
         nodes.asked_for()
+
+
+@pytest.mark.timeout(30)
+def test_an_api_that_never_answers_is_given_up(monkeypatch):
+    """Older clients ignore a time-out that is a float, so the shorter one here keeps the type of ours."""
+    monkeypatch.setattr(provisioner, "ASK_S", type(provisioner.ASK_S)(1))
+    with socket.create_server(("127.0.0.1", 0)) as silent:
+        settings = kubernetes.client.Configuration(host=f"http://127.0.0.1:{silent.getsockname()[1]}")
+        settings.retries = 0
+        api = kubernetes.client.AppsV1Api(kubernetes.client.ApiClient(settings))
+        with pytest.raises(CannotChange, match="does not answer"):
+            StatefulSets({"a": "store/kv-a"}, api).asked_for()

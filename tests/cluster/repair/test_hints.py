@@ -1,3 +1,5 @@
+import random
+
 import pytest
 
 from cluster.placement.assignment import FILLING, Assignment
@@ -239,6 +241,8 @@ def test_a_keeper_that_leaves_counts_what_it_has_for_others_first(tmp_path):
     mesh = Mesh(tmp_path, 3, disk=disk)
     mesh.down(2)
     mesh.set(0, b"k", b"v")
+    for number in range(12):       # a start reads ahead from the node's own records: keep the hint far behind
+        mesh.nodes[0].engine.put(b"\x4f%d" % number, random.Random(number).randbytes(100_000))
     mesh.nodes[0].engine.seal()
     mesh.nodes[0].engine.run_steps()
     mesh.close()

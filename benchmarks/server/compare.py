@@ -13,6 +13,7 @@ environment: `make bench ROUNDS=7 N=500000`.
 
 import argparse
 import contextlib
+import hashlib
 import json
 import os
 import platform
@@ -47,6 +48,13 @@ DEFAULT_TESTS = {
         **{f"lrange_{count}": ("lrange", "mylist", "0", str(count - 1)) for count in (100, 300, 500, 600)},
         **{name: name for name in ("lpop", "rpop", "sadd", "hset", "spop", "zadd", "zpopmin", "mset")},
         "xadd": ("xadd", "mystream", "*", "myfield", "xxx")}.items()}
+RATE_LIMITER = ("local count = redis.call('INCR', KEYS[1]) redis.call('PEXPIRE', KEYS[1], ARGV[1]) "
+                "return {count, redis.call('PTTL', KEYS[1])}")
+SCRIPT_TESTS = {
+    f"{name} P={pipeline}": (words, pipeline, 50, 100) for pipeline in (1, 16) for name, words in {
+        "EVAL": ("eval", "return 1", "0"),
+        "EVALSHA": ("evalsha", hashlib.sha1(b"return 1").hexdigest(), "0"),
+        "EVAL limiter": ("eval", RATE_LIMITER, "1", "limit:__rand_int__", "60000")}.items()}
 MORE_TESTS = {
     "INCR P=1": ("incr", 1, 50, 100),
     "INCR P=16": ("incr", 16, 50, 100),
@@ -74,7 +82,6 @@ SMALL_TESTS = {
         "RPOP small": "rpop|l:__rand_int__",
         "SADD small": "sadd|s:__rand_int__|member",
         "ZADD small": "zadd|z:__rand_int__|1|member",
-        "EVAL return 1": "eval|return 1|0",
         "EVAL of 10 GET": "eval|for i = 1, 10 do redis.call('get', 'x') end|0",
     }.items()}
 
@@ -91,7 +98,8 @@ class Sample:
 
 def main(arguments=None):
     options = parse(arguments)
-    tests = SMALL_TESTS if options.small else TESTS | (MORE_TESTS if options.more else DEFAULT_TESTS)
+    others = MORE_TESTS if options.more else DEFAULT_TESTS | SCRIPT_TESTS
+    tests = SMALL_TESTS if options.small else TESTS | others
     if options.only:
         tests = {name: test for name, test in tests.items() if re.search(options.only, name, re.I)}
     peer = partial(redis, "--auto-aof-rewrite-percentage", options.rewrite_percentage, program=options.peer)
@@ -104,6 +112,7 @@ def main(arguments=None):
         for server in (ours, theirs):
             fill(server, options.keys, 100)
             server.ask("RPUSH mylist" + " xxx" * 600)
+            server.ask("SCRIPT LOAD 'return 1'")
             server.settle()
         samples = {name: {ours.name: [], theirs.name: []} for name in tests}
         for turn in range(options.rounds):

@@ -18,9 +18,10 @@ cdef class Called(Shortcut):
     def __init__(self):
         self.reply = ReplyBuffer()
 
-    def begin(self, run, client):
+    cdef int begin(self, run, client) except -1:
         """For the commands of this run from now on; of none if it is no client of this node's."""
         self.run, self.client = run, client if isinstance(client, Connection) else None
+        return 0
 
     cdef int call(self, Arg* words, Py_ssize_t count) except -1:
         cdef Connection client = self.client

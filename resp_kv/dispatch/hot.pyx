@@ -19,7 +19,7 @@ from resp_kv.resp.parser cimport Arg
 
 from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.commands.scripts import eval as scripts
-from resp_kv.dispatch import hot_collections
+from resp_kv.dispatch import hot_collections, hot_expiry, hot_scripts
 from resp_kv.dispatch.called import Called
 from resp_kv.errors import CommandError, NotAnInteger
 from resp_kv.resp import sizes
@@ -225,6 +225,8 @@ def install(dict rows):
     attach(rows, b"exists", fast_exists, True)
     attach(rows, b"touch", fast_exists, True)
     hot_collections.install(rows)
+    hot_expiry.install(rows)
+    hot_scripts.install(rows)
     scripts.new_shortcut = Called
     (<Command>rows[b"get"]).plain = PLAIN_GET
     for name in (b"set", b"setex", b"psetex"):

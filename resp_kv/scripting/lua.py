@@ -9,7 +9,7 @@ from importlib.resources import files
 
 from resp_kv import REDIS_VERSION
 from resp_kv.scripting.patterns import BadPattern, Interrupted, matches
-from resp_kv.scripting.state import LuaFailed, State, TooMuch
+from resp_kv.scripting.state import FIRST_STEPS, LuaFailed, ScriptFailed, State, TooMuch, as_text
 
 log = logging.getLogger("resp_kv.scripts")
 
@@ -17,14 +17,6 @@ MEMORY_BYTES_MAX = 128 << 20             # several copies of the largest value
 ALL_MEMORY_BYTES_MAX = 384 << 20         # where a single call of Lua's own asks for more it is refused
 NO_MEMORY = f"ERR not enough memory: scripts have {MEMORY_BYTES_MAX >> 20} MB"
 LEVELS = (logging.DEBUG, logging.INFO, logging.INFO, logging.WARNING)
-
-
-class ScriptFailed(Exception):
-    """`text` as Redis words it, and where in the script: `source`, `line`, or None."""
-
-    def __init__(self, text, source=None, line=None):
-        super().__init__(text)
-        self.text, self.source, self.line = text, source, line
 
 
 def sha1(text):
@@ -38,8 +30,8 @@ class Lua:
         host = self.functions()
         libraries, = self.ran("libraries.lua", host)
         bounded, = self.ran("patterns.lua", host)
-        self.start, self.compiled, self.set_resp, self.open_library = self.ran(
-            "sandbox.lua", host, libraries, bounded)
+        self.compiled, self.open_library, *sandbox = self.ran("sandbox.lua", host, libraries, bounded)
+        self.state.use_sandbox(*sandbox)
 
     def ran(self, name, *arguments):
         """What one of the files returns."""
@@ -59,20 +51,6 @@ class Lua:
         if function is None:
             raise ScriptFailed(as_text(problem[0]))
         return function
-
-    def execute(self, run, function, keys, argv, resp, of_library):
-        """The encoded reply. Raises ScriptFailed."""
-        before, self.run = self.run, run
-        self.state.resp3 = False
-        try:
-            done, value, *place = self.asked(self.start, function, of_library, run.seed, resp, keys, argv)
-        finally:
-            self.run = before
-        if done:
-            return value
-        source, line = place
-        raise ScriptFailed(value.decode(errors="surrogateescape"),
-                           source if source is None else as_text(source), line if line is None else int(line))
 
     @property
     def run(self):
@@ -96,7 +74,7 @@ class Lua:
             b"memory_kb_max": MEMORY_BYTES_MAX >> 10, b"no_memory": NO_MEMORY.encode(),
             b"check": lambda: self.run.check(), b"matches": self.matches, b"setresp": self.setresp,
             b"allows": lambda *words: self.run.allows(list(words)), b"register": self.register,
-            b"log": write_log,
+            b"log": write_log, b"steps": FIRST_STEPS,
             b"sha1hex": sha1,
             b"band": lambda a, b: int(a) & int(b), b"bor": lambda a, b: int(a) | int(b),
             b"bxor": lambda a, b: int(a) ^ int(b), b"float_bytes": float_bytes, b"bytes_float": bytes_float,
@@ -114,16 +92,11 @@ class Lua:
     def setresp(self, version):
         self.run.client.resp = int(version)
         self.state.resp3 = version == 3
-        self.asked(self.set_resp, version)
 
     def register(self, *arguments):
         """None, or why a function of a library cannot be registered."""
         problem = self.run.register(*arguments)
         return None if problem is None else problem.encode()
-
-
-def as_text(text):
-    return text.decode(errors="replace") if isinstance(text, bytes) else str(text)
 
 
 def source_of(name):

@@ -13,8 +13,10 @@ cdef enum:
     STRING = 4
     TABLE = 5
     FUNCTION = 6
+    COUNT_MASK = 8                 # of a hook that is called after a number of instructions
 
 ctypedef int (*Function)(lua_State*) noexcept
+ctypedef void (*Hook)(lua_State*, void*) noexcept
 ctypedef void* (*Allocator)(void*, void*, size_t, size_t) noexcept nogil
 
 cdef:
@@ -50,3 +52,9 @@ cdef:
     int (*lua_rawequal)(lua_State*, int, int) noexcept
     void (*lua_remove)(lua_State*, int) noexcept
     void* (*lua_newuserdata)(lua_State*, size_t) noexcept
+    void (*lua_call)(lua_State*, int, int) noexcept
+    int (*lua_sethook)(lua_State*, Hook, int, int) noexcept
+    Allocator (*lua_getallocf)(lua_State*, void**) noexcept
+    Function (*lua_tocfunction)(lua_State*, int) noexcept
+    int (*lua_getmetatable)(lua_State*, int) noexcept
+    void (*lua_getfield)(lua_State*, int, const char*) noexcept

@@ -56,7 +56,10 @@ cdef int bind() except -1:
             (b"luaL_loadbuffer", <size_t>&luaL_loadbuffer), (b"luaL_openlibs", <size_t>&luaL_openlibs),
             (b"luaL_ref", <size_t>&luaL_ref), (b"luaL_unref", <size_t>&luaL_unref),
             (b"lua_next", <size_t>&lua_next), (b"lua_rawequal", <size_t>&lua_rawequal),
-            (b"lua_remove", <size_t>&lua_remove), (b"lua_newuserdata", <size_t>&lua_newuserdata)):
+            (b"lua_remove", <size_t>&lua_remove), (b"lua_newuserdata", <size_t>&lua_newuserdata),
+            (b"lua_call", <size_t>&lua_call), (b"lua_sethook", <size_t>&lua_sethook),
+            (b"lua_getallocf", <size_t>&lua_getallocf), (b"lua_tocfunction", <size_t>&lua_tocfunction),
+            (b"lua_getfield", <size_t>&lua_getfield), (b"lua_getmetatable", <size_t>&lua_getmetatable)):
         function = <void**><size_t>place
         function[0] = dlsym(lua, name)
         if function[0] == NULL:

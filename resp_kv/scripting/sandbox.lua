@@ -7,13 +7,13 @@
 
 local host, libraries, bounded = ...
 local debug, setfenv, rawget, rawset, rawequal, type, pairs, next = debug, setfenv, rawget, rawset, rawequal, type, pairs, next
-local error, pcall, xpcall, tostring, select, setmetatable, getmetatable = error, pcall, xpcall, tostring, select, setmetatable, getmetatable
+local error, pcall, tostring, select, setmetatable, getmetatable = error, pcall, tostring, select, setmetatable, getmetatable
 local format, sub, find, floor = string.format, string.sub, string.find, math.floor
 local loadstring, collectgarbage, create, resume = loadstring, collectgarbage, coroutine.create, coroutine.resume
-local concat, unpack, random_seed = table.concat, unpack, math.randomseed
+local concat, unpack = table.concat, unpack
 
 local READONLY = "Attempt to modify a readonly table"
-local STEPS = 300               -- instructions before the first look at the clock: it says when the next one is due
+local STEPS = host.steps        -- instructions before the first look at the clock: it says when the next one is due
 local DEPTH_MAX = 1000          -- of tables in a reply
 local REPLY_BYTES_MAX = 64 * 2^20
 local ELEMENT_BYTES = 16        -- counted for each element of a reply, beside its text
@@ -128,6 +128,7 @@ for _, name in ipairs {"string", "table", "math", "coroutine"} do globals[name] 
 for name, functions in next, bounded do
   for inner, own in next, functions do globals[name][inner] = own end
 end
+globals.math.random, globals.math.randomseed = host.random, host.randomseed
 function globals.coroutine.create(body) return counted(body) end
 function globals.coroutine.wrap(body)
   local thread = counted(body)
@@ -253,7 +254,7 @@ end
 
 local function number(value)
   if value ~= value or value >= 2^63 or value <= -2^63 then return "-9223372036854775808" end
-  return format("%.0f", value < 0 and -floor(-value) or floor(value))
+  return format("%.0f", value < 0 and 0 - floor(-value) or floor(value) + 0)        -- never -0
 end
 
 local function bulk(text)
@@ -351,7 +352,6 @@ for _, name in ipairs {"string", "table", "math", "coroutine", "redis", "bit", "
 end
 getmetatable("").__index = globals.string
 
-local resp = {client = 2, script = 2}
 local api = {}
 
 function api.compile(text, name) return compiled(text, name) end
@@ -359,24 +359,10 @@ function api.compile(text, name) return compiled(text, name) end
 -- While a library is loaded it may register its functions.
 function api.open_library(open) redis.register_function = open and register_function or nil end
 
-function api.setresp(version) resp.script = version end
-
--- Whether it went well; then the encoded reply, or the error, its source and line. KEYS and ARGV are globals of a
--- script, arguments of a function of a library. `seed`: for one that may ask for random numbers.
-function api.run(body, of_library, seed, client_resp, keys, argv)
-  resp.client, resp.script, reply_bytes = client_resp, 2, 0
-  if seed then random_seed(seed) end
-  if not of_library then globals.KEYS, globals.ARGV = keys, argv end
-  debug.sethook(look_at_clock, "", STEPS)
-  local done, value = xpcall(function() return encode(body(keys, argv), resp, 1) end, located)
-  debug.sethook()
-  globals.KEYS, globals.ARGV = nil, nil
-  keys, argv = nil, nil
-  host.no_memory_left()                                 -- what it leaves must not be in the way of the next one's words
-  if done then return true, value end
-  if type(value) == "table" then return false, value.err, value.source, value.line end
-  collectgarbage("collect")                             -- not even a handler could run: memory was at its end
-  return false, host.no_memory, nil, nil
+function api.encode(value, client_resp, script_resp)
+  reply_bytes = 0
+  return encode(value, {client = client_resp, script = script_resp}, 1)
 end
 
-return api.run, api.compile, api.setresp, api.open_library
+-- State.execute runs scripts with the last four.
+return api.compile, api.open_library, globals, look_at_clock, located, api.encode

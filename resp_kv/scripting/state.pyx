@@ -17,18 +17,21 @@ import logging
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdio cimport snprintf
-from libc.stdlib cimport free, realloc, strtoll
+from libc.stdlib cimport free, realloc, srand, strtoll
 from libc.string cimport strchr
+from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.parser cimport Arg
 from resp_kv.scripting.cjson cimport json_decoded, json_encoded
 from resp_kv.scripting.cmsgpack cimport msgpack_packed, msgpack_unpacked
 from resp_kv.scripting.lua51 cimport (
-    ALL_RESULTS, BOOLEAN, FUNCTION, GLOBALS, NUMBER, REGISTRY, STRING, Function, lua_checkstack,
-    lua_close, lua_createtable, lua_error, lua_gc, lua_gettop, lua_newstate, lua_pcall, lua_pushboolean,
-    lua_pushcclosure, lua_pushlightuserdata, lua_pushlstring, lua_pushnil, lua_pushnumber, lua_pushvalue,
-    lua_rawgeti, lua_rawset, lua_rawseti, lua_settop, lua_State, lua_toboolean, lua_tolstring,
-    lua_tonumber, lua_touserdata, lua_type, luaL_loadbuffer, luaL_openlibs, luaL_ref, luaL_unref)
+    ALL_RESULTS, BOOLEAN, COUNT_MASK, FUNCTION, GLOBALS, NUMBER, REGISTRY, STRING, TABLE, Function, lua_call,
+    lua_checkstack, lua_close, lua_createtable, lua_error, lua_gc, lua_getallocf, lua_getfield, lua_gettop,
+    lua_newstate, lua_pcall, lua_pushboolean, lua_pushcclosure, lua_pushlightuserdata, lua_pushlstring,
+    lua_pushnil, lua_pushnumber, lua_pushvalue, lua_rawgeti, lua_rawset, lua_rawseti, lua_sethook, lua_settop,
+    lua_State, lua_toboolean, lua_tocfunction, lua_tolstring, lua_tonumber, lua_touserdata, lua_type,
+    luaL_loadbuffer, luaL_openlibs, luaL_ref, luaL_unref)
 from resp_kv.scripting.replies cimport converted
+from resp_kv.scripting.results cimport plain_reply
 from resp_kv.scripting.shortcut cimport Shortcut
 
 cdef enum:
@@ -36,14 +39,24 @@ cdef enum:
     ERROR = -2                     # one is on top of the stack
     NUMBER_BYTES_MAX = 32
     WORDS_MAX = 16                 # of a command that may have a compiled handler
+    STEPS = 300                    # instructions of a script before it first looks at the clock
     ITEM_BYTES = 40                # that a value takes beside its text
 
+FIRST_STEPS = STEPS
 INTERNAL_ERROR = b"ERR internal error, see the server's log"
 log = logging.getLogger("resp_kv.scripts")
 
 
 class LuaFailed(Exception):
     """`args[0]`: the error as bytes, or None where memory was at its end."""
+
+
+class ScriptFailed(Exception):
+    """`text` as Redis words it, and where in the script: `source`, `line`, or None."""
+
+    def __init__(self, text, source=None, line=None):
+        super().__init__(text)
+        self.text, self.source, self.line = text, source, line
 
 
 class TooMuch(Exception):
@@ -54,6 +67,7 @@ cdef struct Memory:
     size_t used
     size_t bytes_max
     bint unlimited                 # while the host is at it
+    void* state                    # the State: a hook has no other way to it
 
 
 cdef void* allocate(void* memory, void* block, size_t old_bytes, size_t new_bytes) noexcept nogil:
@@ -111,18 +125,25 @@ cdef class State:
     cdef list functions            # that Lua may call, by number
     cdef readonly dict natives
     cdef public bint resp3         # what replies look like to a script
+    cdef Value globals, hook, error_handler, encoder       # of sandbox.lua
+    cdef Function random, randomseed                       # Lua's own
+    cdef bint seeded               # the random numbers of the script under way
 
     def __cinit__(self, size_t bytes_max, size_t all_bytes_max, bytes no_memory,
                   Shortcut shortcut not None):
         self.bytes_max, self.no_memory, self.functions = bytes_max, no_memory, []
         self.given_max, self.shortcut = bytes_max, shortcut
         self.memory.bytes_max, self.memory.unlimited = all_bytes_max, True
+        self.memory.state = <void*>self
         self.lua = lua_newstate(allocate, &self.memory)
         if self.lua == NULL:
             raise MemoryError
         luaL_openlibs(self.lua)
+        self.random = math_function(self.lua, b"random")
+        self.randomseed = math_function(self.lua, b"randomseed")
         self.natives = {b"call": native(call_or_fail), b"pcall": native(call_anyway),
                         b"no_memory_left": native(tell_whether_full),
+                        b"random": native(draw_random), b"randomseed": native(seed_random),
                         b"json_decoded": native(json_decoded), b"json_encoded": native(json_encoded),
                         b"msgpack_packed": native(msgpack_packed),
                         b"msgpack_unpacked": native(msgpack_unpacked)}
@@ -175,6 +196,91 @@ cdef class State:
             return False
         lua_gc(self.lua, COLLECT, 0)
         return self.memory.used > self.bytes_max
+
+    # -- scripts ------------------------------------------------------------------------------
+
+    def use_sandbox(self, Value globals, Value hook, Value error_handler, Value encoder):
+        """Keep the parts of sandbox.lua that `execute` needs."""
+        self.globals, self.hook, self.error_handler, self.encoder = globals, hook, error_handler, encoder
+
+    def execute(self, run, Value function not None, list keys, list argv, int resp, bint of_library):
+        """Run a script, or a function of a library, and return its encoded reply. Raises ScriptFailed."""
+        cdef lua_State* lua = self.lua
+        cdef int base = lua_gettop(lua)
+        if not lua_checkstack(lua, 16):
+            raise ScriptFailed("ERR stack overflow")
+        before, self.run = self.run, run
+        self.resp3, self.seeded, self.given = False, False, 0
+        try:
+            lua_rawgeti(lua, REGISTRY, self.error_handler.place)
+            lua_rawgeti(lua, REGISTRY, function.place)
+            self.push(lua, keys)
+            self.push(lua, argv)
+            if not of_library:
+                self.set_keys_and_argv(base + 3, base + 4)
+            self.call_limited(2, base + 1)
+            reply = plain_reply(lua, resp == 3, self.resp3)
+            return self.any_reply(resp, base + 1) if reply is None else reply
+        except TooMuch:
+            raise ScriptFailed(self.no_memory.decode()) from None
+        finally:
+            lua_settop(lua, base)
+            lua_pushnil(lua)
+            self.set_keys_and_argv(base + 1, base + 1)
+            lua_settop(lua, base)
+            self.is_full()         # collects what the script left, which would be in the way of the next one
+            self.run = before
+
+    cdef int set_keys_and_argv(self, int keys_at, int argv_at) except -1:
+        cdef lua_State* lua = self.lua
+        lua_rawgeti(lua, REGISTRY, self.globals.place)
+        lua_pushlstring(lua, b"KEYS", 4)
+        lua_pushvalue(lua, keys_at)
+        lua_rawset(lua, -3)
+        lua_pushlstring(lua, b"ARGV", 4)
+        lua_pushvalue(lua, argv_at)
+        lua_rawset(lua, -3)
+        lua_settop(lua, -2)
+        return 0
+
+    cdef int call_limited(self, int arguments, int handler_at) except -1:
+        """Call a function within the limits of time and memory, for one result. Raises ScriptFailed."""
+        cdef lua_State* lua = self.lua
+        cdef int failed
+        lua_sethook(lua, look_at_clock, COUNT_MASK, STEPS)
+        self.memory.unlimited = False
+        failed = lua_pcall(lua, arguments, 1, handler_at)
+        self.memory.unlimited = True
+        lua_sethook(lua, NULL, 0, 0)
+        if not failed:
+            return 0
+        if lua_type(lua, -1) != TABLE:         # not even the handler could run: memory was at its end
+            lua_gc(lua, COLLECT, 0)
+            raise ScriptFailed(self.no_memory.decode())
+        text, source, line = self.field(b"err"), self.field(b"source"), self.field(b"line")
+        raise ScriptFailed(text.decode(errors="surrogateescape"),
+                           source if source is None else as_text(source), line if line is None else int(line))
+
+    cdef object field(self, const char* name):
+        """Return a field of the table on top of the stack."""
+        lua_getfield(self.lua, -1, name)
+        value = self.taken(self.lua, -1)
+        lua_settop(self.lua, -2)
+        return value
+
+    cdef object any_reply(self, int resp, int handler_at):
+        """Encode the value on top of the stack in Lua. Raises ScriptFailed."""
+        lua_rawgeti(self.lua, REGISTRY, self.encoder.place)
+        lua_pushvalue(self.lua, -2)
+        lua_pushnumber(self.lua, resp)
+        lua_pushnumber(self.lua, 3 if self.resp3 else 2)
+        self.call_limited(3, handler_at)
+        return self.taken(self.lua, -1)
+
+    cdef void seed(self) noexcept:
+        """Seed the generator behind math.random, which costs more than most scripts: so only on demand."""
+        self.seeded = True
+        srand(self.run.seed())
 
     # -- values -------------------------------------------------------------------------------
 
@@ -325,6 +431,10 @@ cdef class State:
         return len(value)
 
 
+def as_text(text):
+    return text.decode(errors="replace") if isinstance(text, bytes) else str(text)
+
+
 cdef void push_reply(lua_State* lua, const char** at) noexcept:
     """A reply in RESP2, as scripts see it: see replies.pyx."""
     cdef char mark = at[0][0]
@@ -358,12 +468,16 @@ cdef bint word_at(lua_State* lua, int at, char* digits, Arg* word) noexcept:
     """A word of a command; `digits` holds it if it is a number. False: it is neither that nor a string."""
     cdef int kind = lua_type(lua, at)
     cdef size_t size
+    cdef double number
     if kind == STRING:
         word.text = lua_tolstring(lua, at, &size)
         word.size = size
     elif kind == NUMBER:
-        word.text = digits
-        word.size = snprintf(digits, NUMBER_BYTES_MAX, "%.17g", lua_tonumber(lua, at))
+        word.text, number = digits, lua_tonumber(lua, at)
+        if 1 <= abs(number) < 1e17 and number == <long long>number:        # the same digits, far sooner
+            word.size = write_number(digits, <long long>number)
+        else:
+            word.size = snprintf(digits, NUMBER_BYTES_MAX, "%.17g", number)
     else:
         return False
     return True
@@ -426,3 +540,33 @@ cdef int call_function(lua_State* lua) noexcept:
 cdef int tell_whether_full(lua_State* lua) noexcept:
     lua_pushboolean(lua, (<State>lua_touserdata(lua, GLOBALS - 1)).is_full())
     return 1
+
+
+cdef void look_at_clock(lua_State* lua, void* event) noexcept:
+    """The first hook of a script. The one in sandbox.lua, which it calls, takes its place."""
+    cdef void* memory
+    lua_getallocf(lua, &memory)
+    lua_rawgeti(lua, REGISTRY, (<State>(<Memory*>memory).state).hook.place)
+    lua_call(lua, 0, 0)
+
+
+cdef Function math_function(lua_State* lua, const char* name) noexcept:
+    lua_getfield(lua, GLOBALS, b"math")
+    lua_getfield(lua, -1, name)
+    cdef Function function = lua_tocfunction(lua, -1)
+    lua_settop(lua, -3)
+    return function
+
+
+cdef int draw_random(lua_State* lua) noexcept:
+    cdef void* state = lua_touserdata(lua, GLOBALS - 1)
+    if not (<State>state).seeded:
+        (<State>state).seed()
+    return (<State>state).random(lua)
+
+
+cdef int seed_random(lua_State* lua) noexcept:
+    cdef void* state = lua_touserdata(lua, GLOBALS - 1)
+    (<State>state).randomseed(lua)
+    (<State>state).seeded = True
+    return 0

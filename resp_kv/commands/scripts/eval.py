@@ -6,16 +6,11 @@ it touches no other slot; in a whole database it may touch any key. What it has 
 
 from functools import partial
 
-from cluster.placement.databases import is_whole
-from cluster.placement.keys import slot_of
-from resp_kv.commands.parsing import integer
 from resp_kv.commands.permission import check_in_script
 from resp_kv.commands.portions import run_to_end
 from resp_kv.commands.scripts.scripts import Scripts
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.commands.table import COMMANDS, arg, command
-from resp_kv.errors import CommandError
-from resp_kv.resp.values import Encoded
 from resp_kv.scripting.shortcut import Shortcut
 
 BASE = "noscript no_mandatory_keys stale movablekeys"
@@ -43,62 +38,30 @@ def run_called(row, client, words):
     return run_to_end(row, client, words)
 
 
-def keys_and_arguments(args, at=2):
-    """([key, ...], [argument, ...]) behind their number. Raises CommandError."""
-    count = integer(args[at])
-    if count > len(args) - at - 1:
-        raise CommandError("ERR Number of keys can't be greater than number of args")
-    if count < 0:
-        raise CommandError("ERR Number of keys can't be negative")
-    return args[at + 1:at + 1 + count], args[at + 1 + count:]
-
-
-def answered(reply):
-    """A reply that a script has encoded. Raises the CommandError that it is."""
-    if reply.startswith(b"-"):
-        raise CommandError(reply[1:-2].decode(errors="surrogateescape"))
-    return Encoded(reply)
-
-
-def slots_for(client, keys):
-    """The slots whose keys a script may touch; None: any."""
-    if client.node.traffic.replicated and not is_whole(client.keyspace.database):
-        return frozenset(map(slot_of, keys[:1]))
-    return None
-
-
-def run(client, args, by_sha, read_only):
-    scripts = scripts_of(client.node)
-    keys, argv = keys_and_arguments(args)
-    script = scripts.find(args[1]) if by_sha else scripts.load(args[1])
-    client.keyspace.need(keys)
-    return answered(scripts.evaluate(client, script, keys, argv, read_only, slots_for(client, keys)))
-
-
 @script_command("eval", arity=-3, flags=BASE, since="2.6.0", args=[arg("script", "string"), *ARGUMENTS],
                 summary="Runs a Lua script.")
 def evaluate(client, args):
-    return run(client, args, by_sha=False, read_only=False)
+    return scripts_of(client.node).answer(client, args, by_sha=False, read_only=False)
 
 
 @script_command("evalsha", arity=-3, flags=BASE, since="2.6.0", args=[arg("sha1", "string"), *ARGUMENTS],
                 summary="Runs a Lua script that was given before, by its SHA-1.")
 def evalsha(client, args):
-    return run(client, args, by_sha=True, read_only=False)
+    return scripts_of(client.node).answer(client, args, by_sha=True, read_only=False)
 
 
 @script_command("eval_ro", arity=-3, flags=f"readonly {BASE}", since="7.0.0",
                 args=[arg("script", "string"), *ARGUMENTS],
                 summary="Runs a Lua script that may not write.")
 def eval_ro(client, args):
-    return run(client, args, by_sha=False, read_only=True)
+    return scripts_of(client.node).answer(client, args, by_sha=False, read_only=True)
 
 
 @script_command("evalsha_ro", arity=-3, flags=f"readonly {BASE}", since="7.0.0",
                 args=[arg("sha1", "string"), *ARGUMENTS],
                 summary="Runs a Lua script that was given before and may not write, by its SHA-1.")
 def evalsha_ro(client, args):
-    return run(client, args, by_sha=True, read_only=True)
+    return scripts_of(client.node).answer(client, args, by_sha=True, read_only=True)
 
 
 for _name in (b"eval", b"evalsha"):

@@ -140,7 +140,7 @@ class Functions:
         loading = Loading(client, self.scripts.run_row, name)
         lua.asked(lua.open_library, True)
         try:
-            lua.execute(loading, chunk, [], [], 2, True)
+            lua.state.execute(loading, chunk, [], [], 2, True)
         except ScriptFailed as failure:
             raise CommandError(f"ERR Error registering functions: {failure.text}") from None
         finally:

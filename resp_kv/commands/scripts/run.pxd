@@ -1,8 +1,10 @@
+cimport cython
 from libc.stdint cimport uint64_t
 from resp_kv.commands.row cimport Command
 from resp_kv.node.traffic cimport Traffic
 
 
+@cython.final
 cdef class ScriptClient:
     cdef readonly object home, node
     cdef public object resp, db, keyspace, transaction, waits_with, filled_key
@@ -12,15 +14,24 @@ cdef class ScriptClient:
 
 cdef class Run:
     cdef readonly ScriptClient client
-    cdef readonly object node, run_row, slots, name, seed
+    cdef readonly object node, run_row, slots, name
     cdef readonly bint read_only, must_wait
     cdef public bint killed, wrote
-    cdef public list command            # what FUNCTION STATS shows of it
+    cdef public list command            # what FUNCTION STATS shows of it; None for EVAL
     cdef Traffic traffic
-    cdef dict commands
+    cdef object instant                 # on a cluster; else None
+    cdef bint commands_seeded           # the generator that SPOP and its like draw from
     cdef uint64_t began_ns, looked_ns, steps
+    cdef int begin(self, ScriptClient client, node, Traffic traffic, run_row, bint read_only, name) except -1
     cdef bint is_plain(self) except -1
     cdef Command row_of(self, list words)
     cdef object refusal(self, Command row, list words)
     cdef object refusal_on_a_cluster(self, Command row, list words)
     cpdef object look(self)
+
+
+cdef inline ScriptClient script_client(home, node, db, keyspace, bint restricted):
+    cdef ScriptClient client = ScriptClient.__new__(ScriptClient)
+    client.home, client.node, client.resp, client.restricted = home, node, 2, restricted
+    client.db, client.keyspace = db, keyspace
+    return client

@@ -7,6 +7,8 @@ thrown away: it begins again from the start when the value is there. Time and ch
 (`instant`, replication/guest.pyx), else it might ask for other keys each time.
 """
 
+cimport cython
+
 import random
 import secrets
 
@@ -30,17 +32,14 @@ READ_ONLY = "ERR Write commands are not allowed from read-only scripts."
 OTHER_SLOT = ("ERR Script attempted to access a key outside the slot of its KEYS: give them one {tag}, or "
               "use a database that keeps its keys together (directive cluster-whole-databases)")
 ENDED = "ERR the script has ended"
+RANDOM_COMMANDS = frozenset(("spop", "srandmember", "hrandfield", "zrandmember", "randomkey"))
 
 
+@cython.final
 cdef class ScriptClient:
     """The client of a script: its own database and protocol, all else from `home`."""
 
     source, is_guest = "lua", False
-
-    def __init__(self, home):
-        self.home, self.node, self.resp = home, home.node, 2
-        self.restricted = home.restricted
-        self.select(home.db)
 
     def __getattr__(self, name):
         if name.startswith("__"):
@@ -57,22 +56,25 @@ cdef class ScriptClient:
 
 cdef class Run:
     """`run_row(row, client, args)` runs a command to its end. `slots`: those whose keys it may touch; None:
-    any. `draws`: it may ask for random numbers."""
+    any."""
 
-    def __init__(self, client, run_row, *, bint read_only=False, slots=None, name="", bint draws=True):
-        self.client, self.run_row = ScriptClient(client), run_row
-        self.node = getattr(client.node, "real", client.node)        # (its clock goes on)
-        self.traffic, self.commands = self.node.traffic, self.node.commands
-        self.read_only, self.slots, self.name = read_only, slots, name
-        self.command = []
-        instant = getattr(client, "instant", None)
-        if instant is not None:
-            self.seed = instant.seed()
-            random.seed(self.seed)
-        elif draws:
-            self.seed = secrets.randbits(31)
+    def __init__(self, client, run_row, bint read_only=False, slots=None, name=""):
+        seen = client.node
+        node = getattr(seen, "real", seen)        # (its clock goes on)
+        self.begin(script_client(client, seen, client.db, seen.keyspaces[client.db], client.restricted),
+                   node, node.traffic, run_row, read_only, name)
+        self.slots, self.instant = slots, getattr(client, "instant", None)
+
+    cdef int begin(self, ScriptClient client, node, Traffic traffic, run_row, bint read_only, name) except -1:
+        self.client, self.node, self.traffic, self.run_row = client, node, traffic, run_row
+        self.read_only, self.name = read_only, name
         self.began_ns = self.looked_ns = monotonic_ns()
         self.steps = STEPS_FIRST
+        return 0
+
+    def seed(self):
+        """Return a seed for its random numbers: on a cluster the same one whenever it is run again."""
+        return secrets.randbits(31) if self.instant is None else self.instant.seed()
 
     # -- commands -----------------------------------------------------------------------------
 
@@ -90,6 +92,9 @@ cdef class Run:
         if problem is not None:
             return False, problem
         self.wrote = self.wrote or row.is_write
+        if self.instant is not None and not self.commands_seeded and row.name in RANDOM_COMMANDS:
+            self.commands_seeded = True
+            random.seed(self.seed())
         try:
             if self.client.restricted or self.traffic.observed or self.traffic.awaited or row.is_generator:
                 value = self.run_row(row, self.client, words)
@@ -114,7 +119,7 @@ cdef class Run:
             or self.traffic.replicated or monotonic_ns() - self.looked_ns > LOOK_NS)
 
     cdef Command row_of(self, list words):
-        cdef Command row = self.commands.get((<bytes>words[0]).lower())
+        cdef Command row = self.node.commands.get((<bytes>words[0]).lower())
         if row is not None and row.is_container and len(words) > 1:
             return row.subcommands.get((<bytes>words[1]).lower())
         return row
@@ -160,8 +165,7 @@ cdef class Run:
         limit_ms = self.node.config.get("busy-reply-threshold")
         if limit_ms and self.running_ms >= limit_ms:
             self.node.host.serve_while_busy()
-            instant = getattr(self.client, "instant", None)
-            self.killed = self.killed or (instant is not None and instant.gives_up(self.running_ms))
+            self.killed = self.killed or (self.instant is not None and self.instant.gives_up(self.running_ms))
         return KILLED if self.killed else None
 
     def check(self):

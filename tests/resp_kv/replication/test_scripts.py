@@ -108,3 +108,13 @@ def test_a_read_only_one_does_not_publish(nodes):  # noqa: F811
 def test_it_sees_an_unsorted_set_in_order(nodes):  # noqa: F811
     nodes.clients[0].run("SADD", "s", "b", "a")
     assert nodes.clients[0].run("EVAL", "return redis.call('sort', 's', 'by', '_')", 1, "s") == [b"a", b"b"]
+
+
+@pytest.mark.parametrize("command, draws", [
+    ("'srandmember', KEYS[1]", True), ("'spop', KEYS[1], 0", True), ("'scard', KEYS[1]", False)])
+def test_the_generator_of_commands_is_seeded_only_for_those_that_draw(nodes, monkeypatch, command, draws):  # noqa: F811
+    seeds = []
+    nodes.clients[0].run("SADD", "s", "a", "b")
+    monkeypatch.setattr("random.seed", seeds.append)
+    nodes.clients[0].run("EVAL", f"redis.call({command}) return math.random(9)", 1, "s")
+    assert len(set(seeds)) == draws

@@ -1,9 +1,17 @@
 """The scripts of a node: their texts by SHA-1, compiled once, and the one that runs."""
 
+cimport cython
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from libc.stdint cimport int64_t
+from libc.string cimport memcmp
+from resp_kv.resp.numbers cimport parse_integer
+
 from cluster.errors import NeedsDisk
-from resp_kv.commands.scripts.run import Run
+from cluster.placement.databases import is_whole
+from cluster.placement.keys import slot_of
 from resp_kv.commands.scripts.shelf import NO_SCRIPTS
-from resp_kv.errors import CommandError
+from resp_kv.errors import CommandError, NotAnInteger
+from resp_kv.resp.values import Encoded
 from resp_kv.scripting.lua import Lua, ScriptFailed, sha1
 
 SCRIPTS_MAX = 10_000
@@ -17,31 +25,49 @@ UNKILLABLE = (
     "the script termination or kill the server in a hard way using the SHUTDOWN NOSAVE command.")
 
 
-class Script:
+cdef class Script:
     """`function` is the compiled body."""
 
-    __slots__ = ("text", "sha", "function", "flags", "draws")
-
     def __init__(self, text, sha, function, flags):
-        self.text, self.sha, self.function, self.flags = text, sha, function, flags
-        self.draws = b"random" in text
+        self.text, self.sha, self.name, self.function = text, sha, sha.decode(), function
+        self.read_only = "no-writes" in flags
 
 
-class Scripts:
+@cython.final
+cdef class Scripts:
     """`run_row(row, client, args)` runs a command to its end, `shortcut` those that need no more than their
     words; `shelf` has the scripts of other nodes."""
 
     def __init__(self, run_row, shortcut, shelf):
         self.run_row, self.shortcut, self.shelf = run_row, shortcut, shelf
         self.lua = Lua(shortcut)
+        self.execute_in_lua = self.lua.state.execute
         self.known = {}             # sha -> Script, the one that was not used for the longest time first
         self.by_text = {}           # the same
         self.running = None         # the Run under way
         self.functions = None       # functions.py, from the first use on
 
-    def load(self, text):
+    def answer(self, client, list args, bint by_sha, bint read_only):
+        """Return the reply to EVAL or one of its variants. Raises CommandError, NeedsDisk."""
+        keys, argv = keys_and_arguments(args)
+        script = self.find(args[1]) if by_sha else self.load(args[1])
+        if keys:
+            client.keyspace.need(keys)
+        return answered(self.evaluate(client, script, keys, argv, read_only, slots_for(client, keys)))
+
+    cdef Script at_hand(self, const char* word, Py_ssize_t size, bint by_sha):
+        """Return the compiled Script of this SHA-1 or text, or None."""
+        cdef bytes latest
+        if self.latest is not None:
+            latest = self.latest.sha if by_sha else self.latest.text
+            if PyBytes_GET_SIZE(latest) == size and memcmp(PyBytes_AS_STRING(latest), word, size) == 0:
+                return self.latest
+        cdef Script script = (self.known if by_sha else self.by_text).get(word[:size])
+        return None if script is None else self.find(script.sha)
+
+    cpdef Script load(self, bytes text):
         """The Script. Raises CommandError."""
-        script = self.by_text.get(text)
+        cdef Script script = self.by_text.get(text)
         if script is not None:
             return self.find(script.sha)
         flags, body = without_shebang(text)
@@ -51,7 +77,7 @@ class Scripts:
             raise CommandError(f"ERR Error compiling script (new function): {failure.text}") from None
         while len(self.known) >= SCRIPTS_MAX:
             del self.by_text[self.known.pop(next(iter(self.known))).text]
-        self.known[script.sha] = self.by_text[text] = script
+        self.known[script.sha] = self.by_text[text] = self.latest = script
         return script
 
     def spelled_out(self, words):
@@ -69,27 +95,31 @@ class Scripts:
     def knows(self, sha):
         return sha.lower() in self.known or sha.lower() in self.shelf.scripts
 
-    def find(self, sha):
+    cpdef Script find(self, bytes sha):
         """The Script of a SHA-1. Raises CommandError."""
-        script = self.known.pop(sha, None) or self.known.pop(sha.lower(), None)
+        cdef Script script = self.known.pop(sha, None) or self.known.pop(sha.lower(), None)
         if script is None and sha.lower() in self.shelf.scripts:
             return self.load(self.shelf.scripts[sha.lower()])
         if script is None:
             raise CommandError(NO_SCRIPT)
-        self.known[script.sha] = script
+        self.known[script.sha] = self.latest = script
         return script
 
-    def evaluate(self, client, script, keys, argv, read_only, slots):
-        run = Run(client, self.run_row, read_only=read_only or "no-writes" in script.flags, slots=slots,
-                  name=script.sha.decode(), draws=script.draws)
+    def evaluate(self, client, Script script, list keys, list argv, bint read_only, slots):
+        run = Run(client, self.run_row, read_only or script.read_only, slots, script.name)
         return self.execute(run, client, script.function, keys, argv)
 
-    def execute(self, run, client, function, keys, argv, of_library=False):
+    def execute(self, Run run, client, function, list keys, list argv, bint of_library=False):
         """The encoded reply. Raises CommandError, NeedsDisk."""
+        return client.on_the_spot(
+            self.execute_now, run, client, function, keys, argv, client.resp, of_library)
+
+    cpdef bytes execute_now(self, Run run, client, function, list keys, list argv, int resp, bint of_library):
+        """The same, where the caller has seen to it that reads wait for the disk."""
         before, self.running = self.running, run
         self.shortcut.begin(run, client)
         try:
-            reply = client.on_the_spot(self.lua.execute, run, function, keys, argv, client.resp, of_library)
+            reply = self.execute_in_lua(run, function, keys, argv, resp, of_library)
         except ScriptFailed as failure:
             if run.must_wait:
                 raise NeedsDisk from None
@@ -127,6 +157,34 @@ class Scripts:
     def forget(self):
         self.known.clear()
         self.by_text.clear()
+        self.latest = None
+
+
+def keys_and_arguments(list args):
+    """([key, ...], [argument, ...]) behind their number. Raises CommandError."""
+    cdef bytes text = args[2]
+    cdef int64_t count
+    if not parse_integer(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text), &count):
+        raise NotAnInteger
+    if count > len(args) - 3:
+        raise CommandError("ERR Number of keys can't be greater than number of args")
+    if count < 0:
+        raise CommandError("ERR Number of keys can't be negative")
+    return args[3:3 + count], args[3 + count:]
+
+
+def answered(bytes reply):
+    """A reply that a script has encoded. Raises the CommandError that it is."""
+    if reply.startswith(b"-"):
+        raise CommandError(reply[1:-2].decode(errors="surrogateescape"))
+    return Encoded(reply)
+
+
+def slots_for(client, list keys):
+    """The slots whose keys a script may touch; None: any."""
+    if client.node.traffic.replicated and not is_whole(client.keyspace.database):
+        return frozenset(map(slot_of, keys[:1]))
+    return None
 
 
 def described(failure, name):

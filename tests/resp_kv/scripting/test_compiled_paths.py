@@ -1,0 +1,68 @@
+"""The compiled parts of a script's run agree with the general ones, and leave nothing to the next script."""
+
+from types import SimpleNamespace
+
+import pytest
+
+from resp_kv.commands.scripts.eval import scripts_of
+from resp_kv.commands.scripts.run import Run
+from resp_kv.commands.table import COMMANDS
+
+VALUES = ["1", "-0", "-0.5", "-3.9", "2^53", "2^63", "-2^63", "2^63 - 1024", "0/0", "1/0", "''", "'a\\r\\n'",
+          "true", "false", "nil", "{}", "{1, {2, {'a', false}}, true}", "{1, nil, 3}", "{[2] = 1}",
+          "{[2] = 'b', [1] = 'a'}", "{1, ok = 'fine'}", "{{ok = 'fine'}}", "type", "cjson.null", "math"]
+
+
+@pytest.mark.parametrize("client_resp", [2, 3])
+@pytest.mark.parametrize("script_resp", [2, 3])
+def test_plain_replies_are_those_of_the_encoder_in_lua(rig, client_resp, script_resp):
+    rig.send("HELLO", client_resp)
+    for value in VALUES:
+        plain, general = [rig.send("EVAL", f"redis.setresp({script_resp}) return {form}", 0) for form in (
+            value, f"setmetatable({{{value}}}, {{}})")]
+        assert general == (b"*0\r\n" if value == "nil" else b"*1\r\n" + plain), value
+
+
+def test_a_table_that_contains_itself_is_an_error(rig):
+    assert "stack limit" in str(rig.run("EVAL", "local t = {} t[1] = t return t", 0))
+    assert rig.run("EVAL", "return {#KEYS, #ARGV}", 1, "a") == [1, 0]
+
+
+@pytest.mark.parametrize("number", [0.0, -0.0, 1.0, -1.0, 0.5, 1.5, 2.0 ** 53, 1e17 - 16, 1e17, -1e17, 1e300])
+def test_numbers_as_words_of_commands(rig, number):
+    script = "return redis.call('echo', tonumber(ARGV[1]))"
+    assert rig.run("EVAL", script, 0, repr(number)) == b"%.17g" % number
+
+
+def test_a_run_with_the_same_seed_draws_the_same(rig):
+    rig.run("SADD", "s", *range(1000))
+    scripts, connection = scripts_of(rig.node), rig.client.connection
+    function = scripts.lua.compile(
+        b"return {math['ran' .. 'dom'](1e9), redis.call('srandmember', 's', 5)}", b"@user_script")
+
+    def reply(seed):
+        instant = SimpleNamespace(seed=lambda: seed)
+        client = SimpleNamespace(node=rig.node, db=0, restricted=False, instant=instant)
+        return scripts.execute(Run(client, scripts.run_row), connection, function, [], [])
+
+    assert reply(1) == reply(1) != reply(2)
+
+
+def test_a_seed_of_a_script_holds_for_that_script_alone(rig):
+    seeded = "math.randomseed(7) return math.random(1e9)"
+    assert rig.run("EVAL", seeded, 0) == rig.run("EVAL", seeded, 0)
+    after = [[rig.run("EVAL", text, 0) for text in (seeded, "return math.random(1e9)")][1] for _ in range(3)]
+    assert len(set(after)) > 1
+
+
+@pytest.mark.parametrize("setup", [
+    "PING", "SET {} 1", "SET {} 1 PX 1499", "SET {} 1 PX 1500", "SET {} 1 PX 1", "HSET {} a 1",
+    "KV.SET {} 1"])
+def test_compiled_deadlines_agree_with_their_handlers(rig, setup):
+    for key in ("compiled", "general"):
+        assert not isinstance(rig.run(*setup.format(key).split()), Exception)
+    for name, *words in (["ttl"], ["pttl"], ["pexpire", b"2500"], ["ttl"], ["expire", b"7"], ["pttl"],
+                         ["expire", b"9", b"LT"], ["pttl"], ["pexpire", b"0"], ["ttl"]):
+        expected = COMMANDS[name.encode()].handler(rig.client.connection, [name.encode(), b"general", *words])
+        assert rig.run(name, "compiled", *words) == expected, name
+        rig.advance(1)

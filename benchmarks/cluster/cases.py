@@ -26,8 +26,8 @@ CLIENTS, VALUE_BYTES = 50, 100
 
 @dataclass(frozen=True)
 class Case:
-    """`kind` is set, get or one of COMMANDS; `tool` plain, --cluster, generator or routed; `level` is None
-    for Redis; `wait` none, each or once."""
+    """`kind` is set, get, one of COMMANDS or a load of applications.py; `tool` plain, --cluster, generator,
+    routed, workload or bullmq; `level` is None for a peer; `wait` none, each or once."""
 
     store: str
     kind: str
@@ -35,6 +35,7 @@ class Case:
     tool: str = "plain"
     level: str | None = None
     wait: str = "none"
+    database: int = 0
 
     @property
     def name(self):

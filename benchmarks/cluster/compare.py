@@ -11,21 +11,26 @@ does hits both alike; what is printed are medians over the rounds, ratios those 
 
 ROUNDS and N (operations at P=1; deeper pipelines get five times as many) may come from the
 environment: `make bench-cluster ROUNDS=7 N=100000`. The generators are described in cases.py.
+The loads of applications.py also run on Kvrocks with two replicas, where it is installed.
 """
 
 import argparse
+import contextlib
 import json
 import os
 import platform
 import re
+import shutil
 import sys
 import time
+from dataclasses import replace
 from itertools import chain
 
+from benchmarks.cluster import applications
 from benchmarks.cluster.cases import CLIENTS, VALUE_BYTES, groups
-from benchmarks.cluster.load import Load, fill
-from benchmarks.cluster.report import report
-from benchmarks.cluster.stores import both
+from benchmarks.cluster.load import Load, fill, has_bullmq
+from benchmarks.cluster.report import idle_goal, report
+from benchmarks.cluster.stores import NODES, both, kvrocks
 from benchmarks.server.compare import cpu_model, revision
 from benchmarks.server.load import key
 
@@ -46,18 +51,24 @@ class Sample:
 
 def main(arguments=None):
     options = parse(arguments)
-    chosen = {title: [case for case in cases if case.level in (None, options.level or case.level)]
-              for title, cases in groups().items() if re.search(options.only or "", title, re.I)}
-    if not chosen:
-        sys.exit(f"no group's title matches {options.only!r}; there are: {', '.join(groups())}")
-    with Load(options.keys) as load, both(options.port, options.directives) as (ours, theirs):
-        about = describe(options, ours, theirs)
-        print("\n".join(f"{name:10} {text}" for name, text in about.items()), flush=True)
-        prepare(options, ours, theirs)
-        about["idle"] = ", ".join(f"{store.name} {store.idle_share():.1%} of a core"
-                                  for store in (ours, theirs))
-        print(f"{'idle':10} {about['idle']}", flush=True)
+    chosen = choose(options)
+    plain = [title for title in chosen if not title.startswith(applications.PREFIX)]
+    with (Load(options.keys) as load, both(options.port, options.directives) as (ours, theirs),
+          contextlib.ExitStack() as running):
         stores = {ours.name: ours, theirs.name: theirs}
+        about = describe(options, ours, theirs)
+        if any(case.store == "kvrocks" for cases in chosen.values() for case in cases):
+            peer = running.enter_context(kvrocks(options.kvrocks, options.port + 2 * NODES))
+            stores[peer.name] = peer
+            about["kvrocks"] = (f"{peer.servers[0].info('server')['kvrocks_version']}, a primary and "
+                                f"{NODES - 1} replicas, defaults")
+        print("\n".join(f"{name:10} {text}" for name, text in about.items()), flush=True)
+        if plain:
+            prepare(options, ours, theirs)
+        ours.settle()
+        idle = {store.name: store.idle_share() for store in (ours, theirs)}
+        about["idle"] = ", ".join(f"{name} {share:.1%} of a core" for name, share in idle.items())
+        print(f"{'idle':10} {about['idle']}", flush=True)
         samples = {title: {case: [] for case in cases} for title, cases in chosen.items()}
         for turn in range(options.rounds):
             for title, cases in chosen.items():
@@ -65,11 +76,32 @@ def main(arguments=None):
                     samples[title][case].append(
                         measure(case, stores[case.store], load, options.requests))
                 print(f"round {turn + 1} of {options.rounds}: {title}", file=sys.stderr, flush=True)
-            ours.check()
-            theirs.check()
-    report(samples)
+            for store in stores.values():
+                store.check()
+    if plain:
+        report({title: samples[title] for title in plain})
+    if len(plain) < len(samples):
+        applications.report({title: found for title, found in samples.items() if title not in plain})
+    print(idle_goal(idle[ours.name]))
     if options.json:
         append_line(options.json, about, samples)
+
+
+def choose(options):
+    """{title: [Case]} of what the options ask for and this machine can run."""
+    known = groups() | applications.groups()
+    chosen = {title: cases for title, cases in known.items() if re.search(options.only or "", title, re.I)}
+    if not chosen and options.only != "idle":
+        sys.exit(f"no group's title matches {options.only!r}; there are: idle; {'; '.join(known)}")
+    if not has_bullmq() and chosen.pop(applications.PREFIX + applications.BULLMQ, None):
+        print("BullMQ is left out: it needs `npm install --prefix tests/e2e/node`", file=sys.stderr)
+    for title, cases in chosen.items():
+        if title.startswith(applications.PREFIX):
+            chosen[title] = [replace(case, level=case.level and (options.level or case.level))
+                             for case in cases if case.store != "kvrocks" or options.kvrocks]
+        else:
+            chosen[title] = [case for case in cases if case.level in (None, options.level or case.level)]
+    return chosen
 
 
 def parse(arguments):
@@ -79,8 +111,11 @@ def parse(arguments):
                         help="at P=1; five times as many at P=16")
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--port", type=int, default=7401,
-                        help="the first of six; the bus of the nodes is 10000 above")
-    parser.add_argument("--only", help="groups whose title matches this, such as '^[SG]ET P=16'")
+                        help="the first of nine; the bus of the nodes is 10000 above")
+    parser.add_argument("--only", help="groups whose title matches this, such as '^[SG]ET P=16', "
+                                       "'applications' or 'db 1, P=16'; 'idle' for no load")
+    parser.add_argument("--kvrocks", metavar="PROGRAM", default=shutil.which("kvrocks"),
+                        help="the second peer; by default the one on the PATH, '' for none")
     parser.add_argument("--level", help="this consistency level alone, such as QUORUM")
     parser.add_argument("--json", metavar="FILE", help="append one line with everything measured")
     parser.add_argument("directives", nargs="*", help="for resp-kv, after --: -- --directive value")
@@ -101,6 +136,8 @@ def prepare(options, ours, theirs):
 def measure(case, store, load, requests):
     if case.level:
         store.set_levels(case.level)
+    if load.prepare(case, store):
+        store.settle()
     before = store.cpu_seconds()
     result = load.run(case, store, requests * (DEEPER if case.pipeline > 1 else 1))
     store.settle()

@@ -9,6 +9,9 @@ import subprocess
 import tempfile
 import time
 
+from redis import Redis
+
+from benchmarks.cluster.applications import WORKLOADS
 from benchmarks.cluster.cases import CLIENTS, VALUE_BYTES
 from benchmarks.server.load import (
     PERCENTILES,
@@ -20,6 +23,10 @@ from benchmarks.server.load import (
 )
 
 SOURCE = os.path.join(os.path.dirname(__file__), "generator.c")
+BULLMQ_PROGRAM = os.path.join(os.path.dirname(__file__), "bullmq.mjs")
+BULLMQ_PACKAGE = os.path.join(os.path.dirname(__file__), "../../tests/e2e/node/node_modules/bullmq")
+OPERATIONS_PER_JOB = 10        # BullMQ gets so many times fewer jobs than other loads get operations
+BULLMQ_S_MAX = 600
 
 
 class Result:
@@ -35,7 +42,7 @@ class Load:
     """`keys` random keys. In a `with` block: the compiled generator goes at its end."""
 
     def __init__(self, keys):
-        self.keys, self.seed = keys, 0
+        self.keys, self.seed, self.runs = keys, 0, 0
         self.directory = tempfile.mkdtemp(prefix="bench-generator-")
         self.program = os.path.join(self.directory, "generator")
         subprocess.run([os.environ.get("CC", "cc"), "-O2", "-Wall", "-o", self.program, SOURCE, "-lm"],
@@ -47,9 +54,27 @@ class Load:
     def __exit__(self, *failure):
         shutil.rmtree(self.directory, ignore_errors=True)
 
+    def prepare(self, case, store):
+        """Begin a run: write what a load of applications.py expects to find. False: there was nothing."""
+        self.runs += 1
+        setup = WORKLOADS[case.kind].setup if case.tool == "workload" else ""
+        if setup:
+            send_all(store, case.database, [
+                self.worded(setup, store).replace("__rand_int__", f"{number:012d}").replace("|", " ")
+                for number in range(WORKLOADS[case.kind].numbers)])
+        return bool(setup)
+
+    def worded(self, command, store):
+        """A command of applications.py for this run. Kvrocks trims streams only to an exact length."""
+        if store.name == "kvrocks":
+            command = command.replace("|~|", "|")
+        return command.replace("#", str(self.runs))
+
     def run(self, case, store, operations):
         """Raises RuntimeError when the load generator fails; error replies are in the result."""
-        if case.tool in ("plain", "--cluster"):
+        if case.tool == "bullmq":
+            return self.bullmq(store, max(1, operations // OPERATIONS_PER_JOB))
+        if case.tool in ("plain", "--cluster", "workload"):
             return self.redis_benchmark(case, store, operations)
         return self.generator(case, store, operations)
 
@@ -60,8 +85,14 @@ class Load:
                    "-P", str(case.pipeline), "-c", str(CLIENTS), "-d", str(VALUE_BYTES)]
         if case.tool == "--cluster":
             command.append("--cluster")
-        command += (["-r", str(SMALL_KEYS), *case.kind.split("|")] if "|" in case.kind
-                    else ["-r", str(keys), "-t", case.kind])
+        if case.tool == "workload":
+            workload = WORKLOADS[case.kind]
+            command += ["--dbnum", str(case.database), "-r", str(workload.numbers),
+                        *self.worded(workload.command, store).split("|")]
+        elif "|" in case.kind:
+            command += ["-r", str(SMALL_KEYS), *case.kind.split("|")]
+        else:
+            command += ["-r", str(keys), "-t", case.kind]
         errors, cpu = store.errors(), generator_cpu()
         done = subprocess.run(command, capture_output=True, text=True)
         found = re.search(r"throughput summary: ([\d.]+)", done.stdout)
@@ -69,6 +100,15 @@ class Load:
             raise RuntimeError(f"{' '.join(command)}: {done.stdout[-500:]}{done.stderr[-500:]}")
         return Result(operations, operations / float(found[1]), generator_cpu() - cpu,
                       store.errors() - errors, None, percentiles(done.stdout))
+
+    def bullmq(self, store, jobs):
+        command = ["node", BULLMQ_PROGRAM, str(store.port), str(jobs), f"queue{self.runs}"]
+        cpu = generator_cpu()
+        done = subprocess.run(command, capture_output=True, text=True, timeout=BULLMQ_S_MAX)
+        if done.returncode:
+            raise RuntimeError(f"{' '.join(command)}: {done.stderr[-1000:]}")
+        found = json.loads(done.stdout)
+        return Result(jobs, found["seconds"], generator_cpu() - cpu, found["failed"], None, {})
 
     def generator(self, case, store, operations):
         self.seed += 1
@@ -84,6 +124,20 @@ class Load:
         return Result(found["operations"], found["seconds"], found["cpu_seconds"], found["errors"],
                       found["misses"], {share: found["latency_ms"][f"{share}"]
                                         for share in PERCENTILES})
+
+
+def has_bullmq():
+    return shutil.which("node") is not None and os.path.isdir(BULLMQ_PACKAGE)
+
+
+def send_all(store, database, commands, batch=500):
+    """Send commands whose words have spaces between them. Raises ResponseError if one fails."""
+    with Redis("127.0.0.1", store.port, database, protocol=2, socket_timeout=60) as client:
+        for start in range(0, len(commands), batch):
+            pipeline = client.pipeline(transaction=False)
+            for command in commands[start:start + batch]:
+                pipeline.execute_command(*command.split())
+            pipeline.execute()
 
 
 def fill(store, names, batch=500):

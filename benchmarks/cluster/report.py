@@ -17,6 +17,7 @@ GOALS = (
     ("get", "cpu_usec", "resp-kv QUORUM --cluster", "redis GET", 1.1),
     ("get", "cpu_usec", "resp-kv QUORUM routed", "redis GET generator", 1.1),
 )
+IDLE_PERCENT_MAX = 2
 WIDTHS = tuple(zip(PERCENTILES, (9, 9, 10)))
 
 
@@ -59,6 +60,11 @@ def wanted(samples):
             a, b = cases.get((kind, pipeline, mine)), cases.get((kind, pipeline, other))
             if a and b:
                 yield goal(f"P={pipeline}: {mine} / {other}", field, ratio(a, b, field), limit)
+
+
+def idle_goal(share):
+    return line(100 * share <= IDLE_PERCENT_MAX, "CPU of the idle cluster, in percent of a core", 100 * share,
+                f"<= {IDLE_PERCENT_MAX}")
 
 
 def goal(what, field, value, limit):

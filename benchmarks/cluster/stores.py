@@ -11,12 +11,13 @@ import re
 import subprocess
 import time
 
-from benchmarks.server.servers import Server, redis, resp_kv
+from benchmarks.server.servers import IDLE_SHARE, SETTLE_S_MAX, Server, redis, resp_kv
 
 NODES = 3
 BUS_OFFSET = 10_000
 READY_S_MAX = 120
-IDLE_S = 5
+IDLE_S = 10
+QUIET_S = 0.2                 # for which no process of a side works before a measurement ends
 SLOTS = 16_384
 FOR_REPLICATION = ("--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0",
                    "--client-output-buffer-limit", "replica 0 0 0")
@@ -51,8 +52,13 @@ class Store:
         return (sum(self.cpu_seconds()) - before) / (time.monotonic() - began)
 
     def settle(self):
-        for server in self.servers:
-            server.settle()
+        """Wait until the work that all have put off (copies, flush, compaction) is done."""
+        deadline = time.monotonic() + SETTLE_S_MAX
+        while time.monotonic() < deadline:
+            before = self.cpu_seconds()
+            time.sleep(QUIET_S)
+            if all(now - then <= QUIET_S * IDLE_SHARE for now, then in zip(self.cpu_seconds(), before)):
+                return
 
 
 class Cluster(Store):
@@ -108,6 +114,36 @@ class Replicated(Store):
         stats = self.servers[0].info("stats")
         if int(stats["sync_full"]) != NODES - 1:
             raise RuntimeError("a replica was cut off and copied everything again meanwhile")
+
+
+class Kvrocks(Store):
+    """A Kvrocks primary and two replicas. It has one database, whichever is selected."""
+
+    def errors(self):
+        """It does not count them; redis-benchmark stops at the first."""
+        return 0
+
+    def is_replicated(self):
+        return all(replica.info("replication")["master_link_status"] == "up" for replica in self.servers[1:])
+
+    def check(self):
+        if not self.is_replicated():
+            raise RuntimeError("a replica of Kvrocks lost its primary")
+
+
+@contextlib.contextmanager
+def kvrocks(program, port):
+    """A running Kvrocks on port to port + 2, with its defaults: a write-ahead log that is never synced."""
+    def command(*options):
+        return lambda port, directory: [program, "--bind", "127.0.0.1", "--port", str(port),
+                                        "--dir", directory, *options]
+
+    with contextlib.ExitStack() as running:
+        store = Kvrocks("kvrocks", [running.enter_context(Server(
+            f"kvrocks-{i}", command(*(("--slaveof", f"127.0.0.1 {port}") if i else ())), port + i))
+            for i in range(NODES)])
+        wait_until("Kvrocks's replicas are attached", store.is_replicated)
+        yield store
 
 
 @contextlib.contextmanager

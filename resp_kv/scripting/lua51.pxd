@@ -17,7 +17,7 @@ cdef enum:
 
 ctypedef int (*Function)(lua_State*) noexcept
 ctypedef void (*Hook)(lua_State*, void*) noexcept
-ctypedef void* (*Allocator)(void*, void*, size_t, size_t) noexcept nogil
+ctypedef void* (*Allocator)(void*, void*, size_t, size_t) noexcept
 
 cdef:
     lua_State* (*lua_newstate)(Allocator, void*) noexcept

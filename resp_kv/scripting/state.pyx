@@ -23,6 +23,7 @@ from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.parser cimport Arg
 from resp_kv.scripting.cjson cimport json_decoded, json_encoded
 from resp_kv.scripting.cmsgpack cimport msgpack_packed, msgpack_unpacked
+from resp_kv.scripting.interning cimport Interner
 from resp_kv.scripting.lua51 cimport (
     ALL_RESULTS, BOOLEAN, COUNT_MASK, FUNCTION, GLOBALS, NUMBER, REGISTRY, STRING, TABLE, Function, lua_call,
     lua_checkstack, lua_close, lua_createtable, lua_error, lua_gc, lua_getallocf, lua_getfield, lua_gettop,
@@ -68,14 +69,17 @@ cdef struct Memory:
     size_t bytes_max
     bint unlimited                 # while the host is at it
     void* state                    # the State: a hook has no other way to it
+    void* interner                 # its Interner, while it is open
 
 
-cdef void* allocate(void* memory, void* block, size_t old_bytes, size_t new_bytes) noexcept nogil:
+cdef void* allocate(void* memory, void* block, size_t old_bytes, size_t new_bytes) noexcept:
     cdef Memory* known = <Memory*>memory
     cdef void* found
     if block == NULL:
         old_bytes = 0
     if new_bytes == 0:
+        if known.interner != NULL and (<Interner>known.interner).buckets != NULL:
+            (<Interner>known.interner).forget(block)
         free(block)
         known.used -= old_bytes
         return NULL
@@ -127,6 +131,7 @@ cdef class State:
     cdef public bint resp3         # what replies look like to a script
     cdef Value globals, hook, error_handler, encoder       # of sandbox.lua
     cdef Function random, randomseed                       # Lua's own
+    cdef readonly Interner interner
     cdef bint seeded               # the random numbers of the script under way
 
     def __cinit__(self, size_t bytes_max, size_t all_bytes_max, bytes no_memory,
@@ -139,6 +144,9 @@ cdef class State:
         if self.lua == NULL:
             raise MemoryError
         luaL_openlibs(self.lua)
+        self.interner = Interner()
+        self.interner.attach(self.lua, self.memory.used)
+        self.memory.interner = <void*>self.interner
         self.random = math_function(self.lua, b"random")
         self.randomseed = math_function(self.lua, b"randomseed")
         self.natives = {b"call": native(call_or_fail), b"pcall": native(call_anyway),
@@ -149,6 +157,7 @@ cdef class State:
                         b"msgpack_unpacked": native(msgpack_unpacked)}
 
     def __dealloc__(self):
+        self.memory.interner = NULL
         if self.lua != NULL:
             lua_close(self.lua)
             self.lua = NULL
@@ -313,7 +322,7 @@ cdef class State:
             self.given += PyBytes_GET_SIZE(value) + ITEM_BYTES
             if self.given > self.given_max:
                 raise TooMuch
-            lua_pushlstring(lua, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
+            self.interner.push(lua, PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
         elif kind is int or kind is float:
             lua_pushnumber(lua, value)
         elif value is None:
@@ -413,7 +422,7 @@ cdef class State:
         reply = self.shortcut.reply.start
         if reply[0] == b"-":
             return self.push_error(lua, reply[1:self.shortcut.reply.size - 2])
-        push_reply(lua, &reply)
+        push_reply(lua, self.interner, &reply)
         return 1
 
     cdef int run_function(self, lua_State* lua) except -1:
@@ -435,7 +444,7 @@ def as_text(text):
     return text.decode(errors="replace") if isinstance(text, bytes) else str(text)
 
 
-cdef void push_reply(lua_State* lua, const char** at) noexcept:
+cdef int push_reply(lua_State* lua, Interner interner, const char** at) except -1:
     """A reply in RESP2, as scripts see it: see replies.pyx."""
     cdef char mark = at[0][0]
     cdef const char* text = at[0] + 1
@@ -448,20 +457,21 @@ cdef void push_reply(lua_State* lua, const char** at) noexcept:
         lua_pushlstring(lua, b"ok", 2)
         lua_pushlstring(lua, text, end - text)
         lua_rawset(lua, -3)
-        return
+        return 0
     number = strtoll(text, NULL, 10)
     if mark == b":":
         lua_pushnumber(lua, <double>number)
     elif number < 0:
         lua_pushboolean(lua, False)
     elif mark == b"$":
-        lua_pushlstring(lua, end + 2, number)
+        interner.push(lua, end + 2, number)
         at[0] += number + 2
     else:
         lua_createtable(lua, <int>number, 0)
         for i in range(1, <int>number + 1):
-            push_reply(lua, at)
+            push_reply(lua, interner, at)
             lua_rawseti(lua, -2, i)
+    return 0
 
 
 cdef bint word_at(lua_State* lua, int at, char* digits, Arg* word) noexcept:

@@ -35,6 +35,7 @@ from benchmarks.server.compare import cpu_model, revision
 from benchmarks.server.load import key
 
 DEEPER = 5                    # times as many operations when pipelined
+IDLE_AFTER_S = 5              # founding and filling end this long before the idle cluster is measured
 
 
 class Sample:
@@ -66,6 +67,7 @@ def main(arguments=None):
         if plain:
             prepare(options, ours, theirs)
         ours.settle()
+        time.sleep(IDLE_AFTER_S)
         idle = {store.name: store.idle_share() for store in (ours, theirs)}
         about["idle"] = ", ".join(f"{name} {share:.1%} of a core" for name, share in idle.items())
         print(f"{'idle':10} {about['idle']}", flush=True)

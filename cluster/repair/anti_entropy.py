@@ -263,14 +263,22 @@ class Repairer:
                 part.insists, part.next_gap_ms = True, now_ms + GAP_PAUSE_MS
                 part.due_ms = min(part.due_ms, now_ms + self.env.random.random() * RETRY_MS)
 
+    def has_work_due(self):
+        """Return whether a round or a delayed action waits for the next ticks."""
+        now_ms = self.env.monotonic_ms
+        return bool(self.rate.later or [part for part in self.parts.values()
+                                        if part.due_ms <= now_ms and part.round is None and not part.closed])
+
     def schedule(self, now_ms):
-        running = sum(part.round is not None for part in self.parts.values())
-        if running >= URGENT_ROUNDS_MAX:
-            return
         # All newcomers copy a founder's partitions in the same order, since each move waits for the last one.
         due = [(not part.asked, 0 if is_first_copy(part.where) else part.due_ms, part.partition)
                for part in self.parts.values()
-               if part.round is None and part.due_ms <= now_ms and not part.closed]
+               if part.due_ms <= now_ms and part.round is None and not part.closed]
+        if not due:
+            return
+        running = sum(part.round is not None for part in self.parts.values())
+        if running >= URGENT_ROUNDS_MAX:
+            return
         for rest, _, partition in sorted(due):
             part = self.parts[partition]
             if running >= (ROUNDS_MAX if rest else URGENT_ROUNDS_MAX):

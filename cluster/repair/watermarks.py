@@ -52,6 +52,7 @@ class Watermarks:
         self.store, self.clock, self.replica = store, clock, replica
         replica.use_partitions(partitions)
         self.rows, self.stamps = {}, {}
+        self.purge_lines = {}          # for least_line, which is asked ten times a second
         self.lost = store.fetch(LOST) is not None
 
     def load(self, partition):
@@ -124,8 +125,7 @@ class Watermarks:
     def least_line(self, partitions):
         """Of these partitions, None without any. Of one that is being refilled nothing may go: what a
         tombstone hides may still come."""
-        return min([0 if self.is_refilling(partition) else self.line(partition) for partition in partitions],
-                   default=None)
+        return min(map(self.purge_lines.__getitem__, partitions), default=None)
 
     def write(self, partition, verified_hlc, line_hlc, refilling, tenure=None):
         row = verified_hlc, line_hlc, refilling, self.tenure(partition) if tenure is None else tenure
@@ -140,6 +140,7 @@ class Watermarks:
 
     def set(self, partition, verified_hlc, line_hlc, refilling, tenure):
         self.rows[partition] = (verified_hlc, line_hlc, refilling, tenure)
+        self.purge_lines[partition] = 0 if refilling else line_hlc
         self.replica.use_proof(partition, verified_hlc, line_hlc)
         self.replica.set_refilling(partition, refilling)
 

@@ -37,6 +37,7 @@ from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.library_file import LibraryFile
 from resp_kv.shell.member_folder import refuse_member
 from resp_kv.shell.memory import memory_limit, settle_memory
+from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import CannotStart, bound, cannot_listen
 from resp_kv.shell.signals import Signals
 from resp_kv.shell.sockets.driver import Driver
@@ -58,6 +59,7 @@ READY_LOOK_S, READY_S_MAX = 0.05, 10.0
 KNOWN_LOOK_S, KNOWN_S_MAX = 0.01, 1.0
 SWEEP_PERIOD_S = 60.0
 SHED_PERIOD_S, SHED_ITEMS = 0.01, 10_000
+IDLE_PERIOD_S = 0.5            # between two looks for background work where there was none
 # Requests come and go by the thousand and leave no cycles behind: looking for some after every 700
 # new objects, as Python does by itself, was 5 to 10 % of a busy node's time.
 GARBAGE_COLLECTION = (100_000, 20, 100)
@@ -88,6 +90,7 @@ class Server:
         self.tls = Tls(config)
         self.doors = []               # listening sockets, until clients are let in; then None
         self.last_clients = []        # who asked for SHUTDOWN: their connections end with the process
+        self.seen_at_step = None
 
     async def serve(self):
         self.loop = asyncio.get_running_loop()
@@ -348,8 +351,9 @@ class Server:
         rounds = Rounds(self.node.clients)
         while True:
             hz = min(500, max(1, self.config.get("hz")))
-            due_ns = time.monotonic_ns() + 10**9 // hz
-            await asyncio.sleep(1 / hz)
+            delay_s = until_next(self.loop, 1 / hz)
+            due_ns = time.monotonic_ns() + round(delay_s * 1e9)
+            await asyncio.sleep(delay_s)
             self.node.loop_lag.count(max(0, time.monotonic_ns() - due_ns))
             self.driver.begin_outside()
             self.tick(self.node.monotonic_ms, rounds.next_clients(hz))
@@ -370,7 +374,11 @@ class Server:
                 log.warning("client %d at %s is too slow for its replies: closed (directive "
                             "client-output-buffer-limit)", client.id, client.addr)
                 self.driver.close(client)
-        self.background.step_soon()
+        # Without commands, only the passing of time gives the engine work that it was not told of.
+        seen = node.traffic.commands, now_ms // (1000 * IDLE_PERIOD_S)
+        if seen != self.seen_at_step:
+            self.seen_at_step = seen
+            self.background.step_soon()
 
     async def sync_every_second(self):
         while True:
@@ -382,7 +390,8 @@ class Server:
     async def shed_forever(self, residents):
         """Free the memory of large collections that are not in use any more, a little at a time."""
         while True:
-            await asyncio.sleep(SHED_PERIOD_S if residents.shed(SHED_ITEMS) else 10 * SHED_PERIOD_S)
+            has_more = residents.shed(SHED_ITEMS)
+            await asyncio.sleep(SHED_PERIOD_S if has_more else until_next(self.loop, IDLE_PERIOD_S))
 
     async def sweep_forever(self, store):
         """Give back the space of large collections that are no more. A round takes 2 % of a thread at

@@ -43,6 +43,7 @@ from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.cluster.relay import Relay
 from resp_kv.shell.cluster.upgrade import upgrade_document
 from resp_kv.shell.durable_file import read_file
+from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import cannot_listen
 from resp_kv.shell.sockets.link import Link
 from resp_kv.shell.storage.walker import Walker
@@ -51,6 +52,8 @@ log = logging.getLogger("resp_kv.cluster")
 
 TICK_S = 0.01
 IDLE_TICK_S = 0.05             # while there are no requests
+REST_AFTER_MS = 3000           # without commands, writes or trouble; then most ticks are skipped
+REST_TICK_S, REST_SKIPPED_TICKS = 0.1, 4
 PEERS_MS = 100                 # between two looks at connections
 RETIRE_S, RETIRE_LOOK_S, RETIRE_S_MAX = 0.2, 0.01, 1.0
 # Commands without keys that an empty founder would answer as if the cluster had no data.
@@ -76,6 +79,8 @@ class ClusterShell(Events):
         self.directory = server.directory
         self.environment.keeper = Keeper(server.directory, self.loop)
         self.peers_ms = self.seen_id = 0
+        self.activity, self.active_ms = None, 0        # counters as last seen, and when they had changed
+        self.skipped_ticks = 0             # still to come
         self.told = None                   # the last document that the log has told of
 
     # -- start and stop -----------------------------------------------------------------------
@@ -199,13 +204,19 @@ class ClusterShell(Events):
     def tick(self):
         idle = not self.coordinator.requests.under_way and self.coordinator.requests.next_id == self.seen_id
         self.seen_id = self.coordinator.requests.next_id
-        self.loop.call_later(IDLE_TICK_S if idle else TICK_S, self.tick)
+        activity = self.seen_id, self.node.traffic.commands, self.cluster_node.replica.writes
+        rests = self.skipped_ticks > 0 and idle and activity == self.activity
+        self.loop.call_later(
+            until_next(self.loop, REST_TICK_S if rests else IDLE_TICK_S) if idle else TICK_S, self.tick)
+        if rests:
+            self.skipped_ticks -= 1
+            return
         driver = self.driver
         driver.begin_outside()
         self.cluster_node.tick()
         now_ms = self.environment.monotonic_ms
         if now_ms >= self.peers_ms:
-            self.peers_ms = now_ms + PEERS_MS
+            self.peers_ms = now_ms - now_ms % PEERS_MS + PEERS_MS
             self.peers.tick()
             driver.look_at_links()
             self.relay.tick(now_ms, self.others())
@@ -213,7 +224,21 @@ class ClusterShell(Events):
             self.searches.tick()
             for member in self.membership.document.present if self.environment.links else ():
                 self.look_at(member)
+        if activity != self.activity or not idle:
+            self.activity, self.active_ms = activity, now_ms
+        rests = now_ms >= self.active_ms + REST_AFTER_MS and self.is_at_rest()
+        self.skipped_ticks = REST_SKIPPED_TICKS if rests else 0
         driver.finish_outside()
+
+    def is_at_rest(self):
+        """Return whether nothing is under way that the ticks would have to carry on.
+
+        The failure detector has a timer of its own. A connection is given up only after seconds of
+        retransmissions, and the first of them ends the rest."""
+        document = self.membership.document
+        return (document is not None and document.is_at_rest and not document.unsettled
+                and not self.searches.searches and not self.cluster_node.repairer.has_work_due()
+                and all(map(self.coordinator.roster.is_alive, self.others())) and self.peers.are_sound())
 
     def others(self):
         """The members that there are beside this one."""
@@ -238,6 +263,7 @@ class ClusterShell(Events):
 
     def on_document(self, document):
         """The ClusterNode goes by it already; nothing has left yet in this turn."""
+        self.activity = None               # ends the rest
         links = self.environment.links
         for member in range(len(links), len(document.members)):
             links.append(None)
@@ -288,6 +314,7 @@ class ClusterShell(Events):
             self.replicator.redirects.masters_changed()
 
     def on_change(self, member, before, now):
+        self.activity = None               # ends the rest
         log.warning("member %s: %s, was %s", self.name_of(member), now, before)
         self.refresh_masters()
 
@@ -363,6 +390,7 @@ class ClusterShell(Events):
                 self.peers.open_now(self.membership.address_of(link.member))
 
     def link_lost(self, link, reason):
+        self.activity = None               # ends the rest
         if link.member >= 0 and not link.outgoing:
             self.relay.forget(link.member)
             if not self.peers.has_called(link.member):

@@ -244,6 +244,11 @@ class Peers:
                     CONNECT_MS_MAX if link.connecting else GREETING_MS_MAX):
                 self.driver.close_link(link, "the handshake took too long")
 
+    def are_sound(self):
+        """Return whether all connections are ready, and none waits for a retransmission."""
+        return all(link.ready and not self.retransmits(link)
+                   for link in [*self.outgoing.values(), *self.incoming])
+
     def traffic(self):
         """Bytes sent and bytes received since the start, each by member number."""
         sent, received = map(Counter, self.past_traffic)

@@ -28,6 +28,7 @@ from engine.entries.range_deletes import NONE, RangeDeleteRecord
 from engine.errors import DamagedFile, DiskFull
 from engine.files.file_names import CURRENT, number_of, numbers_of, segment_name, table_name
 from engine.files.manifest import Manifest, State, current_name, load_state
+from engine.files.ownership import own_names
 from engine.files.version import Version
 from engine.log.reader import LogReader
 from engine.log.writer import NO_SPACE
@@ -39,16 +40,18 @@ def recover(workplace):
     """Everything that Engine.open needs, as a Replay, and the workplace's manifest. Nothing is removed
     before all was found whole."""
     disk, directory = workplace.disk, workplace.path
-    names = disk.list(directory)
+    listed = disk.list(directory)
+    state, current = load_state(disk, directory)
+    if state is None:
+        if numbers_of(listed, ".sst"):
+            raise DamagedFile(f"{directory}/{CURRENT}", 0, "there are tables, but no CURRENT")
+        state = State()
+    names = own_names(disk, directory, listed, state)
     for name in names:
         if number_of(name) or name == CURRENT:
             disk.make_private(f"{directory}/{name}")
-    state, current = load_state(disk, directory)
-    if state is None:
-        if numbers_of(names, ".sst"):
-            raise DamagedFile(f"{directory}/{CURRENT}", 0, "there are tables, but no CURRENT")
-        state = State()
-    workplace.start_numbers(max([state.next, *(number_of(name) + 1 for name in names)]))
+    workplace.start_numbers(max([state.next, *(number_of(name) + 1 for name in names)]),
+                            frozenset(map(number_of, listed)))
     version = open_version(workplace, state)
     ranges = NONE
     for edit in state.ranges:

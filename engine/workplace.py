@@ -22,8 +22,9 @@ class Workplace:
         self.manifest = None
         self.take_number = None
 
-    def start_numbers(self, number):
-        self.take_number = itertools.count(number).__next__
+    def start_numbers(self, number, taken=frozenset()):
+        """`taken` are the numbers of other programs' files, which are skipped."""
+        self.take_number = itertools.filterfalse(taken.__contains__, itertools.count(number)).__next__
 
     def make_memtable(self):
         chunk_bytes = CHUNK_BYTES_MAX

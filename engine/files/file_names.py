@@ -11,7 +11,7 @@ import re
 
 CURRENT = "CURRENT"
 LOCK = "LOCK"
-NUMBERED = re.compile(r"(?:MANIFEST-)?(\d{6,})(?:\.log|\.sst)?$")
+NUMBERED = re.compile(r"MANIFEST-([0-9]{6}|[1-9][0-9]{6,})|([0-9]{6}|[1-9][0-9]{6,})\.(?:log|sst)")
 
 
 def segment_name(number):
@@ -27,9 +27,9 @@ def manifest_name(number):
 
 
 def number_of(name):
-    """The number in a file's name, 0 if it has none."""
-    match = NUMBERED.match(name)
-    return int(match[1]) if match else 0
+    """The number in a file's name, 0 if the engine writes no such name."""
+    match = NUMBERED.fullmatch(name)
+    return int(match[1] or match[2]) if match else 0
 
 
 def numbers_of(names, suffix):

@@ -15,6 +15,7 @@ from engine.errors import DamagedFile, DirectoryInUse, EngineError, UnknownForma
 from engine.files.disk import Disk
 from engine.files.file_names import LOCK, number_of, numbers_of, segment_name, table_name
 from engine.files.manifest import State, load_state, read_edits
+from engine.files.ownership import own_names
 from engine.log.reader import LogReader
 from engine.log.records import read_records
 from engine.recovery import needed_segments, replay_log
@@ -70,6 +71,7 @@ class DirectoryCheck:
         names = self.disk.list(self.path)
         state, current = self.attempt(load_state, self.disk, self.path) or (None, None)
         if state is not None:
+            names = own_names(self.disk, self.path, names, state)
             self.report.append(f"{current}: {len(state.tables)} tables, {len(state.ranges)} ranges")
             self.check_tables(state)
             self.check_log(names, state, current)
@@ -79,7 +81,7 @@ class DirectoryCheck:
                 self.damages.append(f"{self.path}: there are tables, but no CURRENT")
             else:
                 self.report.append("no CURRENT: nothing was ever flushed here")
-                self.check_log(names, State(), None)
+                self.check_log(own_names(self.disk, self.path, names, State()), State(), None)
         if self.damages:
             raise DamagedDirectory(self.damages, self.report)
         return "\n".join(self.report)
@@ -149,9 +151,9 @@ class DirectoryCheck:
         for name in names:
             number = number_of(name)
             if (
-                (name.endswith(".sst") and number not in state.tables)
+                (name.endswith(".sst") and number and number not in state.tables)
                 or (name.endswith(".log") and 0 < number < state.log)
-                or (name.startswith("MANIFEST-") and name != current)
+                or (name.startswith("MANIFEST-") and number and name != current)
             ):
                 self.report.append(f"{name}: left over, the next start removes it")
 

@@ -41,6 +41,7 @@ from engine.files.manifest import (
     load_state,
     parse_edit,
 )
+from engine.files.ownership import own_names
 from engine.log.records import read_records
 from engine.rescue.check import TableReader, text
 from engine.tables.block import read_stored
@@ -155,6 +156,8 @@ class Salvager:
     def run(self):
         names = self.disk.list(self.source)
         state, whole = self.read_manifest(names)
+        if whole:
+            names = own_names(self.disk, self.source, names, state)
         for start, end, hlc, actor, offset, byte, _ in state.ranges:
             self.receiver.put_range(bytes.fromhex(start), bytes.fromhex(end), hlc, actor, offset, byte)
         tables = sorted(state.tables) if whole else numbers_of(names, ".sst")

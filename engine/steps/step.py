@@ -12,6 +12,7 @@ disk does not get better by being asked.
 
 from engine.errors import EngineError
 from engine.files.file_names import number_of, table_name
+from engine.files.ownership import has_own_header
 
 
 class Step:
@@ -79,4 +80,5 @@ class Step:
     def forget_segments(self, below):
         for name in self.disk.list(self.directory):
             if name.endswith(".log") and 0 < number_of(name) < below:
-                self.forget(name)
+                if has_own_header(self.disk, f"{self.directory}/{name}"):
+                    self.forget(name)

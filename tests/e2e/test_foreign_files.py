@@ -9,7 +9,7 @@ from resp_kv.cli import departure
 from tests.e2e.server import ROOT
 
 FOREIGN = ("backup/contract.pdf", "backup/CURRENT", "backup.new/notes", "checkpoint/model.pt",
-           "MANIFEST-notes.txt")
+           "MANIFEST-notes.txt", "20261226.log")
 
 
 def test_a_node_deletes_only_its_own_files(make_node):
@@ -21,6 +21,7 @@ def test_a_node_deletes_only_its_own_files(make_node):
     client = node.client()
     client.set("a", "1")
     moment_ms = client.execute_command("KV.BACKUP", "START", 0)[b"moment-ms"]
+    assert not list(node.data.glob("*/**/20261226.log"))
     client.execute_command("KV.BACKUP", "END", moment_ms)
     with pytest.raises(redis.ResponseError, match="model.pt"):
         client.save()

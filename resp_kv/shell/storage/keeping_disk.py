@@ -11,6 +11,7 @@ from pathlib import Path
 
 from engine.files.disk import Disk
 from engine.files.file_names import number_of
+from engine.files.ownership import MAGIC_PREFIX, NUMBERS_AHEAD_MAX, read_header
 
 FOLDER = "kept-log"
 
@@ -49,9 +50,16 @@ class KeepingDisk(Disk):
         """Hard-link all segments from number `first` on, kept or in use, into a folder. Raises OSError."""
         with self.moving:
             found = {path.name: path for path in segments_in(self.kept) + segments_in(self.directory)}
+            # Far beyond our last segment lie other programs' files. A damaged segment must not be left out.
+            last = max([first, *(number_of(name) for name, path in found.items() if self.has_magic(path))])
             for name, path in found.items():
-                if number_of(name) >= first:
+                if first <= number_of(name) <= last + NUMBERS_AHEAD_MAX:
                     os.link(path, os.path.join(target, name))
+
+    def has_magic(self, path):
+        with contextlib.suppress(OSError):
+            return read_header(self, str(path)).startswith(MAGIC_PREFIX)
+        return False
 
 
 def segments_in(folder):

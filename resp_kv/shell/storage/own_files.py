@@ -5,12 +5,13 @@ names only.
 """
 
 import contextlib
-import re
 from pathlib import Path
 
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.topology.voter import FILE as VOTES_FILE
-from engine.files.file_names import CURRENT, LOCK
+from engine.files.disk import Disk
+from engine.files.file_names import CURRENT, LOCK, number_of
+from engine.files.ownership import has_own_header
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.library_file import FILE as LIBRARY_FILE
 from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
@@ -18,15 +19,16 @@ from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
 SMALL_FILES = (IDENTITY_FILE, DOCUMENT_FILE, VOTES_FILE, LIBRARY_FILE)
 CHECKPOINT, BACKUP = "checkpoint", "kv-backup.tmp"
 FOLDERS = (CHECKPOINT, BACKUP, KEPT_LOG)
-NUMBERED = re.compile(r"MANIFEST-\d{6,}|\d{6,}\.(?:sst|log|log\.cut)")
 
 
 def is_own(path: Path) -> bool:
-    """Return whether a node writes a file or folder of this name, finished or not."""
+    """Return whether this is a file or folder that a node writes, finished or not."""
     name = path.name.removesuffix(".new")
     if path.is_dir():
         return name in FOLDERS
-    return name in (*SMALL_FILES, CURRENT, LOCK) or NUMBERED.fullmatch(name) is not None
+    if number_of(name.removesuffix(".cut")):
+        return name.endswith((".sst", ".cut")) or has_own_header(Disk(), str(path))
+    return name in (*SMALL_FILES, CURRENT, LOCK)
 
 
 def remove_own(path: Path) -> None:

@@ -18,6 +18,7 @@ from cluster.collections.stream import ID, LEAST, UNKNOWN, Stream
 from resp_kv.commands.keys.rdb_packed import END, backwards_bytes, listpack
 from resp_kv.commands.keys.rdb_reader import written_length, written_string
 from resp_kv.commands.streams.groups import counter, entries_up_to
+from resp_kv.commands.streams.name_limit import check_copies
 
 PLAIN, WITH_COUNTS, WITH_ACTIVITY = 15, 19, 21
 ENTRIES_IN_A_NODE = 100
@@ -165,6 +166,7 @@ def read_group(reader, kind, stream):
     for _ in range(reader.count()):
         id = reader.octets(ID_BYTES)
         pending[id] = max(reader.number("<q", 8), 0), counter(reader.count())
+    check_copies(name, 0, len(pending))
     for _ in range(reader.count()):
         consumer_name = reader.string()
         if consumer_name in group.consumers:
@@ -172,7 +174,9 @@ def read_group(reader, kind, stream):
         consumer = stream.see_consumer(group, consumer_name, reader.number("<q", 8))
         consumer.active_ms = reader.number("<q", 8) if kind == WITH_ACTIVITY else consumer.seen_ms
         stream.note_consumer(group, consumer)
-        for _ in range(reader.count()):
+        held = reader.count()
+        check_copies(consumer_name, 0, held)
+        for _ in range(held):
             id = reader.octets(ID_BYTES)
             if id not in pending:
                 raise StructError

@@ -8,6 +8,7 @@ from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import read, shown_entry, stream_command
 from resp_kv.commands.streams.groups import counter, no_such_group, text
+from resp_kv.commands.streams.name_limit import check_copies, has_long_name
 from resp_kv.commands.table import KEY, arg
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY
@@ -133,6 +134,9 @@ def xclaim(client, args):
         budget = ReplyBudget(client)
         for id, times in Counter(wanted).items():
             budget.charge(stream.entries.get(id), times - 1)
+    if has_long_name(group.name, args[3]):
+        check_names(group, args[3], [id for id in set(wanted) if stream.entries.get(id) is not None
+                                     and (options.force or group.pending.get(id) is not None)])
     if options.last_id > group.last_id:
         stream.move_group(group, options.last_id, group.entries_read)
     consumer = stream.see_consumer(group, args[3], now_ms)
@@ -142,6 +146,14 @@ def xclaim(client, args):
         stream.see_consumer(group, args[3], now_ms, active=True)
     client.keyspace.keep(args[1], stream)
     return shown(stream, claimed, options.only_ids)
+
+
+def check_names(group, name, candidates):
+    """Refuse, before anything is claimed, what could store a long name too often."""
+    consumer, found = group.consumers.get(name), list(map(group.pending.get, candidates))
+    check_copies(group.name, len(group.pending), found.count(None))
+    check_copies(name, 0 if consumer is None else len(consumer.pending),
+                 sum(pending is None or pending.consumer is not consumer for pending in found))
 
 
 def id_or_none(word):
@@ -188,6 +200,9 @@ def xautoclaim(client, args):
     first = ids.bound(args[5], is_end=False)
     count, only_ids = autoclaim_options(args[6:])
     stream, group = group_of(client, args)
+    if has_long_name(group.name, args[3]):
+        looked_at = group.pending.between(first, MOST, count * LOOKED_AT_FOR_EACH)
+        check_names(group, args[3], [id for id, each in looked_at if each.consumer.name != args[3]][:count])
     now_ms = client.node.now_ms
     consumer = stream.see_consumer(group, args[3], now_ms)
     options = ClaimOptions([b"JUSTID"] if only_ids else [], now_ms)

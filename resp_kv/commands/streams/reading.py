@@ -9,6 +9,7 @@ from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import shown_entry, stream_command
 from resp_kv.commands.streams.groups import counter, entries_up_to, gap_behind, text
+from resp_kv.commands.streams.name_limit import check_copies, has_long_name
 from resp_kv.commands.table import KEYS, arg
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY, MapOf
@@ -156,6 +157,8 @@ def xread(client, args):
 def xreadgroup(client, args):
     options = ReadOptions(args, "xreadgroup")
     streams, wanted = opened(client, options)
+    if not options.without_pending and has_long_name(options.group, options.consumer):
+        check_names(options, streams, wanted)
     found, now_ms = [], client.node.now_ms
     for key, id in zip(options.keys, wanted, strict=True):
         stream = streams[key]
@@ -174,6 +177,17 @@ def xreadgroup(client, args):
             stream.see_consumer(group, options.consumer, now_ms)
     keep_all(client, streams)
     return reply(client, options, wanted, found)
+
+
+def check_names(options, streams, wanted):
+    """Refuse, before anything is delivered, what would store a long name too often."""
+    reads = Counter(key for key, id in zip(options.keys, wanted, strict=True) if id is None)
+    for key, times in reads.items():
+        group = streams[key].groups[options.group]
+        consumer = group.consumers.get(options.consumer)
+        added = len(undelivered(streams[key], group, options.count * times))
+        check_copies(options.group, len(group.pending), added)
+        check_copies(options.consumer, 0 if consumer is None else len(consumer.pending), added)
 
 
 def keep_all(client, streams):

@@ -29,7 +29,7 @@ class Sight(NamedTuple):
     """`members`: {address: row of KV.TOPOLOGY STATUS, {} for a node without others}; `told`: {address: INFO
     of those who answer}; `serves`: whether CLUSTER INFO says ok; `moving`: partitions; `hints`: [(address of
     who keeps them, row of KV.HINTS), ...]; `single_copy`: partitions that wait for their second copy;
-    `unformed`: why the node is no member yet."""
+    `unformed`: why the node is no member yet; `note`: a fact to show that needs no action."""
 
     members: dict[str, dict[str, Any]]
     told: dict[str, dict[str, str]]
@@ -38,6 +38,7 @@ class Sight(NamedTuple):
     hints: Sequence[tuple[str, dict[str, Any]]] = ()
     single_copy: int = 0
     unformed: str = ""
+    note: str = ""
 
     @property
     def away(self) -> list[str]:
@@ -95,7 +96,24 @@ def look(at, password, sections=SECTIONS):
         except Failure:
             continue
     return Sight(members, told, serves, topology["moving"] + topology["waiting"], hints,
-                 topology.get("single-copy", 0))
+                 topology.get("single-copy", 0), note=missing_copies(topology))
+
+
+def missing_copies(topology):
+    """Return a sentence if there are enough nodes for the configured copies, but too few machines."""
+    holders = [member for member in topology["members"] if member.get("target")]
+    if not holders:
+        return ""
+    wanted = topology["replication"]
+    if isinstance(wanted, dict):
+        wanted = sum(min(count, sum(member["dc"] == dc for member in holders))
+                     for dc, count in wanted.items())
+    wanted = min(wanted, len(holders))
+    copies = sum(member["target"] for member in holders) // topology["partitions"]
+    if copies >= wanted:
+        return ""
+    return (f"keys have {copies} of {wanted} copies, because nodes on one machine never hold the same key "
+            "(see node-server)")
 
 
 def by_address(member):
@@ -168,6 +186,8 @@ def show(sight, wants, clear):
         console().clear()
     print_table(COLUMNS, [cells_of(row_of(sight, address)) for address in sight.members],
                 right=COLUMNS[3:], unwrapped=("node",))
+    if sight.note:
+        say(sight.note)
     for want in wants:
         say(f"! {escape(want)}")
     if not wants:

@@ -34,3 +34,15 @@ def test_a_narrow_terminal_shows_whole_addresses(monkeypatch, capsys):
     monkeypatch.setenv("COLUMNS", "60")
     status.show(status.Sight({"192.168.100.101:6379": {"dc": "frankfurt"}}, {}), [], clear=False)
     assert "192.168.100.101:6379" in capsys.readouterr().out
+
+
+def test_copies_that_a_shared_machine_prevents_are_named(capsys):
+    def note(replication, *targets):
+        return status.missing_copies({"replication": replication, "partitions": 256,
+                                      "members": [{"dc": "a", "target": target} for target in targets]})
+
+    assert note(3, 256, 256, 256) == note(3, 256, 256) == note(1, 128, 128) == ""
+    assert note({"a": 2, "b": 2}, 171, 171, 170) == ""
+    assert note({"a": 3}, 86, 85, 85) == note(3, 86, 85, 85)
+    status.show(status.Sight({NODES[0]: {}}, {}, note=note(3, 86, 85, 85)), [], clear=False)
+    assert "keys have 1 of 3 copies" in capsys.readouterr().out

@@ -21,8 +21,9 @@ cluster/repair/moves.py.
 from functools import partial
 from typing import NamedTuple
 
-from cluster.atomic.execution import Locks
 from cluster.atomic.late_leaves import WatchedReplica
+from cluster.atomic.locks import Locks
+from cluster.commits.logs import CommitLogs
 from cluster.members import membership
 from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
@@ -79,10 +80,11 @@ class ClusterNode(membership.Events):
         self.timekeeper = Timekeeper(0, -1, env.clock.drift_ms_max)
         self.replica = WatchedReplica(env.store, env.clock)
         self.coordinator = Coordinator(env, self.replica)
+        self.logs = self.coordinator.logs = CommitLogs(self.coordinator)
         self.locks = self.replica.locks = Locks(self.coordinator)
         self.hints = Hints(self.coordinator, window_ms=0, bytes_max=0)
-        self.repairer = Repairer(self.coordinator, lambda partition: self.hints.oldest_hlc())
-        self.moves = Moves(self.repairer, self.change_topology,
+        self.repairer = Repairer(self.coordinator, self.oldest_undelivered)
+        self.moves = Moves(self.repairer, self.change_topology, self.logs.settle,
                            meet_ms=2 * (gossip or membership.Options()).period_ms)
         self.journal = Journal(0)
         self.repairer.runs_commands = self.coordinator.remote.running.__contains__
@@ -146,10 +148,17 @@ class ClusterNode(membership.Events):
         gone = [member for member, standing in enumerate(document.standings) if standing.state == GONE]
         self.hints.use_members(count, gone)
         self.repairer.use_plans(plans, document.assignments, document.dead)
+        self.logs.use_plans(plans, self.repairer.marks.lost)
         self.moves.use_document(document, me)
         for member in gone:
             self.update_alive(member)
         self.coordinator.go_on()
+
+    def oldest_undelivered(self, partition):
+        """Return the oldest timestamp that a hint, or an entry of a partition's commit logs, may still bring
+        to a replica, or 0."""
+        logged_hlc = 0 if partition is None else self.logs.oldest_hlc(partition)
+        return min(filter(None, (self.hints.oldest_hlc(), logged_hlc)), default=0)
 
     def change_topology(self, change, done):
         """See Register.change."""

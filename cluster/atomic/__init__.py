@@ -1,1 +1,1 @@
-"""Commands that read and then write, one at a time for each key."""
+"""Commands that read and then write, as their coordinator runs them."""

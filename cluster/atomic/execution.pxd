@@ -1,4 +1,7 @@
+from cluster.atomic.locks cimport Locks
+from cluster.atomic.reader cimport KeyReader
 from cluster.atomic.view cimport View
+from cluster.commits.leader cimport Leader, Proposer
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.request cimport Request
@@ -12,18 +15,7 @@ cdef class Levels:
     cpdef bint same(self, Levels other) except -1
 
 
-cdef class Locks:
-    cdef public object known           # large collections that belong to such keys
-    cdef readonly object settled, handover
-    cdef readonly dict held, running
-    cdef readonly Py_ssize_t waiting
-    cpdef bint acquire(self, execution) except -1
-    cdef begin(self, partition)
-    cdef end(self, partition)
-    cpdef release(self, keys)
-
-
-cdef class Execution:
+cdef class Execution(Proposer):
     cdef readonly Coordinator coordinator
     cdef readonly Locks locks
     cdef readonly dict keys
@@ -33,24 +25,37 @@ cdef class Execution:
     cdef readonly Levels levels
     cdef readonly View view
     cdef readonly Plan plan
-    cdef dict answered                 # stored key -> bits of the replicas that were read
-    cdef object reply, error
-    cdef uint64_t began_ms
-    cdef int outstanding
+    cdef readonly Leader leader        # of the commit log that it goes through, None if its writes merge
+    cdef uint64_t term                 # in which it has read
+    cdef int read_level
+    cdef uint8_t flags
+    cdef KeyReader reader              # None until other replicas have to be asked
+    cdef list changes                  # that it has proposed
+    cdef object timer, failure
+    cdef object reply
+    cdef uint64_t began_ms, due_ms
+    cdef readonly uint64_t leader_due_ms
     cdef public int runs
     cdef readonly bint waits
-    cdef public bint is_serial         # serial.py: it keeps its keys until its writes have ended
-    cdef bint locked, is_counted, reads_anew, has_read_anew
+    cdef bint locked, is_counted, is_renewing_lease
     cdef public bint not_begun         # too few replicas live: nothing was done, another node may do it
     cdef public bint moved             # nothing was done: another node runs the commands of these keys now
     cdef readonly bint must_lock       # nothing was done: it has to run with its keys locked (leaves.pyx)
+    cdef readonly int leader_member    # nothing was done: this member leads, or reaches the leader; else -1
+    cdef readonly bint is_disk_full    # nothing was done: no leader can be elected for lack of disk space
     cpdef start(self)
+    cdef bint has_leader(self) except -1
+    cdef int restart(self) except -1
+    cdef int end_reading(self, failure) except -1
+    cdef int propose(self, list changes) except -1
+    cdef int submit(self, list changes, bytes body, uint32_t timeout_ms) except -1
+    cdef int cancel_timer(self) except -1
+    cdef run_once(self)
     cpdef begin(self)
     cpdef step(self)
     cpdef write(self, changes)
     cpdef end(self, error)
     cpdef bint is_its_place(self) except -1
-    cpdef bint may_end(self) except -1
     cdef bint may_change(self, dict keys) except -1
     cdef bint has_all(self, dict keys) except -1
     cpdef write_done(self, Request request)

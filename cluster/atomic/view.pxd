@@ -1,3 +1,4 @@
+from cluster.commits.leader cimport Leader
 from cluster.requests.coordinator cimport Coordinator
 from cluster.storage.replica cimport Replica
 from cluster.versions.context cimport Context
@@ -13,7 +14,10 @@ cdef class View:
     cdef readonly uint64_t actor
     cdef public int64_t pair_bytes_max
     cdef readonly Py_ssize_t siblings_max
-    cdef readonly bint is_serial
+    cdef Leader leader
+    cdef bint has_read_staged              # something that its leader has staged
+    cdef bint has_read_foreign             # a key that another log has staged
+    cdef bint is_foreign(self, key) except -1
     cdef public bint builds_on_value
     cdef readonly dict states, wanted, copies, wanted_copies, follows, written, valued
     cdef readonly dict alone               # of `states`: those that no other node was asked for
@@ -27,6 +31,7 @@ cdef class View:
     cdef object known, locked, used        # `used`: the Leaves, None as long as nobody has asked for them
     cpdef State state(self, key)
     cdef State look(self, key)
+    cdef State staged_state(self, key)
     cdef int look_at_wanted(self) except -1
     cdef int ask(self, Coordinator coordinator, int level, bint building, lock) except -1
     cpdef State put_blind(self, key, bytes value, bint tombstone=*, uint64_t deadline_ms=*)

@@ -23,7 +23,7 @@ from cluster.atomic.leaves import PACKED_BYTES_MAX, PACKED_ITEMS_MAX, Leaves
 from cluster.collections.collection cimport Collection
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
-from cluster.placement.keys cimport KEY_BYTES_MAX, stored_key
+from cluster.placement.keys cimport KEY_BYTES_MAX, is_leaf, stored_key, unit_of
 from cluster.quorum.levels import ALL
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.limits cimport check_pair
@@ -35,8 +35,12 @@ from cluster.versions.joining cimport change, delete, expire
 from cluster.versions.sibling cimport Sibling
 from cluster.versions.state import overruled, parse_context
 from cluster.versions.state cimport (
-    annotate, blind, count_on, live, put, state_of_head, to_record, winner)
+    annotate, blind, count_on, live, merge, put, state_of_head, to_record, winner)
 from cluster.versions.version cimport Version
+
+# An actor's causal version covers all its earlier ones. Commands of different logs, or of none, do not see
+# what the others have staged, so each kind writes as an actor of its own: the top bits of the generation.
+cdef uint64_t LOG_ACTOR = <uint64_t>1 << 31, LOCAL_LOG_ACTOR = <uint64_t>1 << 30
 
 TYPES = {"h": "hash", "s": "set", "z": "zset", "l": "list", "x": "stream"}
 
@@ -66,10 +70,13 @@ cdef class View:
     `copies` and `wanted_copies` are the same for what each single replica has (causal.Copy). `guessing` is a
     Replica whose States are gone on with until their keys are read: so a script that finds its keys one by
     one names many of them in one run. What came of that run is thrown away. `known` and `locked` are those of
-    leaves.Leaves. `is_serial`: nobody else writes these keys, so strings are written blind."""
+    leaves.Leaves. With a `leader` the command also sees what that has staged."""
 
-    def __init__(self, clock, actor, pair_bytes_max, siblings_max, known=None, locked=None, is_serial=False):
-        self.clock, self.actor, self.is_serial = clock, actor, is_serial
+    def __init__(self, clock, actor, pair_bytes_max, siblings_max, known=None, locked=None,
+                 Leader leader=None):
+        self.clock, self.actor, self.leader = clock, actor, leader
+        if leader is not None:
+            self.actor |= LOCAL_LOG_ACTOR if leader.log.group & 1 else LOG_ACTOR
         self.pair_bytes_max, self.siblings_max = pair_bytes_max, siblings_max
         self.states, self.wanted = {}, {}            # (dicts in place of sets: they keep their order)
         self.copies, self.wanted_copies = {}, {}
@@ -130,12 +137,27 @@ cdef class View:
         if self.coordinator is None or (head is not None and head not in self.alone):
             return None
         state = self.coordinator.alone(key, self.level, self.building)
+        if state is not None and key in self.coordinator.replica.staged:
+            state = merge(self.staged_state(key) or state, state)
         if state is None or (state.head is not None and state.head.spread and self.locked is not None
                              and key not in self.locked and not self.lock(key)):
             return None
         self.clock.follow(state.seen.greatest().hlc)
         self.states[key] = self.alone[key] = state
         return state
+
+    cdef State staged_state(self, key):
+        """Return what earlier commands have staged of a stored key, or None."""
+        cdef State state = None if self.leader is None else self.leader.staged_state(key)
+        self.has_read_staged |= state is not None
+        if self.locked and self.is_foreign(key):           # keys of another unit cannot be locked
+            self.has_read_foreign |= unit_of(key) == unit_of(next(iter(self.locked)))
+        return state
+
+    cdef bint is_foreign(self, key) except -1:
+        """Return whether a log that is not this command's has staged a stored key at this node."""
+        version = self.coordinator.replica.staged.get(key)
+        return version is not None and (self.leader is None or self.leader.staged.get(key) is not version)
 
     cdef int look_at_wanted(self) except -1:
         for key in self.wanted:
@@ -219,9 +241,6 @@ cdef class View:
         """A version that was made from the one that GET shows, in place of all that is there."""
         cdef State state = self.state(key)
         cdef uint64_t now_ms = self.clock.now_ms
-        if self.is_serial:
-            observe_state(self.clock, state)
-            return self.put_blind(key, value, tombstone, deadline_ms)
         self.builds_on_value = True
         if len(state.siblings) > 1:
             self.overruled += [(key, sibling) for sibling in overruled(state, now_ms)]
@@ -231,7 +250,15 @@ cdef class View:
                                count_on(state, value, self.actor | 1, now_ms) if adds else b"")
 
     cpdef State put_blind(self, key, bytes value, bint tombstone=False, uint64_t deadline_ms=0):
-        cdef State state = blind(self.clock.stamp(), self.actor, value, tombstone, deadline_ms)
+        """An entry of a log is never stamped again, so the key is read first, to be later than all of it."""
+        cdef State state
+        if self.leader is not None and key not in self.written and not is_leaf((<bytes>key)[3]):
+            state = self.states.get(key) or self.look(key)
+            if state is None:
+                self.wanted[key] = True
+            else:
+                self.stamp_above(state)
+        state = blind(self.clock.stamp(), self.actor, value, tombstone, deadline_ms)
         self.written[key] = state
         return state
 
@@ -242,10 +269,6 @@ cdef class View:
         state, read = self.state(key), self.states.get(key)
         if not actor & 1 and (read is None or not read.covers(hlc, actor)):
             self.written[key] = blind(hlc, actor, winner(state).value, False, deadline_ms)
-            return
-        if self.is_serial:
-            observe_state(self.clock, state)
-            self.put_blind(key, winner(state).value, False, deadline_ms)
             return
         observe_annotations(self.clock, state)
         self.written[key] = annotate(state, hlc, actor, deadline_ms, self.clock.stamp())
@@ -519,9 +542,12 @@ cdef class KeyspaceView:
             [lives - self._was_there(name) for name, lives in self._own_keys().items()])
 
     def _own_keys(self):
-        """{key: whether it is there now}, of those that this command has written."""
-        return {named_in(key): live(state, self.view.clock.now_ms) is not None
-                for key, state in self.view.written.items() if key[3] == self.database}
+        """{key: whether it is there now}, of those that this command has written or that are staged."""
+        cdef View view = self.view
+        states = {key: merge(view.staged_state(key), view.coordinator.replica.known(key) or State())
+                  for key in (() if view.leader is None else view.leader.staged) if key[3] == self.database}
+        return {named_in(key): live(state, view.clock.now_ms) is not None
+                for key, state in (states | view.written).items() if key[3] == self.database}
 
     def _was_there(self, name):
         return self.local.shared.on_the_spot(self.local.exists, name)

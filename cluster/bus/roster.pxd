@@ -22,6 +22,8 @@ cdef class Roster:
     cdef dict standing                       # partition -> who stands in for replicas that are down
     cdef Plan plan_of(self, const char* key)
     cpdef int preferred(self, Plan plan, int level)
+    cpdef int responsive(self, Plan plan, int level)
+    cpdef bint is_responsive(self, int member) except -1
     cpdef int quickest(self, Plan plan, int level)
     cpdef int next_answering(self, Plan plan, int level)
     cdef uint32_t living(self, Plan plan) noexcept

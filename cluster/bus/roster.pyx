@@ -15,6 +15,7 @@ cdef int ALL = levels.ALL, SERIAL = levels.SERIAL
 cdef int LOCAL_ONE = levels.LOCAL_ONE, LOCAL_QUORUM = levels.LOCAL_QUORUM
 cdef enum:
     RETIRING_MS = 3000
+    UNRESPONSIVE_MS = 1000
 
 
 cdef class Roster:
@@ -165,6 +166,32 @@ cdef class Roster:
                     return member
                 retiring = member if retiring < 0 else retiring
         return retiring
+
+    cpdef int responsive(self, Plan plan, int level):
+        """Return the member that commands go to: the preferred one, unless it has stopped answering. The
+        commit log makes a wrong guess harmless, so this need not wait for the failure detector."""
+        cdef int i, member = self.preferred(plan, level)
+        cdef bint near = level == LOCAL_ONE or level == LOCAL_QUORUM
+        if member < 0 or self.is_responsive(member):
+            return member
+        for i in range(plan.position(member) + 1, plan.readable):
+            if self.is_responsive(plan.members[i]) and (not near or plan.near >> i & 1):
+                return plan.members[i]
+        return member
+
+    cpdef bint is_responsive(self, int member) except -1:
+        """Return whether a member is alive and has not owed an answer for half of the write time-out, a
+        second at least. A long script stops its node for that long without costing it the lead."""
+        cdef uint64_t since_ms = self.silence.since_ms[member]
+        return self.alive[member] and (since_ms == 0 or self.env.monotonic_ms < since_ms + max(
+            UNRESPONSIVE_MS * (1 + self.silence.far[member]), self.defaults.write_timeout_ms // 2))
+
+    def ask(self, int member, bytes frame):
+        """Send a frame that is answered at once. Return False if the member cannot be reached."""
+        if not self.alive[member] or not self.env.send(member, frame):
+            return False
+        self.silence.asked(member, self.env.monotonic_ms)
+        return True
 
     cpdef int quickest(self, Plan plan, int level):
         """Who coordinates a blind write: the preferred one, unless it owes answers or is in another data

@@ -23,6 +23,11 @@ cdef enum Kind:
     GAPS_ARE = 110         # n
     CONSULT = 112          # p   answer these reads alone, if you can    -> q
     CONSULTED = 113        # q
+    APPEND = 97            # a   log this entry of a commit log        -> A if it was applied, too, else b
+    APPENDED = 98          # b
+    COMPLETED = 99         # c   how far commit logs are complete
+    VOTE = 118             # v   elect the sender                      -> w
+    VOTED = 119            # w
 
 cpdef enum:                # flags
     TOMBSTONE = 1
@@ -35,6 +40,9 @@ cpdef enum:                # flags
     HINTED = 128           # not of the replica itself: what is kept for `member`, which is down
     SHARED = 1             # of a lease: for reading only, beside the holder
     TELLS_GAPS = 2         # of a grant: its sender answers GAPS
+    AT_ONCE = 1            # of an entry: the leader and this follower are a majority, so apply it
+    MAY_HAVE = 1           # of an answer to one: the follower may have logged it, now or earlier
+    LOCAL_LOG = 4          # the log of one data centre is meant
 
 cpdef enum:                # status
     APPLIED = 0
@@ -45,6 +53,13 @@ cpdef enum:                # status
     NOT_BEGUN = 5          # a command: too few replicas live, nothing was done
     BESIDE = 6             # taken, but it met a causal version that its writer has not seen
     STALE = 7              # nothing was done: the replicas are other ones since `since`
+
+cpdef enum:                # status of APPENDED
+    LOGGED = 0
+    UNCOUNTED = 1          # logged by a replica that has lost its disk
+    GAP = 2                # an earlier entry is missing
+    HIGHER_TERM = 3
+    UNABLE = 4             # the store takes no writes, or the entry is from the future: body says why
 
 cdef packed struct Header:
     uint64_t request       # the sender's number of the request

@@ -27,6 +27,8 @@ from libc.string cimport memcmp, memcpy
 from cluster.versions.state import DamagedState
 
 COMPLAINT_BYTES_MAX = 500
+cdef uint64_t TERMS_END = <uint64_t>1 << 62
+cdef Py_ssize_t NOTICE_BYTES = 21
 cdef Py_ssize_t REPLY_BODY_BYTES_MAX = 256 << 20       # a reply is not stored, and may hold many large values
 REPLY_BYTES_MAX = REPLY_BODY_BYTES_MAX
 
@@ -178,6 +180,13 @@ cdef int check_frame(const Frame* frame) except -1:
     elif kind == LEASE or kind == GRANTED or kind == GAPS or kind == GAPS_ARE:
         need(frame.header.since == 0 and frame.body_bytes != 0
              and frame.body_bytes % (16 if kind == GAPS_ARE else 8) == 0)
+    elif kind == APPEND or kind == VOTE or kind == VOTED:
+        need(is_slot(frame) and 0 < frame.header.actor < TERMS_END and frame.header.annotation < TERMS_END
+             and frame.header.deadline_ms < TERMS_END and (kind != APPEND or frame.header.annotation != 0))
+    elif kind == APPENDED:
+        need(status <= UNABLE)
+    elif kind == COMPLETED:
+        need(frame.body_bytes != 0 and frame.body_bytes % NOTICE_BYTES == 0)
     elif kind == CONSULT or kind == CONSULTED:
         need(frame.header.since == 0 and frame.body_bytes != 0)
     else:

@@ -6,7 +6,7 @@ from cluster.leases.gaps cimport Gaps
 from cluster.leases.marks cimport Marks
 from cluster.quorum.plan cimport HOLDERS_MAX, Plan
 from cluster.storage.replica cimport Replica
-from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stdint cimport uint32_t, uint64_t
 
 cdef enum:
     LEASE_MS = 400
@@ -25,8 +25,6 @@ cdef struct Given:             # by this replica
     int holder                 # a member, or -1
     uint32_t number            # another one for each time that nothing was counted without its holder
     uint32_t since             # the epoch of the plan under which it was given last
-    uint64_t limit_hlc         # its holder stamps nothing later
-    uint64_t floor_hlc         # nor did those before it
     uint64_t until_ms
     uint64_t barred_ms         # until then `barred` gets none
     int barred
@@ -47,9 +45,6 @@ cdef struct Held:              # by this node, of one partition, from each of it
     bint used                  # by a command since the last request
     uint64_t wanted_ms         # until then it is asked for
     Promises alone             # as the holder
-    uint64_t floor_hlc         # what this node stamps then has to be later
-    uint64_t[HOLDERS_MAX] limits_hlc     # and no later than this
-    bint is_serial             # used by a command at level SERIAL
     Promises beside            # for reading only, beside the holder
     bint shares                # that is what it asks for
     uint32_t reads, writes     # of late: what was read here, and what this replica has stored
@@ -73,7 +68,6 @@ cdef class Leases:
     cdef uint64_t renew_ms
     cdef uint64_t seen_writes              # the replica's count of them at the last renewal
     cdef uint64_t[MEMBERS_MAX] barred_ms   # until then a member gets no lease for reads
-    cdef uint8_t[MEMBERS_MAX] old          # members whose version shares no leases
     cdef public uint32_t reads_a_write     # so many more are read at a node that shares a lease ...
     cdef public uint32_t reads_min         # ... and these at least, within a second
     cdef readonly uint64_t reads, marked
@@ -84,8 +78,7 @@ cdef class Leases:
     cdef int named_beside(self, Given* given, int member, int named, uint64_t now_ms,
                           uint32_t* left_ms) noexcept
     cdef bint may_give(self, Plan plan, uint32_t since, int member, uint64_t now_ms) noexcept
-    cdef uint32_t grant(self, int partition, uint32_t since, int member, bint is_serial,
-                        uint64_t now_ms) except? 0
+    cdef uint32_t grant(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0
     cdef uint32_t share(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0
     cdef uint32_t next_number(self) noexcept
     cdef int end(self, Given* given, uint64_t now_ms) noexcept
@@ -103,10 +96,7 @@ cdef class Leases:
     cdef int take(self, Promises* promises, int position, uint32_t number, uint64_t until_ms,
                   uint64_t hlc) noexcept
     cdef bint is_worth_sharing(self, Plan plan) noexcept
-    cdef bint is_holder(self, const Frame* frame, int partition, int member) noexcept
-    cdef uint32_t number_of(self, Plan plan, int position) noexcept
     cdef int drop(self, int partition) noexcept
-    cdef int drop_shared(self, int partition) noexcept
     cdef int begin_anew(self, Promises* promises) noexcept
     cdef int bar(self, Plan plan, uint32_t silent) noexcept
     cdef int tick(self) except -1

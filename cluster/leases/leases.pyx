@@ -19,7 +19,6 @@ and reads each other key from a quorum, once.
 
 Where hardly anything is written the other replicas *share* that: they are promised the same, and named as
 well, so a client reads at whichever node it is connected to. Then a write counts when all have heard of it.
-Only the holder may run commands at level SERIAL.
 
 So nobody waits for the holder unless it is silent: then writes of its partitions wait until its lease is
 over, and whoever waits has it not renewed. A replica that has just started has forgotten what it promised,
@@ -34,12 +33,9 @@ Not promised while a partition moves. Levels that meet no majority know nothing 
 Sources: Gray and Cheriton, "Leases", 1989; Moraru et al., "Paxos Quorum Leases", 2014.
 """
 
-from cluster.bus.wire cimport (
-    GAPS, GAPS_ARE, GRANTED, INSISTS, LEASE, SHARED, TELLS_GAPS, Header, make_frame, zero,
-)
+from cluster.bus.wire cimport GAPS, GAPS_ARE, GRANTED, LEASE, SHARED, TELLS_GAPS, Header, make_frame, zero
 from cluster.leases.marks cimport BEATS_MAX, beat_of
 from cluster.quorum.need cimport bits
-from cluster.versions.hlc cimport LOGICAL_BITS
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcpy, memset
@@ -50,15 +46,12 @@ from cluster.quorum import levels
 cdef enum:
     HELD_MS = 392              # of these, for a clock that runs slower than others
     RENEW_MS = 120
-    HURRY_MS = 20
     WANTED_MS = 1500           # after the last command a lease is renewed for so long
     BARRED_MS = 10_000         # for a holder that somebody had to wait for
-    SERIAL_BARRED_MS = 1000    # the most that is left of it, once commands at SERIAL wait
     PAIR_BYTES = 8
     DOUBTED_MAX = 10_000
 
-cdef int QUORUM = levels.QUORUM, SERIAL = levels.SERIAL
-cdef uint64_t LEASE_HLC = <uint64_t>LEASE_MS << LOGICAL_BITS
+cdef int QUORUM = levels.QUORUM
 cdef uint64_t ENDLESS = ~<uint64_t>0
 
 
@@ -167,21 +160,18 @@ cdef class Leases:
     cdef int end(self, Given* given, uint64_t now_ms) noexcept:
         given.barred, given.barred_ms = given.holder, now_ms + BARRED_MS if given.ends else 0
         given.ends = False
-        given.holder, given.floor_hlc = -1, max(given.floor_hlc, given.limit_hlc)
+        given.holder = -1
         return 0
 
     cdef bint may_give(self, Plan plan, uint32_t since, int member, uint64_t now_ms) noexcept:
         return (now_ms >= self.free_ms and self.env.clock.agreed and plan.since == since and plan.mine >= 0
                 and plan.count <= HOLDERS_MAX and plan.position(member) >= 0)
 
-    cdef uint32_t grant(self, int partition, uint32_t since, int member, bint is_serial,
-                        uint64_t now_ms) except? 0:
-        """The number of a lease that `member` has from now on, 0: it gets none. SERIAL shortens a bar."""
+    cdef uint32_t grant(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0:
+        """The number of a lease that `member` has from now on, 0: it gets none."""
         cdef Given* given = &self.given[partition]
-        if is_serial:
-            given.barred_ms = min(given.barred_ms, now_ms + SERIAL_BARRED_MS)
         if not self.may_give(self.roster.plans[partition], since, member, now_ms) or (
-                not is_serial and now_ms < self.barred_ms[member]):
+                now_ms < self.barred_ms[member]):
             return 0
         if given.holder >= 0 and (given.holder != member or given.ends):
             if now_ms < given.until_ms:
@@ -193,7 +183,7 @@ cdef class Leases:
         if given.holder < 0:
             given.holder, given.number = member, self.next_number()
         given.until_ms, given.since = now_ms + LEASE_MS, since
-        given.limit_hlc = max(given.limit_hlc, self.env.clock.tick() + LEASE_HLC)
+        self.env.clock.tick()
         return given.number
 
     cdef uint32_t share(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0:
@@ -232,11 +222,6 @@ cdef class Leases:
                 return True
         return given.holder >= 0 and given.since < before and now_ms < given.until_ms
 
-    cdef bint is_holder(self, const Frame* frame, int partition, int member) noexcept:
-        """Whether a write at level SERIAL comes by the lease that is given now."""
-        return self.given[partition].holder == member and frame.header.timeout_ms != 0 and (
-            self.given[partition].number == frame.header.timeout_ms)
-
     def give_anew(self):
         """Something was deleted of which a holder has not heard: what it knows of keys is worth nothing from
         its next request on."""
@@ -248,15 +233,14 @@ cdef class Leases:
                 if self.given[partition].shares[i].number:
                     self.given[partition].shares[i].number = self.next_number()
 
-    def returned(self, int member, uint64_t hlc):
-        """It stops in a moment, and goes by no lease since its clock has shown `hlc`."""
+    def returned(self, int member):
+        """It stops in a moment, and goes by no lease any more."""
         cdef int partition, i
         for partition in range(self.partitions):
             for i in range(SHARES_MAX):
                 if self.given[partition].shares[i].member == member:
                     self.given[partition].shares[i].until_ms = 0
             if self.given[partition].holder == member:
-                self.given[partition].limit_hlc = min(self.given[partition].limit_hlc, hlc)
                 self.end(&self.given[partition], 0)
 
     # -- the holder ---------------------------------------------------------------------------
@@ -302,12 +286,7 @@ cdef class Leases:
             promises.began_hlc[position] < self.replica.verified[partition])
 
     cdef bint is_shareable(self, Plan plan) noexcept:
-        """Whether writes may wait for all of its replicas: there are few, none is far, and all know that they
-        have to."""
-        cdef int i
-        for i in range(plan.count):
-            if i != plan.mine and self.old[plan.members[i]]:
-                return False
+        """Whether writes may wait for all of its replicas: there are few, and none is far."""
         return plan.count == SHARES_MAX + 1 and plan.near == plan.everywhere
 
     cdef bint shares_with(self, Plan plan, int member) noexcept:
@@ -388,15 +367,11 @@ cdef class Leases:
     cdef int drop(self, int partition) noexcept:
         """This node has not stored something that others may have: it knows of no key any more."""
         if partition >= 0 and self.partitions:
-            self.drop_shared(partition)
+            self.next_beat()
+            self.gaps.note(partition)
+            self.begin_anew(&self.held[partition].beside)
             self.begin_anew(&self.held[partition].alone)
         return 0
-
-    cdef int drop_shared(self, int partition) noexcept:
-        """The same of a write at level SERIAL: that is no news to the holder, who has sent it."""
-        self.next_beat()
-        self.gaps.note(partition)
-        return self.begin_anew(&self.held[partition].beside)
 
     cdef int begin_anew(self, Promises* promises) noexcept:
         cdef int i
@@ -417,42 +392,6 @@ cdef class Leases:
             self.doubted.clear()
         self.doubted.update([change.key for change in changes])
         return 0
-
-    # -- commands at level SERIAL: atomic/serial.py ---------------------------------------------
-
-    def begin_alone(self, Plan plan):
-        """When (a beat, for `is_alone`) this node was the only one that writes a partition at level SERIAL,
-        as far as most of its replicas are concerned; 0: it is not yet, and asks for it."""
-        cdef Held* held = &self.held[plan.partition]
-        held.is_serial = held.used = True
-        self.env.clock.follow(held.floor_hlc)
-        if self.is_alone(plan, self.beat):
-            return self.beat
-        if self.renew_ms > self.env.steady_ms() + RENEW_MS - HURRY_MS:
-            return 0                       # it has just been asked for
-        self.renew_ms = 0
-        self.tick()
-        return 0
-
-    def is_alone(self, Plan plan, uint32_t beat):
-        """Whether that is so since, without a break, for whatever its clock shows now."""
-        cdef Held* held = &self.held[plan.partition]
-        cdef uint64_t now_ms = self.env.steady_ms()
-        cdef uint64_t last_hlc = self.env.clock.last
-        cdef uint32_t given = 0
-        cdef int i
-        if self.given_back or held.since != plan.since or plan.count > HOLDERS_MAX or (
-                last_hlc < held.floor_hlc):
-            return False
-        for i in range(plan.count):
-            if held.alone.until_ms[i] > now_ms and held.alone.beats[i] <= beat and (
-                    held.limits_hlc[i] > last_hlc):
-                given |= 1 << i
-        return plan.need(SERIAL, True).met(given)
-
-    cdef uint32_t number_of(self, Plan plan, int position) noexcept:
-        """Of the lease that a replica has given."""
-        return self.held[plan.partition].alone.numbers[position] if position < HOLDERS_MAX else 0
 
     def give_back(self):
         """Read by none from now on. The others are to be told."""
@@ -477,10 +416,7 @@ cdef class Leases:
             held.writes -= held.writes if is_calm else (held.writes + 7) >> 3
             if held.used:
                 held.used, held.wanted_ms = False, now_ms + WANTED_MS
-            if held.wanted_ms <= now_ms:
-                held.is_serial = False
-                continue
-            if not (self.wanted and plan.may_lease or held.is_serial) or plan.mine < 0:
+            if held.wanted_ms <= now_ms or not self.wanted or not plan.may_lease or plan.mine < 0:
                 continue
             held.shares = self.roster.preferred(plan, QUORUM) != self.roster.me
             if not held.shares:
@@ -488,7 +424,7 @@ cdef class Leases:
             elif not self.is_worth_sharing(plan):
                 continue
             pair[0], pair[1] = plan.partition, plan.since
-            flags = SHARED if held.shares else INSISTS if held.is_serial else 0
+            flags = SHARED if held.shares else 0
             for i in range(plan.count):
                 if i != plan.mine and self.roster.alive[plan.members[i]]:
                     asked.setdefault((plan.members[i], flags), []).append((<char*>pair)[:PAIR_BYTES])
@@ -500,21 +436,15 @@ cdef class Leases:
     cdef int grant_own(self, Plan plan, uint64_t now_ms) except -1:
         """This node's replica is one of those that promise."""
         cdef Held* held = &self.held[plan.partition]
-        cdef uint32_t number = self.grant(plan.partition, plan.since, self.roster.me, held.is_serial, now_ms)
-        held.floor_hlc = max(held.floor_hlc, self.given[plan.partition].floor_hlc)
+        cdef uint32_t number = self.grant(plan.partition, plan.since, self.roster.me, now_ms)
         if number:
             self.take(&held.alone, plan.mine, number, now_ms + HELD_MS, 0)
-            held.limits_hlc[plan.mine] = max(held.limits_hlc[plan.mine], self.env.clock.last + LEASE_HLC)
         return 0
 
     cdef bint is_worth_sharing(self, Plan plan) noexcept:
         """Whether so much is read here that writes may wait for all replicas."""
         cdef Held* held = &self.held[plan.partition]
         return self.is_shareable(plan) and held.reads > self.reads_min + self.reads_a_write * held.writes
-
-    def note_version(self, int member, bint is_old):
-        """What a member's version knows: whether it shares leases, and answers questions (consulting.pyx)."""
-        self.old[member] = is_old
 
     # -- between nodes ------------------------------------------------------------------------
 
@@ -529,7 +459,7 @@ cdef class Leases:
     cdef int receive_request(self, int member, object link, const Frame* frame) except -1:
         """(partition, since) pairs; the answer has a number in place of each `since`."""
         cdef Header header
-        cdef uint64_t now_ms = self.env.steady_ms(), floor_hlc = 0
+        cdef uint64_t now_ms = self.env.steady_ms()
         cdef bytes answer = PyBytes_FromStringAndSize(frame.body, frame.body_bytes)
         cdef char* at = PyBytes_AS_STRING(answer)
         cdef char* end = at + frame.body_bytes
@@ -541,13 +471,11 @@ cdef class Leases:
             elif frame.header.flags & SHARED:
                 pair[1] = self.share(pair[0], pair[1], member, now_ms)
             else:
-                pair[1] = self.grant(pair[0], pair[1], member, frame.header.flags & INSISTS, now_ms)
-                floor_hlc = max(floor_hlc, self.given[pair[0]].floor_hlc if pair[1] else 0)
+                pair[1] = self.grant(pair[0], pair[1], member, now_ms)
             memcpy(at, pair, PAIR_BYTES)
             at += PAIR_BYTES
         zero(&header)
         header.sent_hlc, header.annotation = self.env.clock.last, frame.header.annotation
-        header.hlc, header.deadline_ms = floor_hlc, self.env.clock.last + LEASE_HLC
         header.flags = frame.header.flags & SHARED | TELLS_GAPS
         return self.env.answer(link, make_frame(
             GRANTED, &header, b"", 0, PyBytes_AS_STRING(answer), PyBytes_GET_SIZE(answer)))
@@ -572,9 +500,6 @@ cdef class Leases:
                     held, beat = &self.held[pair[0]], self.beat
                     self.take(&held.beside if frame.header.flags & SHARED else &held.alone, position, pair[1],
                               asked_ms + HELD_MS, frame.header.sent_hlc)
-                    if not frame.header.flags & SHARED:
-                        held.floor_hlc = max(held.floor_hlc, frame.header.hlc)
-                        held.limits_hlc[position] = max(held.limits_hlc[position], frame.header.deadline_ms)
                     if self.beat != beat:
                         self.gaps.begin(pair[0])
                     if plan.may_lease and not self.is_proved(plan) and self.gaps.is_due(pair[0], held.reads):

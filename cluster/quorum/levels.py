@@ -5,7 +5,7 @@
     ALL                        every one
     LOCAL_ONE LOCAL_QUORUM     one, or more than half, of those in the coordinator's data centre
     EACH_QUORUM                more than half in every data centre
-    SERIAL                     as QUORUM, through one node at a time: atomic/serial.py
+    SERIAL                     as QUORUM, and plain reads and writes go through the commit log, too
     ANY                        writes only: a hint for a replica that is down is enough
 
 A level travels between nodes as a small number (`code`): 1 to 99 is that many replicas, the names

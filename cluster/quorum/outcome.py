@@ -6,6 +6,12 @@
     CLUSTERDOWN  no node of the cluster could serve the key at all; clients repeat it by themselves
 """
 
+MOVED_ON = "CLUSTERDOWN another node runs the commands of this key now; nothing was done"
+NO_LEADER = "NOQUORUM no majority of the key's replicas elected a leader in time; nothing was done"
+LEADER_CHANGES = "TIMEOUT the key is changing its leader; nothing was done"
+NOT_MERGEABLE = ("NOQUORUM most replicas of the key are down, and fallbacks serve only commands whose "
+                 "effects merge; nothing was done")
+
 
 def is_open(text):
     """Whether an error leaves open what became of the command."""
@@ -47,6 +53,10 @@ def refused_at_once(needed, alive):
             f"{counted(alive, 'replica is', 'replicas are')} alive; nothing was done")
 
 
+def not_promised(complaint):
+    return f"NOQUORUM too few replicas can store a vote ({complaint}); nothing was done"
+
+
 def overtaken_for_ever(rounds):
     return (f"NOQUORUM the write was stamped {counted(rounds + 1, 'time', 'times')} and something newer was "
             "there each time; it may still take effect")
@@ -59,6 +69,12 @@ def timed_out(request, writing):
     return (f"TIMEOUT {what}: {counted(needed, 'response was', 'responses were')} required and "
             f"{counted(got, 'replica', 'replicas')} responded within {request.timeout_ms} ms "
             f"(directive {directive})")
+
+
+def not_committed(timeout_ms, writing):
+    what = "the outcome of the write is unknown" if writing else "the read was given up"
+    directive = "write-request-timeout" if writing else "read-request-timeout"
+    return f"TIMEOUT {what}: too few replicas responded within {timeout_ms} ms (directive {directive})"
 
 
 def outrun(request):

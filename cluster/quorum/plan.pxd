@@ -12,7 +12,6 @@ cdef class Plan:
     cdef readonly uint32_t since                # the epoch in which its replicas changed last, 0: never
     cdef readonly int count                     # replicas
     cdef readonly int readable                  # so many of them answer reads: the first ones
-    cdef readonly int former                    # who ran commands before the first one does, -1: nobody
     cdef int[REPLICAS_MAX] members              # in the order of preference
     cdef readonly uint32_t everywhere           # all of them as bits
     cdef readonly int mine                      # this node's position, -1: not a replica

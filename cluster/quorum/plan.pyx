@@ -33,7 +33,7 @@ cdef class Plan:
                 self.mine = i
         self.everywhere = (1 << self.count) - 1
         self.near = sum([1 << i for i, place in enumerate(self.places) if place == here])
-        self.readable, self.former, self.sets = self.count, -1, (self.everywhere,)
+        self.readable, self.sets = self.count, (self.everywhere,)
         if assignment is not None:
             self.use(assignment)
         self.may_lease = len(set(self.sets)) == 1 and 3 <= self.count <= HOLDERS_MAX
@@ -46,8 +46,6 @@ cdef class Plan:
         self.since, self.readable = assignment.since, len(assignment.readable)
         self.sets = tuple([sum([1 << self.position(member) for member in members])
                            for members in (assignment.old, assignment.new)])
-        if assignment.readable[0] != assignment.old[0]:
-            self.former = assignment.old[0]
         return 0
 
     @property

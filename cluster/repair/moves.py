@@ -2,7 +2,8 @@
 
     AT_REST ──▶ FILLING    the newcomer begins, when nothing of the partition is left on its disk; so many at
                            a time
-    FILLING ──▶ FILLED     it has copied the partition (round.py), as a replica does that has lost its disk
+    FILLING ──▶ FILLED     it has copied the partition (round.py), as a replica does that has lost its disk;
+                           and its commit log has completed an entry among the old and the new replicas
     FILLED  ──▶ AT_REST    most of the old replicas have this stage on their disks: so no majority of them
                            answers a reader any more who has not heard of it. And who ran the commands of
                            the partition before runs none now
@@ -48,10 +49,11 @@ ASKED_MAX = 4 * KNOWN_MAX  # partitions about which one member is asked at a tim
 class Moves:
     """`propose(change, done)`: have the next topology document made; change(document) gives it, or None where
     there is nothing to change any more. `dead_after_ms`: after so long somebody who is down does not come
-    back. `meet_ms`: after so long the others have heard of a new member by gossip, and count it as alive."""
+    back. `meet_ms`: after so long the others have heard of a new member by gossip, and count it as alive.
+    `settle_logs(plan, dead)` is CommitLogs.settle."""
 
-    def __init__(self, repairer, propose, meet_ms):
-        self.repairer, self.propose, self.meet_ms = repairer, propose, meet_ms
+    def __init__(self, repairer, propose, settle_logs, meet_ms):
+        self.repairer, self.propose, self.settle_logs, self.meet_ms = repairer, propose, settle_logs, meet_ms
         self.met_ms = 0
         self.dead_after_ms, self.pauses_ms = DEAD_AFTER_MS, (PAUSE_MS, BUSY_PAUSE_MS)
         self.shrinking = Shrinking(repairer)
@@ -144,10 +146,11 @@ class Moves:
             return went_on(where) if self.ends(where) and self.has_settled(partition, where) else None
         newcomer = where.newcomer
         if newcomer is None:
-            return went_on(where) if self.leads(where.new) and self.keeps_majority(partition, where) else None
+            is_due = self.leads(where.new) and self.has_logs(partition)
+            return went_on(where) if is_due and self.keeps_majority(partition, where) else None
         if newcomer == self.me:
             is_filled = self.repairer.has_filled(partition) and not self.still_filling(partition, where)
-            return went_on(where) if is_filled else None
+            return went_on(where) if self.has_logs(partition) and is_filled else None
         is_dead = any(member in self.document.dead
                       or now_ms - self.absent.get(member, now_ms) >= self.dead_after_ms
                       for member in where.newcomers)
@@ -157,6 +160,9 @@ class Moves:
         """Return the newcomers after the first that have not reported a complete copy."""
         answers = self.seen.get((partition, where.since), {})
         return [member for member in where.newcomers[1:] if not answers.get(member, 0) & COMPLETE]
+
+    def has_logs(self, partition):
+        return self.settle_logs(self.repairer.plans[partition], self.document.dead)
 
     def keeps_majority(self, partition, where):
         return not loses_majority(where) or self.shrinking.prepare(

@@ -26,10 +26,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
 
 from cluster.placement.keys import hint_key
-from cluster.quorum import levels
 from cluster.versions.state import DamagedState
-
-cdef int SERIAL = levels.SERIAL
 
 
 cdef class Answers:
@@ -99,9 +96,6 @@ cdef class Answers:
 
     cdef int receive_bundle(self, int member, object link, const Frame* frame) except -1:
         changes = versions_in(frame.body, frame.body_bytes)
-        if frame.header.level == SERIAL and not self.leases.is_holder(
-                frame, self.roster.plan_of(frame.key).partition, member):
-            return self.acknowledge(member, link, frame, REFUSED, 0, b"another node writes this key now")
         if frame.header.since == 0 and not self.holds(changes):
             return self.acknowledge(member, link, frame, REFUSED, 0, b"this node has no replica of that")
         greatest = newest_of(changes)
@@ -225,8 +219,7 @@ cdef class Answers:
         cdef int partition = self.roster.plan_of(frame.key).partition
         cdef uint32_t left_ms = 0
         if status == REFUSED or status == DRIFTED:
-            return (self.leases.drop(partition) if frame.header.level != SERIAL
-                    else self.leases.drop_shared(partition))
+            return self.leases.drop(partition)
         if not frame.header.flags & QUIET:
             header.member = self.leases.named(partition, member, silent_in(frame), &left_ms)
             header.timeout_ms = left_ms

@@ -20,6 +20,11 @@ from cluster.versions.state cimport State
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 
+cdef class FrameHandler:
+    cdef int receive(self, int member, object link, const Frame* frame) except -1
+    cdef int tick(self) except -1
+
+
 cdef class Coordinator:
     cdef readonly Environment env
     cdef readonly Replica replica
@@ -39,6 +44,7 @@ cdef class Coordinator:
     cdef Sweeps sweeps
     cdef Answers answers
     cdef public object repairer
+    cdef public FrameHandler logs            # the commit logs, which are built on this class
     cdef readonly object hints, journal
     cpdef State alone(self, bytes key, int level, bint building)
     cpdef int read(self, bytes key, int level, uint32_t timeout_ms, Sink sink,

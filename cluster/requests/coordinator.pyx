@@ -14,8 +14,8 @@ from contextlib import suppress
 
 from cluster.bus.results cimport OPEN
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, COMPARE, COMPARED, CONSULT, CONSULTED, EXECUTE, FORWARD, GAPS, GAPS_ARE, GRANTED, LEASE,
-    OUTCOME, READ, REPLY, VERSION, WRITE, check_frame, take_frame,
+    ACKNOWLEDGE, APPEND, APPENDED, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED, EXECUTE, FORWARD, GAPS,
+    GAPS_ARE, GRANTED, LEASE, OUTCOME, READ, REPLY, VERSION, VOTE, VOTED, WRITE, check_frame, take_frame,
 )
 from cluster.leases.gaps cimport Gaps
 from cluster.placement.keys cimport PREFIX_BYTES, SLOTS
@@ -27,6 +27,16 @@ from cpython.list cimport PyList_GET_ITEM
 from cluster.bus.behind import Behind
 from cluster.bus.pace import Pace
 from cluster.quorum import levels
+
+
+cdef class FrameHandler:
+    """A protocol above the coordinator that has frames and ticks of its own."""
+
+    cdef int receive(self, int member, object link, const Frame* frame) except -1:
+        raise NotImplementedError
+
+    cdef int tick(self) except -1:
+        raise NotImplementedError
 
 
 cdef class Coordinator:
@@ -100,7 +110,8 @@ cdef class Coordinator:
                        uint8_t flags, Sink sink, uint64_t number=0) except -1:
         """Have another node run a command; the reply's bytes are `request.value`. `number` is for its
         executor. False: it has certainly not left."""
-        return self.remote.execute(member, key, body, level, timeout_ms, flags, sink, number)
+        return self.remote.execute(member, key, body, level, timeout_ms, flags, sink, number,
+                                   self.roster.me, 0)
 
     cpdef int executed(self, link, uint64_t request_id, bytes reply, bint begun=True,
                        bint moved=False) except -1:
@@ -168,9 +179,14 @@ cdef class Coordinator:
         cdef char kind = frame.kind
         check_frame(frame)
         self.clock.follow(frame.header.sent_hlc)
-        if kind == ACKNOWLEDGE or kind == VERSION or kind == OUTCOME or kind == REPLY or kind == CONSULTED:
+        if (kind == ACKNOWLEDGE or kind == VERSION or kind == OUTCOME or kind == REPLY or kind == CONSULTED
+                or kind == APPENDED):
             self.roster.silence.answered(member)
             return self.requests.receive(member, frame)
+        if kind == APPEND or kind == COMPLETED or kind == VOTE or kind == VOTED:
+            if kind == VOTED:
+                self.roster.silence.answered(member)
+            return self.logs.receive(member, link, frame)
         if kind == CONSULT:
             return self.consulting.receive_questions(link, frame)
         if kind == LEASE or kind == GRANTED or kind == GAPS or kind == GAPS_ARE:
@@ -226,6 +242,7 @@ cdef class Coordinator:
         self.leases.tick()
         self.leases.gaps.tick()
         self.writes.tick()
+        self.logs.tick()
 
     def stats(self):
         """Counters by name, as INFO's section Cluster shows them."""
@@ -245,4 +262,5 @@ cdef class Coordinator:
             "background_rate": round(self.pace.rate), "background_credit": round(self.pace.tokens),
             "replica_writes": self.replica.writes, "replica_merges": self.replica.merges,
             "replica_superseded": self.replica.superseded,
+            **self.logs.stats(),
         }

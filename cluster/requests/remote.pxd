@@ -1,6 +1,7 @@
 from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
+from cluster.quorum.plan cimport Plan
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
 from cluster.versions.hlc cimport Clock
@@ -16,5 +17,10 @@ cdef class RemoteCommands(Course):
     cdef public object executor
     cdef int receive_command(self, int member, object link, const Frame* frame) except -1
     cdef bint execute(self, int member, bytes key, bytes body, int level, uint32_t timeout_ms,
-                      uint8_t flags, Sink sink, uint64_t number) except -1
+                      uint8_t flags, Sink sink, uint64_t number, int origin, int hops) except -1
+    cpdef int choose(self, Plan plan, int level) except -2
+    cdef int probe(self, int member) except -1
     cdef int executed(self, link, uint64_t request_id, bytes reply, bint begun, bint moved) except -1
+
+
+cpdef bytes error_line(text)

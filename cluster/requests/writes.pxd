@@ -36,12 +36,14 @@ cdef class Writes(Course):
     cdef bint has_newest_plan(self, Request request) except -1
     cdef int go_on_after(self, Request request, int first, const Frame* frame) except -1
     cdef int send_to_rest(self, Request request) except -1
+    cdef int send_to(self, Request request, uint32_t positions, bint is_spare) except -1
+    cdef int apply_chosen(self, Request request) except -1
     cdef int count(self, Request request, int change) except -1
     cdef bint is_under_way(self, const char* key) except -1
     cdef int receive_late(self, Request request, const Frame* frame) except -1
     cdef int apply_mine(self, Request request) except -1
     cdef int apply_changes(self, Request request) except -1
-    cdef bytes frame_of(self, Request request, uint8_t flags, uint32_t lease, uint32_t silent=*)
+    cdef bytes frame_of(self, Request request, uint8_t flags, uint32_t silent=*)
     cdef int bind(self, Request request, int position, int named, uint32_t left_ms) noexcept
     cdef int bind_mine(self, Request request, uint32_t silent) except -1
     cdef int unbind(self, Request request) except -1
@@ -53,6 +55,7 @@ cdef class Writes(Course):
 
 
 cdef bint may_restamp(Request request) noexcept
+cdef uint64_t greatest_hlc(list versions) except? 0
 
 
 cdef inline int place_of(const char* key) noexcept:

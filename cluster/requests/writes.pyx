@@ -32,11 +32,10 @@ from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 
-from cluster.quorum import levels, outcome
+from cluster.quorum import outcome
 from cluster.versions.hlc import UNAGREED
 from cluster.versions.state import DamagedState
 
-cdef int SERIAL = levels.SERIAL
 cdef enum:
     SLOT_BYTES = 2         # of a stored key, at its beginning
     ROUNDS_MAX = 8
@@ -132,7 +131,7 @@ cdef class Writes(Course):
         return self.stamp(request)
 
     cdef int send_round(self, Request request) except -1:
-        if not self.has_newest_plan(request) and request.level != SERIAL and not must_be_stored(request):
+        if not self.has_newest_plan(request) and not must_be_stored(request):
             return self.requests.begin_again(request)
         request.tally.begin()
         request.beat, request.due_ms, request.left_ms = self.leases.beat, 0, 0
@@ -172,14 +171,20 @@ cdef class Writes(Course):
             self.bind(request, first, frame.header.member, frame.header.timeout_ms)
         return self.send_to_rest(request)
 
+    cdef int apply_chosen(self, Request request) except -1:
+        """Apply a chosen entry of a commit log (commits/leader.pyx) here, and at the replicas that are not
+        about to answer for it."""
+        request.beat = self.leases.beat
+        if not self.has_newest_plan(request):
+            return self.requests.begin_again(request)
+        return self.send_to_rest(request)
+
     cdef int send_to_rest(self, Request request) except -1:
         """To this node's replica, and to all others that have not got it."""
         cdef Plan plan = request.plan
         cdef Tally tally = request.tally
-        cdef bytes frame = None
-        cdef int i, answer
+        cdef int answer
         cdef bint is_spare = False                         # the pair is enough, and more frames will follow
-        cdef bint is_serial = request.level == SERIAL      # then each replica has one of its own
         if plan.mine >= 0:
             answer = self.apply_mine(request)
             if answer == COLD:
@@ -192,18 +197,26 @@ cdef class Writes(Course):
             if answer == TAKEN and tally.acks and self.requests.under_way >= BUSY_REQUESTS:
                 self.unbind(request)
                 is_spare = not tally.bound
-        for i in range(plan.count):
-            if i != plan.mine and not tally.acks & (1 << i) and self.roster.alive[plan.members[i]]:
-                if frame is None or is_serial:
-                    frame = self.frame_of(request, 0, self.leases.number_of(plan, i) if is_serial else 0)
-                if (self.env.send_soon(plan.members[i], frame) if is_spare
-                        else self.env.send(plan.members[i], frame)):
-                    self.roster.silence.asked(plan.members[i], self.env.monotonic_ms)
-                    tally.ask(1 << i)
-        request.touched |= tally.open
+        self.send_to(request, plan.everywhere & ~tally.acks & ~tally.open, is_spare)
         if request.sloppy and not tally.need.possible(0, tally.open):
             self.ask_stand_ins(request)
         return self.judge(request)
+
+    cdef int send_to(self, Request request, uint32_t positions, bint is_spare) except -1:
+        """Send it to the other replicas among these that are alive."""
+        cdef Plan plan = request.plan
+        cdef bytes frame = None
+        cdef int i
+        for i in range(plan.count):
+            if i != plan.mine and positions >> i & 1 and self.roster.alive[plan.members[i]]:
+                if frame is None:
+                    frame = self.frame_of(request, 0)
+                if (self.env.send_soon(plan.members[i], frame) if is_spare
+                        else self.env.send(plan.members[i], frame)):
+                    self.roster.silence.asked(plan.members[i], self.env.monotonic_ms)
+                    request.tally.ask(1 << i)
+        request.touched |= request.tally.open
+        return 0
 
     # -- this node's own replica --------------------------------------------------------------
 
@@ -212,7 +225,7 @@ cdef class Writes(Course):
         cdef int answer
         try:
             answer = self.apply_changes(request)
-            if answer == OLDER and request.was_newest:
+            if answer == OLDER and (request.was_newest or request.is_logged):
                 answer = TAKEN
             while (answer == OLDER and request.rounds < ROUNDS_MAX and restampable(request)
                    and request.successor is None and self.clock.believes(self.replica.newest_hlc)):
@@ -258,8 +271,8 @@ cdef class Writes(Course):
                                       <uint32_t>PyBytes_GET_SIZE(request.key), &row)
         return self.replica.apply_all(request.changes)
 
-    cdef bytes frame_of(self, Request request, uint8_t flags, uint32_t lease, uint32_t silent=0):
-        """`lease`: the number of that by which it is written, at level SERIAL. `silent`: see INSISTS."""
+    cdef bytes frame_of(self, Request request, uint8_t flags, uint32_t silent=0):
+        """`silent`: see INSISTS."""
         cdef Header header
         cdef bytes body
         zero(&header)
@@ -271,7 +284,6 @@ cdef class Writes(Course):
             return make_frame(
                 WRITE, &header, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
                 PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))
-        header.level, header.timeout_ms = SERIAL if request.level == SERIAL else 0, lease
         body = b"".join([version_frame(change) for change in request.changes])
         return make_frame(BUNDLE, &header, PyBytes_AS_STRING(request.key), SLOT_BYTES,
                           PyBytes_AS_STRING(body), PyBytes_GET_SIZE(body))
@@ -292,7 +304,7 @@ cdef class Writes(Course):
             return 0
         if frame.header.member:
             self.bind(request, position, frame.header.member, frame.header.timeout_ms)
-        if request.had & bit and (status == SUPERSEDED or status == BESIDE):
+        if (request.had & bit or request.is_logged) and (status == SUPERSEDED or status == BESIDE):
             status = APPLIED               # something newer has come since
         elif request.is_paired and status == SUPERSEDED:
             status, request.beat = APPLIED, 0      # no mark: that replica has something that this one lacks
@@ -351,7 +363,7 @@ cdef class Writes(Course):
             return self.requests.finish(request, SUCCESS, None)
         if tally.hopeful():
             return self.ask_later(request) if tally.bound and not request.due_ms else 0
-        if tally.fenced and request.level != SERIAL:
+        if tally.fenced:
             return self.requests.outrun(request)
         if tally.older and request.successor is not None:
             return end_with_successor(self.requests, request)
@@ -433,7 +445,6 @@ cdef class Writes(Course):
         cdef Tally tally = request.tally
         cdef uint32_t bound = tally.bound, silent = request.plan.everywhere & ~heard_by(tally)
         cdef bytes frame = None
-        cdef uint32_t lease = 0
         cdef int i
         self.leases.waits += 1
         request.due_ms = tally.bound = 0
@@ -443,10 +454,8 @@ cdef class Writes(Course):
             if i == request.plan.mine:
                 self.bind_mine(request, silent)
                 continue
-            if request.level == SERIAL:
-                lease = self.leases.number_of(request.plan, i)
-            if frame is None or request.level == SERIAL:
-                frame = self.frame_of(request, INSISTS, lease, silent | NOBODY)
+            if frame is None:
+                frame = self.frame_of(request, INSISTS, silent | NOBODY)
             if self.env.send(request.plan.members[i], frame):
                 tally.acks &= ~(1 << i)
                 request.had |= 1 << i
@@ -550,7 +559,7 @@ cdef bint only_annotates(Request request):
 cdef inline bint restampable(Request request) noexcept:
     """Blind writes may be stamped again, by the node that stamped them; a causal state or an
     annotation is what it is."""
-    if request.stamped_elsewhere or request.is_paired or request.level == SERIAL:
+    if request.stamped_elsewhere or request.is_paired or request.is_logged:
         return False
     cdef Version first
     if request.changes is None:
@@ -561,8 +570,8 @@ cdef inline bint restampable(Request request) noexcept:
 
 cdef inline bint must_be_stored(Request request) noexcept:
     """Whether this node may not ship it without having it: its next causal version covers all its earlier
-    ones. A blind write covers nothing of its actor's."""
-    return request.changes is not None and not restampable(request)
+    ones. A blind write covers nothing of its actor's, and a leader reads from a majority."""
+    return request.changes is not None and not restampable(request) and not request.is_logged
 
 
 cdef bint may_restamp(Request request) noexcept:

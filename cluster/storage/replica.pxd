@@ -31,6 +31,7 @@ cdef class Replica:
     cdef int slot_shift                    # slot >> slot_shift is the partition
     cdef bint trusting, absorbing
     cdef bint[256] has_leaves              # by physical database: there may be some
+    cdef readonly dict staged              # stored key -> Version that this node has proposed as a leader
     cdef dict heeded                       # stored key -> how many want to hear when it changes
     cdef uint32_t[256] heeds               # how many such keys there are, by their bucket
     cdef readonly dict changed             # those that have, until `take_changed`

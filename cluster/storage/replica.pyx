@@ -13,6 +13,7 @@ itself: docs/decisions/0008-merge-on-write.md says why.
     incoming blind,  nothing newer there        -> stored as it is
     incoming blind,  newer blind there          -> OLDER
     incoming blind,  newer causal there         -> merged (a sibling unless covered), OLDER
+    incoming blind,  a causal made from it      -> TAKEN
     incoming causal                             -> merged with whatever is there
 
 **What was purged stays away.** Once all replicas of a partition are proved to have everything below its
@@ -64,6 +65,8 @@ cdef enum:
     BUCKET_AT = 2              # in a stored key
     DATABASE_AT = 3
     TOUCHED_MAX = 10_000
+    RECORD_BYTES = 64          # in the log, beside key and value
+    SMALL_BYTES_MAX = 4096     # a store that takes any write has room for this
 cdef uint64_t NEVER = ~<uint64_t>0     # below it is every timestamp
 
 
@@ -73,7 +76,7 @@ cdef class Replica:
     def __init__(self, Store store, Clock clock, clock_entries_max=CLOCK_ENTRIES_MAX):
         self.store, self.clock = store, clock
         self.clock_entries_max = clock_entries_max
-        self.heeded, self.changed = {}, {}
+        self.heeded, self.changed, self.staged = {}, {}, {}
         for database in range(DATABASES):
             self.has_leaves[database] = can_have_leaves(database)
         memset(self.heeds, 0, sizeof(self.heeds))
@@ -174,15 +177,24 @@ cdef class Replica:
 
     cdef int apply_blind(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
         cdef Row there
+        cdef Version staged = self.staged.get(key[:key_bytes]) if self.staged else None
         cdef int answer = self.store.read_from(key, key_bytes, row.hlc, &there)
         if answer == PENDING:
             return COLD
         self.writes += 1
+        if staged is not None and staged.hlc > row.hlc and (answer == ABSENT or there.hlc < row.hlc):
+            # A command was built without this write, so its writer has to stamp it again.
+            self.store_row(key, key_bytes, row)
+            self.newest_hlc = staged.hlc
+            self.superseded += 1
+            return OLDER
         if answer == ABSENT or there.hlc < row.hlc or (
                 there.hlc == row.hlc and there.actor <= row.actor):
             if answer == ABSENT or there.hlc != row.hlc or there.actor != row.actor or (
                     annotated_later(row.annotation, row.deadline_ms, there.annotation, there.deadline_ms)):
                 self.store_row(key, key_bytes, row)
+            return TAKEN
+        if there.actor & 1 and not row.annotation and is_built_on(&there, row):
             return TAKEN
         self.newest_hlc = there.hlc
         self.superseded += 1
@@ -204,12 +216,16 @@ cdef class Replica:
         cdef Version change
         cdef int answer = TAKEN, applied
         cdef uint64_t newest_hlc = 0
+        cdef Py_ssize_t size = 0
         for change in changes:
+            size += PyBytes_GET_SIZE(change.key) + PyBytes_GET_SIZE(change.value) + RECORD_BYTES
             if self.look(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), change.hlc,
                          change.actor, &there) == PENDING:
                 answer = COLD
         if answer == COLD:
             return COLD
+        if len(changes) > 1 and size > SMALL_BYTES_MAX:
+            self.store.set_aside(len(changes), size)       # a full disk takes all of them or none
         self.beside = False
         for change in changes:
             change.lend(&row)
@@ -516,6 +532,15 @@ cdef bint knows(const Row* there, const Row* row):
         if not present.covers(sibling.hlc, sibling.actor):
             return False
     return True
+
+
+cdef bint is_built_on(const Row* there, const Row* row) except -1:
+    """Return whether a causal state was made from a blind write and has replaced it. The write has then come
+    twice, and stamping it again would undo the commands that followed it."""
+    cdef State present = state_of(there)
+    cdef Sibling last = present.siblings[-1]
+    return (present.head is None and present.seen.horizon.hlc == row.hlc
+            and present.seen.horizon.actor == row.actor and last.actor & 1)
 
 
 cdef bint is_beside(State merged, State incoming):

@@ -15,7 +15,7 @@ in the same batch. In a database that is spread this holds for its slot only.
 import logging
 
 from cluster.placement.keys cimport unit_of
-from cluster.quorum.outcome import may_pass
+from cluster.quorum.outcome import NOT_MERGEABLE, may_pass
 from resp_kv.errors import CommandError
 from resp_kv.messages.observers import SCRIPTS
 from resp_kv.replication.job import TOO_LONG, together
@@ -175,7 +175,8 @@ cdef bint concerns_one(reply, error) except -1:
             return False
         error = reply.decode(errors="replace").rstrip()
         error = error[1:]
-    return error.endswith(("nothing was done", "nothing was stored")) and not may_pass(error)
+    return error.endswith(("nothing was done", "nothing was stored")) and (
+        error == NOT_MERGEABLE or not may_pass(error))
 
 
 cdef int send(run, job, then) except -1:

@@ -75,6 +75,7 @@ def transaction(job, *commands):
     """A Job of the same client."""
     made = job.like(commands[0])
     made.queued = [(row_of(words), words) for words in commands]
+    made.is_transaction = True
     return made
 
 

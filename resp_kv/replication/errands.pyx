@@ -9,12 +9,14 @@ node says that it has not begun.
 
 from functools import partial
 
-from cluster.atomic.execution import MOVED_ON
-from cluster.atomic.serial import Serial
+from cluster.atomic.execution cimport Levels
 from cluster.bus.results cimport DECLINED, MOVED, SUCCESS
 from cluster.bus.roster cimport Roster
 from cluster.bus.wire import REPLY_BYTES_MAX
+from cluster.commits.logs cimport CommitLogs
 from cluster.quorum.levels import LOCAL
+from cluster.quorum.outcome import MOVED_ON, NOT_MERGEABLE
+from cluster.requests.remote cimport error_line
 from cluster.requests.request cimport Request
 from cluster.storage.shared cimport Shared
 from resp_kv.replication.job import NOBODY
@@ -43,7 +45,7 @@ cdef class Errand(Sink):
         self.plan, self.was_declined = self.coordinator.roster.plan_of(<bytes>job.stored[0]), False
         self.member = self.choose()
         if self.member < 0:
-            where = f" in data centre {self.plan.here}" if job.levels.write in LOCAL else ""
+            where = f" in data centre {self.plan.here}" if job.level() in LOCAL else ""
             return self.answer(None, f"CLUSTERDOWN no replica of this key is alive{where}")
         if not self.hand_over():
             self.coordinator.set_alive(self.member, False)
@@ -60,7 +62,7 @@ cdef class Errand(Sink):
         """The member that shall run it, -1 if no replica lives."""
         cdef Roster roster = self.coordinator.roster
         cdef Job job = self.job
-        cdef int member = roster.preferred(self.plan, job.levels.write), answering
+        cdef int member = self.coordinator.remote.choose(self.plan, job.level()), answering
         if job.anywhere and self.plan.is_read_here and not job.is_serial():
             return roster.me
         if member >= 0 and job.is_blind() and roster.is_silent(member):
@@ -104,7 +106,7 @@ cdef class Errand(Sink):
         for at in range(self.plan.position(self.member) + 1, self.plan.readable):
             self.member = self.plan.members[at]
             if self.coordinator.roster.alive[self.member] and (
-                    self.job.levels.write not in LOCAL or self.plan.near >> at & 1):
+                    self.job.level() not in LOCAL or self.plan.near >> at & 1):
                 return self.hand_over()
         return False
 
@@ -114,13 +116,31 @@ cdef class Errand(Sink):
         cdef Job job = self.job
         replicator = self.replicator
         keep = None if job.taker is NOBODY else partial(replicator.searches.escrow.keep, job)
-        cdef Execution execution = (Serial if locked and job.is_serial() else Execution)(
-            self.coordinator, replicator.locks, locked, self.run, job.levels, self.ended,
+        cdef Leader leader = self.leader_of_job() if locked else None
+        cdef Levels levels = job.levels
+        if leader is not None and levels.read != leader.level and job.is_blind():     # it reads only to stamp
+            levels = Levels(leader.level, levels.write, levels.read_timeout_ms, levels.write_timeout_ms,
+                            levels.flags)
+        cdef Execution execution = Execution(
+            self.coordinator, replicator.locks, locked, self.run, levels, self.ended,
             (<Shared?>replicator.shared).pair_bytes_max, replicator.siblings_max, is_wanted, keep,
-            job.gathers, job.reads(), not job.of_many)
+            job.gathers, job.reads(leader is not None), not job.of_many, leader)
         self.execution = execution
         execution.start()
         return 0
+
+    cdef Leader leader_of_job(self):
+        """Return the Leader of the commit log that the job goes through, or None. A blind write of one key
+        needs no log, but it joins one that this node leads anyway, to stay in order with what is staged."""
+        cdef Job job = self.job
+        cdef CommitLogs logs = <CommitLogs>self.coordinator.logs
+        cdef Plan plan = self.coordinator.roster.plan_of(<bytes>job.stored[0])
+        cdef Leader leader = logs.leader_for(plan, job.level())
+        if leader is None or self.is_unlogged or (job.anywhere and not job.is_serial()):
+            return None
+        if not logs.has_majority(plan, leader.level):
+            return logs.leader_for(plan, job.level(), job.may_merge())
+        return None if len(job.stored) == 1 and not leader.holds_lease() and job.is_blind() else leader
 
     def run(self, view):
         return self.job.run(self.node, view)
@@ -132,8 +152,27 @@ cdef class Errand(Sink):
             for send in self.job.messages:
                 send()
             self.answer(encoded_reply(reply, self.job.resp == 3), None)
+        elif execution.leader_member >= 0:
+            self.redirect(execution.leader_member)
+        elif execution.is_disk_full and not execution.leader.log.entries and not any(
+                [row.is_write for row, _ in self.job.commands()]):
+            self.is_unlogged = True
+            self.run_here(self.job.stored)
+        elif execution.not_begun and execution.leader is not None and self.fallbacks_would_serve():
+            self.failed(execution, NOT_MERGEABLE)
         else:
             self.failed(execution, error)
+
+    def fallbacks_would_serve(self):
+        cdef Roster roster = self.coordinator.roster
+        cdef Plan plan = roster.plan_of(<bytes>self.job.stored[0])
+        level = self.job.level()
+        return not self.coordinator.logs.has_majority(plan, level) and roster.can_meet(plan, level, True)
+
+    cdef int redirect(self, int member) except -1:
+        """Send it to a member that leads the commit log, or reaches the leader."""
+        self.member = member
+        return 0 if self.hand_over() else self.chase()
 
     cdef int failed(self, Execution execution, error) except -1:
         if execution.must_lock and not execution.keys:
@@ -145,10 +184,11 @@ cdef class Errand(Sink):
 cdef class Commission(Errand):
     """Its reply goes back over `link`. Its `job` is set once that has been decoded."""
 
-    def __init__(self, replicator, link, uint64_t request_id, uint64_t timeout_ms):
+    def __init__(self, replicator, link, uint64_t request_id, dict header, bytes key, bytes body):
         self.replicator, self.node, self.coordinator = replicator, replicator.node, replicator.coordinator
         self.link, self.request_id = link, request_id
-        self.due_ms = self.coordinator.env.steady_ms() + timeout_ms
+        self.header, self.key, self.body = header, key, body
+        self.due_ms = self.coordinator.env.steady_ms() + <uint64_t>header["timeout_ms"]
 
     def is_wanted(self):
         """The node that asked gives up when the time is over, or when it loses this one."""
@@ -160,6 +200,13 @@ cdef class Commission(Errand):
                      f"{REPLY_BYTES_MAX >> 20} MB; what it writes was done")
         return self.coordinator.executed(
             self.link, self.request_id, reply if error is None else error_line(error))
+
+    cdef int redirect(self, int member) except -1:
+        cdef uint64_t now_ms = self.coordinator.env.steady_ms()
+        if now_ms < self.due_ms:           # otherwise its client has been told that the time is over
+            header = self.header | {"timeout_ms": self.due_ms - now_ms}
+            self.coordinator.remote.relay(member, self.link, self.request_id, header, self.key, self.body)
+        return 0
 
     cdef int failed(self, Execution execution, error) except -1:
         if execution.moved:
@@ -190,7 +237,3 @@ cdef int pass_on(Request request, then) except -1:
     else:
         then(request.value, None)
     return 0
-
-
-cdef bytes error_line(text):
-    return b"-" + text.replace("\r", " ").replace("\n", " ").encode(errors="replace") + b"\r\n"

@@ -19,13 +19,16 @@ cdef class Job:
     cdef public bint of_many           # clients: it does not wait for keys (batches.pyx)
     cdef bint is_batch                 # of commands that go one by one if their replies are large
     cdef public bint replaces          # of several: whether all are blind
+    cdef public bint is_transaction    # or holds one
     cdef public bint must_lock         # it reads a large collection
     cpdef prepare(self, node)
     cdef bint needs_coordinator(self) except -1
     cdef bint is_walk(self) except -1
     cdef bint is_blind(self) except -1
     cdef bint is_serial(self) except -1
-    cdef list reads(self)
+    cdef bint may_merge(self) except -1
+    cdef int level(self) except -1
+    cdef list reads(self, bint is_logged)
     cpdef list commands(self)
     cpdef int flags(self) except -1
     cdef object run(self, node, view)

@@ -37,6 +37,9 @@ BATCH_TOO_LARGE = "ERR the replies of these commands are too large to go togethe
 TOO_LONG = ("ERR on a cluster a script is ended when it has run for longer than both busy-reply-threshold "
             "and write-request-timeout; nothing was done")
 BLIND = frozenset(("del", "unlink", "mset", "setex", "psetex"))
+# What these do depends on what is there, so two sides of a split cannot both run them.
+DECIDING = frozenset(("setnx", "msetnx", "hsetnx", "renamenx", "watch"))
+SET_CONDITIONS = frozenset((b"NX", b"XX"))
 CONDITIONS = frozenset((b"NX", b"XX", b"GET", b"KEEPTTL"))
 
 
@@ -65,13 +68,12 @@ cdef class Job:
             self.stored = self.named(node.keyspaces)[0]
 
     cdef bint needs_coordinator(self) except -1:
-        """Whether it writes, or has to see all of a transaction or nothing. What WATCH reads stays with its
-        client, at any level: it is EXEC that compares under the lock."""
+        """Whether it writes, or has to see all of a transaction or nothing. WATCH goes there, too: a version
+        that only some replicas have applied could be newer than what the client reads next."""
         if self.queued is not None:
             return True
-        return self.row.name != "watch" and (
-            self.row.at_coordinator or self.must_lock or self.is_serial() or self.row.is_write
-            or reads_together(self.row, self.stored))
+        return (self.row.is_write or self.row.at_coordinator or self.must_lock or self.is_serial()
+                or self.row.name == "watch" or reads_together(self.row, self.stored))
 
     def named(self, keyspaces):
         """(its stored keys, the database behind it, [those of each command, ...]). Raises ValueError."""
@@ -94,22 +96,42 @@ cdef class Job:
             return self.row.name in BLIND
         return len(self.args) == 3 or CONDITIONS.isdisjoint([word.upper() for word in self.args[3:]])
 
-    cdef list reads(self):
+    cdef list reads(self, bint is_logged):
         """The keys that it will certainly ask for. (An empty one stands for a whole database: places.pyx)"""
-        if self.stored is None or self.is_blind():
+        if self.stored is None or (not is_logged and self.is_blind()):
             return []
         return [key for key in self.stored if len(key) > PREFIX_BYTES]
 
     cdef bint is_serial(self) except -1:
-        """Whether it runs alone with its keys: cluster/atomic/serial.py."""
+        """Whether it goes through the commit log even if it is a plain read or write."""
         return self.levels.read == SERIAL or self.levels.write == SERIAL
+
+    cdef bint may_merge(self) except -1:
+        """Return whether fallbacks may serve it, since its effects merge with those of another side."""
+        cdef Command row
+        if self.is_transaction or self.watched or self.levels.flags & STRICT or self.is_serial():
+            return False
+        for row, args in self.commands():
+            if row.name in DECIDING or row.group == "scripting" or (row.name == "set" and len(args) > 3 and (
+                    not SET_CONDITIONS.isdisjoint([word.upper() for word in args[3:]]))):
+                return False
+        return True
+
+    cdef int level(self) except -1:
+        """Return the level that decides where it runs, and through which commit log."""
+        if self.is_serial():
+            return SERIAL
+        if self.queued is not None or self.row.is_write or self.row.name == "watch":
+            return self.levels.write
+        return self.levels.read
 
     cpdef list commands(self):
         return [(self.row, self.args)] if self.queued is None else self.queued
 
     cpdef int flags(self) except -1:
         """What its coordinator has to know: the protocol's version, and sloppy or not."""
-        return (RESP3 if self.resp == 3 else 0) | (BATCH if self.is_batch else 0) | self.levels.flags
+        return ((RESP3 if self.resp == 3 else 0) | (BATCH if self.is_batch else 0)
+                | (STRICT if self.is_transaction else 0) | self.levels.flags)
 
     cdef object run(self, node, view):
         """The reply value. Raises NeedsDisk while something has to be read."""
@@ -145,6 +167,9 @@ cdef class Job:
     cpdef object run_for(self, Guest guest, view):
         if self.queued is not None:
             return self.run_transaction(guest)
+        if self.row.name == "watch":       # the node of its client notes the dots
+            guest.keyspace.need(self.args[1:])
+            return [b" ".join(dot_words(guest.keyspace.dot(key))) for key in self.args[1:]]
         reply = guest.run(self.row, self.args)
         return reply if is_short(reply) else check_reply(guest, self.row, reply)
 
@@ -236,6 +261,7 @@ def together(jobs, home):
     cdef Job one, first = jobs[0]
     job = Job(None, None, first.db, first.resp, home, first.levels)
     job.queued = [command for one in jobs for command in one.commands()]
+    job.is_transaction = any([one.is_transaction for one in jobs])
     job.is_batch, job.replaces = True, all([one.is_blind() for one in jobs])
     job.stored = list(dict.fromkeys([key for one in jobs for key in one.stored]))
     return job

@@ -73,6 +73,11 @@ cdef class Line:
     cdef readonly dict gathering           # unit -> Batch that has not left yet (batches.pyx)
     cdef int expect(self, Py_ssize_t value_bytes) noexcept
     cdef bint may_read(self, bytes stored) except -1
+    # What it has written since a WAITAOF last found it on all disks: see durability.py
+    cdef public uint64_t written_slots     # a bit for each 256 slots
+    cdef public uint64_t written_levels    # bit `level % 64`
+    cdef public uint64_t written_ms        # when the first of these writes began
+    cdef void note_write(self, bytes stored, int level) noexcept
     cdef int count_read(self, bint found) except -1
     cdef int look(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
                   Row* row) except -1

@@ -247,9 +247,16 @@ cdef class Line:
         ticket.line, ticket.form, ticket.use = self, AS_OK, WRITE_USE
         if not self.take(ticket, stored):
             return -2 if self.is_gathered(stored) else 0
+        self.note_write(stored, self.write_level)
         self.coordinator.write(stored, PyBytes_FromStringAndSize(value, value_bytes), deadline_ms,
                                False, self.write_level, self.write_timeout_ms, self.flags, ticket)
         return 1
+
+    cdef void note_write(self, bytes stored, int level) noexcept:
+        if not self.written_slots:
+            self.written_ms = self.coordinator.clock.now_ms
+        self.written_slots |= <uint64_t>1 << <unsigned char>PyBytes_AS_STRING(stored)[0]
+        self.written_levels |= <uint64_t>1 << (level & 63)
 
     def draw_alone(self, silent=False):
         """A ticket for a command that concerns every key: only while nothing is under way, and nothing

@@ -43,7 +43,7 @@ cpdef list locked_by(Command row, list stored):
 
 cpdef bint reads_together(Command row, list stored) except -1:
     """Whether what it reads is to be of one instant."""
-    return row.name in SCRIPTS or (len(stored) > 1 and is_in_whole(stored[0]))
+    return row.name in SCRIPTS or len(stored) > 1
 
 
 cpdef bint is_in_whole(bytes stored) except -1:

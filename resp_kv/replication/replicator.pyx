@@ -3,7 +3,8 @@
     no keys                     runs here, on this node's own state (PING, CONFIG, ...)
     SCAN KEYS RANDOMKEY DBSIZE  here for a cluster client; for a plain one at all nodes (surveys.py)
     reads                       here: a quorum read of each key, then the handler
-    reads and writes, scripts   at the preferred coordinator: the whole command goes there
+    reads and writes, scripts   at the preferred coordinator, through the partition's commit log
+    reads of several keys of one slot, WATCH      there, too: they see all of a transaction or nothing
     MSET DEL UNLINK             there, too; at the next replica while that one owes answers for long
     BLPOP XREAD BLOCK ...       as the two before, again and again: searches.py
     KV.SET, KV.DEL with CONTEXT  here if this node holds a replica: such a write says itself what it
@@ -16,7 +17,6 @@
 
 In a whole database all keys are together (places.pyx), so there
 
-    reads of several keys       at the preferred coordinator, too: they see all of a transaction or nothing
     SCAN KEYS RANDOMKEY DBSIZE  there, since only it has them all (walks.py)
     MOVE, COPY to another one   one after the other (crossing.py)
 
@@ -25,13 +25,14 @@ errands.pyx has it, and are answered through a ticket of their connection's line
 """
 
 import logging
+from functools import partial
 
-from cluster.atomic.execution import MOVED_ON
 from cluster.atomic.execution cimport Levels
 from cluster.errors import StoreError
 from cluster.placement.databases import is_whole, shown, whole_in
-from cluster.placement.keys import KEY_BYTES_MAX
+from cluster.placement.keys import KEY_BYTES_MAX, slot_of
 from cluster.quorum.levels import BadLevel
+from cluster.quorum.outcome import MOVED_ON
 from resp_kv.commands.connections.transactions import end
 from resp_kv.commands.permission import check_again
 from resp_kv.commands.row cimport Command
@@ -41,10 +42,12 @@ from resp_kv.replication.batches import BATCH_COMMANDS_MAX, depart
 from resp_kv.replication.batches cimport gather, may_join, touches_others
 from resp_kv.replication.blocking import pops
 from resp_kv.replication.crossing import Crossing
+from resp_kv.replication.durability import DURABILITY, Durability
 from resp_kv.replication.emigration import Emigration
 from resp_kv.replication.errands import ReplySink
 from resp_kv.replication.errands cimport Commission, Errand
 from resp_kv.replication.gathered import SUMMED, Gathered, gather_parts
+from resp_kv.replication.job import dot_of
 from resp_kv.replication.job cimport Job, decoded_job
 from resp_kv.replication.line cimport Line
 from resp_kv.replication.places import WALKS, is_on_the_map
@@ -55,7 +58,7 @@ from resp_kv.replication.remote cimport check_keys
 from resp_kv.replication.replies import HERE, LOCAL, STARTED, WAIT
 from resp_kv.replication.surveys import LISTENER_COUNTS, QUESTION, Surveys
 from resp_kv.replication.walks import WALK_MS_MAX, Question, Walk
-from resp_kv.resp.encoding import encoded_reply
+from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import BLOCKED, OK
 
 log = logging.getLogger("resp_kv.replication.replicator")
@@ -73,6 +76,7 @@ class Replicator:
         self.node, self.coordinator, self.locks = node, coordinator, locks
         self.siblings_max, self.redirects = siblings_max, Redirects(node, coordinator)
         self.shared = node.keyspaces[0].shared
+        self.durability = Durability(node, coordinator)
         self.searches = None             # of clients that wait for keys: a Searches
         self.advised, self.surveys = set(), Surveys(node, coordinator, self.advise)
 
@@ -127,6 +131,9 @@ class Replicator:
             if row.name in LISTENER_COUNTS and client.db == 0 and self.node.channels.elsewhere.members:
                 return self.start_survey(client, row, args, self.surveys.count_listeners)
             return HERE if row.name == "multi" and not line.alone else LOCAL
+        if row.is_write:
+            note_writes(line, stored, line.write_level if row.demand is None else
+                        self.job_of(client, row, args).levels.write)
         if row.blocks and (reply := self.searches.start(client, row, args, stored)) is not None:
             return reply
         job = self.job_of(client, row, args)
@@ -154,6 +161,8 @@ class Replicator:
         ticket.explains = row.demand is not None
         if crosses and row.name == "move":
             Crossing(self, job, ticket.resolve).look()
+        elif row.name == "watch":
+            self.run(job, partial(note_watched, job, ticket.resolve))
         else:
             self.run(job, ticket.resolve)
         return STARTED
@@ -200,9 +209,11 @@ class Replicator:
     def execute(self, member, link, request_id, dict header, bytes key, bytes body):
         """A command that `member` sends: this node is its coordinator, or was a moment ago. One that makes no
         sense ends in an error; the connection has those of other clients."""
-        cdef Commission commission = Commission(self, link, request_id, header["timeout_ms"])
+        cdef Commission commission = Commission(self, link, request_id, header, key, body)
         cdef Job job
         try:
+            if body.startswith(DURABILITY):
+                return self.durability.answer(body, (<object>commission).answer)
             if body.startswith(QUESTION):
                 return self.surveys.answer(body, (<object>commission).answer, commission.is_wanted)
             commission.job = job = decoded_job(commission.node, body, header)
@@ -233,7 +244,7 @@ class Replicator:
         if transaction is None or transaction.broken:
             return LOCAL
         cdef Job job = self.job_of(client, None, None)
-        job.queued, job.watched = list(transaction.queued), dict(client.watched)
+        job.queued, job.watched, job.is_transaction = list(transaction.queued), dict(client.watched), True
         try:
             job.stored, db, named = job.named(self.node.keyspaces)
         except ValueError:
@@ -247,6 +258,8 @@ class Replicator:
                                "it runs at the coordinator of its keys")
         if not job.stored:
             return LOCAL
+        if transaction.writes:
+            note_writes(client.line, job.stored, job.levels.write)
         if client.restricted:
             check_transaction(client)
         if not are_together(job.stored):
@@ -369,14 +382,14 @@ class Replicator:
 
 
 cdef bint is_answered_here(client, Line line, Command row, list args) except -1:
-    """Whether it only reads, and this node has all that was acknowledged of its keys. In a whole database
-    several keys are read where their transactions run."""
+    """Whether it only reads, and this node has all that was acknowledged of its keys. Keys that may
+    change together are read where their transactions run."""
     if reads_one_key(row):
         return line.is_here(client.keyspace, args[1], client.readonly)
     if row.is_write or row.name not in KEY_BY_KEY:
         return False
     keyspace, level = client.keyspace, client.readonly
-    if len(args) > 2 and is_whole(keyspace.database):
+    if len(args) > 2 and (is_whole(keyspace.database) or len(set(map(slot_of, args[1:]))) < len(args) - 1):
         return False
     for key in args[1:]:
         if not line.is_here(keyspace, key, level):
@@ -388,6 +401,21 @@ cdef bint reads_one_key(Command row):
     """And does nothing else, nor asks what other replicas have (KV.VERSIONS)."""
     return names_one_key(row) and row.demand is None and not (
         row.is_write or row.is_generator or row.blocks or row.at_coordinator or row.name.startswith("kv."))
+
+
+cdef int note_writes(Line line, list stored, int level) except -1:
+    for key in stored:
+        line.note_write(key, level)
+    return 0
+
+
+def note_watched(Job job, then, reply, error):
+    """Keep the dots that a WATCH has found, and tell its client."""
+    if error is None and reply.startswith(b"*"):
+        seen = {(job.db, key): dot_of(element.split()[1:])
+                for key, element in zip(job.args[1:], elements_of(reply))}
+        job.home.watched, reply = seen | job.home.watched, encoded_reply(OK, False)
+    then(reply, error)
 
 
 def check_transaction(client):

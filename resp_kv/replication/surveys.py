@@ -16,11 +16,11 @@ import random
 from itertools import groupby
 from typing import NamedTuple
 
-from cluster.atomic.execution import MOVED_ON
 from cluster.bus.wire import BadFrame
 from cluster.placement.keys import SLOTS, stored_key
 from cluster.placement.partitions import slots_of
 from cluster.quorum.levels import LOCAL_ONE, QUORUM
+from cluster.quorum.outcome import MOVED_ON
 from cluster.storage.keyspace import Keyspace
 from resp_kv.commands.keys.scanning import BUCKETS, SURVEY_CURSOR
 from resp_kv.commands.reply_limit import ReplyTooLarge

@@ -62,7 +62,7 @@ class Node(Environment):
         self.open(folder)
         self.whole = ClusterNode(self, document.members[number], nodes.generation, Options(hint_bytes_max=0),
                                  document=document)
-        self.coordinator, self.locks = self.whole.coordinator, self.whole.locks
+        self.coordinator, self.locks, self.logs = self.whole.coordinator, self.whole.locks, self.whole.logs
         self.coordinator.remote.executor = self
         self.coordinator.leases.free_ms = 0
         for member in range(len(document.members)):

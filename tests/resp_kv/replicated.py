@@ -18,6 +18,7 @@ from tests.cluster import nodes as plain
 from tests.resp_kv.rig import ReplyError, Rig, encode
 
 ROUNDS_MAX = 10_000
+LEASE_STEPS = 20
 WAIT_DISK, WAIT_TURN, WAIT_SHARE = 1, 4, 6          # as dispatch/session.pxd has them
 
 
@@ -52,6 +53,16 @@ class Client:
 
     def run(self, *words):
         [reply] = parsed(self.send(*words))
+        return reply
+
+    def run_patiently(self, *words):
+        """The same while time passes, as it must for the lease of a lost leader to end."""
+        text = self.send(*words)
+        for _ in range(LEASE_STEPS):
+            if not text:
+                self.nodes.pass_ms(50)
+                text = self.output()
+        [reply] = parsed(text)
         return reply
 
     def close(self):

@@ -14,7 +14,7 @@
     credulous    the failure detector sees no silence
     silent       acknowledgements do not say who answers reads alone
     complacent   replicas say that nobody has missed a write
-    offhand      SERIAL is taken for QUORUM
+    offhand      commands that read and write go without the commit log
     generous     with strict quorums hints count all the same
     rewriting    EXPIRE and PERSIST write the value that they saw once more
     restless     a node builds all its parts anew for every topology document
@@ -59,7 +59,7 @@ class Honest:
 
     adds = True                    # INCR
     merges = True                  # HSET
-    is_serial = True               # what is said to be
+    is_logged = True               # commands at a majority's level
 
     def __init__(self, world):
         self.world, self.random = world, world.stream("canary")
@@ -129,10 +129,10 @@ class Complacent(Honest):
 
 
 class Offhand(Honest):
-    is_serial = False
+    is_logged = False
 
 
-class Sociable(Honest):
+class Sociable(Offhand):
     def tampers(self, node, member, link, frame):
         if frame[8:9] != b"A" or frame[STATUS_AT] != BESIDE:
             return False
@@ -227,7 +227,7 @@ class OfElements(Honest):
         return KEYSPACES[self.world.options.canary](keyspace.view, keyspace.local)
 
 
-class Selfish(Honest):
+class Selfish(Offhand):
     adds = False
 
 

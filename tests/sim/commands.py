@@ -16,7 +16,6 @@ there is `Coordinator.execute`. Only the reply's encoding is the simulation's ow
 from types import SimpleNamespace
 
 from cluster.atomic.execution import Execution, Levels
-from cluster.atomic.serial import Serial
 from cluster.atomic.view import KeyspaceView
 from cluster.collections.hash import Hash
 from cluster.quorum import levels
@@ -135,15 +134,16 @@ def read(node, operation):
                           operation.timeout_ms, Reply(node, operation))
 
 
-def run_somewhere(node, operation, code):
+def run_somewhere(node, operation, code, member=-1):
     coordinator, key = node.coordinator, operation.key
-    member = coordinator.roster.preferred(coordinator.roster.plan_for(key.stored), code)
+    if member < 0:
+        member = coordinator.remote.choose(coordinator.roster.plan_for(key.stored), code)
     if member < 0 or node.world.loop.now_us - max(operation.start_us, node.machine.resumed_us) > CHASED_US:
         node.reply(operation, (NO, "CLUSTERDOWN", None))
     elif member == node.number:
         execute(node, operation, lambda reply, error: node.reply(
             operation, failure(error) if error is not None else (OK, None, reply)),
-                lambda: run_somewhere(node, operation, code))
+                lambda leader: run_somewhere(node, operation, code, leader))
     elif not coordinator.execute(member, key.stored, b"%d" % operation.number, code,
                                  operation.timeout_ms, 0, RemoteReply(node, operation)):
         node.reply(operation, (NO, "CLUSTERDOWN", None))
@@ -156,30 +156,38 @@ def execute_for(node, link, request_id, header, body):
         text = b"-" + error.encode() if error is not None else b"+" + reply
         node.coordinator.executed(link, request_id, text)
 
-    execute(node, operation, done, lambda: node.coordinator.executed(
-        link, request_id, b"-MOVED", moved=True))
+    def moved(leader):
+        if leader < 0:
+            node.coordinator.executed(link, request_id, b"-MOVED", moved=True)
+        else:
+            node.coordinator.remote.relay(leader, link, request_id, header, operation.key.stored, body)
+
+    execute(node, operation, done, moved)
 
 
 def execute(node, operation, done, moved):
-    """`moved()` is called instead of `done` where another node runs the commands of the key now."""
+    """`moved(leader or -1)` is called instead of `done` where another node runs the commands of the key."""
     def ended(reply, error):
-        if execution.moved:
-            moved()
+        if execution.moved or execution.leader_member >= 0:
+            moved(execution.leader_member)
         else:
             done(reply, error)
 
-    code = CODES[operation.level if node.world.canary.is_serial else "QUORUM"]
+    code = CODES[operation.level]
+    is_logged = operation.kind not in ("PUT", "BURY") and node.world.canary.is_logged
+    leader = node.whole.logs.leader_for(node.coordinator.roster.plan_for(operation.key.stored), code,
+                                        code != levels.SERIAL) if is_logged else None
     asked = Levels(levels.QUORUM if operation.writes else code, code,
                    operation.timeout_ms, operation.timeout_ms)
-    kind = Serial if code == levels.SERIAL else Execution
-    execution = kind(node.coordinator, node.locks, [operation.key.stored],
-                     lambda view: run(operation, view, node.world), asked, ended,
-                     pair_bytes_max=10_000, siblings_max=100)
+    execution = Execution(node.coordinator, node.locks, [operation.key.stored],
+                          lambda view: run(operation, view, node.world), asked, ended,
+                          pair_bytes_max=10_000, siblings_max=100, leader=leader)
     execution.start()
 
 
 def run(operation, view, world):
-    """The handler. It may be run several times; only the last time gets as far as a write."""
+    """The handler. It may be run several times; only the last run can take effect."""
+    operation.take_back()
     keyspace, name = KeyspaceView(view, LOCAL), operation.key.name.encode()
     if operation.key.mode in elements.MODES:
         return elements.run(operation, world.canary.keyspace(keyspace))

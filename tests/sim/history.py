@@ -34,7 +34,8 @@ class Operation:
     __slots__ = ("client", "number", "kind", "key", "level", "need", "timeout_ms", "context", "past",
                  "value", "dots", "dot", "siblings", "node", "generation", "start_us", "end_us",
                  "result", "text", "tombstone", "reply", "taken", "deadline_ms", "final", "annotation",
-                 "deadlines", "others", "shown", "item", "items", "shows_nothing", "at_former_replica")
+                 "deadlines", "others", "shown", "item", "items", "shows_nothing", "at_former_replica",
+                 "asked_deadline_ms")
 
     def __init__(self, client, number, kind, key, level, need, timeout_ms):
         self.client, self.number, self.kind, self.key = client, number, kind, key
@@ -83,6 +84,18 @@ class Operation:
         """Whether a later annotation was in force before this deadline of `write` had passed anywhere."""
         return any(later.dot in write.dots and later.annotation > self.annotation
                    and not self.has_passed(later.end_us) for later in surely)
+
+    def take_back(self):
+        """Forget what an earlier run has noted: its leader was deposed, or it had more to read."""
+        self.dot, self.dots = NOWHERE, []
+        if self.annotates and self in self.key.writes:
+            self.tombstone, self.deadline_ms = False, self.asked_deadline_ms
+            self.key.writes.remove(self)
+        elif self.annotation:
+            self.annotation = 0
+            for annotations in self.key.annotated.values():
+                annotations[:] = [one for one in annotations if one is not self]
+        self.asked_deadline_ms = self.deadline_ms
 
     def stamped(self, hlc, actor):
         """It was given a dot, maybe once more."""

@@ -10,7 +10,7 @@ from tests.tidy.test_arrows import ROOT, imports_of, sources
 FLOORS = {
     "cluster": (
         "errors", "versions", "placement quorum collections", "storage", "environment", "members", "topology",
-        "bus", "leases", "requests", "atomic", "repair", "node",
+        "bus", "leases", "requests", "commits", "atomic", "repair", "node",
     ),
     "engine": (
         "errors options", "coding", "entries", "files", "log memory", "tables", "reading",

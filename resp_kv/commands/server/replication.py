@@ -1,7 +1,7 @@
-"""What Redis says of its replicas, said by a node that has none: WAIT, WAITAOF, ROLE, REPLICAOF.
+"""What Redis says of its replicas, said by a node that follows nobody: WAIT, WAITAOF, ROLE, REPLICAOF.
 
-There is no master and no replica here, and no replication stream to attach to: copies will be kept
-by the cluster itself, and how many must have a write before its OK is chosen per request.
+There is no master and no replication stream to attach to: the cluster itself keeps the copies, and how many
+must have a write before its OK is chosen per request. WAIT and WAITAOF count those copies.
 """
 
 from functools import partial
@@ -31,36 +31,53 @@ TARGET = [arg("args", "oneof", args=[
     "wait", arity=3, since="3.0.0",
     tips=("request_policy:all_shards", "response_policy:agg_min"),
     args=[arg("numreplicas", "integer"), arg("timeout", "integer")],
-    summary="How many replicas have this connection's writes: none, and it does not wait for any.",
+    summary="Waits until so many other replicas have this connection's writes, or all have them.",
 )
 def wait(client, args):
-    integer(args[1])
-    timeout_ms(client, args[2])
-    return 0
+    wanted, wait_ms = integer(args[1]), timeout_ms(client, args[2])
+    durability = durability_of(client)
+    if durability is None:
+        return 0
+    if client.keyspace.synchronous:                     # inside EXEC nothing waits
+        return durability.least(client.line)
+    return (yield from durability.count(
+        client.line, wanted, client.node.monotonic_ms + wait_ms if wait_ms else None, False))
+
+
+def durability_of(client):
+    """None on a node without a cluster, and for a script that has come from another node."""
+    return None if getattr(client, "line", None) is None else client.node.replicator.durability
 
 
 @wait_command(
     "waitaof", arity=4, since="7.2.0",
     tips=("request_policy:all_shards", "response_policy:agg_min"),
     args=[arg("numlocal", "integer"), arg("numreplicas", "integer"), arg("timeout", "integer")],
-    summary="Waits until this connection's writes are fsynced here; replicas there are none.",
+    summary="Waits until this connection's writes are fsynced here, and on so many other replicas.",
 )
 def waitaof(client, args):
     local = integer(args[1])
     if not 0 <= local <= 1:
         raise CommandError("ERR value is out of range, value must between 0 and 1")
-    if integer(args[2]) < 0:
+    wanted = integer(args[2])
+    if wanted < 0:
         raise CommandError("ERR value is out of range, must be positive")
     wait_ms = timeout_ms(client, args[3])
-    if local == 0 or client.keyspace.synchronous:       # inside EXEC nothing waits
+    durability = durability_of(client)
+    if client.keyspace.synchronous:                     # inside EXEC nothing waits
         return [0, 0]
     give_up_ms = client.node.monotonic_ms + wait_ms if wait_ms else None
+    replicas = 0
+    if durability is not None and wanted:
+        replicas = yield from durability.count(client.line, wanted, give_up_ms, True)
+    if local == 0:
+        return [0, replicas]
     token = client.node.host.sync()
     while not token.done and (give_up_ms is None or client.node.monotonic_ms < give_up_ms):
         yield SYNC_POLL_MS
     if token.error:
         raise CommandError(f"ERR the log could not be fsynced: {token.error}")
-    return [int(token.done), 0]
+    return [int(token.done), replicas]
 
 
 @command("role", arity=1, flags="noscript loading stale fast", group="server", since="2.8.12",

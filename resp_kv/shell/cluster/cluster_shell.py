@@ -140,7 +140,7 @@ class ClusterShell(Events):
         roster.retires(roster.me)
         self.coordinator.leases.give_back()
         for member in self.others():
-            self.send_to(member, frame_of("Z", hlc=self.coordinator.clock.last))
+            self.send_to(member, frame_of("Z"))
         self.driver.flush_now()
         end_s = self.loop.time() + RETIRE_S_MAX
         await asyncio.sleep(RETIRE_S)
@@ -202,7 +202,8 @@ class ClusterShell(Events):
     # -- regular work -------------------------------------------------------------------------
 
     def tick(self):
-        idle = not self.coordinator.requests.under_way and self.coordinator.requests.next_id == self.seen_id
+        idle = (not self.coordinator.requests.under_way and not self.cluster_node.logs.campaigns
+                and self.coordinator.requests.next_id == self.seen_id)
         self.seen_id = self.coordinator.requests.next_id
         activity = self.seen_id, self.node.traffic.commands, self.cluster_node.replica.writes
         rests = self.skipped_ticks > 0 and idle and activity == self.activity
@@ -265,10 +266,7 @@ class ClusterShell(Events):
         """The ClusterNode goes by it already; nothing has left yet in this turn."""
         self.activity = None               # ends the rest
         links = self.environment.links
-        for member in range(len(links), len(document.members)):
-            links.append(None)
-            # What it knows is taken for little until it says hello.
-            self.coordinator.leases.note_version(member, member != self.membership.index)
+        links += [None] * (len(document.members) - len(links))
         for link in [*self.peers.outgoing.values(), *self.peers.incoming]:
             self.identify(link)
         if self.node.cluster is None:
@@ -372,8 +370,6 @@ class ClusterShell(Events):
             self.environment.links[link.member] = link
             self.look_at(link.member)
             self.relay.greet(link.member)
-        if link.member >= 0 and link.ready and not link.outgoing:
-            self.coordinator.leases.note_version(link.member, link.state.other_is_old)
         if link.member >= 0 and link.ready and before < 0:
             # It greeted before it was a member. (Later documents must not repeat what its clock showed then.)
             # By the time of this turn, as all clocks: a turn that founds a cluster may be long.
@@ -447,7 +443,7 @@ class ClusterShell(Events):
         """A frame about clients of a member. Raises BadFrame."""
         if kind == "Z":
             self.coordinator.roster.retires(member)
-            self.coordinator.leases.returned(member, header["hlc"])
+            self.coordinator.leases.returned(member)
         elif kind in "QSP":
             self.searches.receive(member, kind, header, key, body)
         else:

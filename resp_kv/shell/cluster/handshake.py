@@ -1,6 +1,6 @@
 """How two nodes prove to each other that they know the cluster's secret, before either believes a word.
 
-    opener    H  {"protocol": 4, "newest": 5, "nonce": a, ...}     ->
+    opener    H  {"protocol": 6, "newest": 6, "nonce": a, ...}     ->
               <- I  nonce b                                            acceptor: that, and no more
               C  proof of the opener, then who it is               ->
               <- J  proof of the acceptor, then who it is      from here on both send other frames
@@ -15,9 +15,8 @@ So nobody who does not know the secret learns more than a random number and the 
 of what he says nothing but that version is read. A proof is good for one connection (both nonces are in it),
 for one side of it (the role) and for one node (who it is), so it can be neither sent back nor used again.
 
-A node speaks its own version of the protocol and the one before, so that a cluster can be updated node by
-node. The opener names both; the acceptor takes the newest that they have in common. Each of two nodes opens a
-connection to the other, so each learns what it may send. docs/wire-format.md lists the versions.
+The opener names the oldest and the newest version of the protocol that it speaks, and the acceptor refuses it
+unless they have one in common. docs/wire-format.md lists the versions.
 
 Left out: the frames that follow are neither signed nor encrypted. Whoever can change packets between two
 nodes can take over their connection; docs/security.md says what to do about it. An opener proves itself to
@@ -33,8 +32,7 @@ from typing import NamedTuple
 
 from cluster.placement.document import is_id
 
-PROTOCOL, PROTOCOL_MIN = 5, 4
-SHARED_LEASES = 5          # the version that brought them
+PROTOCOL, PROTOCOL_MIN = 6, 6
 NONCE = re.compile(rb"[0-9a-f]{32}")
 PROOF_BYTES = 64
 OPENER, ACCEPTOR = b"opener", b"acceptor"
@@ -68,11 +66,11 @@ class Greeting:
         self.nonce, self.other_nonce = secrets.token_hex(16).encode(), b""
         self.expected = "I" if opens else "H"
         self.proof = b""                      # the opener's
-        self.other, self.other_is_old = None, False
+        self.other = None
         self.began_ms = self.ready_ms = time.monotonic_ns() // 1_000_000
 
     def hello(self):
-        words = {"protocol": PROTOCOL_MIN, "newest": PROTOCOL, "nonce": self.nonce.decode(), "shares": True}
+        words = {"protocol": PROTOCOL_MIN, "newest": PROTOCOL, "nonce": self.nonce.decode()}
         return "H", json.dumps(words).encode()
 
     def take(self, kind, body, me):
@@ -80,9 +78,7 @@ class Greeting:
         if kind != self.expected:
             raise BadGreeting(f"greeting {kind} out of turn")
         if kind == "H":
-            nonce, version = read_hello(body)
-            self.other_nonce, self.expected = nonce_of(nonce), "C"
-            self.other_is_old = version < SHARED_LEASES
+            self.other_nonce, self.expected = nonce_of(read_hello(body)), "C"
             return "I", self.nonce
         if kind == "I":
             self.other_nonce, self.expected = nonce_of(body), "J"
@@ -112,25 +108,25 @@ class Greeting:
 
 
 def read_hello(body):
-    """The opener's nonce, and the version to speak with it. Raises BadGreeting, Refusal."""
+    """The opener's nonce. Raises BadGreeting, Refusal."""
     try:
         words = json.loads(body)
         oldest, nonce = words["protocol"], words.get("nonce")
-        # The first nodes of version 5 say "shares" instead of its number.
-        newest = words.get("newest", SHARED_LEASES if words.get("shares") is True else oldest)
+        newest = words.get("newest", oldest)
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError):
         raise BadGreeting("a damaged greeting") from None
-    return nonce.encode() if isinstance(nonce, str) else b"", common_version(oldest, newest)
+    check_versions(oldest, newest)
+    return nonce.encode() if isinstance(nonce, str) else b""
 
 
-def common_version(oldest, newest):
-    """The newest of that range which this node speaks, too. Raises Refusal, which names both sides'."""
+def check_versions(oldest, newest):
+    """Raise a Refusal that names both sides' versions, unless this node speaks one of that range."""
     is_range = type(oldest) is type(newest) is int and 0 <= oldest <= newest < 1000
     if is_range and oldest <= PROTOCOL and newest >= PROTOCOL_MIN:
-        return min(newest, PROTOCOL)
+        return
     raise Refusal(f"bus protocol {newest if is_range else 'unknown'} is spoken there, {PROTOCOL} here: "
-                  "these versions of resp-kv are too far apart. Update one version at a time, or stop all "
-                  "nodes and update them together")
+                  "these versions of resp-kv cannot run in one cluster. Stop all nodes, update them, and "
+                  "start them again")
 
 
 def nonce_of(text):

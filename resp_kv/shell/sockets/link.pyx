@@ -8,7 +8,7 @@ Until the handshake (peers.py) is done only its frames are taken, and few bytes 
 """
 
 from cluster.bus.wire cimport (
-    CONSULT, CONSULTED, FRAME_BYTES_MAX, GOSSIP, READ, VERSION, take_frame,
+    CONSULT, CONSULTED, EXECUTE, FRAME_BYTES_MAX, GOSSIP, READ, VERSION, take_frame,
 )
 from cluster.storage.store cimport PREFETCH_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -18,6 +18,7 @@ from libc.string cimport memcpy, memmove
 from cluster.bus.wire import REPLY_BYTES_MAX, BadFrame
 
 cdef Py_ssize_t STASH_BYTES_MAX = REPLY_BYTES_MAX + FRAME_BYTES_MAX
+cdef bytes NOT_READY = b"-CLUSTERDOWN the coordinator of this key is still starting; nothing was done\r\n"
 
 
 cdef class Link:
@@ -79,6 +80,9 @@ cdef class Link:
                     or frame.kind == CONSULTED):
                 self.wrote = True
             coordinator.receive(self.member, self, frame)
+        elif coordinator is not None and frame.kind == EXECUTE:
+            # Others take a node with an empty disk for alive before it has confirmed the topology.
+            coordinator.executed(self, frame.header.request, NOT_READY, False)
         return 0
 
     cdef int keep(self, const char* text, Py_ssize_t count) except -1:

@@ -8,12 +8,11 @@ from cluster.atomic.execution import (
     APART,
     GIVEN_UP,
     LEASE_MS,
-    WAITERS_MAX,
     Execution,
     Levels,
-    Locks,
 )
 from cluster.atomic.known import Known
+from cluster.atomic.locks import WAITERS_MAX, Locks
 from cluster.atomic.view import KeyspaceView
 from cluster.collections.hash import Hash
 from cluster.errors import StoreError
@@ -406,7 +405,8 @@ def test_nothing_is_written_for_somebody_who_has_given_up(nodes):
 
 
 def new_locks():
-    return Locks(SimpleNamespace(remote=SimpleNamespace(running={})))
+    env = SimpleNamespace(call_later=lambda delay_ms, callback: None)
+    return Locks(SimpleNamespace(env=env, remote=SimpleNamespace(running={})))
 
 
 def test_locks_are_had_together_or_not_at_all():

@@ -4,8 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from cluster.atomic.execution import Levels
-from cluster.atomic.serial import Serial
+from cluster.atomic.execution import Execution, Levels
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import (
     EACH_QUORUM,
@@ -164,7 +163,7 @@ def test_it_gives_its_leases_back_when_it_stops(nodes):
     with_holder(nodes, b"a")
     nodes[0].coordinator.leases.give_back()
     for node in (1, 2):
-        nodes[node].coordinator.leases.returned(0, nodes[0].clock.last)
+        nodes[node].coordinator.leases.returned(0)
     nodes.down(0, seen_by=[1, 2])
     assert nodes.write(1, b"a", b"w").succeeded
 
@@ -242,12 +241,12 @@ def at_serial(nodes, number, key, value):
     stored, node, ended = stored_key(0, key), nodes[number], []
 
     def run(view):
-        view.state(stored)
-        view.replace(stored, value)
+        view.put_blind(stored, value)
         return b"OK"
 
-    Serial(node.coordinator, node.locks, [stored], run, Levels(SERIAL, SERIAL, 5000, 2000),
-           lambda reply, error: ended.append((reply, error)), pair_bytes_max=10_000, siblings_max=100).start()
+    Execution(node.coordinator, node.locks, [stored], run, Levels(SERIAL, SERIAL, 5000, 2000),
+              lambda reply, error: ended.append((reply, error)), pair_bytes_max=10_000, siblings_max=100,
+              leader=node.logs.leader_for(node.coordinator.roster.plan_for(stored), SERIAL)).start()
     nodes.run()
     return ended
 
@@ -302,16 +301,6 @@ def test_where_much_is_written_nobody_shares(nodes):
             nodes.read(1, b"a")
         nodes.pass_ms(125)
     assert nodes[1].coordinator.stats()["leases_shared"] == 0
-
-
-def test_a_member_of_the_version_before_is_not_asked_to_share(nodes):
-    for member in (0, 2):
-        nodes[1].coordinator.leases.note_version(member, True)
-    with_holder(nodes, b"a")
-    for _ in range(100):
-        nodes.read(1, b"a")
-    nodes.pass_ms(125)
-    assert nodes[1].coordinator.stats()["leases_shared"] == 0 and asked(nodes)
 
 
 @pytest.mark.parametrize("lost", [False, True])
@@ -388,15 +377,6 @@ def test_hints_do_not_stand_for_whoever_has_to_hear_of_it(tmp_path):
         nodes.pass_ms(10)
     assert written.succeeded
     nodes.close()
-
-
-def test_nothing_is_shared_while_one_replica_is_of_the_version_before(nodes):
-    """It would not wait for whom others name at level SERIAL."""
-    for number in (1, 2):
-        nodes[number].coordinator.leases.note_version(0, True)
-    with_holder(nodes, b"a")
-    read_much(nodes, 2, 1000)
-    assert nodes[2].coordinator.stats()["leases_shared"] == 0
 
 
 def test_serial_comes_back_soon_after_its_holder_was_waited_for(nodes):

@@ -27,13 +27,12 @@ def test_no_more_replicas_than_bits():
         Plan(0, range(33), [], ["a"] * 33, 0, "a")
 
 
-@pytest.mark.parametrize("stage, replicas, readable, former", [
-    (FILLING, (0, 1, 2, 3), 3, -1), (FILLED, (3, 1, 2, 0), 3, 0)])
-def test_while_a_replica_moves(stage, replicas, readable, former):
+@pytest.mark.parametrize("stage, replicas, readable", [(FILLING, (0, 1, 2, 3), 3), (FILLED, (3, 1, 2, 0), 3)])
+def test_while_a_replica_moves(stage, replicas, readable):
     """0 hands over to 3: reads ask those of one side, writes need a level in both."""
     assignment = Assignment(7, stage, (0, 1, 2), (3, 1, 2))
     plan = Plan(0, assignment.written, [], ["a"] * 4, 3, "a", assignment)
-    assert (plan.since, plan.replicas, plan.readable, plan.former) == (7, replicas, readable, former)
+    assert (plan.since, plan.replicas, plan.readable) == (7, replicas, readable)
     assert plan.need_of(levels.QUORUM, False).pairs() == [(0b0111, 2)]
     assert sorted(plan.need_of(levels.QUORUM, True).pairs()) == [(0b0111, 2), (0b1110, 2)]
 

@@ -106,11 +106,6 @@ def test_who_cannot_reach_enough_replicas_does_not_answer(nodes):
     assert one.must_read and one.times == 1
 
 
-def test_a_member_of_the_version_before_is_not_consulted(nodes):
-    nodes[3].coordinator.leases.note_version(0, True)
-    assert not Curious(nodes, 3, b"a").asked
-
-
 def test_a_value_of_ten_kilobytes_many_times(nodes):
     nodes.write(0, b"large", b"x" * 10_000)
     asked = [Curious(nodes, 3, b"large") for _ in range(2000)]

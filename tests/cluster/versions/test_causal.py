@@ -4,7 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.atomic.execution import Execution, Levels, Locks
+from cluster.atomic.execution import Execution, Levels
+from cluster.atomic.locks import Locks
 from cluster.atomic.view import KeyspaceView
 from cluster.placement.keys import stored_key
 from cluster.requests.coordinator import Coordinator

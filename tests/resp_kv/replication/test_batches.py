@@ -214,10 +214,9 @@ def test_what_may_have_been_done_is_not_done_again(whole, count):
     deliver, lost = whole.deliver, []
 
     def lose_one(source, target, frame):
-        if (source, target, frame[8:9]) == (1, 2, b"T") and not lost:
+        if (source, target, frame[8:9]) == (1, 2, b"a") and not lost:
             lost.append(frame)
             whole[1].coordinator.set_alive(2, False)
-            whole[1].coordinator.set_alive(2, True)
         else:
             deliver(source, target, frame)
 
@@ -226,6 +225,7 @@ def test_what_may_have_been_done_is_not_done_again(whole, count):
         client.raw(encode("INCR", f"k{number}"), go=False)
     replies = [parsed(client.output()) for client in clients]
     assert lost and all("may still take effect" in str(reply) for [reply] in replies)
+    whole[1].coordinator.set_alive(2, True)
     other = whole.new_client(1)
     other.run("SELECT", "1")
     assert other.run("MGET", "k0", "k1")[:count] == [b"1"] * count

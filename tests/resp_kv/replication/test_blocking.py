@@ -254,7 +254,7 @@ def test_the_coordinator_dies_while_clients_wait(nodes):
     client.send("BLPOP", "q", "0")
     nodes.lose(0)
     nodes.pass_ms(100)
-    nodes.clients[2].run("RPUSH", "q", "1")
+    nodes.clients[2].run_patiently("RPUSH", "q", "1")
     for _ in range(60):
         nodes.pass_ms(100)
     assert heard(client) == [[b"q", b"1"]]

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.atomic import leaves, loading
-from cluster.atomic.handover import LEASE_MS
+from cluster.atomic.execution import LEASE_MS
 from cluster.placement.keys import leaf_key, stored_key
 from cluster.versions.head import gathered
 from cluster.versions.joining import change, expire, join, spread
@@ -129,7 +129,7 @@ def test_a_dead_number_is_not_added_to_a_new_one(nodes):
     client.run("HSET", "h", *range(600))
     assert client.run("HINCRBY", "h", "n", 5) == 5 and client.run("DEL", "h") == 1
     nodes.lose(0)
-    assert client.run("HINCRBY", "h", "n", 1) == 1
+    assert client.run_patiently("HINCRBY", "h", "n", 1) == 1
     known(nodes, 1).larges.clear()
     assert client.run("HGETALL", "h") == [b"n", b"1"]
 

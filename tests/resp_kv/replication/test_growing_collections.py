@@ -121,7 +121,7 @@ def test_a_removal_does_not_rely_on_an_earlier_one_that_only_its_coordinator_has
     client.run("KV.CONSISTENCY", "READ", "QUORUM", "WRITE", "QUORUM")
     assert client.run("HSET", "h", 0, "new") == client.run("HDEL", "h", 0) == 1
     nodes.lose(0)
-    assert nodes.clients[1].run("HGET", "h", 0) is None
+    assert nodes.clients[1].run_patiently("HGET", "h", 0) is None
 
 
 def test_values_that_have_grown_leave_a_full_leaf(nodes, client, monkeypatch):

@@ -178,7 +178,7 @@ def test_another_node_takes_over_and_gives_back(nodes):
     client = nodes.clients[2]
     client.run("SADD", "s", *range(300))
     nodes.lose(0)
-    assert client.run("SADD", "s", *range(250, 400)) == 100 and client.run("SREM", "s", "1") == 1
+    assert client.run_patiently("SADD", "s", *range(250, 400)) == 100 and client.run("SREM", "s", "1") == 1
     nodes.up(0)
     nodes.pass_ms(2000)
     assert client.run("SCARD", "s") == 399 and nodes.clients[0].run("SISMEMBER", "s", "399") == 1
@@ -195,7 +195,7 @@ def test_a_read_at_all_finds_what_a_single_replica_has(nodes):
     nodes.up(1, 2)
     assert first.run("SADD", "s", "later") == 1
     nodes.lose(0)
-    assert other.run("SCARD", "s") == 301
+    assert other.run_patiently("SCARD", "s") == 301
     nodes.up(0)
     stored = stored_key(0, b"s")
     known(nodes, 0).give_back(stored, known(nodes, 1).take(stored))    # as if that node still ran the key

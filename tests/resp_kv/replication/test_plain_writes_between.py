@@ -24,7 +24,7 @@ def test_one_that_overtakes_the_deletion_of_a_moved_key(nodes):
     client, replicator = nodes.clients[0], nodes[0].replicator
     client.pipeline("SET a 1", "WATCH a")
     deliver, late = nodes.deliver, []
-    nodes.deliver = lambda *sent: late.append(sent) if sent[2][8:9] == b"T" else deliver(*sent)
+    nodes.deliver = lambda *sent: late.append(sent) if sent[2][8:9] == b"a" else deliver(*sent)
     job = replicator.job_of(client.connection, None, None)
     replicator.run(deletion(job, b"a", client.connection.watched[0, b"a"]), lambda *_: None)
     nodes.run()

@@ -248,7 +248,7 @@ def test_the_node_that_runs_them_is_lost(nodes):
     client = nodes.clients[0]
     assert client.run("EVAL", UNDECLARED, "0", "20") == 20
     nodes.down(1)
-    assert client.run("EVAL", UNDECLARED, "0", "20") == 40
+    assert client.run_patiently("EVAL", UNDECLARED, "0", "20") == 40
     assert client.run("DBSIZE") == 20 and client.run("MGET", "n1", "n20") == [b"2", b"2"]
     nodes.up(1)
     assert nodes.clients[1].run("EVAL", UNDECLARED, "0", "20") == 60

@@ -11,6 +11,7 @@ from tests.sim.waiting.node import ServingNode
 from tests.sim.world import REPAIR_ROUNDS, SETTLE_MS, World
 
 FOUNDED_MS = 250
+RETRY_MS = 500
 CALM_MS = 1500                  # longer than any time-out of a client, shorter than a renewal
 
 
@@ -100,4 +101,5 @@ class WaitingWorld(World):
             self.loop.run(self.loop.now_ms + SETTLE_MS, lambda call=call: call.reply is not None)
             if call.succeeded:
                 break
+            self.loop.run(self.loop.now_ms + RETRY_MS)         # all nodes may be down just now
         return call

@@ -15,14 +15,13 @@ def greeted_shell(clock_ms):
     keeper = Timekeeper(3, 0, 500)
     shell = object.__new__(ClusterShell)
     shell.cluster_node = SimpleNamespace(document=document)
-    shell.coordinator = SimpleNamespace(leases=SimpleNamespace(note_version=lambda member, is_old: None))
     shell.membership = SimpleNamespace(index=0)
     shell.peers, shell.environment = SimpleNamespace(now_ms=0), SimpleNamespace(monotonic_ms=0)
     shell.heard_clock = lambda link, clock_ms: keeper.heard(
         document.indices[link.node_id], clock_ms, shell.environment.monotonic_ms)
     links = [SimpleNamespace(
         node_id=member_of(number).node_id, member=-1, outgoing=False, ready=True,
-        state=SimpleNamespace(ready_ms=0, other=SimpleNamespace(clock_ms=clock_ms), other_is_old=False))
+        state=SimpleNamespace(ready_ms=0, other=SimpleNamespace(clock_ms=clock_ms)))
         for number in (1, 2)]
     return shell, keeper, links
 

@@ -98,8 +98,9 @@ def test_clusters_that_fit_together(mine, theirs, fit):
         greet(opener, acceptor, anne, ben)
 
 
-@pytest.mark.parametrize(("version", "shown"), [(1, "1"), (6, "6"), ("3\n", "unknown"), (None, "unknown"),
-                                                (10**400, "unknown"), (-1, "unknown"), ([], "unknown")])
+@pytest.mark.parametrize(("version", "shown"), [
+    (1, "1"), (5, "5"), (7, "7"), ("3\n", "unknown"), (None, "unknown"),
+    (10**400, "unknown"), (-1, "unknown"), ([], "unknown")])
 def test_other_versions_are_told_which_this_one_is(version, shown):
     words = {"protocol": version, "cluster": "", "node": "x", "nonce": "0" * 32}
     with pytest.raises(Refusal, match=f"^bus protocol {shown} is spoken there, {PROTOCOL} here: "):
@@ -109,12 +110,12 @@ def test_other_versions_are_told_which_this_one_is(version, shown):
 def test_the_version_before_reads_which_this_one_is():
     """It looked for "protocol" in the first message, and refuses with both numbers."""
     _, body = Greeting(SECRET, opens=True).hello()
-    assert json.loads(body)["protocol"] == 4
+    assert json.loads(body)["protocol"] == PROTOCOL
 
 
 @pytest.mark.parametrize("body", [
-    b"", b"[]", b"7", b"{", b"\xff", b"[" * 4000, b"{}", b'{"protocol": 4}', b'{"protocol": 4, "nonce": 5}',
-    b'{"protocol": 4, "nonce": "%s"}' % (b"0" * 31), b'{"protocol": 4, "nonce": "%s"}' % (b"G" * 32)])
+    b"", b"[]", b"7", b"{", b"\xff", b"[" * 4000, b"{}", b'{"protocol": 6}', b'{"protocol": 6, "nonce": 5}',
+    b'{"protocol": 6, "nonce": "%s"}' % (b"0" * 31), b'{"protocol": 6, "nonce": "%s"}' % (b"G" * 32)])
 def test_damaged_greetings(body):
     with pytest.raises(BadGreeting):
         Greeting(SECRET, opens=False).take("H", body, BEN)
@@ -140,10 +141,6 @@ def test_out_of_turn(kind):
         Greeting(SECRET, opens=True).take("H" if kind == "I" else kind, b"", ANNE)
 
 
-@pytest.mark.parametrize(("words", "is_old"), [
-    ({"protocol": 4}, True), ({"protocol": 4, "shares": True}, False),
-    ({"protocol": PROTOCOL, "newest": PROTOCOL + 1}, False)])
-def test_the_version_before_and_the_next_one_are_let_in(words, is_old):
-    acceptor = Greeting(SECRET, opens=False)
-    kind, _ = acceptor.take("H", json.dumps(words | {"nonce": "0" * 32}).encode(), BEN)
-    assert (kind, acceptor.other_is_old) == ("I", is_old)
+def test_a_later_version_that_speaks_this_one_is_let_in():
+    words = {"protocol": PROTOCOL, "newest": PROTOCOL + 1, "nonce": "0" * 32}
+    assert Greeting(SECRET, opens=False).take("H", json.dumps(words).encode(), BEN)[0] == "I"

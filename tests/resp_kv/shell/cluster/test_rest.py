@@ -18,7 +18,7 @@ def shell():
     shell.environment.monotonic_ms = 0
     shell.activity, shell.others = None, lambda: [1, 2]
     shell.coordinator.requests.under_way = shell.membership.document.unsettled = 0
-    shell.searches.searches = {}
+    shell.searches.searches, shell.cluster_node.logs.campaigns = {}, {}
     shell.cluster_node.repairer.has_work_due.return_value = False
     shell.loop.time.return_value = 0
     ticks_done(shell, 100)
@@ -41,6 +41,7 @@ def test_at_rest_it_skips_four_ticks_in_five(shell):
     lambda shell: setattr(shell.node.traffic, "commands", 1),
     lambda shell: setattr(shell.cluster_node.replica, "writes", 1),
     lambda shell: setattr(shell.coordinator.requests, "next_id", 1),
+    lambda shell: shell.cluster_node.logs.campaigns.update(election=None),
     lambda shell: shell.link_lost(MagicMock(member=-1), "closed"),
     lambda shell: shell.on_change(1, "up", "suspect"),
 ])

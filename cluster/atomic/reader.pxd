@@ -1,0 +1,18 @@
+from cluster.atomic.view cimport View
+from cluster.requests.coordinator cimport Coordinator
+from libc.stdint cimport uint8_t, uint32_t
+
+
+cdef class KeyReader:
+    cdef Coordinator coordinator
+    cdef readonly View view
+    cdef dict keys
+    cdef int level
+    cdef uint32_t timeout_ms
+    cdef uint8_t flags
+    cdef dict staged                   # stored key -> what was staged when its read began
+    cdef dict answered                 # stored key -> bits of the replicas that were read
+    cdef object then, error
+    cdef int outstanding
+    cdef bint not_begun, reads_anew, has_read_anew
+    cdef int read(self, list wanted, list copied, then) except -1

@@ -1,0 +1,315 @@
+"""How a replica becomes the leader of a commit log, or finds the one that is.
+
+A replica campaigns when it is given a command. It asks all replicas for their vote in a new term, and each
+vote brings the entries that the voter holds. With a majority it continues the most advanced of these logs:
+that one has every chosen entry that is not complete. The candidate promises its own term last, so a campaign
+that fails disturbs nobody.
+
+A candidate that meets a working leader sends its commands there, through a replica that reaches the leader if
+it cannot itself.
+
+Where too many replicas have lost their disks for a majority of voters, the answers of all replicas elect.
+"""
+
+from collections.abc import Callable
+from typing import Any, NamedTuple, Protocol
+
+from cluster.bus.wire import split_versions
+from cluster.commits.votes import MEMBER_BITS, Vote, vote_frame
+from cluster.errors import StoreError
+from cluster.quorum import levels, outcome
+from cluster.versions.hlc import UNAGREED
+
+ASK_AGAIN_MS = 500             # after a request that got no answer
+LOOK_AGAIN_MS = 50             # at most, after a voter said that a lease is in the way
+REDIRECT_MS = 300              # for so long commands go to the leader that was found
+PRECEDENCE_MS = 500            # for so long a new campaign, or a new leader, does not give way
+WRONG_CLOCK_MS = 60_000        # entries further in the future were stamped while most clocks were wrong
+ASIDE_MS = 1000                # for so long the next replica leads in place of one with a full disk
+RECOVER_AGAIN_MS = 100
+ESTABLISH_MS = 2000            # of a campaign that no command waits for
+
+
+class Waiter(Protocol):
+    """A command that waits for a leader. Exactly one of its methods is called."""
+
+    leader_due_ms: int
+
+    def start(self) -> None:
+        """This node leads."""
+
+    def redirect(self, member: int) -> None:
+        """The member leads, or reaches the leader."""
+
+    def refuse(self, error: str, is_disk_full: bool) -> None:
+        """There is no leader, and nothing was done."""
+
+
+class Ballot(NamedTuple):
+    """One vote. The greatest is that of the most advanced log."""
+
+    accepted: int
+    last: int
+    counts: bool
+    tail: bytes
+
+
+class Election:
+    """The campaigns of this node for one log. `logs` is the CommitLogs, `leader` this node's Leader."""
+
+    def __init__(self, logs: Any, leader: Any) -> None:
+        self.logs, self.leader, self.log = logs, leader, leader.log
+        self.coordinator, self.roster = logs.coordinator, logs.coordinator.roster
+        self.env = logs.coordinator.env
+        self.waiters: list[Waiter] = []
+        self.deferred: dict[int, Callable[[], None]] = {}      # candidate -> its answer
+        self.term = self.since = self.began_ms = 0             # of the campaign; no term: there is none
+        self.ballots: dict[int, Ballot] = {}
+        self.ask_ms: dict[int, int] = {}                       # member -> when it is asked next
+        self.unable: dict[int, str] = {}
+        self.target, self.target_until_ms = -1, 0
+        self.establish_until_ms = self.recovery_ms = 0
+        self.is_proceeding = self.has_changed = False
+
+    @property
+    def plan(self) -> Any:
+        return self.roster.plans[self.log.group >> 1]
+
+    # -- what is asked of it ------------------------------------------------------------------
+
+    def wait(self, waiter: Waiter) -> None:
+        self.waiters.append(waiter)
+        self.proceed()
+
+    def establish(self) -> None:
+        """Have a term complete an entry, although no command needs one."""
+        self.establish_until_ms = self.env.monotonic_ms + ESTABLISH_MS
+        self.proceed()
+
+    def after_resigning(self, candidate: int, answer: Callable[[], None]) -> None:
+        self.deferred[candidate], self.leader.is_awaited = answer, True
+        self.leader.drain()
+
+    def redirect(self, member: int, for_ms: int = REDIRECT_MS) -> None:
+        """End the campaign, and send commands to a member for a while."""
+        self.target, self.target_until_ms = member, self.env.monotonic_ms + for_ms
+        self.term = self.establish_until_ms = 0
+        self.proceed()
+
+    def step_aside(self) -> int:
+        """Leave the lead to the next replica for a while, because this node's store takes no entry. Return
+        that member, or -1 if there is none."""
+        plan = self.plan
+        for member in plan.replicas[plan.mine + 1:plan.readable]:
+            if member in self.voters_of(plan) and self.roster.is_responsive(member):
+                self.redirect(member, ASIDE_MS)
+                self.leader.drain()
+                return int(member)
+        return -1
+
+    def is_active(self) -> bool:
+        """Return whether this node leads with a majority, or has just begun to campaign or to lead. A new
+        leader's commands may still be reading, so it has no lease yet."""
+        is_new = self.env.monotonic_ms < self.began_ms + PRECEDENCE_MS
+        is_trying = self.leader.term or (self.term and self.waiters)
+        return bool(self.leader.holds_lease() or (is_new and is_trying))
+
+    def tick(self) -> None:
+        now_ms, waiters = self.env.monotonic_ms, self.waiters
+        self.waiters = [waiter for waiter in waiters if now_ms < waiter.leader_due_ms]
+        for waiter in waiters:
+            if now_ms >= waiter.leader_due_ms:
+                waiter.refuse(outcome.LEADER_CHANGES if self.is_answered() else outcome.NO_LEADER, False)
+        self.proceed()
+
+    def is_answered(self) -> bool:
+        """Return whether a majority responds, so that only a lease or earlier entries are in the way."""
+        owing = [member for member in self.plan.replicas
+                 if not self.roster.is_alive(member) or self.roster.is_silent(member)]
+        return 2 * len(owing) < len(self.plan.replicas)
+
+    # -- the next step ------------------------------------------------------------------------
+
+    def proceed(self) -> None:
+        """Do whatever has become possible. Waiters and the leader call back into this."""
+        self.has_changed = True
+        if self.is_proceeding:
+            return
+        self.is_proceeding = True
+        try:
+            while self.has_changed:
+                self.has_changed = False
+                self.step()
+        finally:
+            self.is_proceeding = False
+        self.leader.is_awaited = bool(self.waiters or self.deferred or self.establish_until_ms)
+        if self.leader.is_awaited:
+            self.logs.campaigns[self] = None
+        else:
+            self.logs.campaigns.pop(self, None)
+
+    def step(self) -> None:
+        if self.env.monotonic_ms >= self.establish_until_ms:
+            self.establish_until_ms = 0
+        if self.deferred and not self.leader.term:
+            self.logs.send_notices()
+            while self.deferred:
+                self.deferred.pop(next(iter(self.deferred)))()
+        if self.leader.term:
+            self.lead()
+        elif self.waiters and self.env.monotonic_ms < self.target_until_ms and (
+                self.roster.is_responsive(self.target)):
+            for waiter in self.take_waiters():
+                waiter.redirect(self.target)
+        elif self.waiters or self.establish_until_ms:
+            self.campaign()
+        else:
+            self.term, self.ballots = 0, {}
+
+    def lead(self) -> None:
+        if self.waiters and self.leader.is_ready():
+            self.establish_until_ms = 0
+            for waiter in self.take_waiters():
+                waiter.start()
+        elif self.establish_until_ms:
+            self.establish_until_ms = 0
+            if not self.waiters and not self.leader.holds_lease():
+                try:
+                    self.leader.establish()
+                except StoreError:
+                    return                 # whoever needs the term asks again
+
+    def take_waiters(self) -> list[Waiter]:
+        waiters, self.waiters = self.waiters, []
+        return waiters
+
+    def give_up(self, error: str, is_disk_full: bool = False) -> None:
+        self.term = self.establish_until_ms = 0
+        for waiter in self.take_waiters():
+            waiter.refuse(error, is_disk_full)
+
+    # -- the campaign -------------------------------------------------------------------------
+
+    def campaign(self) -> None:
+        plan, now_ms = self.plan, self.env.monotonic_ms
+        try:
+            need = plan.need_of(self.leader.level, True) if plan.mine >= 0 else None
+        except levels.BadLevel:
+            need = None
+        if now_ms < self.recovery_ms and not self.leader.complete:
+            return                         # its last term could not commit the tail
+        if not self.env.clock.agreed:
+            self.give_up(UNAGREED)
+            return
+        if need is None:
+            self.give_up(outcome.MOVED_ON)
+            return
+        if not self.term or self.since != plan.since or self.term <= self.log.promised:
+            self.begin_term(self.log.promised)
+        voters = self.voters_of(plan)
+        if not self.has_room():
+            return
+        if not self.logs.has_majority(plan, self.leader.level):
+            living = positions_of(plan, list(filter(self.roster.is_alive, voters)))
+            self.give_up(outcome.refused_at_once(need.total, need.counted(living)))
+        elif not need.is_met(positions_of(plan, [member for member in voters if member not in self.unable])):
+            self.give_up(outcome.not_promised(next(iter(self.unable.values()))), True)
+        elif self.has_won(plan, need, voters):
+            self.take_office(plan)
+        else:
+            for member in voters:
+                if member != self.roster.me and member not in self.ballots and (
+                        now_ms >= self.ask_ms.get(member, 0)) and self.ask(member):
+                    self.ask_ms[member] = now_ms + ASK_AGAIN_MS
+
+    def voters_of(self, plan: Any) -> list[int]:
+        return [member for position, member in enumerate(plan.replicas)
+                if plan.near >> position & 1 or not self.log.group & 1]
+
+    def has_room(self) -> bool:
+        """Return whether this node's store takes writes, and end the campaign if not."""
+        try:
+            self.env.store.has_room()
+        except StoreError as error:
+            self.give_up_for_room(error)
+            return False
+        return True
+
+    def give_up_for_room(self, error: StoreError) -> None:
+        if self.step_aside() < 0:
+            self.give_up(error.text, True)
+
+    def begin_term(self, above: int) -> None:
+        """The counter follows the clock, so a node that lost its last promise does not repeat a term."""
+        if not self.term:
+            self.began_ms = self.env.monotonic_ms
+        counter = max((above >> MEMBER_BITS) + 1, (self.term >> MEMBER_BITS) + 1, self.env.clock.now_ms)
+        self.term, self.since = counter << MEMBER_BITS | self.roster.me, self.plan.since
+        self.ballots, self.ask_ms, self.unable = {}, {}, {}
+
+    def ask(self, member: int) -> bool:
+        return bool(self.roster.ask(member, vote_frame(
+            "v", self.log.group, len(self.roster.plans), actor=self.term, since=self.since,
+            sent_hlc=self.env.clock.last)))
+
+    def has_won(self, plan: Any, need: Any, voters: list[int]) -> bool:
+        """The candidate's replica is bound by its leases like any other, unless their holder has voted."""
+        now_ms = self.env.steady_ms()
+        if now_ms < self.coordinator.leases.free_ms and len(voters) > 1:
+            return False
+        if now_ms < self.log.lease_ms and self.log.leader != -1 and self.log.leader not in self.ballots:
+            return False
+        counted = [member for member, ballot in self.ballots.items() if ballot.counts]
+        return bool(need.is_met(positions_of(plan, counted + [self.roster.me] * self.log.may_vote))
+                    or len(self.ballots) + 1 == len(voters))
+
+    def take_office(self, plan: Any) -> None:
+        term, ballots, self.term, self.ballots = self.term, self.ballots, 0, {}
+        tail = max([Ballot(self.log.accepted, self.log.last, True, self.log.tail()), *ballots.values()]).tail
+        if tail and max(version.newest_hlc for version in split_versions(tail)) >> 16 > (
+                self.env.clock.now_ms + WRONG_CLOCK_MS):
+            tail = b""                     # no replica would take it, so it would block the log
+        self.recovery_ms = self.env.monotonic_ms + RECOVER_AGAIN_MS if tail else 0
+        self.log.leader, self.target_until_ms, self.has_changed = -1, 0, True
+        try:
+            self.log.promise(term)
+            self.leader.begin(plan, term, tail)
+        except StoreError as error:
+            self.give_up_for_room(error)
+            return
+        self.logs.elections += 1
+        self.began_ms = self.env.monotonic_ms
+
+    def receive(self, member: int, header: dict[str, int], body: bytes) -> None:
+        """Take a VOTED frame. Raises BadFrame."""
+        plan, status = self.plan, header["status"]
+        if not self.term or header["actor"] != self.term or member not in plan.replicas:
+            return
+        if status in (Vote.GRANTED, Vote.ABSTAINED):
+            if body:
+                split_versions(body)
+            self.ballots[member] = Ballot(header["annotation"], header["deadline_ms"], status == Vote.GRANTED,
+                                          body)
+        elif status == Vote.LEASED:
+            self.meet_lease(plan, member, header["member"] - 1, header["timeout_ms"])
+        elif status == Vote.TOO_LOW:
+            self.begin_term(header["annotation"])
+            if not self.waiters:           # another campaign may have commands waiting: let that one win
+                self.ask_ms = dict.fromkeys(plan.replicas, self.env.monotonic_ms + LOOK_AGAIN_MS)
+        elif status == Vote.OTHER_PLAN:
+            self.coordinator.behind.ask(member)
+        else:
+            self.unable[member] = body.decode(errors="replace")
+        self.proceed()
+
+    def meet_lease(self, plan: Any, voter: int, holder: int, left_ms: int) -> None:
+        is_hidden = holder in plan.replicas and not self.roster.is_responsive(holder)
+        if (holder == voter or is_hidden) and plan.replicas.index(voter) < plan.readable:
+            self.redirect(voter)
+        else:
+            self.ask_ms[voter] = self.env.monotonic_ms + min(left_ms, LOOK_AGAIN_MS) + 1
+
+
+def positions_of(plan: Any, members: list[int]) -> int:
+    """Return the positions of members among the replicas, as bits."""
+    return sum(1 << position for position, member in enumerate(plan.replicas) if member in members)

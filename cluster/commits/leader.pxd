@@ -1,0 +1,81 @@
+from cluster.bus.roster cimport Roster
+from cluster.commits.log cimport ReplicaLog
+from cluster.environment cimport Environment
+from cluster.quorum.need cimport Need
+from cluster.quorum.plan cimport Plan
+from cluster.requests.request cimport Course, Request
+from cluster.requests.writes cimport Writes
+from cluster.versions.state cimport State
+from libc.stdint cimport uint32_t, uint64_t
+
+cpdef enum Outcome:
+    COMMITTED = 0
+    UNKNOWN = 1            # the entry may take effect later, or never
+    REFUSED = 2            # nothing was done
+    DEPOSED = 3            # nothing was done, and the command may run again under the next leader
+
+cpdef enum:
+    LEADER_LEASE_MS = 400
+    ENTRY_BYTES_MAX = 60 << 20
+
+
+cdef class Proposer:
+    cdef int decided(self, Outcome result, str error) except -1
+
+
+cdef class Leader:
+    cdef Environment env
+    cdef Roster roster
+    cdef Writes writes
+    cdef readonly ReplicaLog log
+    cdef readonly int level                # QUORUM or LOCAL_QUORUM
+    cdef readonly Plan plan                # under which it was elected
+    cdef Need need
+    cdef uint32_t voters
+    cdef readonly uint64_t term            # 0 while this node does not lead
+    cdef readonly uint64_t complete        # all entries up to this index are
+    cdef uint64_t lease_ms
+    cdef readonly object queue             # the entries in flight, oldest first
+    cdef Py_ssize_t queued_bytes
+    cdef readonly dict staged              # stored key -> its last Version among them
+    cdef dict resent                       # position -> the last index that was sent to it again
+    cdef bint is_draining, is_recovering
+    cdef public object election
+    cdef public bint is_awaited            # `election.proceed()` has to hear of every change
+    cdef dict notices
+    cpdef bint is_ready(self) noexcept
+    cpdef bint holds_lease(self) except -1
+    cdef bint accepts(self, uint64_t term, Py_ssize_t size) noexcept
+    cdef State staged_state(self, bytes key)
+    cdef int propose(self, list changes, bytes body, int level, uint32_t timeout_ms,
+                     Proposer proposer) except -1
+    cdef int confirm(self, Proposer proposer, bint has_read_staged) except -1
+    cdef Entry append(self, list changes, bytes body, uint32_t timeout_ms)
+    cdef int advance(self) except -1
+    cdef int unstage(self, Entry entry) except -1
+    cdef int fail(self) except -1
+    cdef int resend(self, int position, uint64_t index) except -1
+
+
+cdef class Entry(Course):
+    cdef Leader leader
+    cdef Request request
+    cdef Plan plan
+    cdef Need need
+    cdef uint64_t term, index, began_ms
+    cdef bytes body, frame                 # the frame is that for followers which apply at once
+    cdef Proposer proposer
+    cdef int level                         # that the proposer waits for
+    cdef list readers                      # proposers that have only read what it staged
+    cdef uint32_t voters                   # positions, as are the next three
+    cdef uint32_t logged                   # have logged it
+    cdef uint32_t counted                  # of these: may vote
+    cdef uint32_t exposed                  # may have logged it
+    cdef bint is_sent, is_resent, is_chosen, is_complete, is_over, met_higher_term
+    cdef bytes encode(self, bint at_once)
+    cdef int send(self) except -1
+    cdef bint send_to(self, int position) except -1
+    cdef int receive_unapplied(self, int position, int status, bint may_have) except -1
+    cdef int choose(self) except -1
+    cdef int check_level(self) except -1
+    cdef int tell(self, Outcome result, str error) except -1

@@ -1,0 +1,27 @@
+from cluster.bus.roster cimport Roster
+from cluster.bus.wire cimport Frame
+from cluster.commits.leader cimport Leader
+from cluster.commits.log cimport ReplicaLog, Slots
+from cluster.quorum.plan cimport Plan
+from cluster.requests.coordinator cimport Coordinator, FrameHandler
+from libc.stdint cimport uint8_t, uint64_t
+
+
+cdef class CommitLogs(FrameHandler):
+    cdef readonly Coordinator coordinator
+    cdef Roster roster
+    cdef Slots slots
+    cdef readonly dict leaders             # group -> Leader, which has the ReplicaLog and the Election
+    cdef dict found                        # group -> [(slot, frame), ...] that the last process left
+    cdef dict notices                      # see Leader
+    cdef dict watched                      # group -> (last term and index, since when): it may need a leader
+    cdef readonly dict campaigns           # the elections that need ticks
+    cdef bint has_lost_disk
+    cdef uint64_t sweep_ms
+    cdef public uint64_t elections
+    cpdef Leader leader_for(self, Plan plan, int level, bint may_merge=*)
+    cpdef bint has_majority(self, Plan plan, int level) except -1
+    cdef Leader leader_of(self, int group)
+    cdef int receive_entry(self, int member, object link, const Frame* frame) except -1
+    cdef int answer(self, object link, const Frame* frame, uint8_t status, ReplicaLog log,
+                    str text) except -1

@@ -1,0 +1,65 @@
+"""How a replica answers a candidate.
+
+It votes unless it has granted the leader lease to somebody else, so one cut link makes no second leader. A
+leader gives way only to the replica that should coordinate, and first finishes its entries in flight, so that
+a planned change of leader fails no command.
+"""
+
+from typing import Any
+
+from cluster.commits.election import Election
+from cluster.commits.votes import Vote, vote_frame
+from cluster.errors import StoreError
+
+HEAD_START_MS = 150            # for a candidate's first entry, or two could depose each other for ever
+
+
+class Voter:
+    """Answers the request of `member` for a vote in `term`, made under the epoch `since`."""
+
+    def __init__(self, election: Election, member: int, link: Any, term: int, since: int) -> None:
+        self.election, self.leader, self.log = election, election.leader, election.leader.log
+        self.coordinator, self.roster = election.coordinator, election.roster
+        self.member, self.link, self.term, self.since = member, link, term, since
+
+    def answer(self) -> None:
+        plan, now_ms = self.election.plan, self.coordinator.env.steady_ms()
+        is_preferred = plan.mine >= 0 and self.member == self.roster.responsive(plan, self.leader.level)
+        # A process that has just started may have granted a lease that it has forgotten.
+        forgotten_ms = self.coordinator.leases.free_ms - now_ms
+        if plan.since != self.since or plan.mine < 0:
+            self.send(Vote.OTHER_PLAN)
+        elif forgotten_ms > 0:
+            self.send(Vote.LEASED, timeout_ms=forgotten_ms)
+        elif not is_preferred and plan.is_read_here and self.election.is_active():
+            self.send(Vote.LEASED, member=self.roster.me + 1)
+        elif self.leader.term:
+            if is_preferred:
+                self.election.redirect(self.member)
+            self.election.after_resigning(self.member, self.answer)
+        elif self.log.leader not in (-1, self.member) and now_ms < self.log.lease_ms:
+            self.send(Vote.LEASED, timeout_ms=self.log.lease_ms - now_ms,
+                      member=(self.log.leader + 1) * self.roster.is_responsive(self.log.leader))
+        elif self.term < self.log.promised:
+            self.send(Vote.TOO_LOW, annotation=self.log.promised)
+        else:
+            self.grant(is_preferred)
+
+    def grant(self, is_preferred: bool) -> None:
+        try:
+            self.log.promise(self.term)
+        except StoreError as error:
+            self.send(Vote.UNABLE, error.text.encode())
+            return
+        self.send(Vote.GRANTED if self.log.may_vote else Vote.ABSTAINED, self.log.tail(),
+                  annotation=self.log.accepted, deadline_ms=self.log.last)
+        self.log.leader = self.member
+        self.log.lease_ms = max(self.log.lease_ms, self.coordinator.env.steady_ms() + HEAD_START_MS)
+        self.election.logs.tell_deposed(self.log, self.member)
+        if is_preferred and self.election.term:
+            self.election.redirect(self.member)
+
+    def send(self, status: Vote, body: bytes = b"", **fields: int) -> None:
+        self.coordinator.env.answer_to(self.link, vote_frame(
+            "w", self.log.group, len(self.roster.plans), body, status=status, actor=self.term,
+            since=self.since, sent_hlc=self.coordinator.clock.last, **fields))

@@ -1,0 +1,35 @@
+"""The frames of an election.
+
+    VOTE    key: the partition's first slot; actor: the term; since; flags: LOCAL_LOG
+    VOTED   the same, and a status that says what the other fields mean
+
+    GRANTED     annotation: the term that the voter accepted last; deadline: its last index; body: its entries
+    ABSTAINED   the same from a replica that has lost its disk
+    LEASED      member: who holds the voter's leader lease, + 1, if the voter reaches it; time-out: how long
+    TOO_LOW     annotation: the term that the voter has promised
+    OTHER_PLAN  the voter knows a later topology
+    UNABLE      body: why the voter's store takes no promise
+"""
+
+from enum import IntEnum
+
+from cluster.bus.wire import LOCAL_LOG, frame_of
+
+SLOTS = 16_384
+MEMBER_BITS = 16
+
+
+class Vote(IntEnum):
+    GRANTED = 0
+    ABSTAINED = 1
+    LEASED = 2
+    TOO_LOW = 3
+    OTHER_PLAN = 4
+    UNABLE = 5
+
+
+def vote_frame(kind: str, group: int, partitions: int, body: bytes = b"", **fields: int) -> bytes:
+    """Return a frame of kind "v" or "w" about the log of a group."""
+    slot = (group >> 1) * (SLOTS // partitions)
+    frame: bytes = frame_of(kind, slot.to_bytes(2, "big"), body, flags=LOCAL_LOG * (group & 1), **fields)
+    return frame

@@ -1,0 +1,78 @@
+"""A full disk refuses an entry whole, and leaves the lead to a replica that has room."""
+
+import pytest
+
+from cluster.errors import StoreError
+from engine.files.disk_faulty import FaultyDisk
+from tests.resp_kv import faulty
+from tests.resp_kv.rig import ReplyError, Rig
+
+
+class Node(faulty.Node):
+    def open(self, folder):
+        self.disk = FaultyDisk()
+        self.rig = Rig(folder, self.disk, memtable_bytes="64mb", block_cache_bytes="16mb",
+                       max_pair_bytes="1mb")
+        self.clock, self.engine, self.store = self.rig.clock, self.rig.engine, self.rig.store
+        self.rig.node.waiting.call_later = self.set_timer
+
+    def leave_room(self, size):
+        """Fill the disk until about so many bytes are left."""
+        self.store.set_aside(0, 1 << 20)
+        self.fill_disk()
+        stamp = 0
+        for step in (50_000, 1000, 30):
+            while self.has_room_for(size + step + 100):
+                stamp += 1
+                self.store.keep(b"\x40\x7f", stamp, bytes(step))
+
+    def has_room_for(self, size):
+        try:
+            self.store.set_aside(0, size)
+        except StoreError:
+            return False
+        return True
+
+
+class Nodes(faulty.FaultyNodes):
+    node_class = Node
+
+
+@pytest.fixture
+def nodes(tmp_path):
+    made = Nodes(tmp_path)
+    assert made.ask(0, "MSET {t}a old {t}b old") == b"OK"
+    yield made
+    made.close()
+
+
+@pytest.mark.parametrize("through", [0, 1])
+@pytest.mark.parametrize("idle_ms", [0, 1000])
+def test_the_others_go_on_when_the_leader_has_no_room(nodes, through, idle_ms):
+    nodes[0].leave_room(0)
+    nodes.wait_ms(idle_ms)
+    for count in range(1, 6):
+        assert nodes.ask(through, f"MSET {{t}}a {count} {{t}}b {count}") == b"OK"
+        assert nodes.ask(through, "MGET {t}a {t}b") == [b"%d" % count] * 2
+        assert nodes.ask(through, "INCR n") == count
+        assert nodes.ask(through, "DEL {t}a") == 1
+        nodes.wait_ms(400)
+
+
+def test_an_entry_without_room_for_its_data_is_refused_whole(nodes):
+    for node in nodes:
+        node.leave_room(350_000)
+    refused = nodes.ask(0, ("MSET", "{t}a", "N" * 100_000, "{t}b", "N" * 100_000))
+    assert isinstance(refused, ReplyError) and str(refused).startswith("MISCONF")
+    nodes.wait_ms(3000)
+    assert nodes.ask(0, "MGET {t}a {t}b") == [b"old", b"old"]
+    assert nodes.ask(0, "INCR n") == 1
+
+
+def test_reads_go_on_when_all_disks_are_full(nodes):
+    nodes.wait_ms(1000)
+    for node in nodes:
+        node.leave_room(0)
+    nodes.wait_ms(1000)
+    assert str(nodes.ask(1, ("SET", "{t}a", "N" * 2000, "XX"))).startswith("MISCONF")
+    assert nodes.ask(1, "MGET {t}a {t}b") == [b"old", b"old"]

@@ -20,6 +20,7 @@
               anti-entropy can make replicas equal, and it must
     elements  lists, sets, sorted sets and streams in any weather: see elements/
     growth    the same, and hashes, through all levels of leaves
+    transactions   banks and locks, which must be strictly serializable: see transactions/
     twins     two coordinators of a key do not hear each other, their clocks show the same in steps of 50 ms,
               and clients give the same versions deadlines at both: at times in the same moment
     skewed    the same with clocks as far apart as is permitted: what the slow one stamps comes late
@@ -53,6 +54,7 @@ from tests.sim.elements.growth import growth
 from tests.sim.elements.scenario import elements
 from tests.sim.faults import Fault, draw_schedule
 from tests.sim.scenario import KINDS_OF, PARTITIONS, draw_options
+from tests.sim.transactions.scenario import transactions
 from tests.sim.waiting.scenario import waiting
 
 SUSPECTED_MS = 4000             # by then gossip has told everybody
@@ -363,7 +365,7 @@ def draw_storm(options, random):
 
 SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lonely": lonely, "bare": bare,
             "astray": astray, "mates": mates, "minority": minority, "frozen": frozen, "untold": untold,
-            "elements": elements, "waiting": waiting, "growth": growth,
+            "elements": elements, "waiting": waiting, "growth": growth, "transactions": transactions,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,

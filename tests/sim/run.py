@@ -18,9 +18,11 @@ from multiprocessing import get_context
 from tests.sim.checkers import Violation
 from tests.sim.named import SCENARIOS
 from tests.sim.scenario import draw_options, fast_clock
+from tests.sim.transactions.world import BankWorld
 from tests.sim.waiting.world import WaitingWorld
 from tests.sim.world import World
 
+WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld}
 AROUND_MS = 400
 TASKS_A_PROCESS = 64            # of eight seeds; now and then a crashed node is still not freed
 # Hash trees are megabytes of zeros that a run hardly touches. Left to itself glibc clears them byte by byte.
@@ -39,7 +41,7 @@ def options_of(seed, arguments):
 
 
 def world_of(options, keep_trace=False):
-    return (WaitingWorld if options.scenario == "waiting" else World)(options, keep_trace)
+    return WORLDS.get(options.scenario, World)(options, keep_trace)
 
 
 def command_of(options):

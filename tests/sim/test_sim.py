@@ -143,8 +143,10 @@ def test_a_node_that_stands_in_for_two_is_caught(monkeypatch):
 
 
 def test_counters_of_two_coordinators():
-    """Where two of them hear no word of each other, and the third node hears both."""
-    for canary, what in (("", None), ("sociable", "did not see each other"), ("selfish", "a counter shows")):
+    """Where two of them hear no word of each other, and the third node hears both. Without the commit log,
+    as with fallbacks, the replicas' own checks and the merge keep a counter right."""
+    for canary, what in (("", None), ("offhand", None), ("sociable", "did not see each other"),
+                         ("selfish", "a counter shows")):
         failures = counter_failures(canary)
         if what is None:
             assert not any(failures)

@@ -1,0 +1,111 @@
+"""One bug for each rule of the commit log, made at a node's edge. The checkers must catch each.
+
+    hidden-entries   a vote does not bring the voter's entries
+    own-log          votes hide the term of their entries, so a candidate prefers its own
+    lower-term       a follower's refusal of a lower term counts as an acknowledgement
+    gap              a follower accepts an entry although it lacks earlier ones
+    no-lease         a replica votes while the leader lease that it granted still runs
+    early-apply      a leader applies an entry when it sends it
+    lost-disk        a replica votes at once after it has lost its disk
+    unsettled-move   a move does not wait for an entry among the old and the new replicas
+    no-log           commands go without the commit log
+"""
+
+from cluster.bus.wire import HIGHER_TERM, LOGGED, frame_of, split_frame
+from cluster.commits.logs import CommitLogs
+from cluster.commits.votes import Vote
+from tests.sim import canaries
+
+
+class Honest(canaries.Honest):
+    logs_class = CommitLogs
+
+    def sends(self, node, member, frame):
+        """The node is about to send a request."""
+
+
+class Rewriting(Honest):
+    """Changes the frames of one kind as they arrive."""
+
+    kind = ""
+
+    def tampers(self, node, member, link, frame):
+        if frame[8:9] != self.kind.encode():
+            return False
+        _, kind, header, key, body = split_frame(frame)
+        body = self.rewrite(header, body)
+        node.coordinator.receive_bytes(member, link, frame_of(kind, key, body, **header))
+        return True
+
+
+class HiddenEntries(Rewriting):
+    kind = "w"
+
+    def rewrite(self, header, body):
+        return b"" if header["status"] == Vote.GRANTED else body
+
+
+class OwnLog(Rewriting):
+    kind = "w"
+
+    def rewrite(self, header, body):
+        if header["status"] == Vote.GRANTED:
+            header["annotation"] = 0
+        return body
+
+
+class LowerTerm(Rewriting):
+    kind = "b"
+
+    def rewrite(self, header, body):
+        if header["status"] == HIGHER_TERM:
+            header["status"] = LOGGED
+        return body
+
+
+class Gap(Rewriting):
+    kind = "a"
+
+    def rewrite(self, header, body):
+        header["deadline_ms"] = header["annotation"] - 1       # all earlier entries seem complete
+        return body
+
+
+class NoLease(Honest):
+    def tampers(self, node, member, link, frame):
+        if frame[8:9] in b"vw":
+            for leader in node.leaders:
+                leader.log.lease_ms = 0
+        return False
+
+
+class EarlyApply(Honest):
+    def sends(self, node, member, frame):
+        if frame[8:9] == b"a":
+            body = split_frame(frame)[4]
+            while body:
+                length = split_frame(body)[0]
+                node.deliver(node.coordinator.receive_bytes, member, None, body[:length])
+                body = body[length:]
+
+
+class LostDisk(Honest):
+    class logs_class(CommitLogs):
+        def use_plans(self, plans, has_lost_disk):
+            super().use_plans(plans, False)
+
+
+class UnsettledMove(Honest):
+    def started(self, node):
+        node.whole.moves.settle_logs = lambda plan, dead: True
+
+
+class NoLog(Honest):
+    class logs_class(CommitLogs):
+        def leader_for(self, plan, level, may_merge=False):
+            return None
+
+
+CANARIES = {"": Honest, "hidden-entries": HiddenEntries, "own-log": OwnLog, "lower-term": LowerTerm,
+            "gap": Gap, "no-lease": NoLease, "early-apply": EarlyApply, "lost-disk": LostDisk,
+            "unsettled-move": UnsettledMove, "no-log": NoLog}

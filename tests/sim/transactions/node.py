@@ -1,0 +1,40 @@
+"""A serving node with a whole database, and with connections that last for more than one reply."""
+
+from unittest.mock import patch
+
+from cluster import node as cluster_node
+from cluster.placement.databases import numbers_of
+from cluster.storage.keyspace import Keyspace
+from tests.sim.scenario import PARTITIONS
+from tests.sim.waiting.node import ServingNode
+
+DATABASES = numbers_of((1,), PARTITIONS)
+
+
+class BankNode(ServingNode):
+    def build(self):
+        with patch.object(cluster_node, "CommitLogs", self.world.canary.logs_class):
+            super().build()
+        self.front.keyspaces.append(Keyspace(self.front.keyspaces[0].shared, DATABASES[1]))
+
+    @property
+    def leaders(self):
+        """This node's Leader of each commit log, elected or not."""
+        return self.whole.logs.leaders.values()
+
+    def send_frame(self, member, frame):
+        self.world.canary.sends(self, member, frame)
+        return super().send_frame(member, frame)
+
+    def request_arrives(self, call):
+        if not self.members:               # the server answers CLUSTERDOWN before it has a topology
+            call.answered(b"")
+        elif call in self.sockets:
+            self.sockets[call].feed(call.request)
+        else:
+            super().request_arrives(call)
+        call.request = b""
+
+    def close(self, call):
+        if call.node is None:
+            super().close(call)

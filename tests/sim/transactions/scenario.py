@@ -1,0 +1,100 @@
+"""`python -m tests.sim --scenario transactions --seeds 1000`: banks and locks under overlapping faults.
+
+Seeds take the layouts in turn:
+
+    calm       nothing fails, and no command may
+    three      three replicas on three or four nodes
+    five       five replicas, where an entry takes two round trips
+    wipe       one disk is lost
+    moves      partitions go to other nodes, twice
+    churn      members join, leave, die and are replaced, and the number of copies changes
+    centres    two data centres that lose each other; each has a bank of its own at LOCAL_QUORUM
+"""
+
+from dataclasses import dataclass, fields
+
+from tests.sim.changes import draw_changes
+from tests.sim.clock import stream
+from tests.sim.faults import KINDS, Fault, draw_schedule
+from tests.sim.scenario import PARTITIONS, Options, draw_options
+from tests.sim.transactions.leaders import Ambush, lost_entry, uninformed_successor
+
+LAYOUTS = ("three", "five", "wipe", "moves", "churn", "centres", "three", "five", "wipe", "moves", "churn",
+           "calm")
+AMBUSHES = ("kill", "power", "pause", "isolate", "isolate", "mute", "link", "link", "deaf", "minority")
+FIRST_MS, HEAL_MS = 700, 5000              # clients begin when the nodes have met
+
+
+@dataclass(slots=True)
+class BankOptions(Options):
+    layout: str = ""
+    banks: tuple = ()                      # the arguments of each Bank
+    dcs: tuple = ()                        # the data centre of each node, if there are several
+
+    def __str__(self):
+        return f"{Options.__str__(self)}, layout {self.layout}, banks {self.banks}, {self.ambushes}"
+
+
+def transactions(seed, layout=None):
+    random, layout = stream(seed, "transactions"), layout or LAYOUTS[seed % len(LAYOUTS)]
+    drawn = draw_options(
+        seed, scenario="transactions", weather="calm" if layout == "calm" else "storm", schedule=[],
+        key_count=0, documents=0, first_ms=FIRST_MS, heal_ms=HEAL_MS, clients=random.randint(3, 5),
+        think_ms=random.choice((40, 100, 200)), items_per_leaf=random.choice((0, 2, 6)),
+        idle_tick_ms=(20, 200), repair_interval_ms=random.choice((1500, 60_000)),
+        gossip=random.random() < 0.1)
+    options = BankOptions(*[getattr(drawn, field.name) for field in fields(drawn)], layout=layout)
+    options.banks = tuple((f"t{number}", random.randrange(2), random.choice(("QUORUM", "QUORUM", "SERIAL")))
+                          for number in range(random.choice((1, 1, 2))))
+    draw_layout(options, random)
+    if layout == "calm":
+        options.loss = options.doubles = options.stragglers = options.slow_syncs = 0
+        options.ordered, options.gossip = True, False
+    else:
+        draw_faults(options, random)
+    return options
+
+
+def draw_layout(options, random):
+    layout = options.layout
+    options.nodes, options.replicas, options.servers = random.choice((3, 3, 4)), 3, ()
+    if layout == "five" or (layout == "wipe" and random.random() < 0.3):
+        options.nodes = options.replicas = 5
+    elif layout == "moves":
+        options.nodes, options.trials = random.choice((4, 5)), random.random() < 0.3
+        options.places, *aims = [[random.sample(range(options.nodes), 3) for _ in range(PARTITIONS)]
+                                 for _ in range(3)]
+        options.moves = tuple(zip((random.randint(700, 1500), random.randint(2000, 3500)), aims))
+    elif layout == "churn":
+        options.changes = draw_changes(random, options.nodes, 3)
+        options.nodes += sum(change.kind == "join" for change in options.changes)
+        options.gossip, options.gossip_ms = True, 400
+    elif layout == "centres":
+        options.nodes = options.replicas = random.choice((5, 6))
+        options.dcs = ("dc1",) * 3 + ("dc2",) * (options.nodes - 3)
+        options.banks = (("near", random.randrange(2), "LOCAL_QUORUM", (0, 1, 2)),
+                         ("far", 0, "LOCAL_QUORUM", tuple(range(3, options.nodes))), options.banks[0])
+
+
+def draw_faults(options, random):
+    """A commit outlasts a loss of power only where each write is synced."""
+    def survivable(kinds):
+        return [kind for kind in kinds if options.always or kind not in ("power", "outage")]
+
+    def ambush(kinds):
+        return Ambush(random.randint(FIRST_MS, HEAL_MS - 1000), random.choice(kinds),
+                      random.choice((0, 0, 0, 1, 2)) * options.delay_ms,
+                      random.choice((100, 600, 1200, 2000)))
+
+    options.schedule = draw_schedule(random, options.nodes, survivable(KINDS), random.randint(0, 5), FIRST_MS,
+                                     HEAL_MS - 500, 500)
+    options.ambushes = tuple(ambush(survivable(AMBUSHES)) for _ in range(random.randint(1, 4)))
+    if random.random() < 0.5:              # the first entry after a strike is often that of a new leader
+        options.ambushes += (ambush(survivable(AMBUSHES))._replace(at_ms=options.ambushes[0].at_ms + 400),)
+    if random.random() < 0.5:
+        pair = uninformed_successor if options.replicas > 3 and random.random() < 0.7 else lost_entry
+        options.ambushes += pair(random.randint(FIRST_MS, HEAL_MS - 1000))
+    if options.layout == "wipe":
+        options.ambushes += (ambush(("wipe", "follower", "follower")),)
+    if options.layout == "centres":
+        options.schedule.append(Fault(random.randint(FIRST_MS, 3000), "split", (0, 1, 2), 2000))

@@ -1,0 +1,60 @@
+"""Banks and locks under faults: histories pass, and fail with a rule of the commit log broken.
+
+tests/cluster/commits/test_rules.py scripts every rule, also those that random search seldom reaches.
+"""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.sim.history import OK
+from tests.sim.run import digest_of, failure_of, world_of
+from tests.sim.transactions.leaders import Ambush, lost_entry, uninformed_successor
+from tests.sim.transactions.scenario import LAYOUTS, transactions
+
+pytestmark = pytest.mark.slow
+
+MOMENTS_MS = (800, 1700)
+
+
+def staged(seed, layout, ambushes, **changes):
+    """A short run in which nothing goes wrong but the ambushes."""
+    options = transactions(seed, layout)
+    return replace(options, **{
+        "schedule": [], "ambushes": ambushes, "heal_ms": 2600, "banks": options.banks[:1], "clients": 4,
+        "think_ms": 40, "loss": 0, "doubles": 0, "stragglers": 0, "slow_syncs": 0, "resent": 0, "delay_ms": 1,
+        "break_ms": (50, 150), "gossip": False, "always": False, "items_per_leaf": 0, "cold_disks": False,
+        **changes})
+
+
+def twice(kind):
+    return [Ambush(at_ms, kind, 0, 700) for at_ms in MOMENTS_MS]
+
+
+@pytest.mark.parametrize("layout", dict.fromkeys(LAYOUTS))
+def test_a_history_is_strictly_serializable(layout):
+    world = world_of(transactions(LAYOUTS.index(layout) + len(LAYOUTS))).run()
+    assert sum(operation.result == OK for operation in world.operations) > 20
+
+
+@pytest.mark.parametrize("canary, layout, ambushes, changes", [
+    ("no-log", "three", twice("isolate"), {}),
+    ("early-apply", "three", twice("isolate"), {}),
+    ("lower-term", "three", [Ambush(800, "isolate", 0, 1400)],
+     {"break_ms": (2000, 3000), "resent": 1, "write_ms": 1500}),
+    ("no-lease", "three", twice("link"), {"break_ms": (10, 20)}),
+    ("gap", "three", [one for at_ms in MOMENTS_MS for one in lost_entry(at_ms)], {}),
+    ("hidden-entries", "five", [one for at_ms in MOMENTS_MS for one in uninformed_successor(at_ms)], {}),
+], ids=lambda value: value if isinstance(value, str) else "")
+def test_a_canary_is_caught(canary, layout, ambushes, changes):
+    """The same seed passes without it."""
+    for seed in range(16):
+        options = staged(seed, layout, ambushes, **changes)
+        if failure_of(replace(options, canary=canary)) is not None:
+            assert failure_of(options) is None
+            return
+    pytest.fail("16 seeds did not catch it")
+
+
+def test_a_seed_is_a_history():
+    assert digest_of(staged(1, "three", twice("kill"))) == digest_of(staged(1, "three", twice("kill")))

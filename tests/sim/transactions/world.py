@@ -1,0 +1,114 @@
+"""One run with banks. After the healing every call has ended, the logs drain, and the replicas agree."""
+
+from dataclasses import replace
+from functools import partial
+
+from cluster.placement.keys import stored_key
+from tests.cluster.topology import document_of
+from tests.sim.checkers import Violation, check_converged
+from tests.sim.epochs import Epochs
+from tests.sim.history import OK, Key
+from tests.sim.scenario import PARTITIONS
+from tests.sim.transactions.bank import Bank, as_transaction
+from tests.sim.transactions.canaries import CANARIES
+from tests.sim.transactions.checker import Anomaly, check_lock, check_serializable
+from tests.sim.transactions.client import Call, Client
+from tests.sim.transactions.leaders import Leaders
+from tests.sim.transactions.node import DATABASES, BankNode
+from tests.sim.transactions.workload import audit
+from tests.sim.world import REPAIR_ROUNDS, World
+
+PATIENCE_MS = 30_000
+LOOK_MS = 100
+
+
+class BankWorld(World):
+    node_class = BankNode
+
+    def __init__(self, options, keep_trace=False):
+        super().__init__(replace(options, canary=""), keep_trace)
+        self.canary = CANARIES[options.canary](self)
+        self.calls, self.failed = [], []
+        self.holders = Leaders(self)       # a ServingNode shows it every turn
+        self.banks = [Bank(*arguments) for arguments in options.banks]
+        self.keys = [self.key_of(bank, name) for bank in self.banks for name in bank.names]
+        if options.dcs:
+            self.members = [member._replace(dc=dc) for member, dc in zip(self.members, options.dcs)]
+            self.document = document_of(self.members, self.places)
+            self.epochs = Epochs(self)
+            for machine in self.machines:
+                machine.document = self.document
+
+    def new_client(self, number):
+        return Client(self, number)
+
+    def key_of(self, bank, name):
+        stored = stored_key(DATABASES[bank.database], bank.key(name).encode())
+        partition = int.from_bytes(stored[:2], "big") * PARTITIONS >> 14
+        mode = "bag" if name in ("h", "l") else "plain"
+        return Key(bank.key(name), stored, mode, partial(self.machines_of, partition), self.options)
+
+    def clients_lose(self, node):
+        for call in self.calls:
+            if call.node is node:
+                call.answered(b"")
+
+    def run_phases(self):
+        try:
+            self.live()
+            self.heal()
+            self.judge()
+        except Anomaly as anomaly:
+            raise Violation(anomaly.what, self.keys[0], anomaly.operations, self.loop.now_us) from None
+        finally:
+            self.close()
+        return self
+
+    def live(self):
+        for client in self.clients:
+            self.loop.call_later(self.options.first_ms, client.think)
+        super().live()
+
+    def heal(self):
+        self.faults.heal()
+        if not self.wait_until(lambda: all(call.node is None for call in self.calls)):
+            raise Anomaly("a command is never answered", *[
+                call.awaited[0][0] for call in self.calls if call.node is not None])
+        self.moves.settle()
+        if not self.wait_until(lambda: not self.busy_logs()):
+            raise Anomaly(f"commit logs do not drain: {self.busy_logs()}")
+
+    def wait_until(self, condition):
+        end_ms = self.loop.now_ms + PATIENCE_MS
+        while not condition() and self.loop.now_ms < end_ms:
+            self.loop.run(self.loop.now_ms + LOOK_MS)
+        return condition()
+
+    def busy_logs(self):
+        """Return (node, group) of the logs that hold entries, or in which a replica may not vote yet."""
+        return [(node.number, leader.log.group) for node in self.agreement.nodes for leader in node.leaders
+                if leader.queue or leader.log.entries or (
+                    not leader.log.may_vote and leader.election.plan.mine >= 0)]
+
+    def judge(self):
+        if self.options.layout == "calm" and self.failed:
+            raise Anomaly("a command fails although nothing else does", self.failed[0])
+        self.agreement.reach()
+        for bank in self.banks:
+            check_serializable(bank.operations, self.last_audit(bank).reads)
+            check_lock(bank.operations)
+        self.loop.run(self.loop.now_ms + LOOK_MS)
+        for key in self.keys:
+            check_converged(key, self.loop.now_us)
+
+    def last_audit(self, bank):
+        for _ in range(REPAIR_ROUNDS):
+            number = bank.nodes[0] if bank.nodes else self.draw_node(self.random)
+            call = Call(self, bank, self.machines[number])
+            operation, steps = audit(call)
+            call.add(operation, *as_transaction(steps))
+            call.send()
+            self.wait_until(lambda call=call: call.node is None)
+            if operation.result == OK:
+                return operation
+        raise Anomaly("a healed cluster does not answer", operation)

@@ -7,6 +7,7 @@ Faults (faults.py) and commands (clients.py) are drawn from the seed; when they 
 a seed makes a run alike, not the same. At the end everything is healed, and then demanded (history.py,
 watch.py): every node answers every key alike and rightly, each replica has it itself, items of carts are
 all there, no node died by itself or logged a bug, memory and file descriptors stayed in bounds.
+Transactions, scripts and locks were strictly serializable (banks.py), with either kind of quorum.
 
 The quorum is strict in runs with an even seed, and every read is judged at once. With a sloppy one (odd
 seeds) sides that are cut off go on by themselves, so only what is found at the end is judged.
@@ -26,13 +27,14 @@ import redis
 from tests.e2e.cluster import Cluster
 from tests.e2e.network import Network, why_not
 from tests.e2e.server import eventually
+from tests.soak.banks import BankClient, Banks
 from tests.soak.clients import HELD, SHOWN, Client, union
 from tests.soak.faults import Faults
 from tests.soak.history import History
 from tests.soak.watch import Watch
 
-CLIENTS = 6
-PAUSE_S = 0.004
+CLIENTS, BANK_CLIENTS = 6, 4
+PAUSE_S, BANK_PAUSE_S = 0.004, 0.02
 FAULTS_SHOWN = 20
 
 
@@ -78,8 +80,10 @@ def soak(seconds, seed, nodes=3, level="QUORUM", keep=False):
 
 
 def run(cluster, seconds, seed, strict, say):
-    history, watch = History(), Watch(cluster)
+    history, banks, watch = History(), Banks(), Watch(cluster)
     clients = [Client(number, cluster.nodes, history, seed, strict, PAUSE_S) for number in range(CLIENTS)]
+    clients += [BankClient(number, cluster.nodes, banks, seed, strict, BANK_PAUSE_S)
+                for number in range(BANK_CLIENTS)]
     for thread in (*clients, watch):
         thread.start()
     faults = Faults(cluster, random.Random(seed), say)
@@ -93,8 +97,10 @@ def run(cluster, seconds, seed, strict, say):
     faults.settle()
     say(f"{history.operations} commands, {history.errors} errors; faults {faults.done}; at most "
         f"{max(watch.rss_bytes) >> 20} MB and {max(watch.descriptors)} descriptors a node")
+    say(banks.summary())
     judge(cluster, history)
-    return (history.faults + watch.faults()
+    banks.judge(cluster[0])
+    return (history.faults + banks.faults + watch.faults()
             + [f"{client.name} crashed: {client.crash!r}" for client in clients if client.crash])
 
 

@@ -16,3 +16,4 @@ def test_what_one_replica_says_is_found_to_be_too_little():
     """W=1 and R=1 promise nothing, and the judge must notice."""
     faults = soak(6, seed=18, level="ONE")
     assert any("overwritten" in fault or "gone" in fault for fault in faults)
+    assert any("bank" in fault for fault in faults)

@@ -365,12 +365,12 @@ def test_what_a_crash_left_behind_is_swept_up(open_engine):
     engine = open_engine()
     model = fill(engine, 3000)
     engine.close()
-    for name in ("099999.sst", "MANIFEST-088888", "CURRENT.new"):
+    for name in ("009999.sst", "MANIFEST-008888", "CURRENT.new"):
         with open(f"{engine.path}/{name}", "w") as file:
-            file.write("rubbish")
+            file.write("RESPKV and then rubbish")          # others' files stay: engine/files/ownership.py
     engine = open_engine()
     assert content(engine) == model
-    assert not {"099999.sst", "MANIFEST-088888"} & set(os.listdir(engine.path))
+    assert not {"009999.sst", "MANIFEST-008888"} & set(os.listdir(engine.path))
 
 
 def test_approximate_size(open_engine):

@@ -283,9 +283,12 @@ cdef class Entry(Course):
 
     cdef int send(self) except -1:
         """Send it to the followers. They count the leader's copy, so with `appendfsync always` that is
-        synced first."""
+        synced first.
+
+        Followers that have stopped answering are left out if the others suffice: an entry that they may have
+        logged could not be taken back."""
         cdef Tally tally = self.request.tally
-        cdef uint32_t mine = 1 << self.plan.mine
+        cdef uint32_t mine = 1 << self.plan.mine, asked = 0
         cdef int position
         if self.leader.roster.defaults.wait_for_sync and not tally.acks:
             tally.ask(mine)
@@ -293,7 +296,11 @@ cdef class Entry(Course):
         tally.begin()
         self.is_sent, self.logged, self.counted = True, mine, mine if self.leader.log.may_vote else 0
         for position in range(self.plan.count):
-            if (self.voters & ~mine) >> position & 1 and self.send_to(position):
+            asked |= self.leader.roster.is_responsive(self.plan.members[position]) << position
+        if not self.need.met(asked & ~mine | self.counted):
+            asked = self.voters
+        for position in range(self.plan.count):
+            if (asked & self.voters & ~mine) >> position & 1 and self.send_to(position):
                 tally.ask(1 << position)
         return self.judge(self.request)
 

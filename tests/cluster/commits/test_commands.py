@@ -104,3 +104,15 @@ def test_a_client_is_served_within_two_seconds_of_its_leader_freezing(tmp_path, 
     assert nodes.ask(through, "INCR n") == 2
     assert nodes[0].monotonic_ms - began_ms < 2000
     nodes.close()
+
+
+def test_a_race_beside_a_silent_link_leaves_no_outcome_unknown(tmp_path):
+    """Node 1 is elected just as the idle node 0 proposes. An entry that had gone to node 1 could not be taken
+    back."""
+    nodes = FaultyNodes(tmp_path)
+    nodes.lose_frames(lambda frame: {frame.source, frame.target} == {0, 1})
+    assert nodes.ask(0, "INCR n") == 1
+    nodes.wait_ms(1500)
+    leader_at(nodes[2], A).log.promise(leader_at(nodes[0], A).term + (1 << 16) + 1)
+    assert nodes.ask(0, "SET lock x NX") == b"OK"
+    nodes.close()

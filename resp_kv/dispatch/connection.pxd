@@ -3,8 +3,8 @@ from resp_kv.commands.index cimport CommandIndex
 from resp_kv.commands.row cimport Command
 from resp_kv.dispatch.session cimport Session
 from resp_kv.node.meter cimport Meter
-from resp_kv.replication.line cimport Line
-from resp_kv.replication.replies cimport Reply
+from resp_kv.routing.pipeline.pipeline cimport Pipeline
+from resp_kv.routing.pipeline.reply_queue cimport Reply
 from resp_kv.resp.parser cimport Arg
 from resp_kv.resp.writer cimport ReplyBuffer
 
@@ -35,7 +35,7 @@ cdef class Connection(Session):
     cdef int retries
     cdef int cold                  # replies that the disk owes
     cdef object generator
-    cdef readonly Line line        # on a cluster: replies that replicas still owe; else None
+    cdef readonly Pipeline pipeline        # on a cluster: replies that replicas still owe; else None
     cdef Command generator_row
     cdef list generator_args
     cdef int pause_ms              # a long command wants to sleep so long, 0: only to give way

@@ -6,11 +6,11 @@ The driver (shell) hands over what it read with `receive` and sends what stands 
                                    -> gate (AUTH, MULTI, PAUSE) -> handler -> encode      -> replies
 
 Commands overlap, replies do not: what the disk or other nodes have to answer leaves its place in the line
-of replies (replication/replies.pyx), and the next command may run if it cannot tell the difference:
+of replies (routing/pipeline/reply_queue.pyx), and the next command may run if it cannot tell the difference:
 
     owed by       may run meanwhile
     the disk      compiled reads; so a client always sees its own writes in its own order
-    replicas      commands with keys, unless theirs are under way (replication/line.pyx); whole transactions
+    replicas      commands with keys, unless theirs are under way (routing/pipeline/pipeline.pyx); whole transactions
 
 A command that cannot finish now leaves the connection waiting: its bytes stay unread, and `resume` runs it
 again from the start. That is safe because handlers read before they write (commands/table.py).
@@ -45,15 +45,15 @@ from resp_kv.node.meter cimport NO_LEVEL
 from resp_kv.node.traffic cimport (
     ALL_PAUSED, BUSY, RUNNING, WRITES_OBSERVED, WRITES_PAUSED, Traffic, boot_ms, monotonic_ns,
 )
-from resp_kv.replication.places cimport names_one_key
-from resp_kv.replication.replies cimport Replies
+from resp_kv.routing.execute.command_keys cimport names_one_key
+from resp_kv.routing.pipeline.reply_queue cimport ReplyQueue
 from resp_kv.resp.parser cimport INCOMPLETE, Parser
 from resp_kv.resp.unread cimport Unread
 
 from resp_kv.commands.permission import check
 from resp_kv.commands.reply_limit import check_reply, is_short
 from resp_kv.errors import CommandError, ProtocolError
-from resp_kv.replication.replies import HERE, LOCAL, STARTED, WAIT
+from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
 from resp_kv.dispatch.resolving import ONLY_LISTENING, RUN_AT_ONCE, WHILE_LISTENING, call, resolve
 from resp_kv.resp.values import BLOCKED, QUEUED
 
@@ -82,7 +82,7 @@ cdef class Connection(Session):
     def __init__(self, node, CommandIndex index, Traffic traffic, id):
         self.node, self.index, self.traffic, self.id = node, index, traffic, id
         self.parser = Parser(node.config.get("proto-max-bulk-len"))
-        self.replies, self.unread = Replies(), Unread()
+        self.replies, self.unread = ReplyQueue(), Unread()
         self.out = self.reply = self.replies.out
         self.keyspace = node.keyspaces[0]
         self.fd = -1
@@ -93,7 +93,7 @@ cdef class Connection(Session):
         self.current_reply_mode = "on"
         self.may_wait = True
         node.users.welcome(self)
-        self.line, self.meter = node.new_line(self), node.meter
+        self.pipeline, self.meter = node.new_pipeline(self), node.meter
 
     # -- bytes in -----------------------------------------------------------------------------
 
@@ -146,7 +146,7 @@ cdef class Connection(Session):
                 if self.parser.parse(text + at, count - at) == INCOMPLETE:
                     break
                 if at >= foreseen and at + self.parser.used < count:
-                    foreseen = prefetch_pipeline(self.keyspace, self.line, text + at, text + count) - text
+                    foreseen = prefetch_pipeline(self.keyspace, self.pipeline, text + at, text + count) - text
                 self.argv, self.argc = self.parser.argv, self.parser.argc
                 if self.argc == 0:
                     self.traffic.turn_ns = monotonic_ns()
@@ -161,8 +161,8 @@ cdef class Connection(Session):
             self.fail(None, "ERR " + str(error))
             self.closing = True
         finally:
-            if self.line is not None and self.line.gathering:
-                self.line.launch()
+            if self.pipeline is not None and self.pipeline.gathering:
+                self.pipeline.launch()
         return count if self.closing else at
 
     cdef bint reads_ahead(self) noexcept:
@@ -247,8 +247,8 @@ cdef class Connection(Session):
         self.last_row = row
         row.note(nsec)
         if self.meter is not None:
-            if self.traffic.replicated and self.line is not None:
-                self.line.measure(self.meter, row, nsec, self.error, self.readonly)
+            if self.traffic.replicated and self.pipeline is not None:
+                self.pipeline.measure(self.meter, row, nsec, self.error, self.readonly)
             else:
                 self.meter.of(row, row.number).at(NO_LEVEL).note(nsec, self.error)
             self.error = None
@@ -261,18 +261,18 @@ cdef class Connection(Session):
         return 1
 
     cdef int start_at_replicas(self, Command row) except -1:
-        """Plain GET and SET of a cluster, the replicator has all else. DONE: it has its answer, or a ticket.
+        """Plain GET and SET of a cluster, the router has all else. DONE: it has its answer, or a ticket.
         MUST_WAIT: what it waits for is noted."""
         cdef Arg* v = self.argv
         cdef Arg* value
         cdef int64_t deadline_ms
         cdef int drawn
-        if not row.plain or self.line is None or self.line.is_serial(row.plain == PLAIN_GET):
+        if not row.plain or self.pipeline is None or self.pipeline.is_serial(row.plain == PLAIN_GET):
             return USE_HANDLER
         if row.plain == PLAIN_GET:
             if self.argc != 2 or v[1].size > KEY_BYTES_MAX:
                 return USE_HANDLER
-            drawn = self.line.get(self.keyspace, v[1].text, v[1].size, 1 if self.readonly else 0, self.reply)
+            drawn = self.pipeline.get(self.keyspace, v[1].text, v[1].size, 1 if self.readonly else 0, self.reply)
         else:
             value = plain_value(v, self.argc, <int64_t>self.keyspace.shared.clock.now_ms, &deadline_ms)
             if value == NULL:
@@ -280,15 +280,15 @@ cdef class Connection(Session):
             if not self.traffic.has_room(self.keyspace.shared.store):
                 self.wait(WAIT_ROOM)
                 return MUST_WAIT
-            drawn = self.line.set(self.keyspace.database, v[1].text, v[1].size,
+            drawn = self.pipeline.set(self.keyspace.database, v[1].text, v[1].size,
                                   value.text, value.size, <uint64_t>deadline_ms)
         if drawn == 0:
             self.wait(WAIT_REPLICAS)
         return DONE if drawn == 1 else USE_HANDLER if drawn else MUST_WAIT
 
-    def use_line(self, Line line):
+    def use_pipeline(self, Pipeline pipeline):
         """This node has become part of a cluster."""
-        self.line = line
+        self.pipeline = pipeline
 
     cdef int general(self, Command row) except -1:
         cdef list args = self.arguments()
@@ -317,7 +317,7 @@ cdef class Connection(Session):
                 ran = True
                 if self.tracked and self.traffic.replicated:
                     self.node.observers.will_read(self, row, args)
-                value = self.node.replicator.start(self, row, args) \
+                value = self.node.router.start(self, row, args) \
                     if self.traffic.replicated else LOCAL
                 if value is STARTED:
                     if mode == "skip":

@@ -70,7 +70,7 @@ cdef int fast_mget(object connection) except -1:
     c.reply.header(b'*', c.argc - 1)
     for i in range(1, c.argc):
         if i % PREFETCH_MAX == 1:
-            prefetch_keys(c.keyspace, c.line, &c.argv[i], c.argc - i)
+            prefetch_keys(c.keyspace, c.pipeline, &c.argv[i], c.argc - i)
         answer = c.keyspace.find_of_any_type(c.argv[i].text, c.argv[i].size, &row, &collection)
         if answer == FOUND and not collection:
             if pending:

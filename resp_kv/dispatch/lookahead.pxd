@@ -9,7 +9,7 @@ from cluster.storage.keyspace cimport Keyspace
 from cluster.storage.store cimport PREFETCH_MAX, Span
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
-from resp_kv.replication.line cimport Line
+from resp_kv.routing.pipeline.pipeline cimport Pipeline
 from resp_kv.resp.parser cimport Arg
 
 cdef enum:
@@ -18,7 +18,7 @@ cdef enum:
     WORDS_MAX = 16             # of a command that is looked past
 
 
-cdef inline const char* prefetch_pipeline(Keyspace keyspace, Line line, const char* at,
+cdef inline const char* prefetch_pipeline(Keyspace keyspace, Pipeline line, const char* at,
                                           const char* end) noexcept:
     """For the commands that begin at `at`. Returns where to look again: `end`, if that is not worth it."""
     cdef Arg[PREFETCH_MAX] keys
@@ -34,7 +34,7 @@ cdef inline const char* prefetch_pipeline(Keyspace keyspace, Line line, const ch
     return at
 
 
-cdef inline void prefetch_keys(Keyspace keyspace, Line line, const Arg* keys, Py_ssize_t count) noexcept:
+cdef inline void prefetch_keys(Keyspace keyspace, Pipeline line, const Arg* keys, Py_ssize_t count) noexcept:
     """The first PREFETCH_MAX of them. `line` is None on a node without others."""
     cdef uint8_t[PREFETCH_MAX][PREFIX_BYTES + SHORT_KEY_BYTES] stored
     cdef Span[PREFETCH_MAX] spans

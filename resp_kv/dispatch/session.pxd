@@ -2,7 +2,7 @@ from cluster.storage.keyspace cimport Keyspace
 from libc.stdint cimport uint64_t
 from resp_kv.commands.row cimport Command
 from resp_kv.node.traffic cimport Traffic
-from resp_kv.replication.replies cimport Replies
+from resp_kv.routing.pipeline.reply_queue cimport ReplyQueue
 from resp_kv.resp.parser cimport Parser
 from resp_kv.resp.unread cimport Unread
 from resp_kv.resp.writer cimport ReplyBuffer
@@ -21,7 +21,7 @@ cdef enum Wait:            # what each means stands on top of connection.pyx
 
 cdef class Session:
     cdef Parser parser
-    cdef readonly Replies replies
+    cdef readonly ReplyQueue replies
     cdef ReplyBuffer out           # of `replies`: goes to the socket
     cdef ReplyBuffer reply         # where the command under way writes
     cdef readonly Keyspace keyspace

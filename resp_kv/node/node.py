@@ -50,7 +50,7 @@ class Node:
         self.latency = LatencyMonitor(config, self)
         self.pause_until_ms, self.pause_mode = 0, None
         self.current_client = None      # whose command is running, for CLIENT KILL
-        self.replicator = None          # where commands with keys go while traffic.replicated
+        self.router = None          # where commands with keys go while traffic.replicated
         self.cluster = None             # what CLUSTER and KV commands know: see cluster_view.py
         self.observers = Observers(self)
         self.channels = self.observers.channels
@@ -93,11 +93,11 @@ class Node:
         self.observers.leave(client)
         self.waiting.remove(client)
 
-    def new_line(self, client):
+    def new_pipeline(self, client):
         """A client's line of replies from replicas, None while there are none."""
-        if self.replicator is None or self.replicator.coordinator is None:
+        if self.router is None or self.router.coordinator is None:
             return None
-        line = self.replicator.new_line(client)
+        line = self.router.new_pipeline(client)
         self.follow_defaults(line)
         return line
 
@@ -111,11 +111,11 @@ class Node:
         self.traffic.errors += 1
         self.stats.note_error(text.partition(" ")[0])
 
-    def use_replicator(self, replicator, replicated):
+    def use_router(self, router, replicated):
         """From now on commands with keys go to replicas, if `replicated`; KV commands in any case."""
-        self.replicator = replicator
+        self.router = router
         for client in list(self.clients.values()):
-            client.use_line(self.new_line(client))
+            client.use_pipeline(self.new_pipeline(client))
         self.set_replicated(replicated)
 
     def set_replicated(self, replicated):

@@ -7,7 +7,7 @@ they pop as any other command does: keys in the order of the command, types chec
 client that is gone.
 
 On a cluster the queues are those of all nodes together, and a client has a *search* that stands in them
-(replication/search.py). Here are its time and its end, as those of any client that waits.
+(routing/blocking/waiter.py). Here are its time and its end, as those of any client that waits.
 """
 
 from functools import partial

@@ -24,7 +24,7 @@ NAMES = {level: name for name, level in LEVELS.items()}
 SIGNS = {logging.DEBUG: ".", logging.INFO - 1: "-", logging.INFO: "*"}
 CHARACTERS_MAX = 2000
 CAUSED_BY_OTHERS = ("resp_kv.peers", "resp_kv.links", "resp_kv.driver", "resp_kv.cluster",
-                    "resp_kv.replication.replicator")
+                    "resp_kv.routing.router")
 ALIKE_MAX, ALIKE_S = 30, 60
 
 

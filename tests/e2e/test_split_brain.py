@@ -1,6 +1,6 @@
 """Transactions and locks on real nodes between which packets vanish, at the default settings.
 
-tests/resp_kv/replication/test_split_brain.py has the same scenarios with a fixed order of frames.
+tests/resp_kv/routing/test_split_brain.py has the same scenarios with a fixed order of frames.
 """
 
 import itertools

@@ -11,9 +11,9 @@ import pytest
 from cluster.bus.wire import split_frame
 from resp_kv.dispatch.connection import Connection
 from resp_kv.node.host import Timer
-from resp_kv.replication.batches import depart
-from resp_kv.replication.replicator import Replicator
-from resp_kv.replication.searches import Searches
+from resp_kv.routing.blocking.waiters import Searches
+from resp_kv.routing.pipeline.batches import depart
+from resp_kv.routing.router import Router
 from tests.cluster import nodes as plain
 from tests.resp_kv.rig import ReplyError, Rig, encode
 
@@ -68,7 +68,7 @@ class Client:
     def close(self):
         """As the driver does when the socket ends."""
         self.connection.closed = self.connection.closing = True
-        self.connection.line.close()
+        self.connection.pipeline.close()
 
 
 def parsed(text):
@@ -101,10 +101,10 @@ class Replicated(plain.Nodes):
     def __init__(self, folder, count=3, replicas=None):
         super().__init__(folder, count, replicas)
         for node in self.nodes:
-            node.replicator = Replicator(node.rig.node, node.coordinator, node.locks, siblings_max=100)
-            node.searches = node.replicator.searches = Searches(node.replicator)
-            node.coordinator.remote.executor = node.replicator
-            node.rig.node.use_replicator(node.replicator, True)
+            node.router = Router(node.rig.node, node.coordinator, node.locks, siblings_max=100)
+            node.searches = node.router.searches = Searches(node.router)
+            node.coordinator.remote.executor = node.router
+            node.rig.node.use_router(node.router, True)
         self.clients = [Client(self, node) for node in self.nodes]
 
     def new_client(self, number):

@@ -165,9 +165,9 @@ def myshardid(client, args):
          complexity="O(N) where N is the total number of Cluster nodes",
          summary="One line about each node: id, address, flags, slots.")
 def nodes(client, args):
-    if client.line is not None:
+    if client.pipeline is not None:
         # Without a library it is a person or `redis-cli --cluster`, which asks over each of its connections.
-        client.node.replicator.surveys.map_readers.note(client, with_origin=bool(client.lib_name))
+        client.node.router.surveys.map_readers.note(client, with_origin=bool(client.lib_name))
     return Verbatim("".join([node_line(client, member) for member in members(client)]))
 
 
@@ -197,9 +197,9 @@ def slots(client, args):
 
 def note_map(client):
     """This client goes by the slots from now on, and wants to hear when they have moved."""
-    if client.line is not None:
-        client.node.replicator.redirects.map_is_told(client.line)
-        client.node.replicator.surveys.map_readers.note(client, with_origin=True)
+    if client.pipeline is not None:
+        client.node.router.redirects.map_is_told(client.pipeline)
+        client.node.router.surveys.map_readers.note(client, with_origin=True)
 
 
 def other_names(client, member):

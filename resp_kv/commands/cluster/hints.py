@@ -11,8 +11,8 @@ from resp_kv.commands.table import command
     summary="Shows the hints that this node keeps: for whom, how many, how old, how fast they go out.",
 )
 def hints(client, args):
-    replicator = client.node.replicator
-    kept = getattr(getattr(replicator, "coordinator", None), "hints", None)
+    router = client.node.router
+    kept = getattr(getattr(router, "coordinator", None), "hints", None)
     if kept is None:
         return []
     members = lines(client)

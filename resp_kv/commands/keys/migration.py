@@ -5,7 +5,7 @@
     remove    here, unless the dot is another one now: then all of it once more, over the first copy
 
 So no write that comes meanwhile is lost, and whatever fails a key is in one place at least. The steps are
-generators that yield milliseconds to sleep. On a cluster keys come from replication/emigration.py.
+generators that yield milliseconds to sleep. On a cluster keys come from routing/migrate.py.
 """
 
 from contextlib import suppress

@@ -21,7 +21,7 @@ walking_command = partial(command, group="generic", flags="readonly")
 PAGE_KEYS = 2000            # keys between two pauses
 RANDOM_CHOICE_KEYS = 64     # RANDOMKEY picks among so many neighbours
 BUCKETS = 256               # of a slot; positions are counted through all slots
-SURVEY_CURSOR = SLOTS * BUCKETS     # added to the cursors of a SCAN over all nodes (replication/surveys.py)
+SURVEY_CURSOR = SLOTS * BUCKETS    # added to the cursors of a SCAN over all nodes (routing/scan/all_nodes.py)
 
 
 def check_complete(client):

@@ -4,7 +4,7 @@ A script runs as one command does. Where its reads go to replicas one of them ma
 A script cannot stop half-way, and `pcall` would take the exception for an error like any other. So the need
 is noted, all further commands are refused, and when the script has ended in whatever way the whole run is
 thrown away: it begins again from the start when the value is there. Time and chance are the same then
-(`instant`, replication/guest.pyx), else it might ask for other keys each time.
+(`instant`, routing/execute/context.pyx), else it might ask for other keys each time.
 """
 
 cimport cython

@@ -39,14 +39,14 @@ def wait(client, args):
     if durability is None:
         return 0
     if client.keyspace.synchronous:                     # inside EXEC nothing waits
-        return durability.least(client.line)
+        return durability.least(client.pipeline)
     return (yield from durability.count(
-        client.line, wanted, client.node.monotonic_ms + wait_ms if wait_ms else None, False))
+        client.pipeline, wanted, client.node.monotonic_ms + wait_ms if wait_ms else None, False))
 
 
 def durability_of(client):
     """None on a node without a cluster, and for a script that has come from another node."""
-    return None if getattr(client, "line", None) is None else client.node.replicator.durability
+    return None if getattr(client, "pipeline", None) is None else client.node.router.durability
 
 
 @wait_command(
@@ -69,7 +69,7 @@ def waitaof(client, args):
     give_up_ms = client.node.monotonic_ms + wait_ms if wait_ms else None
     replicas = 0
     if durability is not None and wanted:
-        replicas = yield from durability.count(client.line, wanted, give_up_ms, True)
+        replicas = yield from durability.count(client.pipeline, wanted, give_up_ms, True)
     if local == 0:
         return [0, replicas]
     token = client.node.host.sync()

@@ -23,12 +23,12 @@ CHOICES = ("READ", "WRITE", "SLOPPY", "TIMEOUT")
     summary="Shows or sets the consistency levels of this connection.",
 )
 def consistency(client, args):
-    if client.node.traffic.replicated and client.line is None:
+    if client.node.traffic.replicated and client.pipeline is None:
         raise CommandError("CLUSTERDOWN the cluster is not formed yet: see CLUSTER INFO")
     if len(args) == 1:
         return described(of_client(client))
     chosen = choices(client, args[1:])
-    if client.line is None and client.consistency is None:
+    if client.pipeline is None and client.consistency is None:
         client.consistency = Consistency(client.node.config)
     asked = of_client(client)
     for name, value in chosen.items():
@@ -38,8 +38,8 @@ def consistency(client, args):
 
 
 def of_client(client):
-    if client.line is not None:
-        return client.line
+    if client.pipeline is not None:
+        return client.pipeline
     return client.consistency or Consistency(client.node.config)
 
 
@@ -81,12 +81,12 @@ def flags_of(client, text):
 
 def possible(client, code, writing):
     """The level; CommandError if no key has the replicas for it."""
-    if client.line is None:
+    if client.pipeline is None:
         dc = client.node.config.get("node-dc")
         check_level(code, (dc,), dc)
         return code
     refusal = None
-    for plan in client.line.coordinator.roster.plans:
+    for plan in client.pipeline.coordinator.roster.plans:
         try:
             plan.need_of(code, writing)
             return code
@@ -98,5 +98,5 @@ def possible(client, code, writing):
 def follow_defaults(client):
     """RESET: what the configuration says holds again."""
     client.consistency = None
-    if client.line is not None:
-        client.node.follow_defaults(client.line)
+    if client.pipeline is not None:
+        client.node.follow_defaults(client.pipeline)

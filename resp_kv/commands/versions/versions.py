@@ -175,7 +175,7 @@ def conflicts(client, args):
 
 def losers_of(client, key):
     """Nothing loses unseen on a node without others: there are no concurrent plain writes."""
-    replicator = client.node.replicator
-    if replicator is None or replicator.coordinator.journal is None:
+    router = client.node.router
+    if router is None or router.coordinator.journal is None:
         return []
-    return replicator.coordinator.journal.of(stored_key(client.keyspace.database, key))
+    return router.coordinator.journal.of(stored_key(client.keyspace.database, key))

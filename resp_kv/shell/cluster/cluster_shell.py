@@ -31,10 +31,10 @@ from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.config.addresses import bus_port, is_optional, plain_address
 from resp_kv.errors import CommandError
 from resp_kv.node.cluster_view import LiveView
-from resp_kv.replication.places import WALKS
-from resp_kv.replication.replicator import Replicator
-from resp_kv.replication.replies import LOCAL
-from resp_kv.replication.searches import Searches
+from resp_kv.routing.blocking.waiters import Searches
+from resp_kv.routing.execute.command_keys import WALKS
+from resp_kv.routing.pipeline.reply_queue import LOCAL
+from resp_kv.routing.router import Router
 from resp_kv.shell.cluster.caching import Caching
 from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.cluster.founder import Founder
@@ -98,18 +98,18 @@ class ClusterShell(Events):
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
         self.founder = Founder(self.server, self.shared, self.membership.founding)
-        self.replicator = Replicator(self.node, self.coordinator, self.cluster_node.locks,
+        self.router = Router(self.node, self.coordinator, self.cluster_node.locks,
                                      siblings_max=config.get("siblings-max"))
-        self.searches = self.replicator.searches = Searches(self.replicator)
+        self.searches = self.router.searches = Searches(self.router)
         config.subscribe("collection-cache-bytes", self.limit_collections)
         self.limit_collections(config.get("collection-cache-bytes"))
-        self.replicator.redirects.use_mode(config.get("cluster-redirect"))
+        self.router.redirects.use_mode(config.get("cluster-redirect"))
         self.caching = Caching(self.relay, self.node.observers, self.coordinator)
-        self.coordinator.remote.executor = self.replicator
+        self.coordinator.remote.executor = self.router
         self.driver.coordinator = self.coordinator
         self.server.background.garbage = self.cluster_node.garbage
         self.node.traffic.replicated = True
-        self.node.replicator = Unformed(self.why_unformed)
+        self.node.router = Unformed(self.why_unformed)
         if self.cluster_node.document is not None:
             self.on_document(self.cluster_node.document)
         else:
@@ -275,7 +275,7 @@ class ClusterShell(Events):
             self.environment.keeper.wait()
             self.use_databases(document.databases)
             self.node.cluster = LiveView(self.cluster_node, self.shared)
-            self.node.use_replicator(self.replicator, True)
+            self.node.use_router(self.router, True)
         else:
             self.refresh_masters()
         self.tell(document)
@@ -309,7 +309,7 @@ class ClusterShell(Events):
         before = self.node.cluster.masters
         self.node.cluster.refresh()
         if self.node.cluster.masters != before:
-            self.replicator.redirects.masters_changed()
+            self.router.redirects.masters_changed()
 
     def on_change(self, member, before, now):
         self.activity = None               # ends the rest
@@ -471,11 +471,11 @@ class ClusterShell(Events):
 
     def use_config(self):
         self.cluster_node.use_options(self.options())
-        self.replicator.siblings_max = self.config.get("siblings-max")
-        self.replicator.redirects.use_mode(self.config.get("cluster-redirect"))
+        self.router.siblings_max = self.config.get("siblings-max")
+        self.router.redirects.use_mode(self.config.get("cluster-redirect"))
         for client in self.node.clients.values():
-            if client.line is not None and not client.line.chosen:
-                self.node.follow_defaults(client.line)
+            if client.pipeline is not None and not client.pipeline.chosen:
+                self.node.follow_defaults(client.pipeline)
 
     def options(self):
         get = self.config.get
@@ -491,7 +491,7 @@ class ClusterShell(Events):
 
 
 class Unformed:
-    """Stands in for the replicator while the founders have not met."""
+    """Stands in for the router while the founders have not met."""
 
     coordinator = None
 

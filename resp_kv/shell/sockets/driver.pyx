@@ -408,8 +408,8 @@ cdef class Driver(Links):
         self.connections.pop(connection.fd, None)
         self.node.leave(connection)
         connection.replies.forget()
-        if connection.line is not None:
-            connection.line.close()
+        if connection.pipeline is not None:
+            connection.pipeline.close()
         connection.stream.close()
         return 0
 

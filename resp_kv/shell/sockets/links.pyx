@@ -193,7 +193,7 @@ cdef class Links(Turns):
     cdef int set_off(self) except -1:
         """All clients were served: what they have gathered leaves."""
         if self.traffic.departing:
-            self.node.replicator.depart()
+            self.node.router.depart()
         if self.coordinator is not None:
             self.coordinator.consulting.depart()
         return 0
@@ -204,7 +204,7 @@ cdef class Links(Turns):
         if self.coordinator is not None and self.coordinator.replica.touched:
             self.node.relay.caching.tell()
         if self.coordinator is not None and self.coordinator.replica.changed:
-            self.node.replicator.searches.heed()
+            self.node.router.searches.heed()
             return True
         return len(self.traffic.woken) != 0 or len(self.traffic.departing) != 0
 

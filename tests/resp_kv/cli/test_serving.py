@@ -180,4 +180,4 @@ def test_a_node_without_others_does_not_load_the_cluster():
     program = ("import sys, resp_kv.cli.serving, resp_kv.shell.server; resp_kv.commands.load(); "
                "print(*sys.modules)")
     loaded = subprocess.check_output([sys.executable, "-c", program], text=True).split()
-    assert not {"cluster.node", "resp_kv.replication.replicator", "zstandard"} & set(loaded)
+    assert not {"cluster.node", "resp_kv.routing.router", "zstandard"} & set(loaded)

@@ -1,4 +1,4 @@
-"""A node that clients talk RESP to: the server's own connections, replicator, searches and escrow.
+"""A node that clients talk RESP to: the server's own connections, router, searches and escrow.
 
 What the driver and the cluster's shell do for these is done here, in the same order.
 """
@@ -12,9 +12,9 @@ from resp_kv.config.config import Config
 from resp_kv.dispatch import hot
 from resp_kv.dispatch.connection import Connection
 from resp_kv.node.node import Node as Front
-from resp_kv.replication.batches import depart
-from resp_kv.replication.replicator import Replicator
-from resp_kv.replication.searches import Searches
+from resp_kv.routing.blocking.waiters import Searches
+from resp_kv.routing.pipeline.batches import depart
+from resp_kv.routing.router import Router
 from tests.resp_kv.replicated import WAIT_DISK, WAIT_SHARE
 from tests.sim.node import Node
 
@@ -32,11 +32,11 @@ class ServingNode(Node):
                            now_ms=self.clock.now_ms)
         self.front.waiting.call_later = self.call_later
         self.index, self.sockets, self.callers = CommandIndex(table), {}, {}
-        replicator = Replicator(self.front, self.coordinator, self.locks, siblings_max=100)
-        self.searches = replicator.searches = Searches(replicator)
+        router = Router(self.front, self.coordinator, self.locks, siblings_max=100)
+        self.searches = router.searches = Searches(router)
         self.pops = self.searches.escrow.pops
-        self.coordinator.remote.executor = replicator
-        self.front.use_replicator(replicator, True)
+        self.coordinator.remote.executor = router
+        self.front.use_router(router, True)
         self.call_later(SEARCHES_MS, self.tick_searches)
 
     def stop(self):
@@ -80,7 +80,7 @@ class ServingNode(Node):
         if connection is not None:
             connection.closed = connection.closing = True
             self.front.leave(connection)
-            connection.line.close()
+            connection.pipeline.close()
 
     def end_turn(self):
         traffic = self.front.traffic

@@ -2,9 +2,9 @@
 
 import pytest
 
-from resp_kv.replication.escrow import Escrow
-from resp_kv.replication.ledger import Ledger
-from resp_kv.replication.searches import Searches
+from resp_kv.routing.blocking.pending_pops import Escrow
+from resp_kv.routing.blocking.pop_log import Ledger
+from resp_kv.routing.blocking.waiters import Searches
 from tests.sim.run import digest_of, failure_of
 from tests.sim.waiting.scenario import TURNS, waiting
 

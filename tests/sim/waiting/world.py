@@ -1,7 +1,7 @@
 """One run with clients that wait. After the healing none sends anything new, and who waits goes on."""
 
-from resp_kv.replication.escrow import HELD_MS
-from resp_kv.replication.searches import RENEW_MS
+from resp_kv.routing.blocking.pending_pops import HELD_MS
+from resp_kv.routing.blocking.waiters import RENEW_MS
 from tests.sim.checkers import Violation
 from tests.sim.waiting.ambush import Ambush
 from tests.sim.waiting.checkers import check_awake, check_delivered, check_once

@@ -12,7 +12,7 @@ from resp_kv.shell.periodic import until_next
 def shell():
     shell = object.__new__(ClusterShell)
     for part in ("coordinator cluster_node node driver loop environment peers relay caching searches "
-                 "membership replicator").split():
+                 "membership router").split():
         setattr(shell, part, MagicMock())
     shell.peers_ms = shell.seen_id = shell.active_ms = shell.skipped_ticks = 0
     shell.environment.monotonic_ms = 0

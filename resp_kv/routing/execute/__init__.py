@@ -1,0 +1,1 @@
+"""Running a command at the leader of its keys."""

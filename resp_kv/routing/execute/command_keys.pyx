@@ -1,0 +1,57 @@
+"""Where a command has its place: with the keys that it names.
+
+    names keys                          these, each in its database; COPY and MOVE may name another one
+    names none, in a whole database     the empty key there, if it may touch any: scripts, SCAN, KEYS, ...
+    names none                          nowhere: it runs where its client is
+
+What changes as one is a slot, or a whole database (cluster/placement/keys.pyx).
+"""
+
+from cluster.placement.databases import is_whole
+from cluster.placement.keys cimport WHOLE, stored_key, unit_of
+from resp_kv.messages.observers import SCRIPTS, places_in
+
+SORTS = frozenset(("sort", "sort_ro"))
+WALKS = frozenset(("scan", "keys", "randomkey", "dbsize"))
+TWO_DATABASES = frozenset(("copy", "move"))
+
+
+cpdef list named_by(keyspaces, db, Command row, list args):
+    """The stored keys that a command names. Raises ValueError where one is too long."""
+    if names_one_key(row) and row.name != "move":
+        return [stored_key(keyspaces[db].database, args[1])]
+    places = places_in(db, row, args, len(keyspaces))
+    if not places and is_whole(keyspaces[db].database) and (row.name in SCRIPTS or row.name in WALKS):
+        places = [(db, b"")]
+    return [stored_key(keyspaces[index].database, key) for index, key in places]
+
+
+cpdef bint are_together(stored) except -1:
+    """Whether all of them may change as one."""
+    return len(stored) == 1 or len({unit_of(key) for key in stored}) == 1
+
+
+cpdef bint is_crossing(Command row, list stored) except -1:
+    """Whether it goes from one database to another that lies elsewhere, one of them whole: move.py."""
+    return not are_together(stored) and row.name in TWO_DATABASES and any(map(is_in_whole, stored))
+
+
+cpdef list locked_by(Command row, list stored):
+    """Those that others must not use meanwhile, where it runs; of two databases, that is with the new key."""
+    return stored[-1:] if is_crossing(row, stored) else stored
+
+
+cpdef bint reads_together(Command row, list stored) except -1:
+    """Whether what it reads is to be of one instant."""
+    return row.name in SCRIPTS or len(stored) > 1
+
+
+cpdef bint is_in_whole(bytes stored) except -1:
+    """Whether its database is whole."""
+    return <unsigned char>stored[3] >= WHOLE
+
+
+def is_on_the_map(stored):
+    """Whether CLUSTER SLOTS tells where these are. Cluster clients know database 0 alone; others would take
+    MOVED for an error."""
+    return stored[0][3] == 0

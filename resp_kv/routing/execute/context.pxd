@@ -1,0 +1,20 @@
+from resp_kv.commands.row cimport Command
+from resp_kv.node.traffic cimport Traffic
+
+
+cdef class FixedTimeAndSeed:
+    cdef object node, time_ns, number
+    cdef long long timeout_ms
+    cdef bint is_given_up
+
+
+cdef class CommandContext:
+    cdef object real, view, seen_node, sent_user
+    cdef Traffic traffic
+    cdef readonly object home, keyspace
+    cdef readonly int db, resp
+    cdef readonly FixedTimeAndSeed instant
+    cdef public object waits_with, filled_key
+    cdef public bint may_wait          # not inside a transaction, where nothing does
+    cdef object run(self, Command row, list args)
+    cpdef object call(self, Command row, list args)

@@ -1,0 +1,145 @@
+"""A command's client while it runs over replicas: the same attributes, with views for databases.
+
+At the node that the client is connected to, whatever else a handler wants of its client comes from
+there. At another node (the coordinator of its keys) there is no client, only what was sent along:
+database and protocol version. Handlers that want more than that do not run away from home (executor.pyx).
+"""
+
+import secrets
+
+from cluster.atomic.view import KeyspaceView
+from cluster.errors import StoreError
+from resp_kv.commands.portions import run_to_end
+from resp_kv.errors import CommandError
+
+
+cdef class FixedTimeAndSeed:
+    """When a command runs, and by what chance: the same however often it is run until it is done."""
+
+    def __init__(self, node, timeout_ms):
+        self.node, self.timeout_ms = node, timeout_ms
+
+    def gives_up(self, running_ms):
+        """Whether a script that has run for so long has to end. Then nothing of its command is written."""
+        self.is_given_up = self.is_given_up or running_ms > self.timeout_ms
+        return self.is_given_up
+
+    def wall_ns(self):
+        if self.time_ns is None:
+            self.time_ns = self.node.wall_ns()
+        return self.time_ns
+
+    def seed(self):
+        if self.number is None:
+            self.number = secrets.randbits(31)
+        return self.number
+
+
+cdef class Databases:
+    """All of them as a command may see them. Most commands look at one."""
+
+    cdef object view, local
+    cdef dict seen
+
+    def __init__(self, view, local):
+        self.view, self.local, self.seen = view, local, {}
+
+    def __len__(self):
+        return len(self.local)
+
+    def __getitem__(self, index):
+        seen = self.seen.get(index)
+        if seen is None:
+            seen = self.seen[index] = KeyspaceView(self.view, self.local[index])
+        return seen
+
+
+cdef class ContextNode:
+    """The node, with the databases as the command may see them."""
+
+    cdef readonly object real, traffic, keyspaces, instant
+
+    def __init__(self, node, view, instant):
+        self.real, self.traffic, self.instant = node, node.traffic, instant
+        self.keyspaces = Databases(view, node.keyspaces)
+
+    def __getattr__(self, name):
+        return getattr(self.real, name)
+
+    def wall_ns(self):
+        return (self.instant or self.real).wall_ns()
+
+
+cdef class CommandContext:
+    """`home` is the real client, or None away from it; then `user` is whose script runs, None for one who may
+    do everything."""
+
+    transaction, is_guest = None, True
+    listening = tracked = False
+
+    def __init__(self, node, view, db, resp, home=None, user=None):
+        self.real, self.view, self.traffic = node, view, node.traffic
+        self.db, self.resp, self.home, self.sent_user = db, resp, home, user
+        self.keyspace, self.may_wait = KeyspaceView(view, node.keyspaces[db]), True
+
+    @property
+    def node(self):
+        """Most handlers never ask for it."""
+        if self.seen_node is None:
+            self.seen_node = ContextNode(self.real, self.view, self.instant)
+        return self.seen_node
+
+    @property
+    def user(self):
+        return self.sent_user if self.home is None else self.home.user
+
+    @property
+    def restricted(self):
+        return self.sent_user is not None if self.home is None else self.home.restricted
+
+    def __getattr__(self, name):
+        if self.home is None or name.startswith("__"):
+            raise AttributeError(name)
+        return getattr(self.home, name)
+
+    @property
+    def watched(self):
+        return self.home.watched
+
+    @watched.setter
+    def watched(self, seen):
+        if self.home is not None:          # else EXEC forgets them at home
+            self.home.watched = seen
+
+    def select(self, index):
+        """Inside a transaction: for the commands that follow in it."""
+        self.db, self.keyspace = index, self.node.keyspaces[index]
+
+    def on_the_spot(self, run, *arguments):
+        """Nothing here waits: what is not read yet raises NeedsDisk, and all begins again."""
+        return run(*arguments)
+
+    @property
+    def source(self):
+        """Whom MONITOR names."""
+        return "" if self.home is None else self.home.addr
+
+    def wait_for(self, keys, timeout_ms, otherwise, memo=None):
+        """What a handler answers that has found nothing. It is at home that clients wait (waiter.py)."""
+        return otherwise
+
+    cdef object run(self, Command row, list args):
+        """The reply of a row. Raises what its handler does."""
+        if self.traffic.observed or self.traffic.awaited or row.is_generator:
+            return run_to_end(row, self, args)
+        return row.handler(self, args)
+
+    cpdef object call(self, Command row, list args):
+        """The reply of a row in a transaction, or the CommandError that it ended in."""
+        self.may_wait = False
+        row.calls += 1
+        try:
+            return self.run(row, args)
+        except (CommandError, StoreError) as error:
+            row.failed_calls += 1
+            return CommandError(error.text)

@@ -1,0 +1,62 @@
+"""MIGRATE on a cluster: the client's node talks to the target (commands/keys/migration.py), and has each key
+read and removed by its coordinator. So the keys may be of any slots.
+"""
+
+from cluster.errors import StoreError
+from resp_kv.commands.keys.migration import Migration, Parcel, value_of
+from resp_kv.errors import CommandError
+from resp_kv.node.host import Token
+from resp_kv.resp.encoding import elements_of, encoded_reply
+from resp_kv.routing.move import CHANGED, deletion, read_dot, transaction
+from resp_kv.routing.scatter import ScatterGather
+
+
+class ClusterMigration:
+    """`job` is the MIGRATE. Raises CommandError for words that make no sense."""
+
+    def __init__(self, router, job):
+        self.router, self.job = router, job
+        self.steps = Migration(router.node.host, job.args, self).steps()
+
+    def go_on(self, then):
+        """`then(reply, error)` at the end."""
+        try:
+            self.router.coordinator.env.call_later(next(self.steps), lambda: self.go_on(then))
+        except StopIteration as stop:
+            then(encoded_reply(stop.value, False), None)
+        except (CommandError, StoreError) as error:
+            then(None, error.text)
+
+    def pack(self, keys):
+        """Dots are read first: a write between the two readings counts as a change."""
+        dots = yield from for_each(keys, lambda key, then: read_dot(self.router, self.job, key, then))
+        replies = yield from for_each(
+            [transaction(self.job, [b"DUMP", key], [b"PTTL", key]) for key in keys], self.router.run)
+        return list(map(parcel_in, keys, dots, replies))
+
+    def remove(self, parcels):
+        replies = yield from for_each(
+            [deletion(self.job, parcel.key, parcel.dot) for parcel in parcels], self.router.run)
+        return [parcel.key for parcel, reply in zip(parcels, replies, strict=True) if reply in CHANGED]
+
+
+def for_each(items, start):
+    """`start(item, then)` for all at once; returns their replies. Raises the first error."""
+    token = Token(done=not items, value=[])
+
+    def ended(replies, error):
+        token.value, token.error, token.done = replies, error, True
+
+    gathered = ScatterGather(len(items), ended)
+    for number, item in enumerate(items):
+        start(item, gathered.slot(number))
+    return (yield from value_of(token))
+
+
+def parcel_in(key, dot, reply):
+    """Of the encoded replies to DUMP and PTTL. Raises CommandError."""
+    dumped, life = elements_of(reply)
+    if dumped.startswith(b"-"):
+        raise CommandError(dumped[1:-2].decode(errors="replace"))
+    life_ms = int(life[1:])
+    return Parcel(key, dot, dumped.partition(b"\r\n")[2][:-2] or None, 0 if life_ms < 0 else max(1, life_ms))

@@ -1,0 +1,1 @@
+"""The replies that a connection owes, and the commands that it sends together."""

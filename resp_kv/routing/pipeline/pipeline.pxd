@@ -1,0 +1,101 @@
+from cluster.requests.coordinator cimport Coordinator
+from cluster.requests.request cimport Request
+from cluster.storage.keyspace cimport Keyspace
+from cluster.storage.shared cimport Shared
+from cluster.versions.row cimport Row
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from resp_kv.commands.row cimport Command
+from resp_kv.node.meter cimport Meter, Series
+from resp_kv.node.traffic cimport Traffic
+from resp_kv.routing.pipeline.reply_queue cimport ReplyQueue, Reply
+from resp_kv.resp.writer cimport ReplyBuffer
+
+cpdef enum:
+    TICKETS_MAX = 1024             # requests of one connection under way
+
+cdef enum Form:
+    AS_VALUE = 0                   # of GET
+    AS_OK = 1                      # of SET
+    AS_BYTES = 2                   # a reply that is encoded already
+
+cdef enum Use:
+    READ_USE = 2                   # added per read under way; reads may overlap
+    WRITE_USE = 1 << 20            # added per blind write; blind writes may overlap
+    SOLE_USE = 1 << 30             # a command that reads and writes: nothing else of this client
+    ALONE_USE = 1                  # a command on whole databases: nothing else of this client at all
+    JOINED_USE = 0                 # its batch holds what it uses
+
+
+cdef class PendingReply(Reply):
+    cdef Pipeline line
+    cdef int form
+    cdef readonly bint silent
+    cdef public bint explains              # its errors are told in any case
+    cdef object keys                       # stored key, or a tuple of them
+    cdef uint64_t use
+    cdef bytes value
+    cdef readonly str error
+    cdef bint found
+    cdef Series series                     # where it is counted when it ends; None without metrics
+    cdef uint64_t began_ns
+    cdef int measure(self) except -1
+    cpdef resolve(self, bytes reply, str error=*)
+    cdef int settle(self) except -1
+    cdef int take_winner(self, Request request) except -1
+
+
+cdef class KeyReservation:
+    cdef dict keys
+    cdef object slot
+    cdef bint everything
+    cdef list tickets
+
+
+cdef class Pipeline:
+    cdef ReplyQueue replies                   # of its connection: the tickets stand there
+    cdef dict busy                         # stored key -> uses
+    cdef set slots                         # of which a KeyReservation uses all keys
+    cdef readonly Coordinator coordinator
+    cdef Traffic traffic
+    cdef object owner, note_error
+    cdef Shared shared
+    cdef public object moved               # stored key -> error that sends the client elsewhere; None: never
+    cdef public int read_level, write_level
+    cdef int named_level                   # in the words of the command that runs now; 0: none
+    cdef public uint32_t read_timeout_ms, write_timeout_ms
+    cdef public uint8_t flags
+    cdef public bint closed, chosen        # chosen: by KV.CONSISTENCY
+    cdef public bint cuts                  # it ends where an outcome is unknown: see cluster-unknown-outcome
+    cdef public bint knows_map             # it goes by CLUSTER SLOTS: see redirects.py
+    cdef Py_ssize_t window, blind_window   # tickets that may be under way; the same for a GET of unknown size
+    cdef int writing                       # commands under way that are no plain reads
+    cdef readonly bint alone               # something is under way that may touch any key
+    cdef readonly dict gathering           # unit -> Batch that has not left yet (batches.pyx)
+    cdef int expect(self, Py_ssize_t value_bytes) noexcept
+    cdef bint may_read(self, bytes stored) except -1
+    # What it has written since a WAITAOF last found it on all disks: see durability.py
+    cdef public uint64_t written_slots     # a bit for each 256 slots
+    cdef public uint64_t written_levels    # bit `level % 64`
+    cdef public uint64_t written_ms        # when the first of these writes began
+    cdef void note_write(self, bytes stored, int level) noexcept
+    cdef int count_read(self, bint found) except -1
+    cdef int look(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
+                  Row* row) except -1
+    cdef int answer(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
+                    ReplyBuffer out) except -1
+    cdef int get(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
+                 ReplyBuffer out) except -1
+    cdef bint is_serial(self, bint reading) noexcept
+    cdef int set(self, int database, const char* key, Py_ssize_t key_bytes, const char* value,
+                 Py_ssize_t value_bytes, uint64_t deadline_ms) except -1
+    cdef bint is_here(self, Keyspace keyspace, bytes key, int level) except -1
+    cdef PendingReply join(self, KeyReservation batch, list keys, bint everything, bint silent)
+    cdef PendingReply join_with_slot(self, KeyReservation batch, list keys, bint silent)
+    cdef let_go(self, KeyReservation batch)
+    cdef int take(self, PendingReply ticket, object key) except -1
+    cdef bint is_gathered(self, bytes stored) except -1
+    cdef int launch(self) except -1
+    cdef int give_back(self, PendingReply ticket) except -1
+    cdef int measure(self, Meter meter, Command row, uint64_t nsec, str error, bint readonly) except -1
+    cdef int wake(self) except -1
+    cdef int cut(self, str error) except -1

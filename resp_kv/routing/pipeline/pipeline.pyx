@@ -1,0 +1,460 @@
+"""The commands of one connection that are under way at replicas.
+
+Many commands of a pipeline are under way at once; each has a PendingReply in the connection's line of replies
+(reply_queue.pyx). Commands that could disturb each other wait: of one key, reads may overlap with reads and
+plain writes with plain writes (they go the same way and keep their order), everything else only comes
+when what is under way has ended. So a client sees its own commands as if they ran one by one.
+
+Values may have megabytes, so the number of tickets follows their size: it shrinks at once to what makes
+WINDOW_BYTES, and grows by one with each reply. A GET goes by the size of this node's own version; where that
+is not at hand, a connection starts with few.
+
+Nobody here knows a socket: when the ticket at the head of the line is done its owner goes into
+`traffic.woken`, and the driver lets that connection go on.
+"""
+
+import logging
+
+cimport cython
+from cluster.bus.results cimport SUCCESS
+from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, encode_key, unit_of
+from cluster.requests.request cimport OTHER_TYPE, lend
+from cluster.storage.keyspace cimport Keyspace
+from cluster.storage.limits cimport check_pair
+from cluster.storage.shared cimport Shared
+from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.head cimport is_head, is_spread
+from cluster.versions.row cimport Row
+from cluster.versions.state cimport take_shown
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from libc.stdint cimport uint32_t, uint64_t
+from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
+from resp_kv.node.traffic cimport monotonic_ns
+
+from cluster.errors import StoreError, WrongType
+from cluster.quorum import levels
+from cluster.quorum.outcome import is_lost
+
+log = logging.getLogger(__name__)
+
+cdef int SERIAL = levels.SERIAL
+cdef enum:
+    WINDOW_BYTES = 32 << 20
+    FIRST_BLIND_WINDOW = 16
+    UNCHECKED_READS = 2            # of a pipeline, so that a lone GET pays for no look at sizes
+
+
+@cython.no_gc              # the line lets go of its tickets when they are answered or it is closed
+cdef class PendingReply(Reply):
+    """The reply that replicas owe. `resolve` ends it from Python."""
+
+    cdef int done(self, Request request) except -1:
+        if request.result != SUCCESS:
+            self.error = request.text
+        elif self.form == AS_VALUE:
+            self.take_winner(request)
+        elif self.form == AS_BYTES:
+            self.value = request.value
+        return self.settle()
+
+    cdef int take_winner(self, Request request) except -1:
+        """What plain GET shows of the version that was read."""
+        cdef Row row
+        cdef uint64_t now_ms = self.line.coordinator.clock.now_ms
+        if request.found:
+            lend(request, &row)
+            if is_head(&row):
+                if not row.tombstone and (row.deadline_ms == 0 or row.deadline_ms > now_ms):
+                    self.error = WrongType().text
+            elif take_shown(&row, now_ms):
+                self.found = True
+                self.value = row.value[:row.value_bytes] if request.actor & 1 else request.value
+        return self.line.count_read(self.found)
+
+    cdef int consulted(self, const char* value, Py_ssize_t size) except -1:
+        if value != NULL:
+            self.found, self.value = True, value[:size]
+        elif size == OTHER_TYPE:
+            self.error = WrongType().text
+        self.line.count_read(self.found)
+        return self.settle()
+
+    cdef int not_consulted(self) except -1:
+        cdef Pipeline line = self.line
+        try:
+            line.coordinator.read(self.keys, line.read_level, line.read_timeout_ms, self, line.flags)
+        except levels.BadLevel as error:           # its replicas have become others
+            self.resolve(None, f"ERR {error}")
+        return 0
+
+    cpdef resolve(self, bytes reply, str error=None):
+        """The encoded reply, or an error line."""
+        self.value, self.error = reply, error
+        self.settle()
+
+    cdef int settle(self) except -1:
+        cdef Pipeline line = self.line
+        if self.done_with:
+            return 0
+        self.done_with = True
+        line.give_back(self)
+        line.window = min(line.window + 1, TICKETS_MAX)
+        line.blind_window = min(line.blind_window + 1, TICKETS_MAX)
+        if self.value is not None:
+            line.expect(PyBytes_GET_SIZE(self.value))
+        if self.error is not None:
+            line.note_error(self.error)
+        if self.series is not None:
+            self.measure()
+        return line.wake()
+
+    cdef int measure(self) except -1:
+        cdef str error = self.error
+        if error is None and self.form == AS_BYTES and self.value and self.value.startswith(b"-"):
+            error = self.value[1:].decode("latin-1")
+        return self.series.note(monotonic_ns() - self.began_ns, error)
+
+    cdef int write(self, ReplyBuffer out) except -1:
+        if self.silent:
+            return 0
+        if self.error is not None:
+            if self.line.cuts and not (self.explains or self.line.chosen) and is_lost(self.error):
+                return self.line.cut(self.error)
+            return out.error(self.error)
+        if self.form == AS_OK:
+            return out.ok()
+        if self.form == AS_BYTES:
+            return out.raw(PyBytes_AS_STRING(self.value), PyBytes_GET_SIZE(self.value))
+        if self.found:
+            return out.bulk(PyBytes_AS_STRING(self.value), PyBytes_GET_SIZE(self.value))
+        return out.null()
+
+
+cdef class KeyReservation:
+    """What commands use that leave together: these `keys`, all of a `slot`, or `everything`."""
+
+
+cdef class Pipeline:
+    """`owner` is the connection and `replies` its line of them; `shared` is what all databases share;
+    `note_error(text)` counts errors."""
+
+    def __init__(self, Coordinator coordinator, Traffic traffic, owner, ReplyQueue replies, Shared shared,
+                 note_error):
+        self.coordinator, self.traffic, self.owner = coordinator, traffic, owner
+        self.shared, self.note_error = shared, note_error
+        self.replies, self.busy, self.slots, self.gathering = replies, {}, set(), {}
+        self.window, self.blind_window = TICKETS_MAX, FIRST_BLIND_WINDOW
+        self.follow_defaults()
+
+    def follow_defaults(self):
+        """The levels and time-outs of the configuration, until the client chooses others."""
+        self.chosen = False
+        coordinator = self.coordinator
+        self.read_level, self.write_level = coordinator.defaults.read_level, coordinator.defaults.write_level
+        self.read_timeout_ms = coordinator.defaults.read_timeout_ms
+        self.write_timeout_ms = coordinator.defaults.write_timeout_ms
+
+    def close(self):
+        """The connection is gone: nobody waits for these replies."""
+        self.closed = True
+        self.owner = None
+
+    cdef int cut(self, str error) except -1:
+        log.info("client %d at %s is disconnected: %s", self.owner.id, self.owner.addr, error)
+        self.replies.cut = True
+        self.owner.close_after_reply()
+        return 0
+
+    cdef bint is_serial(self, bint reading) noexcept:
+        """Whether plain commands go the way of all others."""
+        return (self.read_level if reading else self.write_level) == SERIAL
+
+    # -- the plain commands -------------------------------------------------------------------
+
+    cdef int look(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
+                  Row* row) except -1:
+        """FOUND or ABSENT where no other node has to be asked (leases.pyx), else PENDING."""
+        cdef Shared shared = self.shared
+        cdef uint32_t size
+        if self.writing or self.alone:
+            return PENDING
+        size = encode_key(shared.stored, keyspace.database, <const unsigned char*>key, <uint32_t>key_bytes)
+        return self.coordinator.reads.look(<const char*>shared.stored, size, level or self.read_level,
+                                           self.traffic.steady_ms, row)
+
+    cdef bint is_here(self, Keyspace keyspace, bytes key, int level) except -1:
+        """Whether a command that reads one key may run on this node's own data. Not on large collections,
+        which lie otherwise than on a node without others."""
+        cdef Row row
+        cdef int found
+        if len(key) > KEY_BYTES_MAX or self.is_serial(True):
+            return False
+        found = self.look(keyspace, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), level, &row)
+        if found == PENDING or (found == FOUND and is_head(&row) and is_spread(&row)):
+            return False
+        self.coordinator.reads.begun += 1
+        return True
+
+    cdef int answer(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
+                    ReplyBuffer out) except -1:
+        """1: no other node has to be asked for a GET, and `out` has its reply."""
+        cdef Row row
+        cdef int found = self.look(keyspace, key, key_bytes, level, &row)
+        if found == PENDING:
+            return 0
+        self.coordinator.reads.begun += 1
+        found = keyspace.find_string(found, &row)
+        self.count_read(found == FOUND)
+        if found == FOUND:
+            out.bulk(row.value, row.value_bytes)
+        else:
+            out.null()
+        return 1
+
+    cdef int get(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
+                 ReplyBuffer out) except -1:
+        """1: a ticket was drawn, or `out` has the reply already; 0: wait until what is under way has ended;
+        -2: it belongs behind commands that leave next. Raises CommandError MOVED, WrongType.
+
+        `level` 0: that of the connection; 1 where it is READONLY, so that any node will do."""
+        cdef PendingReply ticket
+        cdef bytes stored
+        if self.answer(keyspace, key, key_bytes, level, out):
+            return 1
+        stored = stored_bytes(keyspace.database, key, key_bytes)
+        if self.moved is not None and not level and keyspace.database == 0:       # see places.is_on_the_map
+            self.moved(stored)
+        ticket = PendingReply.__new__(PendingReply)
+        ticket.line, ticket.form, ticket.use = self, AS_VALUE, READ_USE
+        if not self.may_read(stored) or not self.take(ticket, stored):
+            return -2 if self.is_gathered(stored) else 0
+        if level or not self.coordinator.consulting.ask(
+                stored, self.read_level, self.read_timeout_ms, self.flags, ticket):
+            self.coordinator.read(stored, level or self.read_level, self.read_timeout_ms, ticket, self.flags)
+        return 1
+
+    cdef int set(self, int database, const char* key, Py_ssize_t key_bytes, const char* value,
+                 Py_ssize_t value_bytes, uint64_t deadline_ms) except -1:
+        """The same for a blind write. Raises PairTooLarge, CommandError MOVED."""
+        cdef bytes stored
+        cdef PendingReply ticket
+        check_pair(key_bytes, value_bytes, self.shared.pair_bytes_max)
+        self.expect(value_bytes)
+        stored = stored_bytes(database, key, key_bytes)
+        if self.moved is not None and database == 0:
+            self.moved(stored)
+        ticket = PendingReply.__new__(PendingReply)
+        ticket.line, ticket.form, ticket.use = self, AS_OK, WRITE_USE
+        if not self.take(ticket, stored):
+            return -2 if self.is_gathered(stored) else 0
+        self.note_write(stored, self.write_level)
+        self.coordinator.write(stored, PyBytes_FromStringAndSize(value, value_bytes), deadline_ms,
+                               False, self.write_level, self.write_timeout_ms, self.flags, ticket)
+        return 1
+
+    cdef void note_write(self, bytes stored, int level) noexcept:
+        if not self.written_slots:
+            self.written_ms = self.coordinator.clock.now_ms
+        self.written_slots |= <uint64_t>1 << <unsigned char>PyBytes_AS_STRING(stored)[0]
+        self.written_levels |= <uint64_t>1 << (level & 63)
+
+    def draw_alone(self, silent=False):
+        """A ticket for a command that concerns every key: only while nothing is under way, and nothing
+        starts before it has ended."""
+        cdef PendingReply ticket = PendingReply.__new__(PendingReply)
+        if self.replies.count:
+            return None
+        ticket.line, ticket.form, ticket.use, ticket.keys = self, AS_BYTES, ALONE_USE, ()
+        ticket.silent = silent
+        self.alone = True
+        self.replies.add(ticket)
+        return ticket
+
+    def draw(self, keys, silent=False):
+        """A ticket for a command that reads and writes these stored keys; None: wait."""
+        cdef PendingReply ticket = PendingReply.__new__(PendingReply)
+        ticket.line, ticket.form, ticket.use = self, AS_BYTES, SOLE_USE
+        ticket.silent = silent
+        return ticket if self.take(ticket, tuple(dict.fromkeys(keys))) else None
+
+    # -- bytes under way ----------------------------------------------------------------------
+
+    cdef int expect(self, Py_ssize_t value_bytes) noexcept:
+        """Narrow the windows to as many values of this size as may be under way."""
+        if value_bytes > WINDOW_BYTES // TICKETS_MAX:
+            self.window = min(self.window, max(1, WINDOW_BYTES // value_bytes))
+            self.blind_window = min(self.blind_window, self.window)
+        return 0
+
+    cdef bint may_read(self, bytes stored) except -1:
+        """Return whether one more GET may start, after `window` has been fitted to its value."""
+        cdef Row row
+        cdef int found = PENDING
+        if self.replies.count < UNCHECKED_READS:
+            return True
+        if self.coordinator.roster.plan_of(PyBytes_AS_STRING(stored)).mine >= 0:
+            try:
+                found = self.shared.store.read(PyBytes_AS_STRING(stored), <uint32_t>len(stored), &row)
+            except StoreError:
+                pass                       # other replicas may be able to read it
+        if found == FOUND:
+            self.expect(row.value_bytes)
+        return found != PENDING or self.replies.count < self.blind_window
+
+    # -- commands that leave together: batches.pyx ---------------------------------------------
+
+    cdef PendingReply join(self, KeyReservation batch, list keys, bint everything, bint silent):
+        """A ticket for a command that runs behind those of a Batch, and uses these stored keys, or
+        `everything`; None: wait."""
+        cdef PendingReply ticket
+        cdef dict held = batch.keys
+        if self.replies.count >= self.window or (self.alone and not batch.everything) or (
+                everything and not batch.everything and self.replies.count != len(batch.tickets)):
+            return None
+        if batch.slot is None and is_claimed(self, keys[0]):
+            return None
+        for key in keys:
+            if key in self.busy and key not in held:
+                return None
+        self.writing += not batch.tickets
+        if everything:
+            batch.everything = self.alone = True
+        for key in keys:
+            self.busy[key] = held[key] = SOLE_USE
+        ticket = PendingReply.__new__(PendingReply)
+        ticket.line, ticket.form, ticket.use, ticket.silent = self, AS_BYTES, JOINED_USE, silent
+        self.replies.add(ticket)
+        return ticket
+
+    cdef PendingReply join_with_slot(self, KeyReservation batch, list keys, bint silent):
+        """The same for one that may use any key of their slot."""
+        cdef int slot = unit_of(keys[0])
+        if batch.slot is None:
+            for key in self.busy:
+                if unit_of(key) == slot and key not in batch.keys:
+                    return None
+        ticket = self.join(batch, keys, False, silent)
+        if ticket is not None:
+            batch.slot = slot
+            self.slots.add(slot)
+        return ticket
+
+    cdef let_go(self, KeyReservation batch):
+        """It has ended."""
+        self.slots.discard(batch.slot)
+        for key in batch.keys:
+            self.busy.pop(key, None)
+        self.writing -= 1
+        if batch.everything:
+            self.alone = False
+
+    cdef bint is_gathered(self, bytes stored) except -1:
+        """Whether it is a command that has not left yet which is in the way of this key."""
+        return len(self.gathering) != 0 and unit_of(stored) in self.gathering
+
+    cdef int launch(self) except -1:
+        """The client's input was read."""
+        self.traffic.departing += self.gathering.values()
+        self.gathering = {}
+        return 0
+
+    # -- keys under way -----------------------------------------------------------------------
+
+    cdef int take(self, PendingReply ticket, object key) except -1:
+        """Stand in the line, if nothing under way is in the way."""
+        if self.alone or self.replies.count >= self.window:
+            return 0
+        if ticket.use == SOLE_USE:
+            for one in key:
+                if one in self.busy or is_claimed(self, one):
+                    return 0
+            for one in key:
+                self.busy[one] = SOLE_USE
+        elif is_claimed(self, key):
+            return 0
+        else:
+            uses = self.busy.get(key)
+            if uses is None:
+                self.busy[key] = ticket.use
+            elif ticket.use == READ_USE and uses < WRITE_USE:
+                self.busy[key] = uses + READ_USE
+            elif ticket.use == WRITE_USE and WRITE_USE <= uses < SOLE_USE:
+                self.busy[key] = uses + WRITE_USE
+                ticket.follows_id = last_write_of(self.replies, key)
+            else:
+                return 0
+        ticket.keys = key
+        self.writing += ticket.use != READ_USE
+        self.replies.add(ticket)
+        return 1
+
+    cdef int give_back(self, PendingReply ticket) except -1:
+        if ticket.use == JOINED_USE:
+            return 0
+        if ticket.use == ALONE_USE:
+            self.alone = False
+            return 0
+        self.writing -= ticket.use != READ_USE
+        if ticket.use == SOLE_USE:
+            for key in ticket.keys:
+                self.busy.pop(key, None)
+            return 0
+        uses = self.busy.get(ticket.keys, 0) - ticket.use
+        if uses > 0:
+            self.busy[ticket.keys] = uses
+        else:
+            self.busy.pop(ticket.keys, None)
+        return 0
+
+    # -- replies ------------------------------------------------------------------------------
+
+    cdef int wake(self) except -1:
+        if self.replies.woken or self.closed:
+            return 0
+        if self.replies.head_is_done():
+            self.replies.woken = True
+            self.traffic.woken.append(self.owner)
+        return 0
+
+    cdef int measure(self, Meter meter, Command row, uint64_t nsec, str error, bint readonly) except -1:
+        """Count the command that has just run for `nsec`: now, or when the ticket that it drew ends."""
+        cdef CommandMeter command = meter.of(row, row.number)
+        cdef Reply last = self.replies.last
+        cdef PendingReply ticket = <PendingReply>last if type(last) is PendingReply and (<PendingReply>last).series is None else None
+        cdef int level = self.write_level if command.writes else 1 if readonly else self.read_level
+        if self.named_level:
+            level, self.named_level = self.named_level, NO_LEVEL
+        if ticket is None:
+            return command.at(level if row.first_key or row.movable_keys else NO_LEVEL).note(nsec, error)
+        ticket.series, ticket.began_ns = command.at(level), self.traffic.turn_ns - nsec
+        return ticket.measure() if ticket.done_with else 0
+
+    cdef int count_read(self, bint found) except -1:
+        if found:
+            self.shared.hits += 1
+        else:
+            self.shared.misses += 1
+        return 0
+
+
+cdef inline bytes stored_bytes(int database, const char* key, Py_ssize_t key_bytes):
+    """The stored key of a key of at most KEY_BYTES_MAX bytes."""
+    cdef bytes stored = PyBytes_FromStringAndSize(NULL, PREFIX_BYTES + key_bytes)
+    encode_key(<unsigned char*>PyBytes_AS_STRING(stored), database, <const unsigned char*>key,
+               <uint32_t>key_bytes)
+    return stored
+
+
+cdef uint64_t last_write_of(ReplyQueue replies, bytes stored) except? 0:
+    """The number of its request."""
+    cdef Reply reply = replies.last
+    while reply is not None:
+        if type(reply) is PendingReply and (<PendingReply>reply).use == WRITE_USE and (<PendingReply>reply).keys == stored:
+            return (<PendingReply>reply).write_id
+        reply = None if reply.earlier == NULL else <Reply>reply.earlier
+    return 0
+
+
+cdef inline bint is_claimed(Pipeline line, bytes stored) except -1:
+    """Whether a script under way may use this key without having named it."""
+    return len(line.slots) != 0 and unit_of(stored) in line.slots

@@ -1,0 +1,1 @@
+"""Commands that read the keys of many nodes or of a whole database."""

@@ -1,0 +1,298 @@
+"""SCAN, KEYS, RANDOMKEY and DBSIZE in a database that is spread over the nodes.
+
+A cluster client asks every node, so each shows it only its share. A plain client asks one node, which then
+makes a *survey*: it has each partition walked by the replica that coordinates it, and joins the replies.
+With `cluster-scan auto` the node first asks the others which kind of client it is (client_kind.py).
+PUBSUB goes by the same answer: it counts the listeners of this node, or those of all.
+
+The cursor of a survey is a position plus SURVEY_CURSOR. So a SCAN goes on as it began, over any connection
+and at any node. Questions travel as the body of an `X` frame: QUESTION, then RESP commands.
+
+    KNOWS origin                          :1 if that origin has read the map there, else :0
+    WALK db resp first last ...; command  the command's reply for those ranges of slots
+"""
+
+import random
+from itertools import groupby
+from typing import NamedTuple
+
+from cluster.bus.wire import BadFrame
+from cluster.placement.keys import SLOTS, stored_key
+from cluster.placement.partitions import slots_of
+from cluster.quorum.levels import LOCAL_ONE, QUORUM
+from cluster.quorum.outcome import MOVED_ON
+from cluster.storage.keyspace import Keyspace
+from resp_kv.commands.keys.scanning import BUCKETS, SURVEY_CURSOR
+from resp_kv.commands.reply_limit import ReplyTooLarge
+from resp_kv.commands.scan_words import ScanOptions, scan_cursor
+from resp_kv.commands.table import row_of
+from resp_kv.errors import ProtocolError
+from resp_kv.resp.encoding import decoded_commands, elements_of, encoded_commands, encoded_reply
+from resp_kv.routing.execute.command_keys import WALKS
+from resp_kv.routing.execute.forwarding import ReplySink
+from resp_kv.routing.scan.client_kind import MapReaders, origin_of
+from resp_kv.routing.scan.whole_database import ASKED_MAX, WALK_MS_MAX, Walk
+from resp_kv.routing.scatter import ScatterGather
+
+LISTENER_COUNTS = frozenset(
+    f"pubsub|{name}" for name in ("channels", "numsub", "numpat", "shardchannels", "shardnumsub"))
+QUESTION = b"?"
+ANY_KEY = stored_key(0, b"")           # every `X` frame has one
+YES, NO = b":1\r\n", b":0\r\n"
+NOBODY = "CLUSTERDOWN some keys have no replica that is alive"
+REFILLING = "LOADING a node has lost its data and is being refilled; single keys can be read"
+ONLY_A_SHARE = ("SCAN, KEYS or DBSIZE showed only this node's share to a client that was taken for a cluster "
+                "client (see the directive cluster-scan)")
+
+
+class Order(NamedTuple):
+    """What a Walk needs to know of a command."""
+
+    row: object
+    args: list
+    db: int
+    resp: int
+
+
+class Surveys:
+    """Those of one node. Every `then` takes (encoded reply, error text), one of them None."""
+
+    def __init__(self, node, coordinator, advise):
+        self.node, self.coordinator, self.advise = node, coordinator, advise
+        self.roster, self.map_readers = coordinator.roster, MapReaders(node)
+
+    # -- for a client -------------------------------------------------------------------------
+
+    def is_local(self, client, row, args):
+        """Whether this node's share is the answer, without asking anybody. Raises CommandError."""
+        if row.name == "scan":
+            cursor = scan_cursor(args[1])
+            ScanOptions(args[2:])
+            if cursor:
+                return cursor // SURVEY_CURSOR != 1
+        return self.gets_share(client)
+
+    def gets_share(self, client):
+        """False: it gets all, or other nodes have to say."""
+        mode = self.node.config.get("cluster-scan")
+        if mode == "share" or len(self.roster.members) == 1 or client.id in self.map_readers.ids:
+            return True
+        return mode == "auto" and self.is_cluster_client(client)
+
+    def is_cluster_client(self, client):
+        """Whether this connection is known to go by the map of slots."""
+        return (client.id in self.map_readers.ids or client.pipeline.knows_map
+                or self.node.config.get("cluster-redirect") == "yes")
+
+    def start(self, client, row, args, then):
+        """Answer a command that is not local."""
+        order = Order(row, args, client.db, client.resp)
+        survey = (Scan if row.name == "scan" else Survey)(
+            self, order, then, lambda: not client.pipeline.closed)
+
+        def decided(is_cluster_client):
+            if is_cluster_client:
+                self.advise(ONLY_A_SHARE)
+                Walk(self.coordinator.env, self.node, order, then, survey.is_wanted).begin()
+            else:
+                survey.start()
+
+        if self.node.config.get("cluster-scan") == "all" or (row.name == "scan" and scan_cursor(args[1])):
+            survey.start()
+        else:
+            self.recognise(origin_of(client), client.pipeline.read_timeout_ms, decided)
+
+    def count_listeners(self, client, row, args, then):
+        """Answer one of LISTENER_COUNTS."""
+        def decided(only_here):
+            then(encoded_reply(row.handler(client, args, only_here), client.resp == 3), None)
+
+        if self.gets_share(client):
+            decided(True)
+        elif self.node.config.get("cluster-scan") == "all":
+            decided(False)
+        else:
+            self.recognise(origin_of(client), client.pipeline.read_timeout_ms, decided)
+
+    def recognise(self, origin, timeout_ms, decided):
+        """`decided(whether a node of this data centre knows a cluster client there)`. One that does not
+        answer counts as no. One whose version does not understand counts as yes: it could not be surveyed."""
+        roster, is_known = self.roster, self.map_readers.has_origin(origin)
+        others = [member for member, dc in enumerate(roster.dcs)
+                  if member != roster.me and dc == roster.dcs[roster.me] and roster.is_alive(member)]
+        if is_known or not others:
+            decided(is_known)
+            return
+        answers = ScatterGather(len(others), lambda replies, _: decided(
+            any(reply.startswith((YES, b"-ERR")) for reply in replies if reply)))
+        for number, member in enumerate(others):
+            self.ask(member, [[b"KNOWS", origin]], timeout_ms, answers.slot(number))
+
+    def runs_from(self, slot):
+        """Yields (member, first slot, last slot) from the partition of a slot on. -1: no replica lives."""
+        count = len(self.roster.plans)
+        for member, group in groupby(range(slot * count // SLOTS, count), self.walker_of):
+            partitions = list(group)
+            yield member, slots_of(partitions[0], count)[0], slots_of(partitions[-1], count)[1]
+
+    def walker_of(self, partition):
+        plan = self.roster.plans[partition]
+        near = self.roster.preferred(plan, LOCAL_ONE)
+        return near if near >= 0 else self.roster.preferred(plan, QUORUM)
+
+    def walk_at(self, member, order, ranges, then, is_wanted):
+        if member < 0:
+            then(None, NOBODY)
+        elif member == self.roster.me:
+            self.walk(order, ranges, then, is_wanted)
+        else:
+            numbers = [order.db, order.resp, *[slot for pair in ranges for slot in pair]]
+            self.ask(member, [[b"WALK", *[b"%d" % n for n in numbers]], order.args], WALK_MS_MAX, then)
+
+    def ask(self, member, lines, timeout_ms, then):
+        body = QUESTION + encoded_commands(lines)
+        if not self.coordinator.execute(member, ANY_KEY, body, QUORUM, timeout_ms, 0, ReplySink(then)):
+            self.coordinator.set_alive(member, False)
+            then(None, MOVED_ON)
+
+    # -- for whichever node asks --------------------------------------------------------------
+
+    def answer(self, body, then, is_wanted):
+        """Answer the question of another node. Raises ValueError for a damaged one."""
+        try:
+            lines, _ = decoded_commands(body.removeprefix(QUESTION))
+        except ProtocolError:
+            lines = []
+        match lines:
+            case [[b"KNOWS", origin]]:
+                then(YES if self.map_readers.has_origin(origin) else NO, None)
+            case [[b"WALK", *numbers], [_, *_] as args]:
+                order, ranges = decoded_walk(numbers, args, len(self.node.keyspaces))
+                self.walk(order, ranges, then, is_wanted)
+            case _:
+                raise BadFrame("a damaged question")
+
+    def walk(self, order, ranges, then, is_wanted):
+        def ended(reply, error):
+            error = error or self.lack_in(ranges)          # a partition may have left meanwhile
+            then(None if error else reply, error)
+
+        if error := self.lack_in(ranges):
+            then(None, error)
+        else:
+            keyspace = Section(self.node.keyspaces[order.db], ranges)
+            Walk(self.coordinator.env, self.node, order, ended, is_wanted, keyspace).begin()
+
+    def lack_in(self, ranges):
+        """The error if this node does not have all keys of these slots, else None."""
+        plans = self.roster.plans
+        for first, last in ranges:
+            for partition in range(first * len(plans) // SLOTS, last * len(plans) // SLOTS + 1):
+                if not plans[partition].is_read_here:
+                    return MOVED_ON
+                if self.coordinator.replica.is_refilling(partition):
+                    return REFILLING
+        return None
+
+
+class Survey:
+    """KEYS, DBSIZE or RANDOMKEY: all nodes walk at once. It changes nothing, so after an error it is tried
+    again, with the replicas that are left."""
+
+    def __init__(self, surveys, order, then, is_wanted):
+        self.surveys, self.order, self.then, self.is_wanted = surveys, order, then, is_wanted
+        self.failures, self.bytes_max = 0, surveys.node.config.get("max-reply-bytes")
+
+    def start(self):
+        ranges = {}
+        for member, first, last in self.surveys.runs_from(0):
+            ranges.setdefault(member, []).append((first, last))
+        self.ask(self.order, ranges)
+
+    def ask(self, order, ranges):
+        gathered = ScatterGather(len(ranges), self.answered, self.bytes_max)
+        for number, (member, own) in enumerate(ranges.items()):
+            self.surveys.walk_at(member, order, own, gathered.slot(number), self.is_wanted)
+
+    def answered(self, replies, error):
+        self.failures += error is not None
+        if error is None:
+            self.take(replies)
+        elif self.failures < ASKED_MAX and self.is_wanted():
+            self.start()
+        else:
+            self.then(None, error)
+
+    def take(self, replies):
+        self.then(JOINS[self.order.row.name](replies), None)
+
+
+class Scan(Survey):
+    """One call of SCAN: run after run of slots, until COUNT is used up."""
+
+    def __init__(self, surveys, order, then, is_wanted):
+        super().__init__(surveys, order, then, is_wanted)
+        self.position = self.end = scan_cursor(order.args[1]) % SURVEY_CURSOR
+        self.left, self.found, self.found_bytes = ScanOptions(order.args[2:]).count, [], 0
+
+    def start(self):
+        member, first, last = next(self.surveys.runs_from(self.position // BUCKETS))
+        self.end = (last + 1) % SLOTS * BUCKETS
+        args = [b"SCAN", b"%d" % self.position, *self.order.args[2:], b"COUNT", b"%d" % self.left]
+        self.ask(self.order._replace(args=args), {member: [(first, last)]})
+
+    def take(self, replies):
+        cursor, page = elements_of(replies[0])
+        stopped_at, names = int(cursor.split()[1]), elements_of(page)
+        self.found += names
+        self.found_bytes += len(page)
+        if self.found_bytes > self.bytes_max:
+            return self.then(None, ReplyTooLarge(self.bytes_max).text)
+        self.left -= max(len(names), 1)
+        self.position = stopped_at or self.end
+        if self.position and not stopped_at and self.left > 0 and self.is_wanted():
+            self.start()
+        else:
+            cursor = b"%d" % (self.position and self.position + SURVEY_CURSOR)
+            self.then(array_of([encoded_reply(cursor, False), array_of(self.found)]), None)
+
+
+class Section(Keyspace):
+    """A database whose walks pass the given ranges of slots, instead of this node's share."""
+
+    places: tuple = ()
+
+    def __init__(self, keyspace, ranges):
+        super().__init__(keyspace.shared, keyspace.database)
+        self.places = tuple(ranges)
+
+
+def decoded_walk(numbers, args, databases):
+    """(Order, ranges). Raises ValueError."""
+    db, resp, *slots = map(int, numbers)
+    row, bounds = row_of(args), [0, *slots, SLOTS - 1]
+    is_walk = row is not None and row.name in WALKS and row.arity_fits(len(args))
+    if not (is_walk and 0 <= db < databases and len(slots) <= 2 * SLOTS and bounds == sorted(bounds)):
+        raise BadFrame("a damaged question")
+    return Order(row, args, db, resp), list(zip(slots[::2], slots[1::2], strict=True))
+
+
+def array_of(elements):
+    return b"*%d\r\n" % len(elements) + b"".join(elements)
+
+
+def all_keys(replies):
+    """Only the heads are read: there may be millions of keys."""
+    parts = [reply.split(b"\r\n", 1) for reply in replies]
+    return b"".join([b"*%d\r\n" % sum(int(head[1:]) for head, _ in parts), *[keys for _, keys in parts]])
+
+
+def any_key(replies):
+    return random.choice([reply for reply in replies if not reply.startswith((b"$-", b"_"))] or replies)
+
+
+def total(replies):
+    return b":%d\r\n" % sum(int(reply[1:]) for reply in replies)
+
+
+JOINS = {"keys": all_keys, "randomkey": any_key, "dbsize": total}

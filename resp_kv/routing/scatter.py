@@ -1,0 +1,59 @@
+"""Replies of several parts of one command, as one."""
+
+from resp_kv.commands.reply_limit import ReplyTooLarge
+from resp_kv.resp.encoding import elements_of, encoded_reply
+from resp_kv.resp.values import OK
+
+SUMMED = frozenset(("del", "unlink", "exists", "touch"))
+
+
+class ScatterGather:
+    """Replies of several parts: `then([replies], first error)` when all are there. Replies beyond
+    `bytes_max` are not kept, and are an error."""
+
+    def __init__(self, count, then, bytes_max=None):
+        self.bytes_max, self.bytes = bytes_max, 0
+        self.replies, self.missing, self.error, self.then = [None] * count, count, None, then
+
+    def slot(self, number):
+        def take(reply, error):
+            if error is None and reply is not None and reply[:1] == b"-":
+                error = reply[1:-2].decode(errors="replace")
+            if self.bytes_max is not None and reply is not None:
+                self.bytes += len(reply)
+                if self.bytes > self.bytes_max:
+                    reply, error = None, ReplyTooLarge(self.bytes_max).text
+            self.replies[number] = reply
+            self.error = self.error or error
+            self.missing -= 1
+            if self.missing == 0:
+                self.then(self.replies, self.error)
+        return take
+
+
+def gather_parts(job, parts, bytes_max, then):
+    """A ScatterGather for the parts of a command over several slots: `then(reply to the whole, error)`."""
+
+    def ended(replies, error):
+        try:
+            reply = None if error is not None else joined(job, parts, replies, bytes_max)
+        except ReplyTooLarge as refusal:
+            reply, error = None, refusal.text
+        then(reply, error)
+
+    return ScatterGather(len(parts), ended, bytes_max)
+
+
+def joined(job, parts, replies, bytes_max):
+    """The reply to the whole command, from those to its parts. Raises ReplyTooLarge."""
+    if job.row.name == "mset":
+        return encoded_reply(OK, False)
+    if job.row.name in SUMMED:
+        return encoded_reply(sum([int(reply[1:-2]) for reply in replies]), False)
+    of_key = {}
+    for part, reply in zip(parts, replies, strict=True):
+        of_key.update(zip(part.args[1:], elements_of(reply), strict=True))
+    elements = [of_key[key] for key in job.args[1:]]
+    if sum(map(len, elements)) > bytes_max:
+        raise ReplyTooLarge(bytes_max)
+    return b"".join([b"*%d\r\n" % len(elements), *elements])

@@ -222,7 +222,7 @@ class Repairer:
         self.began = True
         for part in self.parts.values():
             if self.marks.doubt(part.partition):
-                part.tree.use_pipeline(part.line_hlc)
+                part.tree.use_line(part.line_hlc)
                 part.error = "its proof lay in the future"
 
     def safe_hlc(self, partition):
@@ -360,7 +360,7 @@ class Repairer:
 
     def verify(self, part, verified_hlc, line_hlc):
         self.marks.verify(part.partition, verified_hlc, line_hlc)
-        part.tree.use_pipeline(part.line_hlc)
+        part.tree.use_line(part.line_hlc)
         part.proved_ms = self.clock.now_ms
         part.error, part.insists = None, False
 
@@ -368,7 +368,7 @@ class Repairer:
         """Another replica may purge up to here."""
         if self.marks.meet(part.partition, line_hlc) and not part.parting:
             self.lost(part)
-        part.tree.use_pipeline(part.line_hlc)
+        part.tree.use_line(part.line_hlc)
 
     def meet_sweeps(self, sweeps):
         """Follow the sweeps that another replica knows. True: this node knows later ones."""

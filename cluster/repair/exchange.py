@@ -98,7 +98,7 @@ class Session:
         if error is not None:
             self.end(error)
             return
-        self.part.tree.use_pipeline(self.part.line_hlc)
+        self.part.tree.use_line(self.part.line_hlc)
         self.ask(ROOT, encode_root(self.part.tree.root, self.repairer.replica.sweeps()), self.root_came)
 
     def root_came(self, message):

@@ -154,7 +154,7 @@ cdef class Tree:
     def make_dirty(self):
         memset(self.dirty, 0xFF, self.slots * 8)
 
-    def use_pipeline(self, uint64_t line_hlc):
+    def use_line(self, uint64_t line_hlc):
         """Leave out what is ripe at this line; lines only rise."""
         cdef int slot
         if line_hlc <= self.line_hlc:

@@ -17,7 +17,7 @@ class Part:
         first, last = slots_of(plan.partition, partitions)
         marks.load(plan.partition)
         self.tree = Tree(plan.partition, first, last - first + 1, replica.dirty_address)
-        self.tree.use_pipeline(self.line_hlc)
+        self.tree.use_line(self.line_hlc)
         self.bounds = leaf_start(first * LEAVES_OF_SLOT), leaf_start((last + 1) * LEAVES_OF_SLOT)
         self.due_ms = 0.0
         self.next_gap_ms = 0           # before then no round is begun for the sake of readers

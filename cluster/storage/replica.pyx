@@ -462,16 +462,16 @@ cdef class Replica:
     def use_proof(self, int partition, uint64_t verified_hlc, uint64_t line_hlc):
         """See repair/watermarks.py."""
         self.verified[partition] = verified_hlc
-        self.use_pipeline(partition, line_hlc)
+        self.use_line(partition, line_hlc)
 
-    def use_pipeline(self, int partition, uint64_t line_hlc):
+    def use_line(self, int partition, uint64_t line_hlc):
         self.lines[partition] = line_hlc if not self.closed[partition] else NEVER
 
     def close(self, int partition, bint closed, uint64_t line_hlc):
         """Whether to refuse all versions of a partition, since its range is being dropped. An open one has
         this line."""
         self.closed[partition] = closed
-        self.use_pipeline(partition, line_hlc)
+        self.use_line(partition, line_hlc)
 
     def set_refilling(self, int partition, bint refilling):
         self.refilling_count += refilling - self.refilling[partition]

@@ -176,23 +176,23 @@ def test_what_may_be_purged_is_left_out(held):
     one.put(b"expired", hlc=5, deadline_ms=1_700_000_000_003)
     root, _ = without.root()
     assert one.root()[0] != root
-    one.tree.use_pipeline(line(5))
+    one.tree.use_line(line(5))
     assert one.root()[0] != root                      # the line is not above the dot
-    one.tree.use_pipeline(line(6))
+    one.tree.use_line(line(6))
     half, read = one.root()
     assert half != root and read == 1                 # the tombstone; only its slot was read
-    one.tree.use_pipeline(line(0, ms=2))
+    one.tree.use_line(line(0, ms=2))
     assert one.root()[0] == half                      # not yet expired by the line's time
-    one.tree.use_pipeline(line(0, ms=3))
+    one.tree.use_line(line(0, ms=3))
     assert one.root()[0] == root
 
 
 def test_an_annotation_above_the_line_counts(held):
     one, without = held(), held()
     one.put(b"a", hlc=1, annotation=HLC + (9 << 16), deadline_ms=1_700_000_000_003)
-    one.tree.use_pipeline(line(0, ms=8))
+    one.tree.use_line(line(0, ms=8))
     assert one.root()[0] != without.root()[0]
-    one.tree.use_pipeline(line(1, ms=9))
+    one.tree.use_line(line(1, ms=9))
     assert one.root()[0] == without.root()[0]
 
 
@@ -200,7 +200,7 @@ def test_a_line_that_rises_during_a_walk(held):
     one, without = held(), held()
     one.put(b"gone", hlc=5, tombstone=True)
     summary = one.tree.begin()
-    one.tree.use_pipeline(line(6))
+    one.tree.use_line(line(6))
     one.tree.put(one.walk(summary))
     assert one.root()[0] == without.root()[0]
 

@@ -148,7 +148,7 @@ def test_of_two_annotations_of_one_moment_the_later_deadline_stays(fresh):
 
 def test_an_annotation_brings_back_nothing_that_was_purged(nodes):
     """It was made of something read before that was deleted, and comes after the proof."""
-    nodes[0].coordinator.replica.use_pipeline(0, HLC + 50)
+    nodes[0].coordinator.replica.use_line(0, HLC + 50)
     gone, sibling = plain(3, b"gone"), causal(4, b"gone, too")
     for state in (annotate(gone, HLC + 3, ONE, START_MS + 9, HLC + 60),
                   annotate(sibling, HLC + 4, ONE | 1, START_MS + 9, HLC + 60)):
@@ -163,7 +163,7 @@ def test_an_annotation_brings_back_nothing_that_was_purged(nodes):
 def test_what_is_below_the_line_and_there_may_be_annotated(nodes, kind):
     old = kind(3, b"old")
     send(nodes, old)
-    nodes[0].coordinator.replica.use_pipeline(0, HLC + 50)
+    nodes[0].coordinator.replica.use_line(0, HLC + 50)
     dot = old.siblings[0].hlc, old.siblings[0].actor
     late = annotate(old, *dot, START_MS + 9, HLC + 60)
     assert send(nodes, late) == TAKEN and nodes.state(0, b"a") == late

@@ -56,8 +56,8 @@ from resp_kv.routing.redirects import Redirects
 from resp_kv.routing.execute.executor import may_go_without_keys
 from resp_kv.routing.execute.executor cimport check_keys
 from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
-from resp_kv.routing.scan.all_nodes import LISTENER_COUNTS, QUESTION, Surveys
-from resp_kv.routing.scan.whole_database import WALK_MS_MAX, Question, Walk
+from resp_kv.routing.scan.all_nodes import LISTENER_COUNTS, SCAN_REQUEST, ClusterScans
+from resp_kv.routing.scan.whole_database import SCAN_MS_MAX, RemoteScan, LocalScan
 from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import BLOCKED, OK
 
@@ -77,8 +77,8 @@ class Router:
         self.siblings_max, self.redirects = siblings_max, Redirects(node, coordinator)
         self.shared = node.keyspaces[0].shared
         self.durability = Durability(node, coordinator)
-        self.searches = None             # of clients that wait for keys: a Searches
-        self.advised, self.surveys = set(), Surveys(node, coordinator, self.advise)
+        self.blocked = None             # of clients that wait for keys: a BlockedClients
+        self.advised, self.scans = set(), ClusterScans(node, coordinator, self.advise)
 
     def new_pipeline(self, client):
         """A line of replies from replicas for a client."""
@@ -126,15 +126,15 @@ class Router:
             raise CommandError(KEY_TOO_LONG) from None
         if not stored:
             if row.name in WALKS:
-                return LOCAL if self.surveys.is_local(client, row, args) else self.start_survey(
-                    client, row, args, self.surveys.start)
+                return LOCAL if self.scans.is_local(client, row, args) else self.start_scan(
+                    client, row, args, self.scans.start)
             if row.name in LISTENER_COUNTS and client.db == 0 and self.node.channels.elsewhere.members:
-                return self.start_survey(client, row, args, self.surveys.count_listeners)
+                return self.start_scan(client, row, args, self.scans.count_listeners)
             return HERE if row.name == "multi" and not line.alone else LOCAL
         if row.is_write:
             note_writes(line, stored, line.write_level if row.demand is None else
                         self.job_of(client, row, args).levels.write)
-        if row.blocks and (reply := self.searches.start(client, row, args, stored)) is not None:
+        if row.blocks and (reply := self.blocked.start(client, row, args, stored)) is not None:
             return reply
         job = self.job_of(client, row, args)
         if row.name == "migrate":
@@ -214,8 +214,8 @@ class Router:
         try:
             if body.startswith(DURABILITY):
                 return self.durability.answer(body, (<object>commission).answer)
-            if body.startswith(QUESTION):
-                return self.surveys.answer(body, (<object>commission).answer, commission.is_wanted)
+            if body.startswith(SCAN_REQUEST):
+                return self.scans.answer(body, (<object>commission).answer, commission.is_wanted)
             commission.job = job = decoded_job(commission.node, body, header)
             job.prepare(commission.node)
             check_keys(job.stored, key)
@@ -224,7 +224,7 @@ class Router:
             if commission.coordinator.roster.plan_of(key).mine < 0:
                 commission.answer(None, "CLUSTERDOWN this node holds no replica of the key")
             elif job.is_walk():
-                Walk(self.coordinator.env, self.node, job, (<object>commission).answer,
+                LocalScan(self.coordinator.env, self.node, job, (<object>commission).answer,
                      commission.is_wanted).begin()
             else:
                 commission.run_here(job.stored, commission.is_wanted)
@@ -310,7 +310,7 @@ class Router:
         emigration.go_on(ticket.resolve)
         return STARTED
 
-    def start_survey(self, client, row, args, start):
+    def start_scan(self, client, row, args, start):
         ticket = client.pipeline.draw_alone(silent(client))
         if ticket is None:
             return WAIT
@@ -321,7 +321,7 @@ class Router:
         """The error, in Redis's words. A client that may not know of slots is also told what to do."""
         self.advise("a client was answered CROSSSLOT")
         whole = self.whole_databases()
-        if not whole or client.db in whole or self.surveys.is_cluster_client(client):
+        if not whole or client.db in whole or self.scans.is_cluster_client(client):
             return CommandError(CROSS_SLOT)
         return CommandError(f"{CROSS_SLOT}: database {client.db} is spread over the nodes. Give the keys one "
                             f"{{tag}}, or use a database that keeps them together, such as "
@@ -347,9 +347,10 @@ class Router:
 
         def ask(member, then):
             if member == self.coordinator.roster.me:
-                Walk(self.coordinator.env, self.node, job, then, lambda: not client.pipeline.closed).begin()
+                LocalScan(self.coordinator.env, self.node, job, then,
+                          lambda: not client.pipeline.closed).begin()
             elif not self.coordinator.execute(
-                    member, stored[0], job.encoded(), job.levels.write, WALK_MS_MAX, job.flags(),
+                    member, stored[0], job.encoded(), job.levels.write, SCAN_MS_MAX, job.flags(),
                     ReplySink(then)):
                 self.coordinator.set_alive(member, False)
                 then(None, MOVED_ON)
@@ -359,7 +360,7 @@ class Router:
         ticket = client.pipeline.draw_alone(silent(client))
         if ticket is None:
             return WAIT
-        Question(preferred, ask, ticket.resolve).start()
+        RemoteScan(preferred, ask, ticket.resolve).start()
         return STARTED
 
     def start_sweep(self, client, row, args):

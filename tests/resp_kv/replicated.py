@@ -11,7 +11,7 @@ import pytest
 from cluster.bus.wire import split_frame
 from resp_kv.dispatch.connection import Connection
 from resp_kv.node.host import Timer
-from resp_kv.routing.blocking.waiters import Searches
+from resp_kv.routing.blocking.waiters import BlockedClients
 from resp_kv.routing.pipeline.batches import depart
 from resp_kv.routing.router import Router
 from tests.cluster import nodes as plain
@@ -102,7 +102,7 @@ class Replicated(plain.Nodes):
         super().__init__(folder, count, replicas)
         for node in self.nodes:
             node.router = Router(node.rig.node, node.coordinator, node.locks, siblings_max=100)
-            node.searches = node.router.searches = Searches(node.router)
+            node.blocked = node.router.blocked = BlockedClients(node.router)
             node.coordinator.remote.executor = node.router
             node.rig.node.use_router(node.router, True)
         self.clients = [Client(self, node) for node in self.nodes]
@@ -114,7 +114,7 @@ class Replicated(plain.Nodes):
         """Frames about clients are the shell's (shell/cluster/cluster_shell.py)."""
         if frame[8:9] in b"QSP":
             _, kind, header, key, body = split_frame(frame)
-            self.nodes[target].searches.receive(source, kind, header, key, body)
+            self.nodes[target].blocked.receive(source, kind, header, key, body)
         else:
             super().deliver(source, target, frame)
 
@@ -123,7 +123,7 @@ class Replicated(plain.Nodes):
             super().run()
             for node in self.nodes:
                 if node.coordinator.replica.changed:
-                    node.searches.heed()
+                    node.blocked.notify_changed()
             if self.depart() or self.queue or self.tell() or self.call_due():
                 continue
             woken = [connection for node in self.nodes for connection in node.rig.node.traffic.woken]
@@ -163,7 +163,7 @@ class Replicated(plain.Nodes):
             node.rig.node.monotonic_ms += ms
         super().pass_ms(ms)
         for node in self.nodes:
-            node.searches.tick()
+            node.blocked.tick()
         return self.run()
 
     def lose(self, number):
@@ -171,7 +171,7 @@ class Replicated(plain.Nodes):
         self.down(number)
         for node in self.nodes:
             if node.number != number:
-                node.searches.lost(number)
+                node.blocked.member_lost(number)
 
 
 @pytest.fixture

@@ -167,7 +167,7 @@ def myshardid(client, args):
 def nodes(client, args):
     if client.pipeline is not None:
         # Without a library it is a person or `redis-cli --cluster`, which asks over each of its connections.
-        client.node.router.surveys.map_readers.note(client, with_origin=bool(client.lib_name))
+        client.node.router.scans.detector.note(client, with_origin=bool(client.lib_name))
     return Verbatim("".join([node_line(client, member) for member in members(client)]))
 
 
@@ -199,7 +199,7 @@ def note_map(client):
     """This client goes by the slots from now on, and wants to hear when they have moved."""
     if client.pipeline is not None:
         client.node.router.redirects.map_is_told(client.pipeline)
-        client.node.router.surveys.map_readers.note(client, with_origin=True)
+        client.node.router.scans.detector.note(client, with_origin=True)
 
 
 def other_names(client, member):

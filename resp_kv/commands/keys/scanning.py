@@ -21,7 +21,7 @@ walking_command = partial(command, group="generic", flags="readonly")
 PAGE_KEYS = 2000            # keys between two pauses
 RANDOM_CHOICE_KEYS = 64     # RANDOMKEY picks among so many neighbours
 BUCKETS = 256               # of a slot; positions are counted through all slots
-SURVEY_CURSOR = SLOTS * BUCKETS    # added to the cursors of a SCAN over all nodes (routing/scan/all_nodes.py)
+CLUSTER_CURSOR = SLOTS * BUCKETS   # added to the cursors of a SCAN over all nodes (routing/scan/all_nodes.py)
 
 
 def check_complete(client):
@@ -91,7 +91,7 @@ def of_type(keyspace, names, type_name):
 def scan(client, args):
     cursor = scan_cursor(args[1])
     options = ScanOptions(args[2:])
-    if cursor // SURVEY_CURSOR == 1 and client.node.cluster is not None:
+    if cursor // CLUSTER_CURSOR == 1 and client.node.cluster is not None:
         raise CommandError("ERR this cursor belongs to a SCAN over all nodes, which cannot go on in a "
                            "transaction, a script or another database")
     check_complete(client)

@@ -27,7 +27,7 @@ from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.errors import StoreError
 from resp_kv.errors import CommandError
 from resp_kv.routing.blocking.arguments import UNDOING, adding_anew, asking_scores, undoing
-from resp_kv.routing.blocking.pop_log import Ledger
+from resp_kv.routing.blocking.pop_log import PopLog
 from resp_kv.routing.execute.executor import check_keys
 from resp_kv.routing.execute.job import Job, decoded_job, known_row
 from resp_kv.routing.scatter import ScatterGather
@@ -52,7 +52,7 @@ class Pop:
         self.due_ms, self.is_running, self.is_orphan, self.line = None, False, False, line
 
 
-class Escrow:
+class PendingPops:
     """`router` is the Router. A taker is (member, its number of the pop)."""
 
     def __init__(self, router):
@@ -60,13 +60,13 @@ class Escrow:
         self.node, self.env = router.node, router.coordinator.env
         self.pops, self.bytes = {}, 0    # taker -> Pop, the oldest in front
         self.early = OrderedDict()       # taker -> (how a pop has ended of which nothing is known yet, when)
-        self.ledger = Ledger(self.env.store, self.env.clock)
+        self.ledger = PopLog(self.env.store, self.env.clock)
         self.plans = self.coordinator.roster.plans
         self.former = deque()            # (plans of all partitions, when they ended), the oldest in front
 
     # -- the coordinator ----------------------------------------------------------------------
 
-    def keep(self, job, taken):
+    def record(self, job, taken):
         """Before anything is stored that a job pops for `job.taker`: its reply value is `taken`. Raises
         StoreError."""
         words = undoing(job.row, job.args, taken)

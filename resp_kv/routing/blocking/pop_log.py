@@ -1,4 +1,4 @@
-"""The pops of an escrow (pending_pops.py) that this node has run itself, in its store.
+"""The pops of an pending_pops (pending_pops.py) that this node has run itself, in its store.
 
     0x4004 | line u32  ->  the frame HELD; empty: the line is free
 
@@ -13,7 +13,7 @@ from cluster.errors import StoreError
 PREFIX = b"\x40\x04"
 
 
-class Ledger:
+class PopLog:
     """`found`: {line: frame} of the last run. These lines are in use until they are struck."""
 
     def __init__(self, store, clock):

@@ -86,12 +86,12 @@ class Look(Job):
                 if (head := view.state(key).head) is not None and head.spread]
 
 
-class Search:
+class BlockedClient:
     """That of one client. `asked`: {stored key: member in whose queue it stands}; `seen`: {stored key: how
     new it was when there was nothing}; `answer`: how it ended, a reply value or a CommandError."""
 
-    def __init__(self, searches, client, row, args, number):
-        self.searches, self.client, self.row, self.args = searches, client, row, args
+    def __init__(self, blocked, client, row, args, number):
+        self.blocked, self.client, self.row, self.args = blocked, client, row, args
         self.number, self.turn = number, turn_of(row, args)
         self.keys = [stored_key(client.keyspace.database, key)
                      for key in dict.fromkeys(source_keys(row, args))]
@@ -104,7 +104,7 @@ class Search:
 
     def begin(self):
         """Or begin again, while it is new."""
-        if self.searches.is_over(self):
+        if self.blocked.is_over(self):
             return
         units = {unit_of(key) for key in self.keys}
         if self.row.name == "xread" or (pops(self.row) and len(units) > 1):
@@ -140,7 +140,7 @@ class Search:
 
     def look(self):
         self.busy, news, self.news = True, self.news, {}
-        router, waiting = self.searches.router, self.searches.waiting
+        router, waiting = self.blocked.router, self.blocked.waiting
         look = Look(router.job_of(self.client, self.row, self.args), waiting.memo(self.client))
         ended = ScatterGather(1, lambda _, error: self.looked(look, news, error))
         router.look(look, ended.slot(0))
@@ -156,7 +156,7 @@ class Search:
             if look.is_large:
                 self.read_large(seen, look.memo)
             else:
-                self.searches.waiting.remember(self.client, 0, look.memo)
+                self.blocked.waiting.remember(self.client, 0, look.memo)
                 self.found_nothing(seen)
             if any(look.seen.get(key, 0) < newest_hlc for key, newest_hlc in news.items()):
                 self.later(self.renew)               # the replicas that it has read did not have that yet
@@ -195,7 +195,7 @@ class Search:
             if not self.gone:
                 then(replies, error)
 
-        self.busy, router, gathered = True, self.searches.router, ScatterGather(len(commands), answered)
+        self.busy, router, gathered = True, self.blocked.router, ScatterGather(len(commands), answered)
         for number, words in enumerate(commands):
             job = router.job_of(self.client, COMMANDS[words[0].lower()], words)
             router.run(job, gathered.slot(number))
@@ -214,8 +214,8 @@ class Search:
         units = {}
         for key in keys:
             units.setdefault(unit_of(key), []).append(key[PREFIX_BYTES:])
-        searches, router = self.searches, self.searches.router
-        taker = searches.coordinator.roster.me, searches.next_number()
+        blocked, router = self.blocked, self.blocked.router
+        taker = blocked.coordinator.roster.me, blocked.next_number()
         seen = {key: self.news.pop(key, self.seen.get(key, 0)) for key in keys}
         self.busy = self.is_taking = True
         gathered = ScatterGather(len(units), partial(self.took, taker, seen))
@@ -235,7 +235,7 @@ class Search:
             return
         if pops(self.row) and (found or error is not None):
             is_lost = found or is_open(error)
-            self.searches.escrow.settle(taker, next(iter(seen)), RETURNED if is_lost else DELIVERED)
+            self.blocked.pending_pops.settle(taker, next(iter(seen)), RETURNED if is_lost else DELIVERED)
         if self.gone:
             return
         if error is None:
@@ -268,22 +268,22 @@ class Search:
         self.ask([[b"TYPE", key] for key in self.args[1:3]], told)
 
     def later(self, act):
-        self.searches.env.call_later(AGAIN_MS, lambda: self.gone or self.busy or act())
+        self.blocked.env.call_later(AGAIN_MS, lambda: self.gone or self.busy or act())
 
     # -- stand --------------------------------------------------------------------------------
 
     def stand(self, keys):
         """Wait to be called, at the node that runs the commands of each key."""
-        searches = self.searches
-        if searches.is_over(self):
+        blocked = self.blocked
+        if blocked.is_over(self):
             return
         self.busy = True
         for key in keys:
-            member, before = searches.coordinator_of(self, key), self.asked.get(key, -1)
+            member, before = blocked.coordinator_of(self, key), self.asked.get(key, -1)
             if before not in (-1, member):
-                searches.tell(before, LEAVES, self, key)
+                blocked.tell(before, LEAVES, self, key)
             self.asked[key] = member
-            searches.tell(member, STANDS, self, key)
+            blocked.tell(member, STANDS, self, key)
         self.busy = False
         if self.news:
             self.go_on()
@@ -298,20 +298,20 @@ class Search:
     def hurry(self):
         """The time of its client is over while it is taking."""
         if not self.is_new and pops(self.row):
-            self.searches.env.call_later(LAST_MS, self.client.wake)
+            self.blocked.env.call_later(LAST_MS, self.client.wake)
 
     def finish(self, answer):
         self.answer = answer
         if self.client.queued:           # (else this is still the first call of the command)
-            self.searches.waiting.serve_with(self.client, answer)
+            self.blocked.waiting.serve_with(self.client, answer)
 
     def leave(self):
         """The client has its reply, or is gone."""
         self.gone = True
-        self.searches.forget(self)
+        self.blocked.forget(self)
         taker, served = self.taken or (None, [])
         for key, member in self.asked.items():
-            self.searches.tell(member, SERVED if served == [key] else LEAVES, self, key)
+            self.blocked.tell(member, SERVED if served == [key] else LEAVES, self, key)
         if taker is not None and pops(self.row):
-            self.searches.escrow.settle(
+            self.blocked.pending_pops.settle(
                 taker, next(iter(served)), RETURNED if self.client.closing else DELIVERED)

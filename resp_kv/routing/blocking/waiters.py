@@ -1,9 +1,9 @@
-"""All searches of a node's clients (waiter.py), the queues of the keys whose commands it runs
+"""All blocked of a node's clients (waiter.py), the queues of the keys whose commands it runs
 (key_queues.py), what is not certainly delivered yet (pending_pops.py), and what nodes say to each other about
 these.
 
 Each search renews itself after RENEW_MS, and soon after other nodes are there than before: then some of its
-keys have another coordinator, or one that has forgotten it. With very many searches that takes longer, so
+keys have another coordinator, or one that has forgotten it. With very many blocked that takes longer, so
 that those who wait take little time from those who work.
 """
 
@@ -15,8 +15,8 @@ from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.blocking.arguments import MOVING, patience_ms
 from resp_kv.routing.blocking.key_queues import LEAVES, Queues
-from resp_kv.routing.blocking.pending_pops import Escrow
-from resp_kv.routing.blocking.waiter import Search
+from resp_kv.routing.blocking.pending_pops import PendingPops
+from resp_kv.routing.blocking.waiter import BlockedClient
 from resp_kv.routing.execute.command_keys import are_together
 from resp_kv.routing.pipeline.reply_queue import WAIT
 
@@ -24,14 +24,14 @@ RENEW_MS = 5000
 RENEWED_A_TICK = 100                 # a tenth of a second lies between two ticks
 
 
-class Searches:
+class BlockedClients:
     """`router` is the Router."""
 
     def __init__(self, router):
         self.router, self.node, self.coordinator = router, router.node, router.coordinator
         self.env, self.waiting = self.coordinator.env, self.node.waiting
-        self.queues, self.escrow = Queues(self.coordinator, self.call), Escrow(router)
-        self.searches = OrderedDict()        # number -> Search, the one that renews itself next in front
+        self.queues, self.pending_pops = Queues(self.coordinator, self.call), PendingPops(router)
+        self.groups = OrderedDict()        # number -> BlockedClient, the one that renews itself next in front
         self.number = self.env.random.getrandbits(62)      # (others may still know those of the last run)
         self.calls, self.calling = deque(), False
         self.surroundings, self.hurried = None, 0
@@ -56,8 +56,8 @@ class Searches:
         if waiter.search is not None:
             return BLOCKED
         self.waiting.remember(client, wait_ms)
-        search = waiter.search = Search(self, client, row, args, self.next_number())
-        self.searches[search.number] = search
+        search = waiter.search = BlockedClient(self, client, row, args, self.next_number())
+        self.groups[search.number] = search
         self.put_off(search)
         search.begin()
         if search.answer is None:
@@ -84,7 +84,7 @@ class Searches:
         return True
 
     def forget(self, search):
-        self.searches.pop(search.number, None)
+        self.groups.pop(search.number, None)
 
     # -- between nodes ------------------------------------------------------------------------
 
@@ -119,7 +119,7 @@ class Searches:
 
     def called(self, number, key, newest_hlc):
         """False: nobody of that number waits."""
-        search = self.searches.get(number)
+        search = self.groups.get(number)
         if search is not None:
             search.call(key, newest_hlc)
         return search is not None
@@ -131,16 +131,16 @@ class Searches:
         if kind == "Q":
             self.queues.heard(member, header["status"], header["request"], key, body, header["hlc"])
         elif kind == "P":
-            self.escrow.receive(header, key, body)
+            self.pending_pops.receive(header, key, body)
         elif not self.called(header["request"], key, header["hlc"]):
             self.env.send_to(member, frame_of("Q", key, request=header["request"], status=LEAVES))
 
-    def lost(self, member):
+    def member_lost(self, member):
         """It has no connection to this node any more."""
         self.queues.forget(member)
-        self.escrow.lost(member)
+        self.pending_pops.lost(member)
 
-    def heed(self):
+    def notify_changed(self):
         """Keys that somebody waits for were stored here."""
         for key, (newest_hlc, is_empty) in self.coordinator.replica.take_changed().items():
             self.queues.changed(key, newest_hlc, is_empty)
@@ -150,24 +150,24 @@ class Searches:
     def tick(self):
         """Ten times a second."""
         self.queues.tick()
-        self.escrow.tick()
+        self.pending_pops.tick()
         roster = self.coordinator.roster
         there = roster.plans, list(map(roster.is_alive, range(len(roster.members))))
         if self.surroundings != there:
             self.surroundings = there
-            self.hurry()
-        for _ in range(min(RENEWED_A_TICK, len(self.searches))):
-            search = next(iter(self.searches.values()))
+            self.renew_soon()
+        for _ in range(min(RENEWED_A_TICK, len(self.groups))):
+            search = next(iter(self.groups.values()))
             if self.hurried <= 0 and search.due_ms > self.env.monotonic_ms:
                 break
             self.hurried -= 1
             self.put_off(search)
             search.renew()
 
-    def hurry(self):
+    def renew_soon(self):
         """Other nodes are there than before, or a connection is new: every search renews itself soon."""
-        self.hurried = len(self.searches)
+        self.hurried = len(self.groups)
 
     def put_off(self, search):
         search.due_ms = self.env.monotonic_ms + RENEW_MS
-        self.searches.move_to_end(search.number)
+        self.groups.move_to_end(search.number)

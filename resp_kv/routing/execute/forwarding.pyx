@@ -115,7 +115,7 @@ cdef class RoutedJob(Sink):
     cdef int run_here(self, locked, is_wanted=None) except -1:
         cdef Job job = self.job
         router = self.router
-        keep = None if job.taker is NOBODY else partial(router.searches.escrow.keep, job)
+        keep = None if job.taker is NOBODY else partial(router.blocked.pending_pops.record, job)
         cdef Leader leader = self.leader_of_job() if locked else None
         cdef Levels levels = job.levels
         if leader is not None and levels.read != leader.level and job.is_blind():     # it reads only to stamp

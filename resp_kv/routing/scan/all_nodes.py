@@ -5,8 +5,8 @@ makes a *survey*: it has each partition walked by the replica that coordinates i
 With `cluster-scan auto` the node first asks the others which kind of client it is (client_kind.py).
 PUBSUB goes by the same answer: it counts the listeners of this node, or those of all.
 
-The cursor of a survey is a position plus SURVEY_CURSOR. So a SCAN goes on as it began, over any connection
-and at any node. Questions travel as the body of an `X` frame: QUESTION, then RESP commands.
+The cursor of a survey is a position plus CLUSTER_CURSOR. So a SCAN goes on as it began, over any connection
+and at any node. Questions travel as the body of an `X` frame: SCAN_REQUEST, then RESP commands.
 
     KNOWS origin                          :1 if that origin has read the map there, else :0
     WALK db resp first last ...; command  the command's reply for those ranges of slots
@@ -22,7 +22,7 @@ from cluster.placement.partitions import slots_of
 from cluster.quorum.levels import LOCAL_ONE, QUORUM
 from cluster.quorum.outcome import MOVED_ON
 from cluster.storage.keyspace import Keyspace
-from resp_kv.commands.keys.scanning import BUCKETS, SURVEY_CURSOR
+from resp_kv.commands.keys.scanning import BUCKETS, CLUSTER_CURSOR
 from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.commands.scan_words import ScanOptions, scan_cursor
 from resp_kv.commands.table import row_of
@@ -30,13 +30,13 @@ from resp_kv.errors import ProtocolError
 from resp_kv.resp.encoding import decoded_commands, elements_of, encoded_commands, encoded_reply
 from resp_kv.routing.execute.command_keys import WALKS
 from resp_kv.routing.execute.forwarding import ReplySink
-from resp_kv.routing.scan.client_kind import MapReaders, origin_of
-from resp_kv.routing.scan.whole_database import ASKED_MAX, WALK_MS_MAX, Walk
+from resp_kv.routing.scan.client_kind import ClientDetector, origin_of
+from resp_kv.routing.scan.whole_database import ASKED_MAX, SCAN_MS_MAX, LocalScan
 from resp_kv.routing.scatter import ScatterGather
 
 LISTENER_COUNTS = frozenset(
     f"pubsub|{name}" for name in ("channels", "numsub", "numpat", "shardchannels", "shardnumsub"))
-QUESTION = b"?"
+SCAN_REQUEST = b"?"
 ANY_KEY = stored_key(0, b"")           # every `X` frame has one
 YES, NO = b":1\r\n", b":0\r\n"
 NOBODY = "CLUSTERDOWN some keys have no replica that is alive"
@@ -46,7 +46,7 @@ ONLY_A_SHARE = ("SCAN, KEYS or DBSIZE showed only this node's share to a client 
 
 
 class Order(NamedTuple):
-    """What a Walk needs to know of a command."""
+    """What a LocalScan needs to know of a command."""
 
     row: object
     args: list
@@ -54,12 +54,12 @@ class Order(NamedTuple):
     resp: int
 
 
-class Surveys:
+class ClusterScans:
     """Those of one node. Every `then` takes (encoded reply, error text), one of them None."""
 
     def __init__(self, node, coordinator, advise):
         self.node, self.coordinator, self.advise = node, coordinator, advise
-        self.roster, self.map_readers = coordinator.roster, MapReaders(node)
+        self.roster, self.detector = coordinator.roster, ClientDetector(node)
 
     # -- for a client -------------------------------------------------------------------------
 
@@ -69,31 +69,31 @@ class Surveys:
             cursor = scan_cursor(args[1])
             ScanOptions(args[2:])
             if cursor:
-                return cursor // SURVEY_CURSOR != 1
+                return cursor // CLUSTER_CURSOR != 1
         return self.gets_share(client)
 
     def gets_share(self, client):
         """False: it gets all, or other nodes have to say."""
         mode = self.node.config.get("cluster-scan")
-        if mode == "share" or len(self.roster.members) == 1 or client.id in self.map_readers.ids:
+        if mode == "share" or len(self.roster.members) == 1 or client.id in self.detector.ids:
             return True
         return mode == "auto" and self.is_cluster_client(client)
 
     def is_cluster_client(self, client):
         """Whether this connection is known to go by the map of slots."""
-        return (client.id in self.map_readers.ids or client.pipeline.knows_map
+        return (client.id in self.detector.ids or client.pipeline.knows_map
                 or self.node.config.get("cluster-redirect") == "yes")
 
     def start(self, client, row, args, then):
         """Answer a command that is not local."""
         order = Order(row, args, client.db, client.resp)
-        survey = (Scan if row.name == "scan" else Survey)(
+        survey = (Scan if row.name == "scan" else ClusterScan)(
             self, order, then, lambda: not client.pipeline.closed)
 
         def decided(is_cluster_client):
             if is_cluster_client:
                 self.advise(ONLY_A_SHARE)
-                Walk(self.coordinator.env, self.node, order, then, survey.is_wanted).begin()
+                LocalScan(self.coordinator.env, self.node, order, then, survey.is_wanted).begin()
             else:
                 survey.start()
 
@@ -117,7 +117,7 @@ class Surveys:
     def recognise(self, origin, timeout_ms, decided):
         """`decided(whether a node of this data centre knows a cluster client there)`. One that does not
         answer counts as no. One whose version does not understand counts as yes: it could not be surveyed."""
-        roster, is_known = self.roster, self.map_readers.has_origin(origin)
+        roster, is_known = self.roster, self.detector.has_origin(origin)
         others = [member for member, dc in enumerate(roster.dcs)
                   if member != roster.me and dc == roster.dcs[roster.me] and roster.is_alive(member)]
         if is_known or not others:
@@ -147,10 +147,10 @@ class Surveys:
             self.walk(order, ranges, then, is_wanted)
         else:
             numbers = [order.db, order.resp, *[slot for pair in ranges for slot in pair]]
-            self.ask(member, [[b"WALK", *[b"%d" % n for n in numbers]], order.args], WALK_MS_MAX, then)
+            self.ask(member, [[b"WALK", *[b"%d" % n for n in numbers]], order.args], SCAN_MS_MAX, then)
 
     def ask(self, member, lines, timeout_ms, then):
-        body = QUESTION + encoded_commands(lines)
+        body = SCAN_REQUEST + encoded_commands(lines)
         if not self.coordinator.execute(member, ANY_KEY, body, QUORUM, timeout_ms, 0, ReplySink(then)):
             self.coordinator.set_alive(member, False)
             then(None, MOVED_ON)
@@ -160,12 +160,12 @@ class Surveys:
     def answer(self, body, then, is_wanted):
         """Answer the question of another node. Raises ValueError for a damaged one."""
         try:
-            lines, _ = decoded_commands(body.removeprefix(QUESTION))
+            lines, _ = decoded_commands(body.removeprefix(SCAN_REQUEST))
         except ProtocolError:
             lines = []
         match lines:
             case [[b"KNOWS", origin]]:
-                then(YES if self.map_readers.has_origin(origin) else NO, None)
+                then(YES if self.detector.has_origin(origin) else NO, None)
             case [[b"WALK", *numbers], [_, *_] as args]:
                 order, ranges = decoded_walk(numbers, args, len(self.node.keyspaces))
                 self.walk(order, ranges, then, is_wanted)
@@ -181,7 +181,7 @@ class Surveys:
             then(None, error)
         else:
             keyspace = Section(self.node.keyspaces[order.db], ranges)
-            Walk(self.coordinator.env, self.node, order, ended, is_wanted, keyspace).begin()
+            LocalScan(self.coordinator.env, self.node, order, ended, is_wanted, keyspace).begin()
 
     def lack_in(self, ranges):
         """The error if this node does not have all keys of these slots, else None."""
@@ -195,24 +195,24 @@ class Surveys:
         return None
 
 
-class Survey:
+class ClusterScan:
     """KEYS, DBSIZE or RANDOMKEY: all nodes walk at once. It changes nothing, so after an error it is tried
     again, with the replicas that are left."""
 
-    def __init__(self, surveys, order, then, is_wanted):
-        self.surveys, self.order, self.then, self.is_wanted = surveys, order, then, is_wanted
-        self.failures, self.bytes_max = 0, surveys.node.config.get("max-reply-bytes")
+    def __init__(self, scans, order, then, is_wanted):
+        self.scans, self.order, self.then, self.is_wanted = scans, order, then, is_wanted
+        self.failures, self.bytes_max = 0, scans.node.config.get("max-reply-bytes")
 
     def start(self):
         ranges = {}
-        for member, first, last in self.surveys.runs_from(0):
+        for member, first, last in self.scans.runs_from(0):
             ranges.setdefault(member, []).append((first, last))
         self.ask(self.order, ranges)
 
     def ask(self, order, ranges):
         gathered = ScatterGather(len(ranges), self.answered, self.bytes_max)
         for number, (member, own) in enumerate(ranges.items()):
-            self.surveys.walk_at(member, order, own, gathered.slot(number), self.is_wanted)
+            self.scans.walk_at(member, order, own, gathered.slot(number), self.is_wanted)
 
     def answered(self, replies, error):
         self.failures += error is not None
@@ -227,16 +227,16 @@ class Survey:
         self.then(JOINS[self.order.row.name](replies), None)
 
 
-class Scan(Survey):
+class Scan(ClusterScan):
     """One call of SCAN: run after run of slots, until COUNT is used up."""
 
-    def __init__(self, surveys, order, then, is_wanted):
-        super().__init__(surveys, order, then, is_wanted)
-        self.position = self.end = scan_cursor(order.args[1]) % SURVEY_CURSOR
+    def __init__(self, scans, order, then, is_wanted):
+        super().__init__(scans, order, then, is_wanted)
+        self.position = self.end = scan_cursor(order.args[1]) % CLUSTER_CURSOR
         self.left, self.found, self.found_bytes = ScanOptions(order.args[2:]).count, [], 0
 
     def start(self):
-        member, first, last = next(self.surveys.runs_from(self.position // BUCKETS))
+        member, first, last = next(self.scans.runs_from(self.position // BUCKETS))
         self.end = (last + 1) % SLOTS * BUCKETS
         args = [b"SCAN", b"%d" % self.position, *self.order.args[2:], b"COUNT", b"%d" % self.left]
         self.ask(self.order._replace(args=args), {member: [(first, last)]})
@@ -253,7 +253,7 @@ class Scan(Survey):
         if self.position and not stopped_at and self.left > 0 and self.is_wanted():
             self.start()
         else:
-            cursor = b"%d" % (self.position and self.position + SURVEY_CURSOR)
+            cursor = b"%d" % (self.position and self.position + CLUSTER_CURSOR)
             self.then(array_of([encoded_reply(cursor, False), array_of(self.found)]), None)
 
 

@@ -11,7 +11,7 @@ ORIGINS_MAX = 10_000
 LIBRARY_BYTES_MAX = 64
 
 
-class MapReaders:
+class ClientDetector:
     """`node` is the Node."""
 
     def __init__(self, node):

@@ -1,8 +1,8 @@
 """SCAN, KEYS, RANDOMKEY and DBSIZE in a whole database, asked at a node that does not run its commands.
 
-The node that does has seen every write that was acknowledged there, so it is asked (`Question`), and walks in
-portions, as it does for its own clients (`Walk`). It shows what it has itself: after it was away, or took
-over from another, single keys may be missing until replicas have been made equal.
+That node has seen every acknowledged write, so the command is sent there (`RemoteScan`) and runs in portions
+(`LocalScan`). The node shows its own replica: after it was away, or took over from another, single keys may
+be missing until repair has made the replicas equal.
 """
 
 from cluster.errors import BeingCounted, NeedsDisk, StoreError
@@ -10,11 +10,11 @@ from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import encoded_reply
 
 ASKED_MAX = 3
-WALK_MS_MAX = 600_000              # a walk over a large database takes its time
+SCAN_MS_MAX = 600_000              # a walk over a large database takes its time
 NOBODY = "CLUSTERDOWN no replica of this database is alive"
 
 
-class Question:
+class RemoteScan:
     """`preferred()` is the member to ask, -1: nobody; `ask(member, answered)` does. A walk changes nothing:
     where that member is lost on the way the next one is asked."""
 
@@ -43,7 +43,7 @@ class Walker:
         self.node, self.db, self.resp, self.keyspace = node, db, resp, keyspace
 
 
-class Walk:
+class LocalScan:
     """One for a client of another node. `is_wanted()`: whether that still waits. `keyspace`: what it
     walks over, if not all that this node shows of the job's database."""
 

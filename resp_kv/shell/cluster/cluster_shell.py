@@ -31,7 +31,7 @@ from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.config.addresses import bus_port, is_optional, plain_address
 from resp_kv.errors import CommandError
 from resp_kv.node.cluster_view import LiveView
-from resp_kv.routing.blocking.waiters import Searches
+from resp_kv.routing.blocking.waiters import BlockedClients
 from resp_kv.routing.execute.command_keys import WALKS
 from resp_kv.routing.pipeline.reply_queue import LOCAL
 from resp_kv.routing.router import Router
@@ -100,7 +100,7 @@ class ClusterShell(Events):
         self.founder = Founder(self.server, self.shared, self.membership.founding)
         self.router = Router(self.node, self.coordinator, self.cluster_node.locks,
                                      siblings_max=config.get("siblings-max"))
-        self.searches = self.router.searches = Searches(self.router)
+        self.blocked = self.router.blocked = BlockedClients(self.router)
         config.subscribe("collection-cache-bytes", self.limit_collections)
         self.limit_collections(config.get("collection-cache-bytes"))
         self.router.redirects.use_mode(config.get("cluster-redirect"))
@@ -222,7 +222,7 @@ class ClusterShell(Events):
             driver.look_at_links()
             self.relay.tick(now_ms, self.others())
             self.caching.tick()
-            self.searches.tick()
+            self.blocked.tick()
             for member in self.membership.document.present if self.environment.links else ():
                 self.look_at(member)
         if activity != self.activity or not idle:
@@ -238,7 +238,7 @@ class ClusterShell(Events):
         retransmissions, and the first of them ends the rest."""
         document = self.membership.document
         return (document is not None and document.is_at_rest and not document.unsettled
-                and not self.searches.searches and not self.cluster_node.repairer.has_work_due()
+                and not self.blocked.groups and not self.cluster_node.repairer.has_work_due()
                 and all(map(self.coordinator.roster.is_alive, self.others())) and self.peers.are_sound())
 
     def others(self):
@@ -381,7 +381,7 @@ class ClusterShell(Events):
         if link.member >= 0:
             self.membership.note_contact(link.member)
             self.look_at(link.member)
-            self.searches.hurry()
+            self.blocked.renew_soon()
             if self.environment.links[link.member] is None:
                 self.peers.open_now(self.membership.address_of(link.member))
 
@@ -390,7 +390,7 @@ class ClusterShell(Events):
         if link.member >= 0 and not link.outgoing:
             self.relay.forget(link.member)
             if not self.peers.has_called(link.member):
-                self.searches.lost(link.member)
+                self.blocked.member_lost(link.member)
         if link.member >= 0 and link.outgoing and self.environment.links[link.member] is link:
             log.warning("member %s: no connection (%s)", self.name_of(link.member), reason)
             self.environment.links[link.member] = None
@@ -445,7 +445,7 @@ class ClusterShell(Events):
             self.coordinator.roster.retires(member)
             self.coordinator.leases.returned(member)
         elif kind in "QSP":
-            self.searches.receive(member, kind, header, key, body)
+            self.blocked.receive(member, kind, header, key, body)
         else:
             self.relay.heard(member, kind, header["flags"], key, body)
 

@@ -204,7 +204,7 @@ cdef class Links(Turns):
         if self.coordinator is not None and self.coordinator.replica.touched:
             self.node.relay.caching.tell()
         if self.coordinator is not None and self.coordinator.replica.changed:
-            self.node.router.searches.heed()
+            self.node.router.blocked.notify_changed()
             return True
         return len(self.traffic.woken) != 0 or len(self.traffic.departing) != 0
 

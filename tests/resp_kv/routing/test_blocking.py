@@ -57,7 +57,7 @@ def test_it_waits_until_somebody_gives(nodes, number, waits, gives, gets, leaves
     assert str(heard(client)[0]) == expected
     size = {"L": "LLEN", "R": "LLEN", "Z": "ZCARD", "X": "XLEN"}[gives[0]]
     assert giver.run(size, "{k}q") == leaves
-    assert client.run("PING") == b"PONG" and nodes[0].searches.queues.keys == {}
+    assert client.run("PING") == b"PONG" and nodes[0].blocked.queues.keys == {}
 
 
 @pytest.mark.parametrize("number", NUMBERS)
@@ -81,7 +81,7 @@ def test_the_time_has_an_end(nodes, number):
     nodes.pass_ms(600)
     assert heard(client) == [None]
     assert nodes.clients[0].run("RPUSH", "a", "1") == 1 and nodes.clients[0].run("LLEN", "a") == 1
-    assert [len(node.searches.searches) for node in nodes] == [0] * 3
+    assert [len(node.blocked.groups) for node in nodes] == [0] * 3
 
 
 def test_somebody_ends_it(nodes):
@@ -238,7 +238,7 @@ def test_the_node_of_the_client_dies_with_the_pop_under_way(nodes):
     client, other = nodes.clients[1], nodes.clients[2]
     client.send("BLPOP", "q", "0")
     nodes.hold(0, 1)                               # the reply never gets there
-    client.node.searches.call(1, next(iter(client.node.searches.searches)), stored_key(0, b"q"), 1)
+    client.node.blocked.call(1, next(iter(client.node.blocked.groups)), stored_key(0, b"q"), 1)
     other.send("RPUSH", "q", "1")
     nodes.pass_ms(50)
     nodes.lose_held()
@@ -275,7 +275,7 @@ def test_a_lost_call_for_something_older_than_what_the_client_has_seen(nodes):
     """Repair brings such elements, and the key is no newer for them."""
     client = nodes.clients[1]
     client.send("BLPOP", "q", "0")
-    nodes[0].searches.call(1, next(iter(nodes[1].searches.searches)), stored_key(0, b"q"), 1 << 63)
+    nodes[0].blocked.call(1, next(iter(nodes[1].blocked.groups)), stored_key(0, b"q"), 1 << 63)
     assert heard(client) == []
     push_unheard(nodes)
     assert heard(client) == [[b"q", b"1"]]
@@ -283,7 +283,7 @@ def test_a_lost_call_for_something_older_than_what_the_client_has_seen(nodes):
 
 def test_one_whose_leaving_was_lost_holds_nobody_up(nodes):
     client = nodes.clients[1]
-    nodes[0].searches.queues.heard(1, queues.STANDS, 7, stored_key(0, b"q"), b"list", 0)
+    nodes[0].blocked.queues.heard(1, queues.STANDS, 7, stored_key(0, b"q"), b"list", 0)
     client.send("BLPOP", "q", "0")
     push_unheard(nodes)
     assert heard(client) == [[b"q", b"1"]]
@@ -321,8 +321,8 @@ def return_pop(nodes, number, line, taken):
     words = line.encode().split()
     job = nodes[0].router.job_of(nodes.clients[0].connection, row_of(words), words)
     job.taker = number, 1
-    nodes[0].searches.escrow.keep(job, taken)
-    nodes[number].searches.escrow.settle(job.taker, stored_key(0, b"q"), RETURNED)
+    nodes[0].blocked.pending_pops.record(job, taken)
+    nodes[number].blocked.pending_pops.settle(job.taker, stored_key(0, b"q"), RETURNED)
     nodes.run()
 
 
@@ -330,14 +330,14 @@ def return_pop(nodes, number, line, taken):
     (9, stored_key(0, b"a"), b"list"), (0, b"no stored key", b"list"), (0, stored_key(0, b"a"), b"x" * 17)])
 def test_damaged_places_are_refused(nodes, status, key, turn):
     with pytest.raises(BadFrame):
-        nodes[0].searches.receive(1, "Q", {"status": status, "request": 1, "hlc": 0}, key, turn)
+        nodes[0].blocked.receive(1, "Q", {"status": status, "request": 1, "hlc": 0}, key, turn)
     with pytest.raises(BadFrame):
-        nodes[0].searches.receive(1, "S", {"request": 1, "hlc": 0}, b"no stored key", b"")
+        nodes[0].blocked.receive(1, "S", {"request": 1, "hlc": 0}, b"no stored key", b"")
 
 
 def test_one_node_cannot_fill_the_tables_of_another(nodes, monkeypatch):
     monkeypatch.setattr(queues, "PLACES_MAX", 10)
-    made = nodes[0].searches.queues
+    made = nodes[0].blocked.queues
     for number in range(100):
         made.heard(1, queues.STANDS, number, stored_key(0, b"%d" % number), b"list", 0)
     assert len(made.places[1]) == 10 and len(made.keys) == 10

@@ -1,4 +1,4 @@
-"""A node that clients talk RESP to: the server's own connections, router, searches and escrow.
+"""A node that clients talk RESP to: the server's own connections, router and blocked clients.
 
 What the driver and the cluster's shell do for these is done here, in the same order.
 """
@@ -12,13 +12,13 @@ from resp_kv.config.config import Config
 from resp_kv.dispatch import hot
 from resp_kv.dispatch.connection import Connection
 from resp_kv.node.node import Node as Front
-from resp_kv.routing.blocking.waiters import Searches
+from resp_kv.routing.blocking.waiters import BlockedClients
 from resp_kv.routing.pipeline.batches import depart
 from resp_kv.routing.router import Router
 from tests.resp_kv.replicated import WAIT_DISK, WAIT_SHARE
 from tests.sim.node import Node
 
-SEARCHES_MS = 100
+BLOCKED_TICK_MS = 100
 WAIT_ROOM = 2
 
 
@@ -33,15 +33,15 @@ class ServingNode(Node):
         self.front.waiting.call_later = self.call_later
         self.index, self.sockets, self.callers = CommandIndex(table), {}, {}
         router = Router(self.front, self.coordinator, self.locks, siblings_max=100)
-        self.searches = router.searches = Searches(router)
-        self.pops = self.searches.escrow.pops
+        self.blocked = router.blocked = BlockedClients(router)
+        self.pops = self.blocked.pending_pops.pops
         self.coordinator.remote.executor = router
         self.front.use_router(router, True)
-        self.call_later(SEARCHES_MS, self.tick_searches)
+        self.call_later(BLOCKED_TICK_MS, self.tick_blocked)
 
     def stop(self):
         super().stop()
-        self.front = self.searches = self.sockets = None
+        self.front = self.blocked = self.sockets = None
 
     def read_clock(self):
         super().read_clock()
@@ -49,21 +49,21 @@ class ServingNode(Node):
 
     # -- other nodes ---------------------------------------------------------------------------
 
-    def tick_searches(self):
+    def tick_blocked(self):
         """A connection that is replaced between two ticks is never missed, as may happen in the shell."""
-        self.call_later(SEARCHES_MS, self.tick_searches)
+        self.call_later(BLOCKED_TICK_MS, self.tick_blocked)
         for member in self.members:
             link, before = self.world.network.link(member, self.number), self.callers.get(member)
             self.callers[member] = link
             if link is None and before is not None:
-                self.searches.lost(member)
+                self.blocked.member_lost(member)
             elif link != before:
-                self.searches.hurry()
-        self.searches.tick()
+                self.blocked.renew_soon()
+        self.blocked.tick()
 
     def frame_arrives(self, member, link, frame):
         if frame[8:9] in b"QSP":
-            self.searches.receive(member, *split_frame(frame)[1:])
+            self.blocked.receive(member, *split_frame(frame)[1:])
         else:
             super().frame_arrives(member, link, frame)
 
@@ -84,7 +84,7 @@ class ServingNode(Node):
 
     def end_turn(self):
         traffic = self.front.traffic
-        self.searches.heed()
+        self.blocked.notify_changed()
         self.let_clients_go_on(traffic)
         batches, traffic.departing = traffic.departing, []
         depart(batches, False)

@@ -2,9 +2,9 @@
 
 import pytest
 
-from resp_kv.routing.blocking.pending_pops import Escrow
-from resp_kv.routing.blocking.pop_log import Ledger
-from resp_kv.routing.blocking.waiters import Searches
+from resp_kv.routing.blocking.pending_pops import PendingPops
+from resp_kv.routing.blocking.pop_log import PopLog
+from resp_kv.routing.blocking.waiters import BlockedClients
 from tests.sim.run import digest_of, failure_of
 from tests.sim.waiting.scenario import TURNS, waiting
 
@@ -28,9 +28,9 @@ def test_a_pop_is_put_back_once_though_that_takes_seconds():
     assert failure_of(waiting(6052)) is None
 
 
-CANARIES = [(Ledger, "write", KILLS, "is lost"),
-            (Escrow, "count_ahead", HANG_UPS, "delivered twice"),
-            (Searches, "call", (), "sleeps beside a filled key")]
+CANARIES = [(PopLog, "write", KILLS, "is lost"),
+            (PendingPops, "count_ahead", HANG_UPS, "delivered twice"),
+            (BlockedClients, "call", (), "sleeps beside a filled key")]
 
 
 @pytest.mark.parametrize("owner, skipped, ambushes, what", CANARIES)

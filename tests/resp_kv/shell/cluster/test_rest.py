@@ -11,14 +11,14 @@ from resp_kv.shell.periodic import until_next
 @pytest.fixture
 def shell():
     shell = object.__new__(ClusterShell)
-    for part in ("coordinator cluster_node node driver loop environment peers relay caching searches "
+    for part in ("coordinator cluster_node node driver loop environment peers relay caching blocked "
                  "membership router").split():
         setattr(shell, part, MagicMock())
     shell.peers_ms = shell.seen_id = shell.active_ms = shell.skipped_ticks = 0
     shell.environment.monotonic_ms = 0
     shell.activity, shell.others = None, lambda: [1, 2]
     shell.coordinator.requests.under_way = shell.membership.document.unsettled = 0
-    shell.searches.searches, shell.cluster_node.logs.campaigns = {}, {}
+    shell.blocked.groups, shell.cluster_node.logs.campaigns = {}, {}
     shell.cluster_node.repairer.has_work_due.return_value = False
     shell.loop.time.return_value = 0
     ticks_done(shell, 100)
@@ -54,7 +54,7 @@ def test_an_event_ends_the_rest_at_once(shell, event):
     lambda shell: shell.peers.are_sound.configure_mock(return_value=False),
     lambda shell: shell.coordinator.roster.is_alive.configure_mock(return_value=False),
     lambda shell: shell.cluster_node.repairer.has_work_due.configure_mock(return_value=True),
-    lambda shell: shell.searches.searches.update({1: None}),
+    lambda shell: shell.blocked.groups.update({1: None}),
 ])
 def test_it_does_not_rest_while_trouble_lasts(shell, trouble):
     trouble(shell)

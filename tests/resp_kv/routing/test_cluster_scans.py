@@ -7,8 +7,8 @@ from cluster.placement.keys import slot_of
 from cluster.placement.partitions import slots_of
 from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
 from resp_kv.resp.encoding import encoded_commands
-from resp_kv.routing.scan import client_kind as map_readers
-from resp_kv.routing.scan.all_nodes import QUESTION
+from resp_kv.routing.scan import client_kind
+from resp_kv.routing.scan.all_nodes import SCAN_REQUEST
 from resp_kv.routing.scan.client_kind import GRACE_MS
 from resp_kv.shell.storage import store
 from tests.resp_kv.replicated import Replicated, parsed
@@ -39,7 +39,7 @@ def scanned(clients, *options):
 
 
 def read_map(client):
-    client.node.router.surveys.map_readers.note(client.connection, with_origin=True)
+    client.node.router.scans.detector.note(client.connection, with_origin=True)
 
 
 def sizes(nodes):
@@ -104,13 +104,13 @@ def test_it_is_forgotten_when_its_connections_are_gone(nodes):
 
 
 def test_only_so_many_are_remembered(nodes, monkeypatch):
-    monkeypatch.setattr(map_readers, "ORIGINS_MAX", 2)
+    monkeypatch.setattr(client_kind, "ORIGINS_MAX", 2)
     for number in range(50):
         reader = nodes.new_client(0)
         reader.connection.addr = f"10.0.0.{number}:1"
         read_map(reader)
         del nodes[0].rig.node.clients[reader.connection.id]
-    readers = nodes[0].router.surveys.map_readers
+    readers = nodes[0].router.scans.detector
     assert list(readers.origins) == [b"10.0.0.48 ", b"10.0.0.49 "] and len(readers.ids) < 10
 
 
@@ -145,7 +145,7 @@ def test_beside_an_older_version_nodes_show_their_shares(nodes):
     def not_understood(*_):
         raise BadFrame("a damaged command")
 
-    nodes[3].router.surveys.answer = not_understood
+    nodes[3].router.scans.answer = not_understood
     assert 0 < nodes.clients[0].run("DBSIZE") < 60
 
 
@@ -155,7 +155,7 @@ def test_beside_an_older_version_nodes_show_their_shares(nodes):
     pytest.param("WALK 0 2 8192 8193;DBSIZE", id="slots that it does not hold")])
 def test_questions_that_are_refused(nodes, question, caplog):
     replies = []
-    nodes[0].router.surveys.ask(1, [line.split() for line in question.encode().split(b";")], 1000,
+    nodes[0].router.scans.ask(1, [line.split() for line in question.encode().split(b";")], 1000,
                                     lambda reply, error: replies.append(reply))
     nodes.run()
     assert [reply[:1] for reply in replies] == [b"-"] and not caplog.text
@@ -165,8 +165,8 @@ def test_a_long_count_is_made_once_and_for_its_own_slots(nodes, monkeypatch):
     monkeypatch.setattr(store, "COUNTED_AT_ONCE", 0)
     node, replies = nodes[2], []
     for last in b"4095", b"12287":
-        question = QUESTION + encoded_commands([[b"WALK", b"0", b"2", b"0", last], [b"DBSIZE"]])
-        node.router.surveys.answer(question, lambda reply, error: replies.append(reply), lambda: True)
+        question = SCAN_REQUEST + encoded_commands([[b"WALK", b"0", b"2", b"0", last], [b"DBSIZE"]])
+        node.router.scans.answer(question, lambda reply, error: replies.append(reply), lambda: True)
     work = node.store.take_work()
     node.loaded()                          # a read of somebody else has come back from the disk
     assert node.store.take_work() is None

@@ -8,7 +8,7 @@ name: resp-kv
 
 x-node: &node
   image: resp-kv
-  build: {context: ../.., dockerfile: deploy/docker/Dockerfile}
+  pull_policy: never                 # node-1 builds it; several builds of one tag at once would collide
   # Docker gives each container an address, which the others must be told.
   entrypoint: [
     sh, -c, 'exec resp-kv "$$@" --cluster-announce-ip "$$(hostname -i)" --cluster-announce-hostname "$$(hostname)"',
@@ -20,6 +20,8 @@ x-node: &node
 services:
   node-1:
     <<: *node
+    build: {context: ../.., dockerfile: deploy/docker/Dockerfile}
+    pull_policy: build
     hostname: node-1
     ports: ["6379:6379"]
     volumes: ["node-1:/data"]

@@ -23,8 +23,10 @@ def test_the_nodes_of_docker_compose():
         config = configuration.read(words)
         seeds |= set(config.get("cluster-seeds"))
         assert serve == "serve" and service["hostname"] == name and config.get("cluster-enabled")
-        assert (ROOT / "deploy" / "docker" / service["build"]["context"]).resolve() == ROOT
-        assert (ROOT / service["build"]["dockerfile"]).exists()
+        assert service["image"] == "resp-kv" and ("build" in service or service["pull_policy"] == "never")
+    [build] = [service["build"] for service in services.values() if "build" in service]
+    assert (ROOT / "deploy" / "docker" / build["context"]).resolve() == ROOT
+    assert (ROOT / build["dockerfile"]).exists()
     assert seeds == {f"{name}:16379" for name in services}
 
 

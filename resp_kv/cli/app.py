@@ -201,6 +201,11 @@ def local(
         bool, typer.Option("--stop", help="Stop all nodes of --dir and exit.")
     ] = False,
     as_json: Json = False,
+    standalone: Annotated[
+        bool | None,
+        typer.Option("--standalone/--no-standalone", show_default=False,
+                     help="Act as one Redis server: any command on any keys, in database 0 too.")
+    ] = None,
 ) -> None:
     """Run a whole cluster on this machine until Ctrl-C.
 
@@ -209,7 +214,7 @@ def local(
     if stop:
         local_cluster.stop(folder, as_json)
     else:
-        wish = Wish(nodes, port, dc, weight, tuple(settings or ()))
+        wish = Wish(nodes, port, dc, weight, tuple(settings or ()), standalone)
         raise typer.Exit(local_cluster.local(folder, wish, wait, as_json))
 
 

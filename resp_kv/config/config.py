@@ -9,6 +9,7 @@ them refuses (ValueError), all values go back to what they were and are applied 
 import fnmatch
 from functools import cache
 
+from cluster.placement.databases import COUNT as DATABASE_COUNT
 from resp_kv.config import foreign, loader, rewrite
 from resp_kv.config.contradictions import contradictions
 from resp_kv.config.directives import DIRECTIVES
@@ -42,6 +43,9 @@ class Config:
         if skipped:
             self.notes.append("directives of Redis that have no meaning here were skipped: "
                               + ", ".join(dict.fromkeys(skipped)))
+        whole = "cluster-whole-databases"
+        if self._values["cluster-standalone"] and self._values[whole] == self._defaults[whole]:
+            self._values[whole] = tuple(range(DATABASE_COUNT))
         problems += [" ".join(found) for found in contradictions(self._values)]
         if problems:
             raise ConfigurationError("\n".join(problems))

@@ -4,6 +4,7 @@ Whatever would only show later, as a node that starts and never serves, is refus
 """
 
 from cluster.placement.copies import copies_in
+from cluster.placement.databases import COUNT as DATABASE_COUNT
 from resp_kv.config.addresses import (
     ANY_IPV4,
     ANY_IPV6,
@@ -27,6 +28,8 @@ def contradictions(values):
     yield from _tls(values)
     if values["requirepass"] == Password().parse_word(PLACEHOLDER):
         yield "requirepass", "is still the one of the sample file: choose a password"
+    if values["cluster-standalone"] and len(values["cluster-whole-databases"]) < DATABASE_COUNT:
+        yield "cluster-whole-databases", "cannot leave out a database with cluster-standalone yes: remove it"
     if values["cluster-enabled"]:
         yield from _strangers(values["cluster-secret"], values["bind"])
 

@@ -305,6 +305,10 @@ cluster("cluster-whole-databases", Databases(), "1-15",
         "Databases of which all keys lie on the same nodes: there every command, transaction and script may "
         "touch any keys, as on a single Redis. The others are spread over all nodes, key by key. Fixed with "
         "the first write, and once the cluster is founded.", ours=True)
+cluster("cluster-standalone", YesNo(), "no",
+        "Act as one Redis server, for applications that are not made for a cluster: all databases are whole, "
+        "and INFO, HELLO and CLUSTER answer as on a standalone Redis. Set it on each node, before the "
+        "cluster is founded.", ours=True)
 cluster("node-dc", Label(), "dc1", "Data centre of this node.", ours=True)
 cluster("node-rack", Label(), "rack1",
         "Rack of this node; copies of a key are spread over racks.", ours=True)

@@ -129,6 +129,12 @@ class Node:
         return self.config.get("cluster-enabled")
 
     @property
+    def mode(self):
+        """What clients are told that this server is: "cluster" or "standalone"."""
+        is_shown = self.cluster_enabled and not self.config.get("cluster-standalone")
+        return "cluster" if is_shown else "standalone"
+
+    @property
     def announce(self):
         """(host, port, bus port) to tell cluster clients; host "" means: as they reached us."""
         get = self.config.get

@@ -18,7 +18,7 @@ from resp_kv.cli.backups.node_copy import NodeCopy
 from resp_kv.cli.backups.target import Target, bytes_of, same_source
 from resp_kv.cli.failure import Failure, complain
 from resp_kv.cli.output import progress, tell
-from resp_kv.cli.running.status import look, size
+from resp_kv.cli.running.status import is_member, look, size
 
 DIRECTIVES = ("databases", "max-pair-bytes")       # without which the data cannot be served
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
@@ -87,7 +87,7 @@ def survey(at, password):
     if sight.away:
         raise Failure(f"{sight.away[0]} does not answer, and a backup needs all nodes: start it again, "
                       "or take it out of the cluster")
-    is_cluster = sight.told[next(iter(sight.members))].get("cluster_enabled") == "1"
+    is_cluster = is_member(sight.told[next(iter(sight.members))])
     with Connection(at, password) as node:
         cluster_id = node.ask("KV.RING")["cluster"] if is_cluster else None
         settings = [f"{name} {node.ask('CONFIG', 'GET', name)[name]}" for name in DIRECTIVES]

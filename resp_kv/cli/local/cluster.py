@@ -52,8 +52,9 @@ def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -
         if not missing:
             say(f"nothing to start: all run already; resp-kv local --stop --dir {folder} stops them")
             return 0
-        say(f"to try it: redis-cli -p {nodes[0].place.port}, or redis-cli -c -p "
-            f"{nodes[0].place.port}; Ctrl-C stops {_names(missing)}")
+        port = nodes[0].place.port
+        as_cluster = "" if layout.standalone else f", or redis-cli -c -p {port}"
+        say(f"to try it: redis-cli -p {port}{as_cluster}; Ctrl-C stops {_names(missing)}")
         status = _watch(nodes, missing, signals, folder, say)
         until_stopped.close()
         _say_who_goes_on(nodes, folder, say)

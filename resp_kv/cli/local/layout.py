@@ -5,7 +5,7 @@ for more nodes, which then join: those that are there keep their ports and data 
 `resp-kv cluster leave`. `--set` is remembered too, but may change: it only concerns how nodes run.
 
     cluster.json   {"format": 1, "nodes": [{"port": 7001, "dc": "dc1", "weight": "1"}, ...],
-                    "set": ["appendfsync always", ...]}
+                    "set": ["appendfsync always", ...], "standalone": false}
     secret         cluster-secret of its nodes, drawn once, readable by nobody else
 """
 
@@ -18,6 +18,8 @@ from dataclasses import asdict, dataclass
 from pathlib import Path
 
 from cluster.placement.copies import shortage
+from cluster.placement.databases import is_whole
+from cluster.placement.document import DOCUMENT_FILE, DocumentError, from_json
 from resp_kv.cli.failure import Failure
 from resp_kv.config.config import Config
 from resp_kv.config.kinds import Copies, Weight
@@ -46,6 +48,7 @@ class Wish:
     dc: str | None = None
     weight: str | None = None
     settings: tuple[str, ...] = ()
+    standalone: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,10 +68,15 @@ class Place:
 class Layout:
     places: tuple[Place, ...]
     settings: tuple[str, ...]
+    standalone: bool = False
+
+    def lines(self):
+        """Return the directives for all nodes: those of flags, then those of --set."""
+        return ["cluster-standalone yes"] * self.standalone + list(self.settings)
 
     def directives(self):
-        """--set as arguments of `resp-kv serve`, without the secret ones."""
-        for line in self.settings:
+        """These as arguments of `resp-kv serve`, without the secret ones."""
+        for line in self.lines():
             name, *words = split_words(line)
             if name.lower() not in SECRET:
                 yield from (f"--{name.lower()}", *words)
@@ -104,7 +112,9 @@ def settle(folder: Path, wish: Wish) -> Layout:
                       f"its keys. To grow it, stop the node and make it the first one: mkdir {beside} && mv "
                       f"{folder.resolve()} {beside}/node-1 && resp-kv local --dir {beside}")
     layout = _new(wish) if remembered is None else _again(folder, remembered, wish)
-    config = _check_settings(layout.settings)
+    config = _check_settings(layout.lines())
+    if config.get("cluster-standalone"):
+        _check_whole(folder)
     if remembered is None:
         _check_copies(config.get("replication-factor"), layout.places)
     return layout
@@ -123,7 +133,7 @@ def read(folder: Path) -> Layout | None:
                        for node in stored["nodes"])
         if not places:
             raise ValueError("no nodes")
-        return Layout(places, tuple(map(str, stored["set"])))
+        return Layout(places, tuple(map(str, stored["set"])), bool(stored.get("standalone")))
     except (FileNotFoundError, NotADirectoryError):
         return None
     except OSError as error:
@@ -135,7 +145,8 @@ def read(folder: Path) -> Layout | None:
 
 def write(folder: Path, layout: Layout) -> None:
     nodes = [asdict(place) for place in layout.places]
-    text = json.dumps({"format": FORMAT, "nodes": nodes, "set": layout.settings}, indent=2)
+    text = json.dumps({"format": FORMAT, "nodes": nodes, "set": layout.settings,
+                       "standalone": layout.standalone}, indent=2)
     beside = folder / "cluster.json.new"
     beside.unlink(missing_ok=True)
     # For its owner alone: --set may have given a password.
@@ -162,7 +173,8 @@ def secret(folder: Path) -> str:
 def _new(wish):
     dcs = _data_centres(wish) if wish.dc else [DC] * _counted(wish.nodes or NODES)
     weights = _weights(wish, len(dcs)) if wish.weight else ["1"] * len(dcs)
-    return Layout(_placed(PORT if wish.port is None else wish.port, dcs, weights), wish.settings)
+    return Layout(_placed(PORT if wish.port is None else wish.port, dcs, weights), wish.settings,
+                  bool(wish.standalone))
 
 
 def _placed(port, dcs, weights):
@@ -180,7 +192,8 @@ def _again(folder, remembered, wish):
             f"{folder} already holds a cluster made with {remembered}, and its nodes stay as they are: leave "
             "these options out, or only ask for more --nodes; resp-kv cluster leave takes one out"
         )
-    return Layout(places, wish.settings or remembered.settings)
+    return Layout(places, wish.settings or remembered.settings,
+                  remembered.standalone if wish.standalone is None else wish.standalone)
 
 
 def _grown(places, wish):
@@ -252,6 +265,20 @@ def _check_settings(lines):
         return Config(settings)
     except ConfigurationError as error:
         raise Failure(error) from None
+
+
+def _check_whole(folder):
+    """Raise Failure if the folder holds a cluster with a spread database, which cannot become whole."""
+    for path in sorted(folder.glob(f"node-*/{DOCUMENT_FILE}")):
+        try:
+            numbers = from_json(path.read_bytes()).databases
+        except (OSError, DocumentError):
+            continue                       # its node reports that
+        spread = [logical for logical, number in enumerate(numbers) if not is_whole(number)]
+        if spread:
+            raise Failure(f"{folder} holds a cluster whose database {spread[0]} is spread over the nodes, so "
+                          "it cannot be standalone. Start a new one with another --dir and --port, and copy "
+                          "the data with resp-kv import")
 
 
 def _check_copies(copies, places):

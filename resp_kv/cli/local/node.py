@@ -153,6 +153,8 @@ class NodeProcess:
             if reply != "PONG":
                 return f"answers PING with {reply!r}"
             reply = ask(self.place.port, "CLUSTER", "INFO", password=password)
+            if reply.startswith("-ERR"):           # with cluster-standalone
+                reply = ask(self.place.port, "INFO", "cluster", password=password)
             if "cluster_slots_assigned:0" in reply.splitlines():
                 why = ask(self.place.port, "DBSIZE", password=password)
                 if why.startswith("-CLUSTERDOWN"):

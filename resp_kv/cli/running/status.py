@@ -75,9 +75,10 @@ def look(at, password, sections=SECTIONS):
         own = info_of(node, *sections)
         if "redis_version" in own and "resp_kv_version" not in own:
             raise not_ours(at)
-        if own.get("cluster_enabled") != "1":
+        if not is_member(own):
             return Sight({at: {}}, {at: own})
-        serves = "cluster_state:ok" in node.ask("CLUSTER", "INFO")
+        serves = own["cluster_state"] == "ok" if "cluster_standalone" in own else (
+            "cluster_state:ok" in node.ask("CLUSTER", "INFO"))
         try:
             topology = node.ask("KV.TOPOLOGY", "STATUS")
         except Unsupported:
@@ -97,6 +98,11 @@ def look(at, password, sections=SECTIONS):
             continue
     return Sight(members, told, serves, topology["moving"] + topology["waiting"], hints,
                  topology.get("single-copy", 0), note=missing_copies(topology))
+
+
+def is_member(info):
+    """Return whether this is the INFO of a node of a cluster, including one that looks standalone."""
+    return "1" in (info.get("cluster_enabled"), info.get("cluster_standalone"))
 
 
 def missing_copies(topology):

@@ -32,10 +32,10 @@ container("cluster", group="cluster", since="3.0.0", complexity="Depends on subc
 
 
 def needs_cluster(handler):
-    """With `cluster-enabled no` there is nothing to tell, HELP included."""
+    """With `cluster-enabled no` or `cluster-standalone yes` there is nothing to tell, HELP included."""
 
     def checked(client, args):
-        if not client.node.cluster_enabled:
+        if client.node.mode != "cluster":
             raise CommandError(DISABLED)
         return handler(client, args)
 
@@ -86,21 +86,21 @@ class Member(NamedTuple):
 def members(client):
     """The nodes that clients are told of: those of this data centre, and whoever else is master of
     something."""
-    lines = all_lines(client)
+    lines = all_lines(client.node)
     here = next(line.dc for line in lines if line.is_myself)
     return [member_of(client, line) for line in lines if line.dc == here or line.ranges]
 
 
-def all_lines(client):
+def all_lines(node):
     """A NodeLine of every member; of this node alone while there is no cluster."""
-    lines = client.node.cluster.lines() if client.node.cluster is not None else []
-    return [line for line in lines if line.state != GONE] or [lone_line(client)]
+    lines = node.cluster.lines() if node.cluster is not None else []
+    return [line for line in lines if line.state != GONE] or [lone_line(node)]
 
 
-def lone_line(client):
-    config = client.node.config
-    host, port, bus_port = client.node.announce
-    return NodeLine(client.node.node_id, host, port, bus_port,
+def lone_line(node):
+    config = node.config
+    host, port, bus_port = node.announce
+    return NodeLine(node.node_id, host, port, bus_port,
                     config.get("cluster-announce-hostname"), config.get("node-dc"),
                     config.get("node-rack"), config.get("node-weight"), UP, True,
                     ((0, SLOTS - 1),))
@@ -123,31 +123,36 @@ def own_address(client):
     return host.strip("[]") if port != "0" else ""
 
 
-def epoch(client):
-    cluster = client.node.cluster
+def epoch(node):
+    cluster = node.cluster
     return cluster.epoch if cluster is not None and cluster.epoch else EPOCH
 
 
 @reading("info", since="3.0.0", tips=CHANGING, summary="The state of the cluster in numbers.")
 def cluster_info(client, args):
-    cluster, lines = client.node.cluster, all_lines(client)
-    forming = client.node.traffic.replicated and cluster is None
+    fields = cluster_state(client.node)
+    return Verbatim("".join(f"{name}:{value}\r\n" for name, value in fields.items()))
+
+
+def cluster_state(node):
+    """Return the fields of CLUSTER INFO."""
+    cluster, lines = node.cluster, all_lines(node)
+    forming = node.traffic.replicated and cluster is None
     assigned = 0 if forming else sum([last - first + 1 for line in lines
                                       for first, last in line.ranges])
     failing = SLOTS - assigned if cluster is None else cluster.slots_unserved
     down = sum([line.state == DOWN for line in lines])
-    fields = {
+    return {
         "cluster_enabled": 1, "cluster_state": "fail" if failing else "ok",
         "cluster_slots_assigned": assigned, "cluster_slots_ok": SLOTS - failing,
         "cluster_slots_pfail": 0, "cluster_slots_fail": failing,
         "cluster_known_nodes": len(lines),
         "cluster_size": sum([bool(line.ranges) for line in lines]),
-        "cluster_current_epoch": epoch(client), "cluster_my_epoch": epoch(client),
+        "cluster_current_epoch": epoch(node), "cluster_my_epoch": epoch(node),
         "cluster_stats_messages_sent": 0, "cluster_stats_messages_received": 0,
         "total_cluster_links_buffer_limit_exceeded": 0, "cluster_members_down": down,
         "cluster_members_connected": sum([is_reached(line) for line in lines]),
     }
-    return Verbatim("".join(f"{name}:{value}\r\n" for name, value in fields.items()))
 
 
 @reading("myid", since="3.0.0", summary="The id of this node.")
@@ -180,7 +185,7 @@ def node_line(client, member):
     link = "connected" if is_reached(member) else "disconnected"
     slots = "".join([f" {first}-{last}" for first, last in member.ranges])
     return (f"{member.id} {printable(member.ip, NODES_SEPARATORS)}:{member.port}@{member.bus_port}{name} "
-            f"{member.flags} - 0 0 {epoch(client)} {link}{slots}\n")
+            f"{member.flags} - 0 0 {epoch(client.node)} {link}{slots}\n")
 
 
 @reading("slots", since="3.0.0", flags="loading stale", tips=CHANGING, deprecated_since="7.0.0",
@@ -258,7 +263,7 @@ def getkeysinslot(client, args):
 
 def known_node(client, word):
     shown = word.decode("utf-8", "surrogateescape")
-    if not any(line.id == shown for line in all_lines(client)):
+    if not any(line.id == shown for line in all_lines(client.node)):
         raise CommandError(f"ERR Unknown node {shown}")
 
 

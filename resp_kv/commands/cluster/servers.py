@@ -32,7 +32,7 @@ def lines(client):
         return cluster.lines()
     if client.node.traffic.replicated:
         raise CommandError("CLUSTERDOWN the cluster is not formed yet: see CLUSTER INFO")
-    return [lone_line(client)]
+    return [lone_line(client.node)]
 
 
 def line_of(client, member):

@@ -140,7 +140,7 @@ def hello(client, args):
         "version": REDIS_VERSION,
         "proto": client.resp,
         "id": client.id,
-        "mode": "cluster" if client.node.cluster_enabled else "standalone",
+        "mode": client.node.mode,
         "role": "master",
         "modules": [],
         "resp_kv_version": client.node.version,

@@ -12,11 +12,14 @@ import resource
 import sys
 
 from resp_kv import REDIS_VERSION
+from resp_kv.commands.cluster.cluster import cluster_state
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.config.addresses import client_port
 
 HUMAN_UNITS = ((1 << 40, "T"), (1 << 30, "G"), (1 << 20, "M"), (1 << 10, "K"))
 NO_REPLICATION_ID = "0" * 40
+STATE_FIELDS = ("cluster_state", "cluster_slots_assigned", "cluster_known_nodes", "cluster_members_down",
+                "cluster_members_connected")
 
 
 def server(node):
@@ -24,7 +27,7 @@ def server(node):
     return [
         ("redis_version", REDIS_VERSION), ("resp_kv_version", node.version),
         ("redis_git_sha1", "00000000"), ("redis_git_dirty", 0), ("redis_build_id", "0"),
-        ("redis_mode", "cluster" if node.cluster_enabled else "standalone"),
+        ("redis_mode", node.mode),
         *process(), ("process_id", os.getpid()), ("process_supervised", "no"),
         ("run_id", node.run_id), ("tcp_port", client_port(node.config.get)),
         ("server_time_usec", node.wall_ns() // 1000),
@@ -258,7 +261,10 @@ def percentile(buckets, percent):
 
 def cluster(node):
     """What this node has coordinated since it started, its clock, and anti-entropy (KV.REPAIR)."""
-    lines = [("cluster_enabled", int(node.cluster_enabled))]
+    lines = [("cluster_enabled", int(node.mode == "cluster"))]
+    if node.cluster_enabled and node.mode != "cluster":      # tools cannot ask CLUSTER INFO then
+        state = cluster_state(node)
+        lines += [("cluster_standalone", 1), *[(name, state[name]) for name in STATE_FIELDS]]
     if node.cluster is None or not node.cluster.ready:
         return lines
     coordinator = node.cluster.coordinator

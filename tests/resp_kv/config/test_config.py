@@ -349,3 +349,9 @@ def test_a_password_that_has_no_effect_is_hidden_too():
     assert config.match("master*")["masterauth"] == "(redacted)"
     config.set({"MasterAuth": "another one"})
     assert config.match("masterauth") == {"masterauth": "(redacted)"}
+
+
+def test_standalone_makes_all_databases_whole():
+    assert Config({"cluster-standalone": "yes"}).text("cluster-whole-databases") == "0-15"
+    with pytest.raises(ConfigurationError, match="cannot leave out a database"):
+        Config({"cluster-standalone": "yes", "cluster-whole-databases": "0-3"})

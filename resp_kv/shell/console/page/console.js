@@ -95,12 +95,13 @@ async function lookAtNodes() {
   if (info.error) throw new Error(info.error);
   const own = fieldsOf(info.value);
   showLoad(own);
-  if (refusal(topology) && own.cluster_enabled === "1") throw new Error(topology.error);
+  const isMember = own.cluster_enabled === "1" || own.cluster_standalone === "1";
+  if (refusal(topology) && isMember) throw new Error(topology.error);
   if (topology.error) {
     fill(at("nodes"), ["node", "state", "up", "memory", "disk"], [[`port ${own.tcp_port}`, "up",
       age(own.uptime_in_seconds), size(own.used_memory_rss), size(+own.table_bytes + +own.log_bytes)]]);
     drawRing([{ address: "this node", partitions: 1, state: "up" }]);
-    const waits = own.cluster_enabled === "1" ? ["waiting for other nodes to form a cluster"] : [];
+    const waits = isMember ? ["waiting for other nodes to form a cluster"] : [];
     showVerdict([...waits, ...complaints("this node", own)]);
     return;
   }
@@ -119,7 +120,7 @@ async function lookAtNodes() {
     }));
   drawRing(members);
   showVerdict([
-    ...(state.value.includes("cluster_state:ok") ? [] : ["not every key can be read and written"]),
+    ...((state.value ?? info.value).includes("cluster_state:ok") ? [] : ["not every key can be read and written"]),
     ...members.flatMap((member, number) => member.state === "down" ? [`${member.address} is down`]
       : told[number] ? complaints(member.address, told[number]) : [`${member.address} does not answer from here`])]);
   showMoves(topology.value);

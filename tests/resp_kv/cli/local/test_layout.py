@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.placement.document import Member, found
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import Layout, Place, Wish, read, settle, write
 
@@ -126,3 +127,19 @@ def test_settings_become_arguments(tmp_path):
     layout = settle(tmp_path, Wish(settings=('requirepass "a b"', "Save 60 1")))
     assert list(layout.directives()) == ["--save", "60", "1"]
     assert layout.secret_lines() == [layout.settings[0]]
+
+
+def test_standalone_is_remembered_beside_other_settings(tmp_path):
+    write(tmp_path, settle(tmp_path, Wish(standalone=True)))
+    again = settle(tmp_path, Wish(settings=("hz 30",)))
+    assert list(again.directives()) == ["--cluster-standalone", "yes", "--hz", "30"]
+    assert list(settle(tmp_path, Wish(standalone=False)).directives()) == []
+
+
+def test_a_cluster_with_a_spread_database_cannot_become_standalone(tmp_path):
+    write(tmp_path, settle(tmp_path, Wish()))
+    (tmp_path / "node-2").mkdir()
+    document = found([Member("a" * 40, "127.0.0.1", 1, 2)], 4, 1)
+    (tmp_path / "node-2" / "cluster.json").write_bytes(document.json)
+    with pytest.raises(Failure, match="database 0 is spread"):
+        settle(tmp_path, Wish(standalone=True))

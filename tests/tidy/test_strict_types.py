@@ -25,7 +25,7 @@ def test_the_exempt_modules_exist_and_do_not_grow_in_number():
 @pytest.mark.slow
 def test_only_new_modules_need_annotations(tmp_path):
     new = {"benchmarks/new.py", "cluster/new.py", "docs/new.py", "engine/new.py", "resp_kv/cli/new.py"}
-    for name in (*new, "resp_kv/cli/app.py", "benchmarks/bars.py"):
+    for name in (*new, "resp_kv/cli/app.py", "benchmarks/cluster/report.py"):
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text("def twice(number):\n    return 2 * number\n")
     done = subprocess.run([sys.executable, "-m", "mypy", "--config-file", ROOT / "pyproject.toml"],

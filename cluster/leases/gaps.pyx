@@ -17,7 +17,7 @@ write that was acknowledged without it. It reads all keys alone from then on.
     GAPS     annotation: the asker's beat; actor: the asker's   body: (partition u32, since u32)*
     GAPS_ARE the same two; hlc: a digest of the sweeps          body: (partition u32, since u32, gap u64)*
 
-docs/decisions/0031-gaps.md has the argument.
+docs/decisions/0021-leases.md has the argument.
 """
 
 from functools import partial

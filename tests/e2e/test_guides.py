@@ -51,10 +51,6 @@ def test_no_page_is_left_out():
             if lines_of(page) and f"test_{page.stem.replace('-', '_')}" not in globals()] == []
 
 
-def test_users(guide):
-    guide.run_the_rest()
-
-
 def test_scripts(guide):
     guide.run_the_rest()
 
@@ -112,6 +108,8 @@ def test_troubleshooting(guide, make_node):
 def test_security(guide, tmp_path):
     make_certificates(tmp_path)
     guide.names |= {"6380": free_port(), "/etc/resp-kv": tmp_path}
+    guide.run("ACL SETUSER")
+    guide.run("--user shop")
     guide.start("serve", READY)
     assert guide.run() == "PONG\n"
 
@@ -144,6 +142,9 @@ def test_deployment(guide, three):
     shutil.copy(ROOT / "conf" / "resp-kv.conf", ".")
     guide.names |= {"/etc/resp-kv/": "", "6380": free_port(), "--port 6379": f"--port {free_port(3)}",
                     "auto": 2, "-h 10.0.0.3": f"-p {three[2].port}"}
+    guide.names["7301"] = free_port(5)
+    guide.start("local --dc", UP)
+    guide.stop()
     guide.start("resp-kv.conf", READY)
     guide.start("--processes", READY, "--dir", "processes")
     for client in three.clients():
@@ -160,13 +161,7 @@ def test_command_line(guide):
 
 
 @pytest.mark.long
-def test_data_centres(guide):
-    guide.names["7301"] = free_port(5)
-    guide.start("local", UP)
-
-
-@pytest.mark.long
-def test_scaling(guide):
+def test_autoscaling(guide):
     Path("policy.toml").write_text("every-seconds = 1\n")
     guide.start("resp-kv local", UP, "--port", str(free_port(3)))
     while guide.left:
@@ -174,7 +169,7 @@ def test_scaling(guide):
 
 
 @pytest.mark.long
-def test_growing(guide, three):
+def test_resizing(guide, three):
     def settle():
         run("cluster", "status", "--watch", "--at", at(three[0]))
 

@@ -25,7 +25,7 @@ def test_kill_at_random_moments(make_node):
     acknowledged = steps = 0
     current = None
     for number in range(ROUNDS):
-        node.start("--appendfsync", chance.choice(["always", "everysec"]))
+        node.start("--appendfsync", chance.choice(["always", "everysec", "no"]))
         if number:
             models = current.compare()
         current = Round(node, models, f"{SEED}/{number}")

@@ -155,14 +155,10 @@ def test_a_minority_refuses_and_says_so(cluster):
 
 
 def test_the_lock_of_the_documentation(cluster):
-    """docs/locks.md, as it stands there but for the port."""
+    """The commands under "Distributed locks" in docs/consistency.md take and release a lock."""
     cluster.mend()
-    text = (Path(__file__).parents[2] / "docs" / "locks.md").read_text()
-    python, = re.findall(r"```python\n(.*?)```", text, re.DOTALL)
-    names = {}
-    python = python.replace("7001", str(cluster[0].port))
-    exec(python.replace("...", "held = client.get('lock:report')"), names)
-    assert names["held"] is not None and names["client"].get("lock:report") is None
+    page = (Path(__file__).parents[2] / "docs" / "consistency.md").read_text()
+    text = page.partition("## Distributed locks")[2]
     client = cluster[1].client(decode_responses=True)
     taken, undone = [block.split("\n") for block in re.findall(r"```\n(.*?)\n```", text, re.DOTALL)[:2]]
     assert [client.execute_command(*line.split()) for line in taken] == [True]

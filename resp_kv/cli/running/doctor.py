@@ -106,7 +106,7 @@ def of_one(node, has_password):
                "open file limit: raise ulimit -n, or LimitNOFILE in the systemd unit")
     if not has_password and (not is_loopback(address) or is_exposed(node["settings"])):
         yield (f"{address} accepts remote clients without a password: set requirepass, "
-               "or users (docs/users.md)")
+               "or users (docs/security.md)")
     if node["settings"].get("cluster-enabled") == "yes" and not node["settings"].get("cluster-secret"):
         yield (f"{address} has no cluster-secret, so any process on its machine can join the cluster: "
                "give all nodes the same one, from `openssl rand -hex 32`")

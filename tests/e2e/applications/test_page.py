@@ -1,4 +1,4 @@
-"""What the pages of docs/applications show does what they say."""
+"""The Python examples in docs/applications.md run as they stand."""
 
 import re
 import subprocess
@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 
-PAGES = sorted((Path(__file__).parents[3] / "docs/applications").glob("*.md"))
-BLOCKS = [(page.stem, code) for page in PAGES
-          for code in re.findall(r"```python\n(.*?)```", page.read_text(encoding="utf-8"), re.DOTALL)]
+PAGE = (Path(__file__).parents[3] / "docs/applications.md").read_text(encoding="utf-8")
+BLOCKS = [(section.partition("\n")[0], code) for section in PAGE.split("\n### ")
+          for code in re.findall(r"```python\n(.*?)```", section, re.DOTALL)]
 
 
 @pytest.mark.parametrize("doors", ["one node", "three nodes"], indirect=True)

@@ -2,7 +2,7 @@
 
     python benchmarks/engine/dictionaries.py
 
-The blocks are the engine's own (engine/block_writer); the dictionary is trained on the first half
+The blocks are the engine's own (block_writer.pyx); the dictionary is trained on the first half
 megabyte, as a compaction could do it, and its bytes count as stored. Sizes are shares of the raw
 blocks, speeds are of one core. docs/decisions/0007-dictionaries.md draws the conclusion.
 """

@@ -9,7 +9,7 @@ So a Need is a list of (group, count), and all questions that a coordinator has 
     possible(answered, outstanding)  can it still come true if everybody else answers?
     wanted(answered)                 who else would bring it nearer?
 
-levels.py makes Needs from the names of levels. tests/cluster/test_quorum.py holds this against a
+levels.py makes Needs from the names of levels. tests/cluster/quorum/test_need.py holds this against a
 slow twin that counts with sets.
 """
 

@@ -5,7 +5,7 @@
 
 The top bit takes the items of all collections out of the way of walks over keys: SCAN, DBSIZE and hash
 trees see the heads alone, however large a collection is. What is older than the birth in its head is of an
-earlier collection, and dead (sweeper.py takes it away).
+earlier collection, and dead (sweeper.pyx takes it away).
 
 A *resident* is the value that commands work on: ranks, indexes and random members cost no disk. It is built
 in a reader thread when a command asks for it, kept while there is room, and dropped at any time: it is

@@ -1,6 +1,6 @@
 """What the cluster code needs of local storage: the door that the environment fills in.
 
-Keys are stored keys (slots.pyx). The shell puts the engine behind this class, a simulation may put
+Keys are stored keys (placement/keys.pyx). The shell puts the engine behind this class, a simulation may put
 its own; nothing here knows which.
 """
 

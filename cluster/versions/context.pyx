@@ -16,7 +16,7 @@ it such a writer either gets its own value back as a sibling or erases the one t
 
 Contexts form a join-semilattice: `join` is set union, so it is commutative, associative and
 idempotent. There is one way to write each: a pair at or below the horizon, a stray below the horizon or
-within the clock is left out. Both State (versions.pyx) and the opaque bytes that a client passes back
+within the clock is left out. Both State (state.pyx) and the opaque bytes that a client passes back
 consist of this.
 
     text    := "1" base64url(context crc:u32)            no padding; crc is CRC-32 of what is before it

@@ -1,6 +1,6 @@
 """CRC32C (Castagnoli, RFC 3720 appendix B.4) of bytes in memory, for code that holds no GIL.
 
-The library is Google's, with the processor's own instructions where it has them (engine/libraries). Where
+The library is Google's, with the processor's own instructions where it has them (libraries.py). Where
 its package came without it, a table does, at a tenth of the speed.
 """
 

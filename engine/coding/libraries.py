@@ -4,7 +4,7 @@ Flushes and compactions call them for every block, without the GIL; through the 
 they would need it for each call, and wait for it up to 5 ms (docs/decisions/0014). Both libraries have kept
 the functions used here for years; which copy is used makes no difference to the files.
 
-    CRC32C      libcrc32c, which google-crc32c's extension module is linked to; else engine/crc32c's own
+    CRC32C      libcrc32c, which google-crc32c's extension module is linked to; else crc32c.pyx's own
     Zstandard   the extension module of the package zstandard that exports the library's functions, or is
                 linked to the system's; else the system's own
 """

@@ -2,7 +2,7 @@
 
 The memtable and the bloom filters share it, so that a point read hashes its key once. Written by
 Austin Appleby and put in the public domain; inline here because a call through Python's mmh3
-would cost more than the lookup it serves. tests/engine/test_murmur.py compares the two.
+would cost more than the lookup it serves. tests/engine/coding/test_murmur.py compares the two.
 Bytes are read little-endian, which is what every machine we run on does natively.
 """
 

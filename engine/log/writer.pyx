@@ -1,4 +1,4 @@
-"""Appends frames to one segment of the commit log. The bytes are described in log_format.pxd.
+"""Appends frames to one segment of the commit log. The bytes are described in format.pxd.
 
     begin()     makes the file; where the disk was too full for that, the first ensure() tries again
     ensure(n)   disk space for n more bytes is set aside, or DiskFull: nothing has happened yet

@@ -43,7 +43,7 @@ cdef inline bint same_key(const Lane* a, const Lane* b) noexcept nogil:
 
 
 cdef class MergeCursor(Cursor):
-    """A Cursor over `cursors`, each of them ascending by key; or `descending` (engine/backwards).
+    """A Cursor over `cursors`, each of them ascending by key; or `descending` (backwards.pyx).
 
     Shows tombstones too, unless `skip_tombstones`; what a range delete covers only with `shows_covered`, as
     COVERED. When a cursor answers NEEDS_DISK, so does this one, after the others have noted what they miss;

@@ -49,14 +49,14 @@ from engine.tables.block_reader import read_block
 from engine.tables.format import FOOTER_BYTES
 from engine.tables.segment_meta import read_index, read_meta
 
-TRAILER = struct.Struct("<IBI")            # of a stored block, see engine/block
+TRAILER = struct.Struct("<IBI")            # of a stored block, see block.pyx
 BLOCK_BYTES_MAX = 1 << 27
 COMPRESSED = (1, 2)
 RAW_BYTES_MAX = 1 << 22                    # of an uncompressed block that is looked for without index
 ZSTANDARD = b"\x28\xb5\x2f\xfd"
 DICTIONARY = b"\x37\xa4\x30\xec"
 SEGMENT_HEADER_BYTES = 32
-FRAME = struct.Struct("<IIQQ")             # of a log frame, see engine/log_format
+FRAME = struct.Struct("<IIQQ")             # of a log frame, see log/format.pxd
 LOG_MAGIC = b"RESPKVLG"
 PIECE_BYTES = 4096
 COMMIT_EVERY = 1000

@@ -1,4 +1,4 @@
-"""Reads data blocks; the grammar is on top of engine/block_writer.
+"""Reads data blocks; the grammar is on top of block_writer.pyx.
 
 The bytes have passed their checksum, but a checksum can be right by accident or by malice: so each
 read is checked against the end of the entries, and what does not fit gives DAMAGED, which the

@@ -27,7 +27,7 @@ together it touches a few cache lines instead of one per entry, which takes half
 a point read.
 
 Blocks are laid one behind the other in one buffer, because a whole segment is handed to the
-compressor at once (engine/table_writer).
+compressor at once (writer.pyx).
 """
 
 from engine.coding.buffer cimport append, discard, reserve

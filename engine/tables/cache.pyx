@@ -25,7 +25,7 @@ list that release() drops. The engine calls that where borrowed entries end (com
 step).
 
 From the install of loads to the next release() nothing is evicted, however small the budget: those who
-waited for these blocks ask in between, and need all of theirs at once. See engine/loads.
+waited for these blocks ask in between, and need all of theirs at once. See loads.pyx.
 
 Used on the event-loop thread only; there are no locks. peek() alone may be called in any thread that
 holds the GIL, which nothing in here gives away half-way.

@@ -1,7 +1,7 @@
 """The table file as a whole: what stands where, and the properties and footer at its end.
 
     table      := segment* [dictionary] top properties footer
-    segment    := data block*  meta            see engine/block_writer, engine/segment_meta
+    segment    := data block*  meta            see block_writer.pyx, segment_meta.pyx
     dictionary := of Zstandard, see docs/decisions/0007: what the data blocks were compressed with
     top        := an index of the segments: last key -> the segment's meta
     properties := count:u16 number:u64 * count  least_key_bytes:u32 least_key
@@ -9,7 +9,7 @@
     footer     := top_offset:u64 top_length:u32 properties_offset:u64 properties_length:u32
                   format_version:u32 crc:u32 magic:u8[8]
 
-Blocks, metas, dictionary, top and properties are stored blocks (engine/block). The footer's crc is the CRC32C
+Blocks, metas, dictionary, top and properties are stored blocks (block.pyx). The footer's crc is the CRC32C
 of the 28 bytes before it. The properties' numbers are the fields of TableProperties in order: a
 later version may append some, and a reader skips those that it does not know. A table with a dictionary
 is of format 2 and has two numbers more, which say where it is; any other is of format 1, so that an older

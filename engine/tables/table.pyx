@@ -49,7 +49,7 @@ cdef class Table:
                     Loads loads) except -1:
         """ABSENT, FOUND (`out` borrows from the cache) or NEEDS_DISK (noted in `loads`).
 
-        `hash` is engine/murmur's key_hash. With `loads` None it waits for the disk. DamagedFile."""
+        `hash` is murmur.pxd's key_hash. With `loads` None it waits for the disk. DamagedFile."""
         cdef MetaView meta
         cdef const char* at
         cdef uint64_t header = 0

@@ -1,4 +1,4 @@
-"""Writes a table: entries in key order come in, a file comes out. Grammar: engine/table_format.
+"""Writes a table: entries in key order come in, a file comes out. Grammar: format.py.
 
 add() runs without the GIL and fills memory: raw blocks, the index of the segment, the hashes of its keys.
 When the segment is full (128 blocks, about half a megabyte) its blocks are compressed, checksums are added,
@@ -229,7 +229,7 @@ cdef class TableWriter:
         return 0
 
     cdef int _store(self, const char* at, size_t size, bint compressed, uint64_t* place) except -1 nogil:
-        """Appends a stored block (engine/block) to `_out`; `place` becomes its offset and length."""
+        """Appends a stored block (block.pyx) to `_out`; `place` becomes its offset and length."""
         cdef Buffer* out = &self._out
         cdef size_t begin = out.used, room, length = size
         cdef uint8_t compression = Compression.RAW

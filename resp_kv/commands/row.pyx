@@ -18,7 +18,7 @@ cdef class Command:
     number  of this row among all, for the rights of users
     key_specs, accesses, channels, need     what it does with keys and channels: see key_access.py
     nsec    wall nanoseconds spent in the handler, summed over `calls`
-    demand  args -> Demand (commands/version_words.py): levels and a time-out in the words of one
+    demand  args -> Demand (versions/version_words.py): levels and a time-out in the words of one
             command; None: it has those of its connection
     at_coordinator  runs at the preferred coordinator of its key although it only reads
     """

@@ -58,7 +58,7 @@ class Node:
         config.subscribe("requirepass", self.users.set_password)
         self.relay = None               # takes messages to other nodes (shell/cluster/relay.py)
         self.waiting = Waiting(self.traffic, self.host.call_later)
-        self.scripts = None             # commands/scripts/scripts.py, from the first script on
+        self.scripts = None             # commands/scripts/scripts.pyx, from the first script on
         self.shelf = None               # the code that it keeps: commands/scripts/shelf.py
         self.follow_config()
 

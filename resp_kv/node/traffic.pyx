@@ -15,7 +15,7 @@ cdef class Traffic:
 
     cdef bint has_room(self, Store store) except -1:
         """False: a write has to wait. Raises WriteRefused where the store takes none, but not on a node that
-        has others: they store what it cannot (cluster/writes)."""
+        has others: they store what it cannot (cluster/requests/writes.pyx)."""
         if self.slow_links:
             return False
         try:

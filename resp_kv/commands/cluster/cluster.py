@@ -8,7 +8,7 @@ ioredis, go-redis, Lettuce, redis-cli --cluster and redis-benchmark --cluster ta
 once, whole ranges, one `myself`.
 
 Placement and membership are the server's own business; the subcommands that would change them are
-in cluster_refused.py.
+in refused.py.
 """
 
 from functools import partial

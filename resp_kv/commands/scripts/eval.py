@@ -25,7 +25,7 @@ new_shortcut = Shortcut          # that of the compiled handlers once they are i
 
 def scripts_of(node):
     """The node's Scripts; Lua is there from the first one on."""
-    node = getattr(node, "real", node)           # (as a command over replicas sees it: guest.pyx)
+    node = getattr(node, "real", node)           # (as a command over replicas sees it: context.pyx)
     if node.scripts is None:
         node.scripts = Scripts(run_called, new_shortcut(), shelf_of(node))
     return node.scripts

@@ -276,7 +276,7 @@ def cluster(node):
 
 
 def keyspace(node):
-    """The numbers of a large store may be some minutes old; DBSIZE is exact (shell/census.py)."""
+    """The numbers of a large store may be some minutes old; DBSIZE is exact (storage/census.py)."""
     counts = node.host.key_counts()
     if counts is None:
         return estimated_keyspace(node.host.engine_stats())

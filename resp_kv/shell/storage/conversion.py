@@ -1,6 +1,6 @@
 """A node that was alone becomes one of a cluster, and its large collections get leaves.
 
-Alone, each item of a large collection is a record outside of all partitions (cluster/storage/residents.py),
+Alone, each item of a large collection is a record outside of all partitions (storage/residents.pyx),
 where other nodes would never see it. On a cluster the items lie in leaves (cluster/atomic/leaves.pyx). So
 before such a node serves anybody, all collections that have such records are written anew. Items keep their
 dots. A head gets the next timestamp, or the store could take the old one for just as new.

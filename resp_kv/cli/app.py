@@ -222,7 +222,7 @@ def local(
 def import_(
     source: Annotated[
         str, typer.Argument(metavar="URL|FILE", help="redis://:password@host:6379; with /3, that database. "
-                                                     "Or a file that export or a Redis has written.")],
+                                                     "Or an RDB file; - reads one from standard input.")],
     target: Annotated[
         str, typer.Option("--to", metavar="URL", help="The node that takes the data; with /1, into "
                                                      "that database.")
@@ -230,7 +230,7 @@ def import_(
     db: Annotated[int | None, typer.Option("--db", min=0, help="Only this database of the source.")] = None,
     as_json: Json = False,
 ) -> None:
-    """Copy a running Redis, or what is in a dump.rdb: all types, expiry times, databases.
+    """Copy a running Redis or Valkey, or what is in a dump.rdb: all types, expiry times, databases.
 
     The source keeps running and is only read. Run it again at any time: only what
     differs is copied.
@@ -242,7 +242,7 @@ def import_(
 
     if "://" in source:
         importing.import_from(source, target, db, as_json)
-    elif Path(source).exists():
+    elif source == "-" or Path(source).exists():
         loading.import_file(source, target, db, as_json)
     else:
         raise Failure(f"there is no file {source}. To copy from a running server, write redis://HOST:PORT")

@@ -76,10 +76,10 @@ def _wait_until_up(process, port, folder):
     raise RuntimeError(f"the server did not start: {(folder / 'output').read_text()[-2000:]}")
 
 
-def redis_server(folder):
+def redis_server(folder, *options, program="redis-server"):
     """SORT ALPHA goes by bytes."""
     port = free_port()
-    return _serving(["redis-server", "--port", str(port), "--save", "", "--dir", str(folder)],
+    return _serving([program, "--port", str(port), "--save", "", "--dir", str(folder), *options],
                     port, folder, LC_ALL="C")
 
 

@@ -12,15 +12,18 @@ from redis.exceptions import NoPermissionError
 
 from resp_kv.cli.transfer.interrupts import uninterrupted
 from resp_kv.cli.transfer.pipeline import Command, Pipeline
+from resp_kv.cli.transfer.servers import is_unknown_command
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals
 from resp_kv.cli.transfer.values import Value
 
 T = TypeVar("T")
+Read = Callable[[Pipeline, Sequence[bytes]], Iterator[Value]]
 
 BATCH_KEYS = 200
 BATCH_BYTES = 4 << 20
 UNKNOWN_BYTES = BATCH_BYTES // 16          # assumed for each key where MEMORY USAGE is denied
 MAY_BE_WRITTEN = ("TIMEOUT ", "NOQUORUM ")
+UNKNOWN_FORMAT = ("Bad data format", "DUMP payload version or checksum are wrong")
 
 
 def batched(items: Iterable[T], size_of: Callable[[T], int]) -> Iterator[list[T]]:
@@ -44,24 +47,25 @@ def scan(client: Any, match: str | None = None) -> Iterator[bytes]:
     return keys
 
 
-def read_batches(pipeline: Pipeline, keys: Iterable[bytes]) -> Iterator[list[Value]]:
-    """Yield the values of any number of keys."""
+def read_batches(pipeline: Pipeline, keys: Iterable[bytes],
+                 reader: Read | None = None) -> Iterator[list[Value]]:
+    """Yield the values of any number of keys, as `reader` gives them; by default that is `read`."""
     for some in batched(keys, len):
         usages = pipeline.run({key: [("MEMORY", "USAGE", key)] for key in some})
         sizes = {key: UNKNOWN_BYTES if isinstance(size, ResponseError) else size or 0
                  for key, [size] in usages}
         for group in batched(sizes, sizes.__getitem__):
-            yield from batched(read(pipeline, group), size_of)         # the sizes are only estimates
+            yield from batched((reader or read)(pipeline, group), size_of)      # the sizes are only estimates
 
 
 def read(pipeline: Pipeline, keys: Sequence[bytes]) -> Iterator[Value]:
-    """Yield the values of one batch. Raises RedisError, except for a key that the user may not read."""
+    """Yield the values of one batch. Raises RedisError, unless DUMP is denied or does not exist."""
     server = pipeline.server
-    expiry, since_ms = ("PEXPIRETIME", 0) if server.has_expire_time else ("PTTL", server.now_ms())
+    expiry, since_ms = server.expiry_command()
     for key, replies in pipeline.run({key: [("DUMP", key), (expiry, key)] for key in keys}):
         payload, time_ms = replies
         error = next((reply for reply in replies if isinstance(reply, ResponseError)), None)
-        if isinstance(error, NoPermissionError):
+        if isinstance(error, NoPermissionError) or is_unknown_command(error):
             yield Value(key, None, error=f"cannot be read from {server.name}: {error}")
         elif error is not None:
             raise error
@@ -71,10 +75,12 @@ def read(pipeline: Pipeline, keys: Sequence[bytes]) -> Iterator[Value]:
             yield Value(key, payload, 0 if time_ms < 0 else since_ms + time_ms)
 
 
-def write(pipeline: Pipeline, values: Sequence[Value], totals: Totals) -> int:
+def write(pipeline: Pipeline, values: Sequence[Value], totals: Totals,
+          unreadable: list[bytes] | None = None) -> int:
     """Store one batch, and delete the keys without a payload. Returns how many keys it may have stored.
 
-    Every key is recorded in `totals`, also when this raises."""
+    Every key is recorded in `totals`, also when this raises. Keys whose format the target cannot read are
+    appended to `unreadable` instead, if that is given."""
     by_key = {value.key: value for value in values}
     results = {key: Result(key, Outcome.UNCONFIRMED, "no reply") for key in by_key}
     now_ms = pipeline.server.now_ms()
@@ -82,6 +88,8 @@ def write(pipeline: Pipeline, values: Sequence[Value], totals: Totals) -> int:
         try:
             for key, [reply] in pipeline.run({key: [command_for(value)] for key, value in by_key.items()}):
                 results[key] = result_of(by_key[key], reply, now_ms)
+                if unreadable is not None and results[key].reason.endswith(UNKNOWN_FORMAT):
+                    unreadable.append(results.pop(key).key)
         finally:
             totals.record(pipeline.database, results.values())
     return sum([result.outcome in (Outcome.COPIED, Outcome.UNCONFIRMED) for result in results.values()])

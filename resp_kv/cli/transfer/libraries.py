@@ -6,7 +6,7 @@ from redis import ResponseError
 
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.interrupts import uninterrupted
-from resp_kv.cli.transfer.servers import Server, fields
+from resp_kv.cli.transfer.servers import Server, fields, is_unknown_command
 from resp_kv.cli.transfer.totals import NAME_BYTES_SHOWN, Totals
 
 
@@ -15,7 +15,7 @@ def read_libraries(source: Server) -> list[bytes]:
     try:
         libraries = source.client.function_list(withcode=True)
     except ResponseError as error:
-        if str(error).startswith("unknown command"):       # Redis before 7, or the first resp-kv
+        if is_unknown_command(error):      # Redis before 7, or the first resp-kv
             return []
         raise
     return [fields(library)[b"library_code"] for library in libraries]

@@ -1,38 +1,45 @@
-"""`resp-kv import FILE`: loads a dump.rdb that a Redis or `resp-kv export` has written.
+"""`resp-kv import FILE`: loads a dump.rdb that Redis, Valkey or `resp-kv export` has written.
 
 The file is read twice. The first reading verifies it and finds its databases, so that a damaged file or an
 ambiguous request is refused before the first write.
 """
 
+import sys
 from collections.abc import Iterable, Iterator
 from itertools import groupby
 from operator import itemgetter
 
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import escape, progress, tell
+from resp_kv.cli.output import escape, progress, say, tell
 from resp_kv.cli.transfer import rdb_file
 from resp_kv.cli.transfer.batches import batched, size_of, write
 from resp_kv.cli.transfer.libraries import load_libraries
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.servers import Server
-from resp_kv.cli.transfer.totals import Outcome, Result, Totals, reporting_aborts
+from resp_kv.cli.transfer.totals import Outcome, Result, Totals, reporting_aborts, unsupported
 from resp_kv.cli.transfer.urls import destinations
 from resp_kv.cli.transfer.values import Value
 
 
 def import_file(path: str, target_url: str, database: int | None = None, as_json: bool = False) -> None:
-    """The command; `database` selects one of the file. Raises Failure unless every live key has arrived."""
+    """The command; the path `-` is standard input, and `database` selects one of the file.
+
+    Raises Failure unless every live key has arrived."""
     target, totals = Server(target_url), Totals()
+    warnings: list[str] = []
 
     def report(complete: bool = False) -> None:
         facts = totals.facts()
-        tell(as_json, facts | {"complete": complete},
+        tell(as_json, facts | {"complete": complete, "warnings": warnings},
              f"{facts['copied']} keys copied from {escape(path)} to {target.name}{totals.details()}")
 
     with reporting_aborts(totals, report, as_json), rdb_file.opened(path) as file:
         now_ms = target.now_ms()
         with progress("checking", file.size) as advance:
             live, codes = file.survey(now_ms, advance)
+        warnings += file.warnings()
+        for warning in [] if as_json else warnings:
+            say(f"resp-kv: warning: {warning}", file=sys.stderr)
         if database is not None and database not in live:
             raise Failure(f"{escape(path)} has no keys in database {database}")
         plan = destinations(live if database is None else [database], target.database)
@@ -42,17 +49,22 @@ def import_file(path: str, target_url: str, database: int | None = None, as_json
             for number, entries in groupby(file.keys(advance), itemgetter(0)):
                 if database in (None, number):
                     into = Pipeline(target, plan.get(number, number))
-                    values = unexpired((value for _, value in entries), into, now_ms, totals)
+                    values = importable((value for _, value in entries), into, now_ms, totals)
                     for batch in batched(values, size_of):
                         write(into, batch, totals)
     report(complete=True)
     totals.check("copied")
 
 
-def unexpired(values: Iterable[Value], into: Pipeline, now_ms: int, totals: Totals) -> Iterator[Value]:
-    """Count and skip the keys that have expired. RESTORE would delete the target's key of the same name."""
-    for value in values:
-        if 0 < value.deadline_ms <= max(now_ms, into.server.now_ms()):
+def importable(values: Iterable[Value], into: Pipeline, now_ms: int, totals: Totals) -> Iterator[Value]:
+    """Count and skip the keys of types that we do not have, and those that have expired. For the latter,
+    RESTORE would delete the target's key of the same name."""
+    for stored in values:
+        now_ms = max(now_ms, into.server.now_ms())
+        value = stored.without_expired_fields(now_ms)
+        if 0 < value.deadline_ms <= now_ms or not (value.payload or value.unsupported):
             totals.record(into.database, [Result(value.key, Outcome.EXPIRED)])
+        elif value.unsupported:
+            totals.record(into.database, [unsupported(value.key, value.unsupported)])
         else:
             yield value

@@ -1,32 +1,51 @@
 """Files of the form of Redis's dump.rdb: a backup that any node, any cluster and a Redis can take in.
 
-    file   =  "REDIS" version, four digits   entry*   0xFF   CRC-64 of all before it, 0: not checked
+    file   =  "REDIS" and four digits | "VALKEY" and three   entry*   0xFF   [CRC-64 of all before it]
     entry  =  0xFA name value | 0xFE database | 0xF5 code of a library | [0xFC ms | 0xFD s] type key value
+           |  0xF2 id of a hash template, its names | what only Redis needs: sizes, slots, data of modules
+
+Files have the checksum since version 5; 0 means that it was not computed. `redis-cli --rdb -` leaves the 40
+characters behind it with which the server has marked the end of the transfer.
 
 Values are those of DUMP (commands/keys/dump.py), so both ways only frame what a server gave or takes.
 
-Source: rdb.h and rdb.c of Redis 7.2 name the entries and their numbers.
+Source: rdb.h and rdb.c of Redis and Valkey name the entries and their numbers.
 """
 
 import contextlib
 import os
+import re
+import shutil
+import sys
 import tempfile
 from struct import error as StructError
 from struct import pack, unpack
 
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape
+from resp_kv.cli.transfer import other_files
 from resp_kv.cli.transfer.values import Value
-from resp_kv.commands.keys.dump import FOOTER_BYTES, VERSION, VERSION_MAX
+from resp_kv.commands.keys import rdb_versions
 from resp_kv.commands.keys.rdb_bytes import crc64
 from resp_kv.commands.keys.rdb_expansion import skip_value
+from resp_kv.commands.keys.rdb_hashes import BY_TEMPLATE, PACKED_BY_TEMPLATE, words_by_template
 from resp_kv.commands.keys.rdb_reader import Reader, written_length
+from resp_kv.commands.keys.rdb_unsupported import module_name, skip_unsupported
+from resp_kv.commands.keys.rdb_values import HASH, strings
+from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, VALKEY, VERSION, read_type, sealed
 from resp_kv.commands.scripts.transport import CODE_BYTES_MAX
 
 MAGIC = b"REDIS"
-END, DATABASE, SECONDS, MILLISECONDS, SIZES, NOTE, USES, IDLE, LIBRARY = (
-    255, 254, 253, 252, 251, 250, 249, 248, 245)
+HEADER, HEADER_BYTES = re.compile(rb"REDIS(\d{4})|VALKEY(\d{3})"), 9
+END, DATABASE, SECONDS, MILLISECONDS, SIZES, NOTE, USES, IDLE, MODULE_DATA, LIBRARY, SLOT_SIZES, TEMPLATE = (
+    255, 254, 253, 252, 251, 250, 249, 248, 247, 245, 244, 242)
+SLOT_IMPORT = VALKEY + 243
+CHECKSUM_VERSION, CHECKSUM_BYTES = 5, 8
+MARK_BYTES = 40
+AFTER_THE_END = re.compile(rb"([0-9a-f]{%d})?\s*" % MARK_BYTES)
+AOF_NOTES = (b"aof-base", b"aof-preamble")
 CHUNK_BYTES = 1 << 20
+FROM_A_SERVER = "Start a server of its version on it, and import from there: resp-kv import redis://HOST:PORT"
 
 
 @contextlib.contextmanager
@@ -92,11 +111,20 @@ def string(text):
 
 @contextlib.contextmanager
 def opened(path):
-    """An RdbFile. It stays the same file, even if Redis saves a new one under its name meanwhile."""
+    """An RdbFile. It stays the same file, even if Redis saves a new one under its name meanwhile.
+
+    A pipe, or standard input for `-`, is copied to a temporary file, since it is read twice."""
     with contextlib.ExitStack() as afterwards:
         with failures(path):
-            file = RdbFile(path, FileText(afterwards.enter_context(open(path, "rb"))))
-        yield file
+            if path != "-" and os.path.isdir(path):
+                raise other_files.no_file(path)
+            other_files.check_base(path)
+            file = sys.stdin.buffer if path == "-" else afterwards.enter_context(open(path, "rb"))
+            if not file.seekable():
+                pipe, file = file, afterwards.enter_context(tempfile.TemporaryFile())
+                shutil.copyfileobj(pipe, file)
+            snapshot = RdbFile(path, FileText(file))
+        yield snapshot
 
 
 @contextlib.contextmanager
@@ -105,36 +133,136 @@ def failures(path):
         yield
     except (OSError, ValueError) as error:
         raise Failure(f"cannot read {escape(path)}: {error}") from None
-    except StructError:
-        raise Failure(f"{escape(path)} is damaged, or holds what only modules of Redis can read") from None
 
 
 class RdbFile:
-    """Raises Failure for what is damaged. `step` hears how many bytes are done."""
+    """Raises Failure for what is damaged or no snapshot. `step` hears how many bytes are done."""
 
     def __init__(self, path, text):
         self.path, self.text, self.size = path, text, len(text)
-        self.version = check(escape(path), text)
+        self.version = version_in(path, text[0:other_files.START_BYTES])
+        self.reader, self.templates = FileReader(text), {}
+        self.modules, self.is_aof_base = set(), False
 
     def survey(self, now_ms, step):
-        """The databases that have a key which has not expired at that time, and the code of each library."""
+        """Check every byte. Gives the databases that have a key which has not expired at that time, and the
+        code of each library."""
         live, codes = set(), []
         with failures(self.path):
-            for kind, database, name, _, deadline_ms in entries(self.text, step):
-                if kind == LIBRARY:
-                    codes.append(name)
+            for database, value in self.entries(step, with_payloads=False):
+                if database is None:
+                    codes.append(value)
                     if sum(map(len, codes)) > CODE_BYTES_MAX:
                         raise ValueError(f"its libraries have more than {CODE_BYTES_MAX >> 20} MB of code")
-                elif not 0 < deadline_ms <= now_ms:
+                elif not 0 < value.deadline_ms <= now_ms:
                     live.add(database)
+            self.check_end(self.reader.at)
         return live, codes
+
+    def warnings(self):
+        """What the survey has found that an import cannot bring along, apart from keys."""
+        if self.is_aof_base:
+            yield f"{escape(self.path)} is the base of an append-only file: later writes are not in it"
+        if self.modules:
+            yield ("data that modules keep outside of keys, such as search indexes, is not copied: "
+                   + ", ".join(sorted(self.modules)))
 
     def keys(self, step):
         """(database, Value) of each key, in the order of the file."""
         with failures(self.path):
-            for kind, database, name, place, deadline_ms in entries(self.text, step):
-                if kind != LIBRARY:
-                    yield database, Value(name, payload_of(kind, self.text[place], self.version), deadline_ms)
+            yield from (entry for entry in self.entries(step, with_payloads=True) if entry[0] is not None)
+
+    def entries(self, step, *, with_payloads):
+        """(database, Value) of each key, and (None, code) of each library."""
+        reader, database, deadline_ms, told = self.reader, 0, 0, 0
+        reader.at = start = HEADER_BYTES
+        try:
+            while (kind := read_type(reader, self.version)) != END:
+                if kind == DATABASE:
+                    database = reader.count()
+                elif kind == LIBRARY:
+                    yield None, reader.string()
+                elif kind == MILLISECONDS:
+                    deadline_ms = max(reader.number("<q", 8), 1)
+                elif kind == SECONDS:
+                    deadline_ms = max(reader.number("<i", 4) * 1000, 1)
+                elif not self.read_bookkeeping(kind):
+                    yield database, self.read_key(kind, deadline_ms, with_payloads)
+                    deadline_ms = 0
+                    step(reader.at - told)
+                    told = reader.at
+                start = reader.at
+        except StructError:
+            raise self.unreadable(start) from None
+        step(self.size - told)
+
+    def read_key(self, kind, deadline_ms, with_payload):
+        reader = self.reader
+        name, start = reader.string(), reader.at
+        if type_name := skip_unsupported(reader, kind):
+            return Value(name, None, deadline_ms, unsupported=type_name)
+        if kind in (BY_TEMPLATE, PACKED_BY_TEMPLATE):
+            words = words_by_template(reader, kind, self.templates)
+            body = strings(HASH, words, len(words) // 2) if with_payload else None
+        else:
+            skip_value(reader, kind)       # still compressed: the target decides whether it is too large
+            body = bytes([kind % VALKEY]) + self.text[start:reader.at] if with_payload else None
+        return Value(name, body and sealed(body, self.version), deadline_ms)
+
+    def read_bookkeeping(self, kind):
+        """Read an entry that holds none of the user's data. False if `kind` is not one of those."""
+        reader = self.reader
+        if kind in (IDLE, SIZES, SLOT_SIZES):
+            for _ in range({IDLE: 1, SIZES: 2, SLOT_SIZES: 3}[kind]):
+                reader.count()
+        elif kind == USES:
+            reader.number("B", 1)
+        elif kind == NOTE:
+            if reader.string() in AOF_NOTES:
+                self.is_aof_base = reader.string() == b"1"
+            else:
+                reader.skip_string()
+        elif kind == MODULE_DATA:
+            self.modules.add(module_name(reader.count()))
+            rdb_versions.skip_module_fields(reader)
+        elif kind == SLOT_IMPORT:
+            reader.skip_string()
+            for _ in range(2 * reader.count()):
+                reader.count()
+        elif kind == TEMPLATE:
+            number = reader.count()
+            self.templates[number] = [reader.string() for _ in range(reader.count())]
+        else:
+            return False
+        return True
+
+    def check_end(self, end):
+        """Raises Failure unless the checksum at `end` is right, and no data follows it."""
+        if self.version >= CHECKSUM_VERSION:
+            stored = self.text[end:end + CHECKSUM_BYTES]
+            if stored != bytes(CHECKSUM_BYTES) and stored != self.checksum(end):
+                raise Failure(f"{escape(self.path)} is damaged: its checksum is wrong")
+            end += CHECKSUM_BYTES
+        rest = self.text[end:end + other_files.START_BYTES]
+        if other_files.COMMANDS.match(rest):
+            raise other_files.append_only(self.path)
+        if not AFTER_THE_END.fullmatch(rest) or end + len(rest) < self.size:
+            raise Failure(f"{escape(self.path)} has {self.size - end} bytes of other data after its end")
+
+    def unreadable(self, offset):
+        """The Failure for an entry that makes no sense. Only the checksum tells damage from a new format."""
+        ends = [self.size - CHECKSUM_BYTES - mark for mark in (0, MARK_BYTES)]
+        if any(end > offset and self.text[end:end + CHECKSUM_BYTES] == self.checksum(end) for end in ends):
+            return Failure(f"{escape(self.path)} is intact, but resp-kv cannot read the entry of type "
+                           f"{self.text[offset:offset + 1][0]} at byte {offset}. {FROM_A_SERVER}")
+        return Failure(f"{escape(self.path)} is damaged or cut short: the entry at byte {offset} of "
+                       f"{self.size} cannot be read, and its checksum is wrong or missing")
+
+    def checksum(self, end):
+        crc = 0
+        for start in range(0, end, CHUNK_BYTES):
+            crc = crc64(self.text[start:min(start + CHUNK_BYTES, end)], crc)
+        return pack("<Q", crc)
 
 
 class FileText:
@@ -156,58 +284,14 @@ class FileReader(Reader):
         return unpack(form, self.octets(octets))[0]
 
 
-def check(path, text):
-    """The version; Failure unless every byte is as it was written."""
-    if not len(text):
-        raise ValueError("it is empty")
-    digits = text[len(MAGIC):len(MAGIC) + 4]
-    if text[0:len(MAGIC)] != MAGIC or not digits.isdigit():
-        raise Failure(f"{path} is no dump.rdb")
-    if int(digits) > VERSION_MAX:
-        raise Failure(f"{path} has version {int(digits)}, known are those up to {VERSION_MAX}")
-    stored, crc = unpack("<Q", text[len(text) - 8:len(text)])[0], 0
-    for start in range(0, len(text) - 8, CHUNK_BYTES) if stored else ():
-        crc = crc64(text[start:min(start + CHUNK_BYTES, len(text) - 8)], crc)
-    if crc != stored:
-        raise Failure(f"{path} is damaged: its checksum is wrong")
-    return int(digits)
-
-
-def entries(text, step):
-    """(type, database, name, slice of the value, deadline_ms). A library has its code for a name."""
-    reader, database, deadline_ms, told = FileReader(text), 0, 0, 0
-    reader.at = len(MAGIC) + 4
-    while True:
-        kind = reader.number("B", 1)
-        if kind == END:
-            step(len(text) - told)
-            return
-        if kind == DATABASE:
-            database = reader.count()
-        elif kind == SIZES:
-            reader.count(), reader.count()
-        elif kind == NOTE:
-            reader.skip_string(), reader.skip_string()
-        elif kind == LIBRARY:
-            yield kind, None, reader.string(), None, 0
-        elif kind == MILLISECONDS:
-            deadline_ms = max(reader.number("<q", 8), 1)
-        elif kind == SECONDS:
-            deadline_ms = max(reader.number("<i", 4) * 1000, 1)
-        elif kind == USES:
-            reader.number("B", 1)
-        elif kind == IDLE:
-            reader.count()
-        else:
-            name, start = reader.string(), reader.at
-            skip_value(reader, kind)       # still compressed: the target decides whether it is too large
-            yield kind, database, name, slice(start, reader.at), deadline_ms
-            deadline_ms = 0
-            step(reader.at - told)
-            told = reader.at
-
-
-def payload_of(kind, value, version):
-    """As RESTORE takes it."""
-    text = bytes([kind]) + value + pack("<H", version)
-    return text + pack("<Q", crc64(text))
+def version_in(path, start):
+    """The version of a file that begins with these bytes; Failure unless it is one that we read."""
+    header = HEADER.match(start)
+    if header is None:
+        raise other_files.no_snapshot(path, start)
+    version = int(header[1] or header[2])
+    known = rdb_versions.REDIS_VERSIONS if header[1] else rdb_versions.VALKEY_VERSIONS
+    if version not in known:
+        raise Failure(f"{escape(path)} has version {version}, known are those up to {known[-1]}. "
+                      f"{FROM_A_SERVER}")
+    return version

@@ -104,6 +104,10 @@ class Server:
     def now_ms(self) -> int:
         return self.clock_offset_ms + local_ms()
 
+    def expiry_command(self) -> tuple[str, int]:
+        """Return the command that tells when a key expires, and the Unix time from which its reply counts."""
+        return ("PEXPIRETIME", 0) if self.has_expire_time else ("PTTL", self.now_ms())
+
     @cached_property
     def has_expire_time(self) -> bool:
         """Whether PEXPIRETIME works, which came with Redis 7.0."""
@@ -137,6 +141,10 @@ def is_whole(client: Any) -> bool:
 def fields(reply: Any) -> dict[bytes, Any]:
     """Return a map, which RESP2 sends as a list."""
     return reply if isinstance(reply, dict) else dict(zip(reply[::2], reply[1::2]))
+
+
+def is_unknown_command(reply: object) -> bool:
+    return isinstance(reply, ResponseError) and str(reply).lower().startswith("unknown command")
 
 
 def local_ms() -> int:

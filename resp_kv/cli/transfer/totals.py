@@ -11,7 +11,7 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
 from enum import IntEnum
 from hashlib import blake2b
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from redis import RedisError
 
@@ -20,6 +20,7 @@ from resp_kv.cli.output import escape
 from resp_kv.cli.transfer.interrupts import Interrupted, interruptible
 
 REASONS_SHOWN = 10
+KEYS_SHOWN = 100                 # of each type that resp-kv does not have
 NAME_BYTES_SHOWN = 200
 
 
@@ -35,11 +36,17 @@ class Result(NamedTuple):
     key: bytes
     outcome: Outcome
     reason: str = ""
+    type: str = ""               # of a key that was refused because resp-kv does not have its type
+
+
+def unsupported(key: bytes, type: str) -> Result:
+    return Result(key, Outcome.REFUSED, type=type)
 
 
 # The latest outcome counts, except that a key which this run has written stays copied unless it fails later.
 RECORD = f"""
-    INSERT INTO keys VALUES (?, ?, ?) ON CONFLICT (id) DO UPDATE SET reason = excluded.reason, outcome = CASE
+    INSERT INTO keys VALUES (?, ?, ?, ?, ?) ON CONFLICT (id) DO UPDATE SET
+    reason = excluded.reason, type = excluded.type, name = excluded.name, outcome = CASE
         WHEN excluded.outcome = {Outcome.UNCHANGED} AND outcome = {Outcome.UNCONFIRMED} THEN {Outcome.COPIED}
         WHEN excluded.outcome <= {Outcome.EXPIRED} AND outcome = {Outcome.COPIED} THEN outcome
         ELSE excluded.outcome END"""
@@ -48,14 +55,16 @@ RECORD = f"""
 class Totals:
     def __init__(self) -> None:
         self.keys = sqlite3.connect("")
-        self.keys.execute("CREATE TABLE keys (id BLOB PRIMARY KEY, outcome INT, reason TEXT) WITHOUT ROWID")
+        self.keys.execute("CREATE TABLE keys (id BLOB PRIMARY KEY, outcome INT, reason TEXT, type TEXT, "
+                          "name TEXT) WITHOUT ROWID")
         self.libraries = 0
         self.library_errors: list[str] = []
 
     def record(self, database: int, results: Iterable[Result]) -> None:
         rows = [(blake2b(b"%d %b" % (database, key), digest_size=12).digest(), int(outcome),
-                 f"{escape(key[:NAME_BYTES_SHOWN])}: {escape(reason)}" if reason else None)
-                for key, outcome, reason in results]
+                 f"{escape(key[:NAME_BYTES_SHOWN])}: {escape(reason)}" if reason else None,
+                 *((escape(type), escape(key[:NAME_BYTES_SHOWN])) if type else (None, None)))
+                for key, outcome, reason, type in results]
         with self.keys:                    # commit, or a full disk would roll back all earlier batches too
             self.keys.executemany(RECORD, rows)
 
@@ -63,11 +72,20 @@ class Totals:
         rows = self.keys.execute("SELECT outcome, count(*) FROM keys GROUP BY outcome")
         return Counter({Outcome(outcome): count for outcome, count in rows})
 
-    def facts(self) -> dict[str, int]:
+    def facts(self) -> dict[str, Any]:
         """Return the totals as fields for --json."""
         counts = self.counts()
         return {**{outcome.name.lower(): counts[outcome] for outcome in Outcome},
-                "libraries": self.libraries, "libraries_refused": len(self.library_errors)}
+                "libraries": self.libraries, "libraries_refused": len(self.library_errors),
+                "unsupported": [{"type": type, "count": count, "keys": names}
+                                for type, count, names in self.unsupported_types()]}
+
+    def unsupported_types(self) -> list[tuple[str, int, list[str]]]:
+        """Return each type that resp-kv does not have, with the number of its keys and their first names."""
+        names = "SELECT name FROM keys WHERE type = ? ORDER BY name LIMIT ?"
+        counts = self.keys.execute("SELECT type, count(*) FROM keys WHERE type NOT NULL GROUP BY type")
+        return [(type, count, [name for [name] in self.keys.execute(names, [type, KEYS_SHOWN])])
+                for type, count in counts.fetchall()]
 
     def details(self) -> str:
         """Return the totals besides the copied keys, as clauses to append to a sentence."""
@@ -88,7 +106,10 @@ class Totals:
         if what := " and ".join([f"{count} {things}" for count, things in missing if count]):
             rows = self.keys.execute("SELECT reason FROM keys WHERE reason NOT NULL LIMIT ?", [REASONS_SHOWN])
             reasons = sorted([reason for [reason] in rows]) + self.library_errors[:REASONS_SHOWN]
-            raise Failure("\n  ".join([f"{what} were not {verb}:", *reasons]))
+            types = [f"{count} of the type {type}, which resp-kv does not have: {', '.join(names)}"
+                     + f" and {count - len(names)} more" * (count > len(names))
+                     for type, count, names in self.unsupported_types()]
+            raise Failure("\n  ".join([f"{what} were not {verb}:", *types, *reasons]))
 
 
 @contextlib.contextmanager

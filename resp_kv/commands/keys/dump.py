@@ -1,20 +1,17 @@
 """DUMP and RESTORE: a value as bytes that real Redis servers read and write as well.
 
-    payload  =  type u8, value, version u16, CRC-64 u64 of all before it
-
-What values look like stands in rdb_values.py. We write version 11, Redis 7.2's, and never pack; we read up to
-version 12, since nothing that we know has changed in it.
+rdb_versions.py has the frame and the versions, rdb_values.py the values. We write the format of Redis 7.2,
+which every current Redis and Valkey reads, and never pack. We read what all versions of both write.
 """
 
 from functools import partial
 from struct import error as StructError
-from struct import pack, unpack_from
 
 from resp_kv.commands import parsing
 from resp_kv.commands.keys import rdb_values
-from resp_kv.commands.keys.rdb_bytes import crc64
 from resp_kv.commands.keys.rdb_expansion import Expansion, skip_value
-from resp_kv.commands.keys.rdb_reader import Reader
+from resp_kv.commands.keys.rdb_unsupported import skip_unsupported
+from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, check_footer, sealed, value_in
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.strings.registers import SKETCH_BYTES, is_sketch
 from resp_kv.commands.table import KEY, arg, command
@@ -25,15 +22,12 @@ from resp_kv.resp.values import OK
 payload_command = partial(command, group="generic", keys=(1, 1, 1), since="2.6.0",
                           complexity="O(N), N the length of the value")
 
-VERSION, VERSION_MAX = 11, 12
-FOOTER_BYTES = 10
 FRAME_BYTES_MAX = 1 + 9 + FOOTER_BYTES      # what a payload is longer than an unpacked string
 BAD_FORMAT = "ERR Bad data format"
 
 
 def payload_of(value):
-    text = rdb_values.written(value) + pack("<H", VERSION)
-    return text + pack("<Q", crc64(text))
+    return sealed(rdb_values.written(value))
 
 
 def check_string(client, key, size):
@@ -44,21 +38,19 @@ def check_string(client, key, size):
 
 def _value_in(client, key, payload):
     """What a payload holds, bytes or a collection; PairTooLarge before a string is built."""
-    text, footer = payload[:-FOOTER_BYTES], payload[-FOOTER_BYTES:]
-    is_string = text[:1] == bytes([rdb_values.STRING])
-    if is_string:
+    if payload[:1] == bytes([rdb_values.STRING]):
         check_string(client, key, len(payload) - FRAME_BYTES_MAX)
-    if len(footer) < FOOTER_BYTES or unpack_from("<H", footer)[0] > VERSION_MAX \
-            or crc64(payload[:-8]) != unpack_from("<Q", footer, 2)[0]:
-        raise CommandError("ERR DUMP payload version or checksum are wrong")
-    reader = Reader(text[1:])
+    check_footer(payload)
     try:
-        if is_string:
+        kind, reader = value_in(payload)
+        if kind == rdb_values.STRING:
             value = reader.string(lambda size: check_string(client, key, size))
             if not is_sketch(value):
                 check_pair(client, key, len(value))
             return value
-        return _collection_in(client, key, text[0] if text else None, reader)
+        if name := skip_unsupported(reader, kind):
+            raise CommandError(f"{BAD_FORMAT}: resp-kv does not have the type {name}")
+        return _collection_in(client, key, kind, reader)
     except StructError:
         raise CommandError(BAD_FORMAT) from None
 
@@ -66,8 +58,9 @@ def _value_in(client, key, payload):
 def _collection_in(client, key, kind, reader):
     """Refuses what expands too far: compressed parts at once, and the entries of a stream one by one, since
     they may share their fields."""
-    bytes_max = client.node.config.get("max-expanded-bytes")
-    skip_value(Reader(reader.text), kind, Expansion(bytes_max))
+    bytes_max, start = client.node.config.get("max-expanded-bytes"), reader.at
+    skip_value(reader, kind, Expansion(bytes_max))
+    reader.at = start
     entries = Expansion(bytes_max)
     entries.add(-len(reader.text))
 

@@ -4,16 +4,17 @@ LZF turns 3 bytes into 264, and a listpack turns 2 bytes into an element, so a p
 stand for many gigabytes. Every compressed string states its size, and every packed part the number of its
 elements. `skip_value` walks over a value and reads only these numbers; `Expansion` adds them up.
 
-The grammar of the values is in rdb_values.py and rdb_streams.py.
+The grammar of the values is in rdb_values.py, rdb_hashes.py and rdb_streams.py.
 """
 
 from collections.abc import Callable
 from struct import error as StructError
 from struct import unpack_from
 
-from resp_kv.commands.keys.rdb_packed import count_at
+from resp_kv.commands.keys import rdb_hashes, rdb_streams
+from resp_kv.commands.keys.rdb_packed import count_at, listpack
 from resp_kv.commands.keys.rdb_reader import Reader
-from resp_kv.commands.keys.rdb_streams import ID_BYTES, PLAIN, WITH_ACTIVITY, WITH_COUNTS
+from resp_kv.commands.keys.rdb_streams import ID_BYTES, PLAIN, STREAMS, WITH_ACTIVITY
 from resp_kv.commands.keys.rdb_values import HASH, LIST, PLAIN_NODE, SCORES, SET, SORTED_SET, STRING
 from resp_kv.errors import CommandError
 
@@ -37,10 +38,10 @@ class Expansion:
                                "(directive max-expanded-bytes); nothing was stored")
 
 
-def skip_value(reader: Reader, kind: int | None, expansion: Expansion | None = None) -> None:
+def skip_value(reader: Reader, kind: int, expansion: Expansion | None = None) -> None:
     """Move `reader` past a value of type `kind`, and add to `expansion` what its compressed strings hold.
 
-    Without an `expansion`, nothing is decompressed. Raises StructError where the bytes are no such value."""
+    Without an `expansion`, values stay compressed. Raises StructError where the bytes are no such value."""
 
     def skip_string(count_elements: Counter | None = None) -> None:
         start = reader.at
@@ -55,8 +56,12 @@ def skip_value(reader: Reader, kind: int | None, expansion: Expansion | None = N
         skip_string()
     elif kind in ONE_PART:
         skip_string(ONE_PART[kind])
-    elif kind in (PLAIN, WITH_COUNTS, WITH_ACTIVITY):
+    elif kind in STREAMS:
         _skip_stream(reader, kind, skip_string)
+    elif kind in rdb_hashes.EXPIRING_READERS:
+        _skip_expiring_hash(reader, kind, skip_string)
+    elif kind in (rdb_hashes.PACKED_WITH_NAMES, rdb_hashes.WITH_NAMES):
+        _skip_hash_with_names(reader, kind, skip_string)
     elif kind in (LIST, SET, HASH):
         for _ in range(reader.count() * (2 if kind == HASH else 1)):
             skip_string()
@@ -90,8 +95,44 @@ def _skip_stream(reader: Reader, kind: int, skip_string: Callable[[Counter | Non
             reader.count()
         for _ in range(reader.count()):                    # consumers
             skip_string(None)
-            reader.octets(TIME_BYTES * (2 if kind == WITH_ACTIVITY else 1))
+            reader.octets(TIME_BYTES * (2 if kind >= WITH_ACTIVITY else 1))
             reader.octets(ID_BYTES * reader.count())
+        if kind >= rdb_streams.WITH_RELEASED:
+            reader.octets(ID_BYTES * reader.count())
+    if kind >= rdb_streams.WITH_PRODUCERS:
+        rdb_streams.skip_producers(reader)
+
+
+def _skip_expiring_hash(reader: Reader, kind: int, skip_string: Callable[[Counter | None], None]) -> None:
+    if kind in (rdb_hashes.EXPIRING, rdb_hashes.PACKED_EXPIRING):
+        reader.octets(TIME_BYTES)
+    if kind in (rdb_hashes.PACKED_EXPIRING, rdb_hashes.PACKED_EXPIRING_RC):
+        skip_string(_listpack_elements)
+        return
+    is_valkey = kind == rdb_hashes.VALKEY_EXPIRING
+    for _ in range(reader.count()):
+        if not is_valkey:
+            reader.count()
+        skip_string(None)
+        skip_string(None)
+        reader.octets(TIME_BYTES * is_valkey)
+
+
+def _skip_hash_with_names(reader: Reader, kind: int, skip_string: Callable[[Counter | None], None]) -> None:
+    """Packed names are unpacked in any case, since only they tell how many values follow."""
+    if reader.count() == rdb_hashes.PACKED_NAMES:
+        start = reader.at
+        skip_string(_listpack_elements)
+        reader.at = start
+        count = len(listpack(reader.string()))
+    else:
+        for _ in range(count := reader.count()):
+            skip_string(None)
+    if kind == rdb_hashes.PACKED_WITH_NAMES:
+        skip_string(_listpack_elements)
+    else:
+        for _ in range(count):
+            skip_string(None)
 
 
 def _counted(part: bytes, offset: int) -> int:
@@ -113,11 +154,17 @@ def _stream_node_elements(part: bytes) -> int:
     return _listpack_elements(part) // 5
 
 
+def _zipmap_elements(part: bytes) -> int:
+    """A field and its value take 3 bytes or more."""
+    return 2 * len(part) // 3
+
+
 def _intset_elements(part: bytes) -> int:
     count: int = unpack_from("<I", part, 4)[0]
     return count
 
 
-ONE_PART: dict[int | None, Counter] = {
+ONE_PART: dict[int, Counter] = {
+    9: _zipmap_elements,
     10: _ziplist_elements, 11: _intset_elements, 12: _ziplist_elements, 13: _ziplist_elements,
     16: _listpack_elements, 17: _listpack_elements, 20: _listpack_elements}

@@ -3,6 +3,7 @@
     listpack   bytes u32, count u16, entries, 0xff      entry = content, its length backwards
     ziplist    bytes u32, last u32, count u16, entries, 0xff      entry = length of the one before, content
     intset     width u32 (2, 4 or 8), count u32, integers
+    zipmap     count u8, (size, field, size, unused u8, value, unused bytes)*, 0xff      hashes before 2.6
 
 The count may be 0xffff for "many", so entries are read up to the end mark. All raise StructError for
 bytes that are none of it.
@@ -122,6 +123,21 @@ def intset(text):
     if width not in (2, 4, 8) or len(text) != 8 + width * count:
         raise StructError
     return [integer_at(text, 8 + width * index, width) for index in range(count)]
+
+
+def zipmap(text):
+    """The fields and values, in turns."""
+    at, entries = 1, []
+    while byte_at(text, at) != END:
+        size, at = (unpack_from("<I", text, at + 1)[0], at + 5) if text[at] == 0xfe else (text[at], at + 1)
+        unused = 0
+        if len(entries) % 2:
+            unused, at = byte_at(text, at), at + 1
+        entries.append(piece(text, at, size))
+        at += size + unused
+    if at != len(text) - 1:
+        raise StructError
+    return entries
 
 
 def texts(entries):

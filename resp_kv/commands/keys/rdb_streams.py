@@ -1,11 +1,16 @@
 """Streams in DUMP payloads: entries in listpacks of up to 100, then groups with what is not acknowledged.
 
-    stream    nodes, length, last id, [first id, greatest deleted id, entries added], groups      15, [19, 21]
+    stream    nodes, length, last id, [first id, greatest deleted id, entries added], groups, [producers]
     node      id of its first entry, listpack: entries, deleted ones, fields of the first entry, 0, entry ...
     entry     flags, id as difference to the node's, [number of fields], [field] value ..., numbers in it
-    group     name, last id, [entries read], pending, consumers
+    group     name, last id, [entries read], pending, consumers, [ids that XNACK has released]
     pending   id, time, deliveries
-    consumer  name, seen, [active: 21], ids that it has
+    consumer  name, seen, [active], ids that it has
+
+Type 15 has none of the parts in brackets. 19 adds the counters, 21 the active time, 26 the producers, and 27
+the released ids. The producers are Redis's memory for XADD IDMP, which we do not have: they are skipped.
+A released entry is pending without an owner. Here it belongs to the consumer with the empty name, which is
+also how Redis's XPENDING shows it.
 
 An entry with flag 2 has the fields of the node's first one, and names none; one with flag 1 was deleted.
 Counters are unsigned here and signed in replies, so those that a reply could not hold are lowered on reading.
@@ -20,7 +25,8 @@ from resp_kv.commands.keys.rdb_reader import written_length, written_string
 from resp_kv.commands.streams.groups import counter, entries_up_to
 from resp_kv.commands.streams.name_limit import check_copies
 
-PLAIN, WITH_COUNTS, WITH_ACTIVITY = 15, 19, 21
+STREAMS = PLAIN, WITH_COUNTS, WITH_ACTIVITY, WITH_PRODUCERS, WITH_RELEASED = 15, 19, 21, 26, 27
+NO_OWNER = b""
 ENTRIES_IN_A_NODE = 100
 DELETED, SAME_FIELDS = 1, 2
 ID_BYTES = 16
@@ -113,7 +119,19 @@ def stream_in(reader, kind, check):
     stream.set_id(last_id, counter(max(added, length)), deleted_id)
     for _ in range(reader.count()):
         read_group(reader, kind, stream)
+    if kind >= WITH_PRODUCERS:
+        skip_producers(reader)
     return stream
+
+
+def skip_producers(reader):
+    """duration, size, (producer, (its id of an entry, the stream's id)*)*, two counters"""
+    reader.count(), reader.count()
+    for _ in range(reader.count()):
+        reader.skip_string()
+        for _ in range(reader.count()):
+            reader.skip_string(), read_id(reader)
+    reader.count(), reader.count()
 
 
 def read_id(reader):
@@ -172,14 +190,21 @@ def read_group(reader, kind, stream):
         if consumer_name in group.consumers:
             raise StructError
         consumer = stream.see_consumer(group, consumer_name, reader.number("<q", 8))
-        consumer.active_ms = reader.number("<q", 8) if kind == WITH_ACTIVITY else consumer.seen_ms
+        consumer.active_ms = reader.number("<q", 8) if kind >= WITH_ACTIVITY else consumer.seen_ms
         stream.note_consumer(group, consumer)
-        held = reader.count()
-        check_copies(consumer_name, 0, held)
-        for _ in range(held):
-            id = reader.octets(ID_BYTES)
-            if id not in pending:
-                raise StructError
-            stream.deliver(group, id, consumer, *pending.pop(id))
+        read_held(reader, reader.count(), stream, group, consumer, pending)
+    if kind >= WITH_RELEASED and (released := reader.count()):
+        nobody = group.consumers.get(NO_OWNER) or stream.see_consumer(group, NO_OWNER, 0)
+        read_held(reader, released, stream, group, nobody, pending)
     if pending:
         raise StructError
+
+
+def read_held(reader, count, stream, group, consumer, pending):
+    """Give a consumer the `count` entries whose ids follow, and take them out of `pending`."""
+    check_copies(consumer.name, 0, count)
+    for _ in range(count):
+        id = reader.octets(ID_BYTES)
+        if id not in pending:
+            raise StructError
+        stream.deliver(group, id, consumer, *pending.pop(id))

@@ -1,13 +1,15 @@
 """Values of every type as DUMP writes them and RESTORE reads them.
 
     0 string   1 list   2 set   4 hash   5 sorted set          what is written; 3 is an older sorted set
-    15, 19, 21     streams, see rdb_streams.py
-    10 - 14    lists, sets, sorted sets and hashes of Redis before 7.0, packed
+    15, 19, 21, 26, 27    streams, see rdb_streams.py
+    22 - 25, 29 - 32      newer hashes, see rdb_hashes.py
+    9 - 14     lists, sets, sorted sets and hashes of Redis before 7.0, packed
     16 - 18, 20    the same since 7.0 and 7.2
 
 A collection is written with its elements one by one, which every Redis reads.
 """
 
+from functools import partial
 from struct import error as StructError
 from struct import pack
 
@@ -16,15 +18,10 @@ from cluster.collections.list import List
 from cluster.collections.set import Set
 from cluster.collections.sorted_set import SortedSet
 from resp_kv.commands.doubles import double
-from resp_kv.commands.keys.rdb_packed import intset, listpack, texts, ziplist
+from resp_kv.commands.keys.rdb_hashes import PACKED_WITH_NAMES, WITH_NAMES, words_with_names
+from resp_kv.commands.keys.rdb_packed import intset, listpack, texts, ziplist, zipmap
 from resp_kv.commands.keys.rdb_reader import written_length, written_string
-from resp_kv.commands.keys.rdb_streams import (
-    PLAIN,
-    WITH_ACTIVITY,
-    WITH_COUNTS,
-    stream_in,
-    written_stream,
-)
+from resp_kv.commands.keys.rdb_streams import STREAMS, stream_in, written_stream
 from resp_kv.errors import NotAFloat
 
 STRING, LIST, SET, HASH, SORTED_SET = 0, 1, 2, 4, 5
@@ -56,7 +53,7 @@ WRITERS = {
 
 def collection(kind, reader, stamp, check=lambda size: None):
     """The collection of type `kind` that a reader stands before. StructError for what is none, or empty."""
-    if kind in (PLAIN, WITH_COUNTS, WITH_ACTIVITY):
+    if kind in STREAMS:
         return stream_in(reader, kind, check)
     if kind not in READERS:
         raise StructError
@@ -154,8 +151,10 @@ def listpacks(reader):
 READERS = {
     LIST: ("list", several), SET: ("set", several), 3: ("zset", members_with_texts),
     HASH: ("hash", several_pairs), SORTED_SET: ("zset", members_with_doubles),
-    10: ("list", one_string(ziplist)), 11: ("set", one_string(intset)),
+    9: ("hash", one_string(zipmap)), 10: ("list", one_string(ziplist)), 11: ("set", one_string(intset)),
     12: ("zset", members_and_scores(ziplist)), 13: ("hash", one_string(ziplist)), 14: ("list", ziplists),
     16: ("hash", one_string(listpack)), 17: ("zset", members_and_scores(listpack)),
     18: ("list", listpacks), 20: ("set", one_string(listpack)),
+    PACKED_WITH_NAMES: ("hash", partial(words_with_names, is_packed=True)),
+    WITH_NAMES: ("hash", partial(words_with_names, is_packed=False)),
 }

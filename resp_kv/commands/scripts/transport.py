@@ -5,12 +5,10 @@
 
 from functools import partial
 from struct import error as StructError
-from struct import pack, unpack_from
 
 from resp_kv.commands.help import wrong_subcommand
-from resp_kv.commands.keys.dump import FOOTER_BYTES, VERSION, VERSION_MAX
-from resp_kv.commands.keys.rdb_bytes import crc64
 from resp_kv.commands.keys.rdb_reader import Reader, written_string
+from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, check_footer, sealed
 from resp_kv.commands.scripts.functions import changing, functions_of, library_command
 from resp_kv.commands.table import arg
 from resp_kv.errors import CommandError
@@ -25,9 +23,8 @@ CODE_BYTES_MAX = 64 << 20
                  complexity="O(N) where N is the number of functions",
                  summary="All libraries in the form that FUNCTION RESTORE reads.")
 def dump(client, args):
-    text = b"".join([bytes([LIBRARY]) + written_string(code)
-                     for code in functions_of(client).libraries.values()]) + pack("<H", VERSION)
-    return text + pack("<Q", crc64(text))
+    return sealed(b"".join([bytes([LIBRARY]) + written_string(code)
+                            for code in functions_of(client).libraries.values()]))
 
 
 @changing("function|restore", arity=-3, flags="write denyoom noscript",
@@ -46,10 +43,8 @@ def restore(client, args):
 
 
 def codes_in(payload):
-    text, footer = payload[:-FOOTER_BYTES], payload[-FOOTER_BYTES:]
-    if len(footer) < FOOTER_BYTES or unpack_from("<H", footer)[0] > VERSION_MAX \
-            or crc64(payload[:-8]) != unpack_from("<Q", footer, 2)[0]:
-        raise CommandError("ERR DUMP payload version or checksum are wrong")
+    check_footer(payload)
+    text = payload[:-FOOTER_BYTES]
     reader, codes, total = Reader(text), [], 0
     try:
         while reader.at < len(text):

@@ -12,14 +12,14 @@ from resp_kv.cli.transfer.totals import Outcome, Result, Totals
 from resp_kv.cli.transfer.values import Value
 
 
-def pipeline(run, has_expire_time=True):
-    server = SimpleNamespace(has_expire_time=has_expire_time, now_ms=lambda: 1000)
+def pipeline(run, expiry=("PEXPIRETIME", 0)):
+    server = SimpleNamespace(expiry_command=lambda: expiry, now_ms=lambda: 1000)
     return SimpleNamespace(run=run, server=server, database=0)
 
 
 def test_a_key_that_expires_while_it_is_read_is_gone():
     replies = {b"a": [b"a", -2], b"b": [b"b", 0], b"c": [b"c", -1], b"d": [b"d", 1]}
-    assert list(read(pipeline(lambda _: replies.items(), has_expire_time=False), list(replies))) == [
+    assert list(read(pipeline(lambda _: replies.items(), ("PTTL", 1000)), list(replies))) == [
         Value(b"a", None), Value(b"b", None), Value(b"c", b"c"), Value(b"d", b"d", 1001)]
 
 

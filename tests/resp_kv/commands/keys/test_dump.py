@@ -111,13 +111,14 @@ def test_every_damaged_byte_is_noticed(rig):
         assert str(rig.run("RESTORE", "k", 0, payload[:at])) == WRONG
 
 
-@pytest.mark.parametrize("version", [1, 9, 10, 11, 12])
+@pytest.mark.parametrize("version", [1, 9, 11, 12, 14, 17, 80, 81])
 def test_versions_we_read(rig, version):
     assert rig.run("RESTORE", "k", 0, sealed(b"\x00\x01v", version)) == b"OK"
 
 
-def test_a_version_of_the_future(rig):
-    assert str(rig.run("RESTORE", "k", 0, sealed(b"\x00\x01v", 13))) == WRONG
+@pytest.mark.parametrize("version", [18, 79, 82])
+def test_a_version_of_the_future(rig, version):
+    assert str(rig.run("RESTORE", "k", 0, sealed(b"\x00\x01v", version))) == WRONG
 
 
 @pytest.mark.parametrize("body", [

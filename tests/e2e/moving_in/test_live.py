@@ -1,0 +1,78 @@
+"""Imports from running servers of other versions: by DUMP, and by plain commands where that fails."""
+
+import contextlib
+import json
+
+import pytest
+import redis
+
+from resp_kv.cli.failure import Failure
+from resp_kv.cli.transfer import batches, importing
+from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, sealed
+from tests.e2e.moving_in.sources import EVERYWHERE, SERVERS, UNSUPPORTED, observed, program, running
+from tests.e2e.two_servers import redis_server
+
+
+@pytest.fixture(scope="module", params=SERVERS)
+def source(request, tmp_path_factory):
+    if not program(request.param).exists():
+        pytest.skip("run tests/e2e/moving_in/install_servers first")
+    with running(request.param, tmp_path_factory.mktemp("source")) as port:
+        yield request.param, port
+
+
+@pytest.fixture(scope="module")
+def local_redis(tmp_path_factory):
+    """The machine's own Redis, so that the fallback is tested without the other servers too."""
+    with redis_server(tmp_path_factory.mktemp("source")) as port, redis.Redis(port=port) as client:
+        for command in EVERYWHERE:
+            client.execute_command(*command)
+        yield port
+
+
+def user_without(port, *rules):
+    with redis.Redis(port=port, protocol=2) as client:
+        client.execute_command("ACL", "SETUSER", "reader", "reset", "on", ">secret", "~*", "+@all", *rules)
+    return f"redis://reader:secret@127.0.0.1:{port}"
+
+
+def imported(url, node, capsys):
+    with contextlib.suppress(Failure):
+        importing.import_from(url, f"redis://127.0.0.1:{node.port}", as_json=True)
+    return json.loads(capsys.readouterr().out)
+
+
+@pytest.mark.parametrize("rules", [(), ("-dump",)], ids=["by dump", "by plain commands"])
+def test_all_that_we_have_arrives_and_the_rest_is_named(source, node, capsys, rules):
+    server, port = source
+    url, expected, missing = user_without(port, *rules), observed(port), UNSUPPORTED.get(server, {})
+    facts = imported(url, node, capsys)
+    assert observed(node.port) == expected
+    assert {entry["type"]: entry["keys"] for entry in facts["unsupported"]} == missing
+    refused = sum(map(len, missing.values()))
+    assert (facts["copied"], facts["refused"], facts["keys"], facts["equal"]) == (
+        len(expected), refused, len(expected) + refused, not missing)
+    again = imported(user_without(port), node, capsys)
+    assert (again["copied"], again["unchanged"]) == (0, len(expected))
+
+
+@pytest.mark.parametrize("change", [
+    lambda body: sealed(body, 99), lambda body: sealed(b"\x63" + body[1:]), lambda body: body],
+    ids=["new version", "new type", "no footer"])
+def test_a_dump_of_the_future(local_redis, node, capsys, monkeypatch, change):
+    read = batches.read
+
+    def read_as_if_newer(pipeline, keys):
+        for value in read(pipeline, keys):
+            yield value._replace(payload=change(value.payload[:-FOOTER_BYTES]))
+
+    monkeypatch.setattr(batches, "read", read_as_if_newer)
+    facts, expected = imported(f"redis://127.0.0.1:{local_redis}", node, capsys), observed(local_redis)
+    assert observed(node.port) == expected
+    assert (facts["copied"], facts["keys"], facts["equal"]) == (len(expected), len(expected), True)
+
+
+def test_a_key_that_no_command_may_read_is_named(local_redis, node):
+    with pytest.raises(Failure, match=r"1 keys were not copied:\n  list: cannot be read from .*lrange"):
+        importing.import_from(user_without(local_redis, "-dump", "-lrange"), f"redis://127.0.0.1:{node.port}")
+    assert observed(node.port) == [line for line in observed(local_redis) if "b'list'" not in line]

@@ -99,11 +99,12 @@ def collections(client, keys, kind):
 def first_filled(client, keys, kind):
     """(key, collection) of the first that has something, or None. For a client that waits the key that was
     filled first comes first, as in Redis."""
-    client.keyspace.need(keys)
+    keyspace = client.keyspace
+    keyspace.need(keys)
     if client.filled_key is not None:
         keys = [client.filled_key, *keys]
-    for key in keys:
-        collection = client.keyspace.collection(key, kind)
+    for key in filter(keyspace.exists, keys):
+        collection = keyspace.collection(key, kind)
         if len(collection):
             return key, collection
     return None

@@ -6,8 +6,10 @@ any other runs, the clients in the queue run their command again, the one that h
 they pop as any other command does: keys in the order of the command, types checked, nothing popped for a
 client that is gone.
 
-On a cluster the queues are those of all nodes together, and a client has a *search* that stands in them
-(routing/blocking/waiter.py). Here are its time and its end, as those of any client that waits.
+Idle workers repeat one command with many keys, so clients with the same keys share one entry in each queue.
+
+On a cluster the coordinators of the keys have the queues, and a BlockedClient (routing/blocking/waiter.py)
+runs the command. Only its time-out and its end are handled here.
 """
 
 from functools import partial
@@ -17,20 +19,20 @@ from resp_kv.messages.observers import places_of
 from resp_kv.resp.values import NULL_ARRAY
 
 WAITERS_MAX = 10_000
+MOVES = ("blmove", "brpoplpush")
 TOO_MANY = f"ERR too many clients wait for keys: at most {WAITERS_MAX} may"
 UNBLOCKED = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
 
 class Waiter:
     """What a client waits for. `answer`: None while it does, then what it gets: nothing, an error, or what a
-    search has found. `search`: on a cluster; anything with `taking`, `hurry()` and `leave()`."""
+    BlockedClient has found. `blocked`: that BlockedClient, on a cluster. `key_set`: (db, keys) on a node."""
 
-    __slots__ = ("places", "memo", "timer", "answer", "filled", "search")
+    __slots__ = ("key_set", "memo", "timer", "answer", "filled", "blocked")
 
     def __init__(self):
-        self.places, self.memo, self.timer, self.answer = (), None, None, None
+        self.key_set = self.memo = self.timer = self.answer = self.blocked = None
         self.filled = None               # the key that has something now
-        self.search = None
 
 
 class Waiting:
@@ -38,7 +40,9 @@ class Waiting:
 
     def __init__(self, traffic, call_later):
         self.traffic, self.call_later = traffic, call_later
-        self.queues = {}             # (db, key) -> {client: None}, in the order in which they came
+        self.queues = {}             # (db, key) -> {key set: None}
+        self.key_sets = {}           # (db, frozenset of keys) -> {client: its number in order of arrival}
+        self.arrivals = 0
         self.waiters = {}            # client -> Waiter
         self.filled = {}             # (db, key): written since the queues were last looked at
         self.serving = False
@@ -46,12 +50,14 @@ class Waiting:
     def add(self, client, keys, timeout_ms, memo=None):
         """From now on, or still. `timeout_ms` 0: without end. Raises CommandError."""
         waiter = self.enter(client)
-        if waiter.places:
+        if waiter.key_set is not None:
             return
         self.remember(client, timeout_ms, memo)
-        waiter.places = [(client.db, key) for key in dict.fromkeys(keys)]
-        for place in waiter.places:
-            self.queues.setdefault(place, {})[client] = None
+        key_set = waiter.key_set = client.db, frozenset(keys)
+        clients = self.key_sets.setdefault(key_set, {})
+        for key in () if clients else keys:
+            self.queues.setdefault((client.db, key), {})[key_set] = None
+        clients[client] = self.arrivals = self.arrivals + 1
         self.traffic.awaited = True
 
     def enter(self, client):
@@ -80,20 +86,28 @@ class Waiting:
         self.leave_queues(client, waiter)
 
     def leave_queues(self, client, waiter):
-        for place in waiter.places:
-            del self.queues[place][client]
-            if not self.queues[place]:
-                del self.queues[place]
+        key_set, blocked, waiter.key_set, waiter.blocked = waiter.key_set, waiter.blocked, None, None
+        if blocked is not None:
+            blocked.leave()
+        if key_set is None:
+            return
+        clients = self.key_sets[key_set]
+        del clients[client]
+        if clients:
+            return
+        del self.key_sets[key_set]
+        db, keys = key_set
+        for key in keys:
+            del self.queues[db, key][key_set]
+            if not self.queues[db, key]:
+                del self.queues[db, key]
         self.traffic.awaited = bool(self.queues)
-        search, waiter.places, waiter.search = waiter.search, (), None
-        if search is not None:
-            search.leave()
 
     def begin_anew(self):
         """Keys belong to this node alone now, or no longer: all run their commands again, and have the time
         that is left to them."""
         for client, waiter in list(self.waiters.items()):
-            if client in self.waiters and not (waiter.search is not None and waiter.search.taking):
+            if client in self.waiters and not (waiter.blocked is not None and waiter.blocked.is_popping):
                 self.leave_queues(client, waiter)
                 client.wake()
 
@@ -105,14 +119,14 @@ class Waiting:
         if waiter is None or waiter.answer is not None:
             return False
         waiter.answer = answer
-        if waiter.search is not None and waiter.search.taking:
-            waiter.search.hurry()
+        if waiter.blocked is not None and waiter.blocked.is_popping:
+            waiter.blocked.time_out()
         else:
             client.wake()
         return True
 
     def serve_with(self, client, answer):
-        """A search has found something, or its end: that counts, though the time may be over."""
+        """A BlockedClient has found something, or its end: that counts, though the time may be over."""
         self.waiters[client].answer = answer
         client.wake()
 
@@ -130,6 +144,8 @@ class Waiting:
 
     def wrote(self, client, row, args):
         """A command has ended that may have put something into its keys."""
+        if row.blocks and row.name not in MOVES:
+            return
         if row.name in ("swapdb", "flushdb", "flushall"):
             self.filled.update(dict.fromkeys(self.queues))
         for place in places_of(client, row, args):
@@ -139,7 +155,7 @@ class Waiting:
     def ignores_type(self, client, row, args):
         """Whether a client goes on waiting though a key has another type now. Not if it waits for the group
         that was there, or has something to move and cannot put it anywhere."""
-        if row.name in ("blmove", "brpoplpush"):
+        if row.name in MOVES:
             source = client.keyspace
             return source.shared.on_the_spot(source.type, args[1]) != "list"
         return row.name != "xreadgroup"
@@ -149,8 +165,11 @@ class Waiting:
 
     def count_keys(self, command=None):
         """That anybody waits for; or anybody in this command."""
-        return len({key for client, waiter in self.waiters.items() if command in (None, client.last_command)
-                    for key in (waiter.places if waiter.search is None else waiter.search.asked)})
+        waiters = [one for client, one in self.waiters.items() if command in (None, client.last_command)]
+        groups = {waiter.blocked.group for waiter in waiters if waiter.blocked is not None} - {None}
+        key_sets = {waiter.key_set for waiter in waiters} - {None}
+        return len({(db, key) for db, keys in key_sets for key in keys}
+                   | {key for group in groups for key in group.keys})
 
     def serve(self, node):
         """Let clients go on for whom there may be something, until there is nothing left."""
@@ -159,9 +178,17 @@ class Waiting:
             while self.filled:
                 db, key = place = next(iter(self.filled))
                 del self.filled[place]
-                self.serve_key(node.keyspaces[db], key, self.queues.get(place, ()))
+                self.serve_key(node.keyspaces[db], key, self.queue_of(place))
         finally:
             self.serving = False
+
+    def queue_of(self, place):
+        """Return the clients that wait for (db, key), the longest waiting first."""
+        queues = [self.key_sets[key_set] for key_set in self.queues.get(place, ())]
+        if len(queues) == 1:
+            return list(queues[0])
+        arrivals = [(number, client) for queue in queues for client, number in queue.items()]
+        return [client for _, client in sorted(arrivals)]
 
     def serve_key(self, keyspace, key, queue):
         exists = partial(keyspace.shared.on_the_spot, keyspace.exists, key)
@@ -169,7 +196,7 @@ class Waiting:
             for client in [one for one in queue if one.last_command == "xreadgroup"]:      # its group is gone
                 client.wake()
             return
-        for client in list(queue):
+        for client in queue:
             if client in self.waiters:
                 self.waiters[client].filled = key
                 client.wake()

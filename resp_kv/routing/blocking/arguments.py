@@ -1,10 +1,11 @@
-"""Blocking commands by their words: how long they wait, the same for some of the keys, and what undoes it.
+"""The arguments of blocking commands: their time-out, their keys, and the commands that undo them.
 
-Their handlers (commands/waiting, commands/streams/reading.py) know of no other nodes. Whoever has them run
-there takes them apart and puts them together here.
+The handlers (commands/waiting, commands/streams/reading.py) know nothing of other nodes, so the cluster takes
+their commands apart and joins their replies here.
 """
 
 from hashlib import blake2b
+from typing import Any
 
 from resp_kv.commands.lists.moving import is_left, several
 from resp_kv.commands.streams.reading import ReadOptions
@@ -15,90 +16,90 @@ from resp_kv.resp.encoding import elements_of
 MOVING = frozenset(("blmove", "brpoplpush"))
 READING = frozenset(("xread", "xreadgroup"))
 UNDOING = frozenset(("lpush", "rpush", "zadd"))
-TOGETHER = b""                       # the turn of those who are called all at once
-GROUP = b"g"                         # what the turns of consumer groups begin with
+TOGETHER = b""                       # the turn of clients that are all notified at once
+GROUP = b"g"                         # the prefix of the turn of a consumer group
 
 
-def pops(row):
-    """Whether what it takes is nowhere but in its reply."""
-    return row.blocks and row.name not in MOVING and row.name not in READING
+def pops(command: Any) -> bool:
+    """Return whether what the command takes is left nowhere but in its reply."""
+    return bool(command.blocks) and command.name not in MOVING and command.name not in READING
 
 
-def patience_ms(row, args):
-    """For how long a command may wait, 0: for ever, None: not at all. (Where the words make no sense its
-    handler says so.)"""
+def timeout_ms_of(command: Any, args: list[bytes]) -> int | None:
+    """Return how long a command may wait: 0 for ever, None not at all. Its handler reports bad arguments."""
     try:
-        if row.name in READING:
-            return ReadOptions(args, row.name).block_ms
-        return timeout_ms(args[1] if row.movable_keys else args[-1])
+        wait_ms: int | None = (ReadOptions(args, command.name).block_ms if command.name in READING
+                               else timeout_ms(args[1] if command.movable_keys else args[-1]))
     except CommandError:
         return None
+    return wait_ms
 
 
-def source_keys(row, args):
-    """Those in which it waits for something."""
-    return row.keys_of(args)[:1 if row.name in MOVING else None]
+def source_keys(command: Any, args: list[bytes]) -> list[bytes]:
+    """Return the keys that a command waits for."""
+    keys: list[bytes] = command.keys_of(args)
+    return keys[:1] if command.name in MOVING else keys
 
 
-def turn_of(row, args):
-    """Who is called one after another has the same turn (key_queues.py)."""
-    if row.name == "xread":
+def turn_of(command: Any, args: list[bytes]) -> bytes:
+    """Return the name of the queue in which the command waits for a key (key_queues.py)."""
+    if command.name == "xread":
         return TOGETHER
-    if row.name == "xreadgroup":
-        return GROUP + blake2b(ReadOptions(args, row.name).group, digest_size=8).digest()
-    return row.group.encode()
+    if command.name == "xreadgroup":
+        return GROUP + blake2b(ReadOptions(args, command.name).group, digest_size=8).digest()
+    return bytes(command.group, "ascii")
 
 
-def with_keys(row, args, keys):
-    """The same command for some of its keys."""
-    if row.name in MOVING:
+def with_keys(command: Any, args: list[bytes], keys: list[bytes]) -> list[bytes]:
+    """Return the arguments of the same command for some of its keys."""
+    if command.name in MOVING:
         return args
-    if row.name in READING:
-        options = ReadOptions(args, row.name)
+    if command.name in READING:
+        options: Any = ReadOptions(args, command.name)
         chosen = [pair for pair in zip(options.keys, options.ids, strict=True) if pair[0] in keys]
         return [*args[:len(args) - 2 * len(options.keys)],
                 *[key for key, _ in chosen], *[id for _, id in chosen]]
-    if row.movable_keys:
+    if command.movable_keys:
         return [*args[:2], b"%d" % len(keys), *keys, *args[3 + int(args[2]):]]
     return [args[0], *keys, args[-1]]
 
 
-def undoing(row, args, taken):
-    """The command that puts back what a pop has `taken`, which is its reply value; None: that was nothing."""
-    if not isinstance(taken, list):
+def undo_of(command: Any, args: list[bytes], reply: Any) -> list[bytes] | None:
+    """Return the command that puts back the elements in a pop's reply value, or None if there are none."""
+    if not isinstance(reply, list):
         return None
-    key, *rest = taken
-    if row.name in ("blpop", "brpop"):
-        return [b"LPUSH" if row.name == "blpop" else b"RPUSH", key, *rest]
-    if row.name == "blmpop":
+    key, *rest = reply
+    if command.name in ("blpop", "brpop"):
+        return [b"LPUSH" if command.name == "blpop" else b"RPUSH", key, *rest]
+    if command.name == "blmpop":
         return [b"LPUSH" if several(args, 2, is_left)[1] else b"RPUSH", key, *reversed(rest[0])]
-    pairs = rest[0] if row.name == "bzmpop" else [rest]
+    pairs = rest[0] if command.name == "bzmpop" else [rest]
     return [b"ZADD", key, b"NX", *[word for member, score in pairs for word in (b"%r" % score, member)]]
 
 
-def asking_scores(undo):
-    """The command that asks for the members in the ZADD of `undoing`."""
+def score_query(undo: list[bytes]) -> list[bytes]:
+    """Return the ZMSCORE for the members of a ZADD that `undo_of` has made."""
     return [b"ZMSCORE", undo[1], *undo[4::2]]
 
 
-def adding_anew(undo, scores):
-    """That ZADD, so that it also writes the members that are there: the pop may not have arrived yet, and
-    would remove them then. They keep their `scores`, the encoded reply to `asking_scores`. ZADD writes only
-    what changes, so each gets another score first."""
-    words = undo[:2]
+def rewriting_scores(undo: list[bytes], scores: bytes) -> list[bytes]:
+    """Return a ZADD like `undo` that also writes the members which exist, since the pop may still arrive and
+    remove them. They keep their `scores`, the encoded reply to `score_query`. ZADD writes only what changes,
+    so each member gets another score first."""
+    args = undo[:2]
     for popped, member, found in zip(undo[3::2], undo[4::2], elements_of(scores), strict=True):
         score = found.split(b"\r\n")[1] or popped
-        words += [b"0" if float(score) else b"1", member, score, member]
-    return words
+        args += [b"0" if float(score) else b"1", member, score, member]
+    return args
 
 
-def last_id_in(reply):
-    """Of the encoded reply to XREVRANGE, whose lines are: count of entries, 2, length of an id, the id."""
+def last_id_in(reply: bytes) -> bytes:
+    """Return the first id in an encoded XREVRANGE reply, whose lines are: count, 2, length of the id, id."""
     return b"0-0" if reply.startswith(b"*0") else reply.split(b"\r\n", 4)[3]
 
 
-def joined(replies):
-    """Encoded maps, or arrays, as one."""
+def joined(replies: list[bytes]) -> bytes:
+    """Return encoded maps, or arrays, as one."""
     parts = [reply.split(b"\r\n", 1) for reply in replies]
     return b"%b%d\r\n" % (replies[0][:1], sum([int(head[1:]) for head, _ in parts])) + b"".join(
         [body for _, body in parts])

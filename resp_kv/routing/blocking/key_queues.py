@@ -1,208 +1,199 @@
-"""Who waits for keys whose commands this node runs: the clients of all nodes, in one queue for each key.
+"""For each key that this node coordinates, the queue of the groups (wait_group.py) that wait for it.
 
-    AWAIT  Q   of a node, for one of its clients: it stands in the queue of a key, or leaves it
-    CALL   S   to that node: the key has changed, its client may take what is there
+    Q   to the coordinator: a group registers for a key, or leaves its queue
+    S   to the group's node: the key has changed
 
-Whatever this node's replica stores under such a key is noticed, whoever has written it, and the one who has
-waited longest is called. It takes by a command of its own, which changes the key again, so the next one is
-called while something is left. A call gives nothing: it may be lost, or reach a client that is gone, and
-costs no more than time. So
+When this node's replica stores such a key, the group that has waited longest is notified. Its pop changes the
+key again, so notifications go on while something is left. A notification reserves nothing. If it is lost, or
+reaches a group that is gone, that costs only time:
 
-    called, and found nothing           stands where it stood; called again when something newer is there
-    called, and gone meanwhile          the next one is called
-    called, and silent for SILENT_MS    the next one, too; and until that node speaks again one of another
-                                        node beside each of its clients
-    renews its place beside something   the first one is called: those in front may be gone without a word
+    the group finds nothing         it registers again, and is notified when the key is newer
+    the group has left              the next group is notified
+    no answer for SILENT_MS         the next group is notified, too; and until that node speaks again, each
+                                    notification to it is doubled by one to another node
 
-Those who only read (XREAD) are called all at once. The consumers of each group of a stream, those who pop
-from lists and those who pop from sorted sets are called by turns, each kind apart.
+Each *turn* of a key has a queue of its own: lists, sorted sets, each consumer group, and XREAD, whose clients
+are all notified at once.
 
-What one node may fill these tables with has a limit. Who finds no place is called if there is something when
-it asks, and asks again and again (waiters.py).
+A node may fill only so much of these tables. Beyond that, a group is notified if the key has something at the
+moment when it registers, which it repeats (waiters.py).
 """
 
-from bisect import insort
-from collections import OrderedDict, deque
+from bisect import bisect_left, insort
+from collections import deque
+from collections.abc import Callable, Container
 from contextlib import suppress
 from functools import partial
+from typing import Any
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
-from cluster.placement.keys import is_sound
 from resp_kv.routing.blocking.arguments import GROUP, TOGETHER
 
 SILENT_MS = 200
-PLACES_MAX = 100_000                 # of one node
-BYTES_MAX = 16 << 20                 # of the keys that these are about
+ENTRIES_MAX = 100_000                # of one node
+BYTES_MAX = 16 << 20                 # of the keys of those entries
 TURN_BYTES_MAX = 16
-STANDS, LEAVES, SERVED = 0, 1, 2     # the status of AWAIT; SERVED: it leaves, and has taken something there
+REGISTER, LEAVE, SERVED = 0, 1, 2    # the status of `Q`; SERVED: leave, after a pop from that key
+
+GroupId = tuple[int, int]            # member, and the number of the group there
+Rank = tuple[int, int, GroupId]      # since when it waits, and the order of arrival within a millisecond
 
 
-class Queue:
-    """Those who wait for one key and have the same turn. A place is (member, number of the client there)."""
+class KeyQueue:
+    """The groups of one key and turn. Each is either idle or notified."""
 
-    __slots__ = ("key", "turn", "newest_hlc", "numbers", "new", "back", "called")
+    __slots__ = ("key", "turn", "newest_hlc", "ranks", "idle", "notified")
 
-    def __init__(self, key, turn):
+    def __init__(self, key: bytes, turn: bytes) -> None:
         self.key, self.turn = key, turn
-        self.newest_hlc = 0              # how new the key was at the last call
-        self.numbers = {}                # place -> in which order they came
-        self.new = OrderedDict()         # places that were never called
-        self.back = []                   # [(number, place), ...], ascending: called in vain, before new ones
-        self.called = {}                 # places of which nothing was heard since
+        self.newest_hlc = 0              # of the last notification
+        self.ranks: dict[GroupId, Rank] = {}
+        self.idle: list[Rank] = []       # sorted
+        self.notified: dict[GroupId, int] = {}         # -> when
 
-    def stand(self, place, number):
-        if place not in self.numbers:
-            self.numbers[place], self.new[place] = number, None
-        elif self.called.pop(place, False) is None:
-            insort(self.back, (self.numbers[place], place))
+    def add(self, group: GroupId, since_ms: int, arrival: int) -> None:
+        rank = self.ranks.get(group)
+        if rank is not None:
+            self.remove(group)
+        if rank is None or rank[0] != since_ms:
+            rank = since_ms, arrival, group
+        self.ranks[group] = rank
+        insort(self.idle, rank)
 
-    def leave(self, place):
-        """Whether it was called, and so kept others from being called."""
-        was_free = self.take(place)
-        del self.numbers[place]
-        self.called.pop(place, None)
-        return not was_free
+    def remove(self, group: GroupId) -> bool:
+        """Return whether the group had been notified."""
+        was_notified = self.notified.pop(group, None) is not None
+        if not was_notified:
+            self.remove_idle(group)
+        del self.ranks[group]
+        return was_notified
 
-    def take(self, place):
-        """It is free no more. False: it was not."""
-        if place in self.new:
-            del self.new[place]
-        elif place in self.numbers and place not in self.called:
-            self.back.remove((self.numbers[place], place))
-        else:
-            return False
-        return True
+    def remove_idle(self, group: GroupId) -> None:
+        del self.idle[bisect_left(self.idle, self.ranks[group])]
 
-    def free(self):
-        """Places that may be called, the one that has waited longest first."""
-        yield from [place for _, place in self.back]
-        yield from self.new
-
-    def first(self, silent=()):
-        """The first of them that belongs to none of these members, or None."""
-        return next((place for place in self.free() if place[0] not in silent), None)
+    def first(self, skipped: Container[int]) -> Rank | None:
+        """Return the idle group that has waited longest, other than those of the `skipped` members."""
+        return next((rank for rank in self.idle if rank[2][0] not in skipped), None)
 
 
-class Queues:
-    """`call(member, number, key, newest_hlc)` sends CALL."""
+class KeyQueues:
+    """`send(member, number, key, newest_hlc, next_since_ms)` notifies a group."""
 
-    def __init__(self, coordinator, call):
-        self.env, self.replica, self.call = coordinator.env, coordinator.replica, call
-        self.keys = {}                   # stored key -> {turn: Queue}
-        self.places = {}                 # member -> {(number, stored key): its Queue}
-        self.bytes = {}                  # member -> of the keys of its places
-        self.came = 0
-        self.calls = deque()             # (when, Queue, place), to see who does not answer
-        self.silent = {}                 # members that do not
+    def __init__(self, coordinator: Any, send: Callable[[int, int, bytes, int, int], None]) -> None:
+        self.env, self.replica, self.send = coordinator.env, coordinator.replica, send
+        self.keys: dict[bytes, dict[bytes, KeyQueue]] = {}                 # stored key -> turn -> queue
+        self.entries: dict[int, dict[tuple[int, bytes], KeyQueue]] = {}    # member -> (number, key) -> queue
+        self.key_bytes: dict[int, int] = {}                                # member -> of its entries
+        self.arrivals = 0
+        self.sent: deque[tuple[int, KeyQueue, GroupId]] = deque()          # notifications, with their time
+        self.silent: set[int] = set()                                      # members that do not answer them
 
-    # -- places -------------------------------------------------------------------------------
+    # -- registrations ------------------------------------------------------------------------
 
-    def heard(self, member, status, number, key, turn, seen_hlc):
-        """AWAIT. `seen_hlc`: how new the key was when the client found nothing there. Raises BadFrame."""
-        if status > SERVED or len(turn) > TURN_BYTES_MAX or not is_sound(key):
+    def receive(self, group: GroupId, status: int, key: bytes, turn: bytes, seen_hlc: int,
+                since_ms: int) -> None:
+        """Handle a `Q` frame. The key had nothing for the group at `seen_hlc`. Raises BadFrame."""
+        if status > SERVED or len(turn) > TURN_BYTES_MAX:
             raise BadFrame("a damaged place in a queue")
-        self.silent.pop(member, None)
-        if status == STANDS:
-            self.stand(member, number, key, turn, seen_hlc)
-        else:
-            self.leave(member, number, key, status == SERVED)
+        self.silent.discard(group[0])
+        if status != REGISTER:
+            self.leave(group, key, status == SERVED)
+            return
+        if queue := self.queue_for(group, key, turn):
+            self.arrivals += 1
+            queue.add(group, since_ms, self.arrivals)
+        self.notify_if_newer(group, key, turn, seen_hlc)
 
-    def stand(self, member, number, key, turn, seen_hlc):
-        queue, place = self.queue_for(member, number, key, turn), (member, number)
-        if queue is not None:
-            self.came += 1
-            is_renewal = place in queue.numbers and not seen_hlc
-            queue.stand(place, self.came)
-            if queue.turn != TOGETHER and not is_renewal and (queue.called or queue.first() != place):
-                return
-        self.compare(member, number, key, turn, seen_hlc)
-
-    def queue_for(self, member, number, key, turn):
-        """Where a client stands for a key, or will; None: its node has filled its share."""
-        places = self.places.setdefault(member, {})
-        queue = places.get((number, key))
-        if queue is None:
-            size = self.bytes.get(member, 0) + len(key)
-            if len(places) >= PLACES_MAX or size > BYTES_MAX:
+    def queue_for(self, group: GroupId, key: bytes, turn: bytes) -> KeyQueue | None:
+        """Return the queue for a registration, or None if the group's node has used up its share."""
+        member, number = group
+        entries = self.entries.setdefault(member, {})
+        if (number, key) not in entries:
+            size = self.key_bytes.get(member, 0) + len(key)
+            if len(entries) >= ENTRIES_MAX or size > BYTES_MAX:
                 return None
             if key not in self.keys:
                 self.keys[key] = {}
                 self.replica.heed(key)
-            queue = self.keys[key].setdefault(turn, Queue(key, turn))
-            places[number, key], self.bytes[member] = queue, size
-        return queue
+            entries[number, key] = self.keys[key].setdefault(turn, KeyQueue(key, turn))
+            self.key_bytes[member] = size
+        return entries[number, key]
 
-    def compare(self, member, number, key, turn, seen_hlc):
-        """Something may have come between its look and its place here, when there was nobody to call."""
-        with suppress(StoreError):
-            there = self.replica.glance(key)
-            if there is None:
-                self.env.when_loaded(partial(self.compare, member, number, key, turn, seen_hlc))
-            elif there[0] > seen_hlc and (not there[1] or turn.startswith(GROUP)):
-                queue = self.places.get(member, {}).get((number, key))
-                if queue is None:
-                    self.call(member, number, key, there[0])
-                elif queue.turn == TOGETHER:
-                    self.call_one(queue, (member, number), there[0])
-                else:
-                    self.call_next(queue, there[0])
-
-    def leave(self, member, number, key, served=False):
-        """`served`: what it has taken there shows as a change of the key."""
-        queue = self.places.get(member, {}).pop((number, key), None)
+    def leave(self, group: GroupId, key: bytes, was_served: bool = False) -> None:
+        """Remove a group. Its notification passes to the next one, unless its pop has changed the key."""
+        queue = self.entries.get(group[0], {}).pop((group[1], key), None)
         if queue is None:
             return
-        self.bytes[member] -= len(key)
-        was_called = queue.leave((member, number))
-        if not queue.numbers:
+        self.key_bytes[group[0]] -= len(key)
+        was_notified = queue.remove(group)
+        if not queue.ranks:
             del self.keys[key][queue.turn]
             if not self.keys[key]:
                 del self.keys[key]
                 self.replica.ignore(key)
-        elif was_called and not served and queue.turn != TOGETHER:
-            self.call_next(queue, queue.newest_hlc)
+        elif was_notified and not was_served and queue.turn != TOGETHER:
+            self.notify_next(queue, queue.newest_hlc)
 
-    def forget(self, member):
-        """It is gone, or asks anew when it is there again."""
-        for number, key in list(self.places.get(member, ())):
-            self.leave(member, number, key)
-        for table in (self.places, self.bytes, self.silent):
-            table.pop(member, None)
+    def forget(self, member: int) -> None:
+        """Remove the groups of a member. They register again when it is back."""
+        for number, key in list(self.entries.get(member, ())):
+            self.leave((member, number), key)
+        self.entries.pop(member, None)
+        self.key_bytes.pop(member, None)
+        self.silent.discard(member)
 
-    # -- calls --------------------------------------------------------------------------------
+    # -- notifications ------------------------------------------------------------------------
 
-    def changed(self, key, newest_hlc, is_empty):
-        """Something was stored under a key. Where nothing lives any more consumers have something to hear
-        all the same: that their group is gone."""
+    def changed(self, key: bytes, newest_hlc: int, is_empty: bool) -> None:
+        """The replica has stored a key. If it was deleted, consumers learn that their group is gone."""
         for queue in list(self.keys.get(key, {}).values()):
             if queue.turn.startswith(GROUP) if is_empty else queue.turn == TOGETHER:
-                for place in list(queue.free()):
-                    self.call_one(queue, place, newest_hlc)
+                for _, _, group in list(queue.idle):
+                    self.notify(queue, group, newest_hlc)
             elif not is_empty:
-                self.call_next(queue, newest_hlc)
+                self.notify_next(queue, newest_hlc)
 
-    def call_next(self, queue, newest_hlc):
-        """The one who has waited longest; if its node is silent, also the first one of another node."""
-        for silent in (), self.silent:
-            place = queue.first(silent)
-            if place is None:
-                break
-            self.call_one(queue, place, newest_hlc)
-            if place[0] not in self.silent:
-                break
+    def notify_if_newer(self, group: GroupId, key: bytes, turn: bytes, seen_hlc: int) -> None:
+        """Make up for a write that came after a group tried the key, and before it registered."""
+        with suppress(StoreError):
+            stored = self.replica.glance(key)
+            if stored is None:
+                self.env.when_loaded(partial(self.notify_if_newer, group, key, turn, seen_hlc))
+                return
+            newest_hlc, is_empty = stored
+            if newest_hlc <= seen_hlc or (is_empty and not turn.startswith(GROUP)):
+                return
+            queue = self.entries.get(group[0], {}).get((group[1], key))
+            if queue is None:
+                self.send(*group, key, newest_hlc, 0)
+            elif queue.turn == TOGETHER or is_empty:
+                self.notify(queue, group, newest_hlc)
+            else:
+                self.notify_next(queue, newest_hlc)
 
-    def call_one(self, queue, place, newest_hlc):
-        if not queue.take(place):
+    def notify_next(self, queue: KeyQueue, newest_hlc: int) -> None:
+        """Notify the group that has waited longest and, if its node is silent, the first of another node."""
+        first = queue.first(())
+        if first is not None and first[2][0] in self.silent:
+            self.notify(queue, first[2], newest_hlc)
+            first = queue.first(self.silent)
+        if first is not None:
+            self.notify(queue, first[2], newest_hlc)
+
+    def notify(self, queue: KeyQueue, group: GroupId, newest_hlc: int) -> None:
+        if group in queue.notified or group not in queue.ranks:
             return
-        queue.called[place], queue.newest_hlc = None, newest_hlc
+        queue.remove_idle(group)
+        queue.notified[group], queue.newest_hlc = self.env.monotonic_ms, newest_hlc
         if queue.turn != TOGETHER:
-            self.calls.append((self.env.monotonic_ms, queue, place))
-        self.call(*place, queue.key, newest_hlc)
+            self.sent.append((self.env.monotonic_ms, queue, group))
+        following = queue.first(self.silent)
+        self.send(*group, queue.key, newest_hlc, following[0] if following else 0)
 
-    def tick(self):
-        while self.calls and self.calls[0][0] + SILENT_MS <= self.env.monotonic_ms:
-            _, queue, place = self.calls.popleft()
-            if place in queue.called:
-                self.silent[place[0]] = None
-                self.call_next(queue, queue.newest_hlc)
+    def tick(self) -> None:
+        while self.sent and self.sent[0][0] + SILENT_MS <= self.env.monotonic_ms:
+            sent_ms, queue, group = self.sent.popleft()
+            if queue.notified.get(group) == sent_ms:
+                self.silent.add(group[0])
+                self.notify_next(queue, queue.newest_hlc)

@@ -1,78 +1,80 @@
-"""What was popped for a client that waits, until the client has it.
+"""Elements that were popped for a blocked client, remembered until the client has them.
 
-A pop and its reply are two things, and a node may die between them. So whoever is sent such a pop is sent
-before, over the same connection, for whom it is and the command that undoes it:
+A node may die between a pop and its reply. So each replica learns, before the pop and over the same
+connection, whom the pop is for and which command undoes it. These are the statuses of a `P` frame:
 
-    HELD       coordinator -> the other replicas, in front of the pop
-    DELIVERED  the client's node -> all replicas: forget it
-    RETURNED   the same: the client is gone, or nobody knows what became of the pop. Undo it
+    HELD       coordinator -> the other replicas, ahead of the pop
+    DELIVERED  the client's node -> all replicas: forget the pop
+    RETURNED   likewise: undo the pop, because the client is gone or the outcome is unknown
 
-These come over different connections, so the end may be heard before the beginning. What belongs to a node
-that is lost, or that says nothing for HELD_MS, is undone as well. The coordinator may die when the pop is in
-its log and nothing has left, so it writes HELD down (pop_log.py), and undoes what it finds there at a start.
+They travel over different connections, so the end may arrive before HELD. A pop is also undone if its
+client's node is lost, or says nothing for HELD_MS. The coordinator may die with the pop in its log and no
+frame sent, so it stores HELD (pop_log.py) and undoes what it finds there at start. A partition may move in
+between, so the end also goes to recent replicas.
 
-A partition may move between a pop and its end, so the end also goes to those that were replicas lately.
-
-Undoing is a command like any other, and wakes the next client. The first replica that lives runs it and says
-DELIVERED; each one behind it waits TURN_MS more for that. While the command stands behind others of its key,
-the first one repeats RETURNED, and their wait begins anew. So an element reaches somebody at least once
-whichever nodes die, and twice only where one died or was cut off around the reply. It can be lost only if the
-coordinator's disk forgets HELD while another one keeps the pop, and that node dies, too.
+The undo is an ordinary command, and wakes the next client. The first live replica runs it and sends
+DELIVERED; each later replica waits TURN_MS longer for that. While the undo waits for its key, the first
+replica repeats RETURNED, which restarts their wait. So an element is delivered at least once whichever nodes
+die, and twice only if a node died or was cut off around the reply. It is lost only if the coordinator's disk
+forgets HELD while another disk keeps the pop, and that other node dies, too.
 """
 
 from collections import OrderedDict, deque
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from functools import partial
+from typing import Any
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.errors import StoreError
 from resp_kv.errors import CommandError
-from resp_kv.routing.blocking.arguments import UNDOING, adding_anew, asking_scores, undoing
+from resp_kv.routing.blocking.arguments import UNDOING, rewriting_scores, score_query, undo_of
 from resp_kv.routing.blocking.pop_log import PopLog
 from resp_kv.routing.execute.executor import check_keys
 from resp_kv.routing.execute.job import Job, decoded_job, known_row
 from resp_kv.routing.scatter import ScatterGather
 
 HELD, DELIVERED, RETURNED = 0, 1, 2
-HELD_MS = 15_000                     # longer than any reply is under way
+HELD_MS = 15_000                     # longer than any reply is in flight
 TURN_MS = 1000
-BYTES_MAX = 128 << 20                # then the oldest are forgotten
-POP_BYTES_MAX = 60 << 20             # of one: it travels in a frame
-POP_BYTES = 500                      # of one, beside its command
-EARLY_MAX = 100_000
+BYTES_MAX = 128 << 20                # beyond this the oldest pops are forgotten
+POP_BYTES_MAX = 60 << 20             # of one pop, which travels in a frame
+OVERHEAD_BYTES = 500                 # of one pop, beside its command
+EARLY_ENDS_MAX = 100_000
+
+PopId = tuple[int, int]              # the member of the client, and a number that it has chosen
 
 
-class Pop:
-    """One that may have to be undone by `job`; `due_ms`: from when on, None: there is no reason yet.
-    `is_orphan`: the node of its client is lost. `line`: in the ledger, None if another node has run it."""
-
-    __slots__ = ("job", "bytes", "came_ms", "due_ms", "is_running", "is_orphan", "line")
-
-    def __init__(self, job, size, came_ms, line):
-        self.job, self.bytes, self.came_ms = job, size + POP_BYTES, came_ms
-        self.due_ms, self.is_running, self.is_orphan, self.line = None, False, False, line
+@dataclass(slots=True)
+class PendingPop:
+    job: Any                         # undoes the pop
+    size: int
+    held_ms: int
+    log_index: int | None            # in the PopLog; None if another node has run the pop
+    due_ms: int | None = None        # since when it has to be undone
+    is_undoing: bool = False
+    is_orphan: bool = False          # the node of its client is lost
 
 
 class PendingPops:
-    """`router` is the Router. A taker is (member, its number of the pop)."""
+    def __init__(self, router: Any) -> None:
+        self.router, self.node = router, router.node
+        self.roster, self.env = router.coordinator.roster, router.coordinator.env
+        self.pops: dict[PopId, PendingPop] = {}        # the oldest first
+        self.size = 0
+        self.early_ends: OrderedDict[PopId, tuple[int, int]] = OrderedDict()       # -> (status, when)
+        self.log = PopLog(self.env.store, self.env.clock)
+        self.plans = self.roster.plans
+        self.former_plans: deque[tuple[Any, int]] = deque()        # with the time at which they ended
 
-    def __init__(self, router):
-        self.router, self.coordinator = router, router.coordinator
-        self.node, self.env = router.node, router.coordinator.env
-        self.pops, self.bytes = {}, 0    # taker -> Pop, the oldest in front
-        self.early = OrderedDict()       # taker -> (how a pop has ended of which nothing is known yet, when)
-        self.ledger = PopLog(self.env.store, self.env.clock)
-        self.plans = self.coordinator.roster.plans
-        self.former = deque()            # (plans of all partitions, when they ended), the oldest in front
+    # -- at the coordinator -------------------------------------------------------------------
 
-    # -- the coordinator ----------------------------------------------------------------------
-
-    def record(self, job, taken):
-        """Before anything is stored that a job pops for `job.taker`: its reply value is `taken`. Raises
-        StoreError."""
-        words = undoing(job.row, job.args, taken)
-        if words is None:
+    def record(self, job: Any, reply: Any) -> None:
+        """Announce what a job has popped, before any of its writes is stored. Raises StoreError."""
+        args = undo_of(job.row, job.args, reply)
+        if args is None:
             return
-        undo = Job(known_row(words), words, job.db, 2, None, job.levels)
+        undo = Job(known_row(args), args, job.db, 2, None, job.levels)
         undo.prepare(self.node)
         key, body, (member, number) = undo.stored[0], undo.encoded(), job.taker
         if len(body) > POP_BYTES_MAX:
@@ -80,158 +82,155 @@ class PendingPops:
                              "nothing was done")
         frame = frame_of("P", key, body, request=number, member=member, status=HELD, flags=undo.flags(),
                          level=job.levels.write, timeout_ms=job.levels.write_timeout_ms)
-        line = self.ledger.enter(frame)
-        self.tell(self.coordinator.roster.plan_for(key).replicas, frame)
-        self.hold(job.taker, undo, len(body), line)
+        log_index = self.log.add(frame)
+        self.send(self.roster.plan_for(key).replicas, frame)
+        self.hold(job.taker, undo, len(body), log_index)
 
-    def recover(self):
-        """Nobody knows what became of the pops that the last run has left in the ledger."""
-        while self.ledger.found:
-            line, frame = self.ledger.found.popitem()
+    def recover(self) -> None:
+        """Undo the pops that the last run has left in the log."""
+        while self.log.recovered:
+            log_index, frame = self.log.recovered.popitem()
             _, _, header, key, body = split_frame(frame)
-            taker = header["member"], header["request"]
-            self.hold(taker, self.undo_in(header, key, body), len(body), line)
-            self.settled(taker, RETURNED)
+            pop_id = header["member"], header["request"]
+            self.hold(pop_id, self.decode_undo(header, key, body), len(body), log_index)
+            self.settled(pop_id, RETURNED)
 
-    def tell(self, replicas, frame):
-        for replica in replicas:
-            if replica != self.coordinator.roster.me:
-                self.env.send_to(replica, frame)
+    def send(self, members: Iterable[int], frame: bytes) -> None:
+        for member in members:
+            if member != self.roster.me:
+                self.env.send_to(member, frame)
 
-    # -- the client's node --------------------------------------------------------------------
+    # -- at the client's node -----------------------------------------------------------------
 
-    def settle(self, taker, key, status):
-        """Say what has become of a pop."""
-        holders = self.holders_of(key)
-        self.tell(holders, frame_of("P", key, request=taker[1], member=taker[0], status=status))
-        if taker in self.pops or self.coordinator.roster.me in holders:
-            self.settled(taker, status)
-
-    def holders_of(self, key):
-        """The members that may hold a pop of a stored key."""
+    def settle(self, pop_id: PopId, key: bytes, status: int) -> None:
+        """Tell the current and recent replicas of a stored key how a pop has ended."""
         self.note_plans()
-        plan = self.coordinator.roster.plan_for(key)
-        before = [replica for plans, _ in self.former for replica in plans[plan.partition].replicas]
-        return list(dict.fromkeys([*plan.replicas, *before]))
+        plan = self.roster.plan_for(key)
+        holders = dict.fromkeys(plan.replicas)
+        for plans, _ in self.former_plans:
+            holders.update(dict.fromkeys(plans[plan.partition].replicas))
+        self.send(holders, frame_of("P", key, request=pop_id[1], member=pop_id[0], status=status))
+        if pop_id in self.pops or self.roster.me in holders:
+            self.settled(pop_id, status)
 
-    def note_plans(self):
-        plans, now_ms = self.coordinator.roster.plans, self.env.monotonic_ms
+    def note_plans(self) -> None:
+        plans, now_ms = self.roster.plans, self.env.monotonic_ms
         if plans is not self.plans:
             if self.plans:
-                self.former.append((self.plans, now_ms))
+                self.former_plans.append((self.plans, now_ms))
             self.plans = plans
-        while self.former and self.former[0][1] + HELD_MS <= now_ms:
-            self.former.popleft()
+        while self.former_plans and self.former_plans[0][1] + HELD_MS <= now_ms:
+            self.former_plans.popleft()
 
-    # -- a replica ----------------------------------------------------------------------------
+    # -- at every replica ---------------------------------------------------------------------
 
-    def receive(self, header, key, body):
-        """A frame of a member. Raises BadFrame, ValueError."""
-        taker = header["member"], header["request"]
+    def receive(self, header: dict[str, int], key: bytes, body: bytes) -> None:
+        """Handle a `P` frame. Raises BadFrame, ValueError."""
+        pop_id = header["member"], header["request"]
         if header["status"] == HELD:
-            self.hold(taker, self.undo_in(header, key, body), len(body))
+            self.hold(pop_id, self.decode_undo(header, key, body), len(body))
         elif header["status"] <= RETURNED:
-            self.settled(taker, header["status"])
+            self.settled(pop_id, header["status"])
         else:
             raise BadFrame("a damaged end of a pop")
 
-    def undo_in(self, header, key, body):
+    def decode_undo(self, header: dict[str, int], key: bytes, body: bytes) -> Any:
         try:
             undo = decoded_job(self.node, body, header)
         except CommandError as error:
             raise BadFrame(f"a pop that nothing undoes: {error.text}") from None
         undo.prepare(self.node)
         check_keys(undo.stored, key)
-        self.coordinator.roster.plan_for(key).need_of(undo.levels.write, True)
+        self.roster.plan_for(key).need_of(undo.levels.write, True)
         if undo.queued is not None or undo.row.name not in UNDOING:
             raise BadFrame("a pop that nothing undoes")
         return undo
 
-    def hold(self, taker, undo, size, line=None):
-        end, _ = self.early.pop(taker, (HELD, 0))
-        self.forget(taker)
-        pop = self.pops[taker] = Pop(undo, size, self.env.monotonic_ms, line)
-        self.bytes += pop.bytes
-        if end != HELD:
-            self.settled(taker, end)
-        while self.bytes > BYTES_MAX:
+    def hold(self, pop_id: PopId, undo: Any, size: int, log_index: int | None = None) -> None:
+        status, _ = self.early_ends.pop(pop_id, (HELD, 0))
+        self.forget(pop_id)
+        pop = self.pops[pop_id] = PendingPop(undo, size + OVERHEAD_BYTES, self.env.monotonic_ms, log_index)
+        self.size += pop.size
+        if status != HELD:
+            self.settled(pop_id, status)
+        while self.size > BYTES_MAX:
             self.forget(next(iter(self.pops)))
 
-    def forget(self, taker):
-        pop = self.pops.pop(taker, None)
+    def forget(self, pop_id: PopId) -> None:
+        pop = self.pops.pop(pop_id, None)
         if pop is not None:
-            self.bytes -= pop.bytes
-            if pop.line is not None:
-                self.ledger.strike(pop.line)
+            self.size -= pop.size
+            if pop.log_index is not None:
+                self.log.remove(pop.log_index)
 
-    def settled(self, taker, end):
-        if taker not in self.pops:
-            self.early[taker] = end, self.env.monotonic_ms
-            if len(self.early) > EARLY_MAX:
-                del self.early[next(iter(self.early))]
-        elif end == DELIVERED:
-            self.forget(taker)
+    def settled(self, pop_id: PopId, status: int) -> None:
+        if pop_id not in self.pops:
+            self.early_ends[pop_id] = status, self.env.monotonic_ms
+            if len(self.early_ends) > EARLY_ENDS_MAX:
+                self.early_ends.popitem(last=False)
+        elif status == DELIVERED:
+            self.forget(pop_id)
         else:
-            self.pops[taker].due_ms = self.env.monotonic_ms
-            self.give_back(taker, self.pops[taker])
+            self.pops[pop_id].due_ms = self.env.monotonic_ms
+            self.undo(pop_id, self.pops[pop_id])
 
-    def lost(self, member):
-        """The node of these clients is gone."""
-        for taker, pop in list(self.pops.items()):
-            if taker[0] == member:
+    def member_lost(self, member: int) -> None:
+        for pop_id, pop in list(self.pops.items()):
+            if pop_id[0] == member:
                 pop.is_orphan = True
-                self.give_back(taker, pop)
+                self.undo(pop_id, pop)
 
-    def tick(self):
-        if self.coordinator.roster.plans:
+    def tick(self) -> None:
+        if self.roster.plans:
             self.recover()
-        self.ledger.clear()
+        self.log.flush()
         self.note_plans()
         now_ms = self.env.monotonic_ms
-        while self.early and next(iter(self.early.values()))[1] + HELD_MS <= now_ms:
-            del self.early[next(iter(self.early))]
-        for taker, pop in list(self.pops.items()):
-            if pop.is_running and pop.due_ms + TURN_MS // 2 <= now_ms:
-                self.settle(taker, pop.job.stored[0], RETURNED)
-            elif pop.due_ms is not None or pop.came_ms + HELD_MS <= now_ms:
-                self.give_back(taker, pop)
+        while self.early_ends and next(iter(self.early_ends.values()))[1] + HELD_MS <= now_ms:
+            self.early_ends.popitem(last=False)
+        for pop_id, pop in list(self.pops.items()):
+            if pop.is_undoing and (pop.due_ms or 0) + TURN_MS // 2 <= now_ms:
+                self.settle(pop_id, pop.job.stored[0], RETURNED)
+            elif pop.due_ms is not None or pop.held_ms + HELD_MS <= now_ms:
+                self.undo(pop_id, pop)
 
-    def give_back(self, taker, pop):
-        """Undo a pop, if it is this node's turn."""
+    # -- undoing ------------------------------------------------------------------------------
+
+    def undo(self, pop_id: PopId, pop: PendingPop) -> None:
+        """Undo a pop if it is this node's turn."""
         if pop.due_ms is None:
             pop.due_ms = self.env.monotonic_ms
-        key = pop.job.stored[0]
-        turn_ms = pop.due_ms + TURN_MS * self.count_ahead(key, taker[0] if pop.is_orphan else -1)
-        if not pop.is_running and turn_ms <= self.env.monotonic_ms:
-            pop.is_running = True
-            if pop.job.row.name == "zadd":
-                self.run(pop, asking_scores(pop.job.args), partial(self.add_anew, taker, pop))
-            else:
-                self.run(pop, pop.job.args, partial(self.given_back, taker, pop))
+        ahead = self.count_ahead(pop.job.stored[0], pop_id[0] if pop.is_orphan else -1)
+        if pop.is_undoing or pop.due_ms + TURN_MS * ahead > self.env.monotonic_ms:
+            return
+        pop.is_undoing = True
+        if pop.job.row.name == "zadd":
+            self.run(pop, score_query(pop.job.args), partial(self.found_scores, pop_id, pop))
+        else:
+            self.run(pop, pop.job.args, partial(self.undone, pop_id, pop))
 
-    def add_anew(self, taker, pop, replies, error):
-        if taker not in self.pops:         # another replica has undone it meanwhile
+    def count_ahead(self, key: bytes, lost: int) -> int:
+        """Return how many live replicas, other than the member `lost`, have their turn before this node."""
+        plan = self.roster.plan_for(key)
+        before = plan.replicas[:plan.mine] if plan.mine >= 0 else plan.replicas
+        return sum([replica != lost and self.roster.is_alive(replica) for replica in before])
+
+    def found_scores(self, pop_id: PopId, pop: PendingPop, replies: list[bytes], error: Any) -> None:
+        if pop_id not in self.pops:      # another replica has undone it meanwhile
             return
         if error is None:
-            self.run(pop, adding_anew(pop.job.args, replies[0]), partial(self.given_back, taker, pop))
+            self.run(pop, rewriting_scores(pop.job.args, replies[0]), partial(self.undone, pop_id, pop))
         else:
-            self.given_back(taker, pop, replies, error)
+            self.undone(pop_id, pop, replies, error)
 
-    def run(self, pop, words, then):
-        """A command about the key of a pop: `then([reply], error)`."""
-        job = Job(known_row(words), words, pop.job.db, 2, None, pop.job.levels)
+    def run(self, pop: PendingPop, args: list[bytes], then: Callable[[list[bytes], Any], None]) -> None:
+        job = Job(known_row(args), args, pop.job.db, 2, None, pop.job.levels)
         self.router.run(job, ScatterGather(1, then).slot(0))
 
-    def count_ahead(self, key, lost):
-        """How many replicas live that are to undo it before this one, the member `lost` apart."""
-        plan = self.coordinator.roster.plan_for(key)
-        before = plan.replicas[:plan.mine] if plan.mine >= 0 else plan.replicas
-        return sum([replica != lost and self.coordinator.roster.is_alive(replica) for replica in before])
-
-    def given_back(self, taker, pop, _, error):
-        """It is over as well where something of another type is there now."""
-        pop.is_running = False
+    def undone(self, pop_id: PopId, pop: PendingPop, _: list[bytes], error: Any) -> None:
+        """Try again after an error, unless the key has another type by now."""
+        pop.is_undoing = False
         if error is None or error.startswith("WRONGTYPE"):
-            self.settle(taker, pop.job.stored[0], DELIVERED)
+            self.settle(pop_id, pop.job.stored[0], DELIVERED)
         else:
             pop.due_ms = self.env.monotonic_ms + TURN_MS

@@ -1,12 +1,13 @@
-"""The pops of an pending_pops (pending_pops.py) that this node has run itself, in its store.
+"""The undelivered pops (pending_pops.py) that this node has run, kept in its store to outlive a crash.
 
-    0x4004 | line u32  ->  the frame HELD; empty: the line is free
+    0x4004 | index u32  ->  the HELD frame; empty if the entry is free
 
-A line is written before its pop, to the same log, so no crash leaves the pop without it. Free lines are used
-again: there are as many as pops were ever under way at once, and the first absent one is behind the last.
+An entry is written before its pop, to the same log, so no crash leaves the pop without it. Free entries are
+reused, so there are as many as pops were ever in flight at once, with no gaps.
 """
 
 from contextlib import suppress
+from typing import Any
 
 from cluster.errors import StoreError
 
@@ -14,45 +15,46 @@ PREFIX = b"\x40\x04"
 
 
 class PopLog:
-    """`found`: {line: frame} of the last run. These lines are in use until they are struck."""
-
-    def __init__(self, store, clock):
+    def __init__(self, store: Any, clock: Any) -> None:
         self.store, self.clock = store, clock
-        self.stamps, self.free, self.struck, self.found = [], [], [], {}
+        self.stamps: list[int] = []      # the timestamp of each entry
+        self.free: list[int] = []
+        self.removed: list[int] = []     # entries that the store has yet to be told are free
+        self.recovered: dict[int, bytes] = {}          # the entries of the last run
         while True:
-            line = len(self.stamps)
-            hlc, frame = store.fetch_stamped(key_of(line))
+            index = len(self.stamps)
+            hlc, frame = store.fetch_stamped(key_of(index))
             if frame is None:
                 break
             self.stamps.append(hlc)
             if frame:
-                self.found[line] = frame
+                self.recovered[index] = frame
             else:
-                self.free.append(line)
+                self.free.append(index)
 
-    def enter(self, frame):
-        """Its line. Raises StoreError."""
+    def add(self, frame: bytes) -> int:
+        """Store a frame and return its index. Raises StoreError."""
         if not self.free:
             self.free.append(len(self.stamps))
             self.stamps.append(0)
         self.write(self.free[-1], frame)
         return self.free.pop()
 
-    def strike(self, line):
-        self.struck.append(line)
-        self.clear()
+    def remove(self, index: int) -> None:
+        self.removed.append(index)
+        self.flush()
 
-    def clear(self):
-        """Free the lines that are struck, as far as the store takes writes."""
+    def flush(self) -> None:
+        """Free the removed entries, as far as the store takes writes."""
         with suppress(StoreError):
-            while self.struck:
-                self.write(self.struck[-1], b"")
-                self.free.append(self.struck.pop())
+            while self.removed:
+                self.write(self.removed[-1], b"")
+                self.free.append(self.removed.pop())
 
-    def write(self, line, frame):
-        self.stamps[line] = max(self.stamps[line] + 1, self.clock.now_ms << 16)
-        self.store.keep(key_of(line), self.stamps[line], frame)
+    def write(self, index: int, frame: bytes) -> None:
+        self.stamps[index] = max(self.stamps[index] + 1, self.clock.now_ms << 16)
+        self.store.keep(key_of(index), self.stamps[index], frame)
 
 
-def key_of(line):
-    return PREFIX + line.to_bytes(4, "big")
+def key_of(index: int) -> bytes:
+    return PREFIX + index.to_bytes(4, "big")

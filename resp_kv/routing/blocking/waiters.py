@@ -1,173 +1,206 @@
-"""All blocked of a node's clients (waiter.py), the queues of the keys whose commands it runs
-(key_queues.py), what is not certainly delivered yet (pending_pops.py), and what nodes say to each other about
-these.
+"""The blocking commands of one cluster node: its clients (waiter.py) and their groups (wait_group.py), the
+queues of the keys that it coordinates (key_queues.py), and its undelivered pops (pending_pops.py).
 
-Each search renews itself after RENEW_MS, and soon after other nodes are there than before: then some of its
-keys have another coordinator, or one that has forgotten it. With very many blocked that takes longer, so
-that those who wait take little time from those who work.
+Each group renews its registrations every RENEW_MS, and soon after the live members have changed, since a key
+may then have another coordinator, or one that has forgotten the group. Renewals are spread over ticks, so
+that very many blocked clients take little time from the others.
 """
 
 from collections import OrderedDict, deque
+from collections.abc import Hashable
+from typing import Any
 
 from cluster.bus.wire import BadFrame, frame_of
 from cluster.placement.keys import is_sound
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
-from resp_kv.routing.blocking.arguments import MOVING, patience_ms
-from resp_kv.routing.blocking.key_queues import LEAVES, Queues
-from resp_kv.routing.blocking.pending_pops import PendingPops
+from resp_kv.routing.blocking.arguments import MOVING, READING, source_keys, timeout_ms_of
+from resp_kv.routing.blocking.key_queues import LEAVE, KeyQueues
+from resp_kv.routing.blocking.pending_pops import PendingPops, PopId
+from resp_kv.routing.blocking.wait_group import WaitGroup
 from resp_kv.routing.blocking.waiter import BlockedClient
 from resp_kv.routing.execute.command_keys import are_together
 from resp_kv.routing.pipeline.reply_queue import WAIT
 
 RENEW_MS = 5000
-RENEWED_A_TICK = 100                 # a tenth of a second lies between two ticks
+RENEWALS_A_TICK = 100
+LINGER_MS = 100                      # that an empty group stays registered, at least
 
 
 class BlockedClients:
-    """`router` is the Router."""
-
-    def __init__(self, router):
+    def __init__(self, router: Any) -> None:
         self.router, self.node, self.coordinator = router, router.node, router.coordinator
         self.env, self.waiting = self.coordinator.env, self.node.waiting
-        self.queues, self.pending_pops = Queues(self.coordinator, self.call), PendingPops(router)
-        self.groups = OrderedDict()        # number -> BlockedClient, the one that renews itself next in front
-        self.number = self.env.random.getrandbits(62)      # (others may still know those of the last run)
-        self.calls, self.calling = deque(), False
-        self.surroundings, self.hurried = None, 0
-
-    def next_number(self):
-        self.number += 1
-        return self.number
+        self.queues, self.pending_pops = KeyQueues(self.coordinator, self.notify), PendingPops(router)
+        self.groups: OrderedDict[int, WaitGroup] = OrderedDict()   # by number, the next to be renewed first
+        self.by_signature: dict[Hashable, WaitGroup] = {}
+        self.lingering: dict[WaitGroup, int] = {}                  # group -> when it became empty
+        self.number = self.env.random.getrandbits(62)  # other nodes may still know the last run's numbers
+        self.notifications: deque[tuple[int, bytes, int, int]] = deque()
+        self.is_notifying = False
+        self.membership: Any = None      # plans and live members, as of the last tick
+        self.renewals_due = 0
 
     # -- commands -----------------------------------------------------------------------------
 
-    def start(self, client, row, args, stored):
-        """None: this command does not wait, whatever happens. BLOCKED: it does. WAIT: run it again when the
-        line has moved. Else its reply value. Raises CommandError."""
-        wait_ms = patience_ms(row, args)
-        if wait_ms is None:
+    def start(self, client: Any, command: Any, args: list[bytes], stored: list[bytes]) -> Any:
+        """Return the reply value, BLOCKED, or WAIT until earlier replies are written. Return None for a
+        command that never waits. Raises CommandError."""
+        timeout_ms = timeout_ms_of(command, args)
+        if timeout_ms is None:
             return None
         if client.replies.count:
             return WAIT
         if not client.queued:
-            self.check_place(client, row, stored)
+            self.check_slots(client, command, stored)
         waiter = self.waiting.enter(client)
-        if waiter.search is not None:
+        if waiter.blocked is not None:
             return BLOCKED
-        self.waiting.remember(client, wait_ms)
-        search = waiter.search = BlockedClient(self, client, row, args, self.next_number())
-        self.groups[search.number] = search
-        self.put_off(search)
-        search.begin()
-        if search.answer is None:
+        self.waiting.remember(client, timeout_ms)
+        blocked = waiter.blocked = BlockedClient(self, client, command, args)
+        group = self.by_signature.get(signature_of(blocked))
+        if group is not None and group.may_skip_pop(timeout_ms):
+            blocked.skipped_pop, blocked.is_new = True, False
+            group.add(blocked, {})
+        else:
+            blocked.begin()
+        if blocked.answer is None:
             return BLOCKED
         self.waiting.remove(client)
-        if isinstance(search.answer, CommandError):
-            raise search.answer
-        return search.answer
+        if isinstance(blocked.answer, CommandError):
+            raise blocked.answer
+        return blocked.answer
 
-    def check_place(self, client, row, stored):
+    def check_slots(self, client: Any, command: Any, stored: list[bytes]) -> None:
         """Raises CommandError MOVED or CROSSSLOT."""
         if are_together(stored):
-            self.router.check_map(client, row, stored)
-        elif row.name in MOVING or self.router.redirects.mode == "yes":
+            self.router.check_map(client, command, stored)
+        elif command.name in MOVING or self.router.redirects.mode == "yes":
             raise self.router.cross_slot(client)
 
-    def is_over(self, search):
-        """Whether it need not go on: its time has passed meanwhile, or all keys belong to this node alone."""
-        client = search.client
+    def release_if_over(self, client: Any) -> bool:
+        """Wake a client that has timed out, or whose keys are no longer replicated. Return whether it was."""
         if self.waiting.answer(client) is None and self.node.traffic.replicated:
             return False
         self.waiting.leave_queues(client, self.waiting.waiters[client])
         client.wake()
         return True
 
-    def forget(self, search):
-        self.groups.pop(search.number, None)
+    def new_pop_id(self) -> PopId:
+        self.number += 1
+        return self.coordinator.roster.me, self.number
+
+    # -- groups -------------------------------------------------------------------------------
+
+    def group_for(self, blocked: BlockedClient) -> WaitGroup:
+        signature = signature_of(blocked)
+        group = self.by_signature.get(signature)
+        if group is None:
+            self.number += 1
+            group = WaitGroup(self, signature, self.number, blocked)
+            self.groups[group.number] = self.by_signature[signature] = group
+            group.renew_ms = self.env.monotonic_ms + RENEW_MS
+        return group
+
+    def linger(self, group: WaitGroup) -> None:
+        self.lingering[group] = self.env.monotonic_ms
+
+    def forget(self, group: WaitGroup) -> None:
+        del self.groups[group.number], self.by_signature[group.signature]
+        self.lingering.pop(group, None)
 
     # -- between nodes ------------------------------------------------------------------------
 
-    def coordinator_of(self, search, key):
-        """The member that runs commands of a stored key, -1: there is none."""
+    def coordinator_of(self, key: bytes, level: int) -> int:
+        """Return the member that runs the commands of a stored key, or -1."""
         roster = self.coordinator.roster
-        return roster.preferred(roster.plan_for(key), search.client.pipeline.write_level)
+        return int(roster.preferred(roster.plan_for(key), level))
 
-    def tell(self, member, status, search, key):
-        """AWAIT."""
-        seen_hlc = search.seen.get(key, 0)
+    def send(self, member: int, status: int, group: WaitGroup, key: bytes, seen_hlc: int = 0,
+             since_ms: int = 0) -> None:
+        """Send a `Q` frame to the coordinator of a key."""
         if member == self.coordinator.roster.me:
-            self.queues.heard(member, status, search.number, key, search.turn, seen_hlc)
+            self.queues.receive((member, group.number), status, key, group.turn, seen_hlc, since_ms)
         elif member >= 0:
-            self.env.send_to(member, frame_of("Q", key, search.turn, request=search.number, hlc=seen_hlc,
-                                              status=status))
+            self.env.send_to(member, frame_of("Q", key, group.turn, request=group.number, hlc=seen_hlc,
+                                              annotation=since_ms, status=status))
 
-    def call(self, member, number, key, newest_hlc):
-        """CALL. Who is called here may leave at once, so that the next one is: they go one after the
-        other."""
+    def notify(self, member: int, number: int, key: bytes, newest_hlc: int, next_since_ms: int = 0) -> None:
+        """Send an `S` frame to a group. Local groups are notified in a loop, since one that leaves at once
+        has the next one notified."""
         if member != self.coordinator.roster.me:
-            self.env.send_to(member, frame_of("S", key, request=number, hlc=newest_hlc))
+            self.env.send_to(member, frame_of("S", key, request=number, hlc=newest_hlc,
+                                              annotation=next_since_ms))
             return
-        self.calls.append((number, key, newest_hlc))
-        if not self.calling:
-            self.calling = True
-            try:
-                while self.calls:
-                    self.called(*self.calls.popleft())
-            finally:
-                self.calling = False
+        self.notifications.append((number, key, newest_hlc, next_since_ms))
+        if self.is_notifying:
+            return
+        self.is_notifying = True
+        try:
+            while self.notifications:
+                number, key, newest_hlc, next_since_ms = self.notifications.popleft()
+                if number in self.groups:
+                    self.groups[number].notify(key, newest_hlc, next_since_ms)
+        finally:
+            self.is_notifying = False
 
-    def called(self, number, key, newest_hlc):
-        """False: nobody of that number waits."""
-        search = self.groups.get(number)
-        if search is not None:
-            search.call(key, newest_hlc)
-        return search is not None
-
-    def receive(self, member, kind, header, key, body):
-        """A frame of a member. Raises BadFrame, ValueError."""
+    def receive(self, member: int, kind: str, header: dict[str, int], key: bytes, body: bytes) -> None:
+        """Handle a `Q`, `S` or `P` frame. Raises BadFrame, ValueError."""
         if not is_sound(key):
             raise BadFrame("a frame's key is no stored key")
+        number = header["request"]
         if kind == "Q":
-            self.queues.heard(member, header["status"], header["request"], key, body, header["hlc"])
+            self.queues.receive((member, number), header["status"], key, body, header["hlc"],
+                                header["annotation"])
         elif kind == "P":
             self.pending_pops.receive(header, key, body)
-        elif not self.called(header["request"], key, header["hlc"]):
-            self.env.send_to(member, frame_of("Q", key, request=header["request"], status=LEAVES))
+        elif number in self.groups:
+            self.groups[number].notify(key, header["hlc"], header["annotation"])
+        else:
+            self.env.send_to(member, frame_of("Q", key, request=number, status=LEAVE))
 
-    def member_lost(self, member):
-        """It has no connection to this node any more."""
+    def member_lost(self, member: int) -> None:
+        """A member has no connection to this node any more."""
         self.queues.forget(member)
-        self.pending_pops.lost(member)
+        self.pending_pops.member_lost(member)
 
-    def notify_changed(self):
-        """Keys that somebody waits for were stored here."""
+    def notify_changed(self) -> None:
+        """Notify the groups that wait for keys which this node's replica has just stored."""
         for key, (newest_hlc, is_empty) in self.coordinator.replica.take_changed().items():
             self.queues.changed(key, newest_hlc, is_empty)
 
     # -- time ---------------------------------------------------------------------------------
 
-    def tick(self):
-        """Ten times a second."""
+    def tick(self) -> None:
+        """Called ten times a second, and twice a second on an idle node."""
         self.queues.tick()
         self.pending_pops.tick()
-        roster = self.coordinator.roster
-        there = roster.plans, list(map(roster.is_alive, range(len(roster.members))))
-        if self.surroundings != there:
-            self.surroundings = there
+        roster, now_ms = self.coordinator.roster, self.env.monotonic_ms
+        membership = roster.plans, list(map(roster.is_alive, range(len(roster.members))))
+        if self.membership != membership:
+            self.membership = membership
             self.renew_soon()
-        for _ in range(min(RENEWED_A_TICK, len(self.groups))):
-            search = next(iter(self.groups.values()))
-            if self.hurried <= 0 and search.due_ms > self.env.monotonic_ms:
+        for group in [group for group, at_ms in self.lingering.items() if at_ms + LINGER_MS <= now_ms]:
+            if self.lingering.pop(group, None) is not None and not group.clients:
+                group.close([])
+        for _ in range(min(RENEWALS_A_TICK, len(self.groups))):
+            first = next(iter(self.groups.values()), None)
+            if first is None or (self.renewals_due <= 0 and first.renew_ms > now_ms):
                 break
-            self.hurried -= 1
-            self.put_off(search)
-            search.renew()
+            self.renewals_due -= 1
+            first.renew_ms = now_ms + RENEW_MS
+            self.groups.move_to_end(first.number)
+            first.renew()
 
-    def renew_soon(self):
-        """Other nodes are there than before, or a connection is new: every search renews itself soon."""
-        self.hurried = len(self.groups)
+    def renew_soon(self) -> None:
+        """Renew every group, because the live members have changed or a connection is new."""
+        self.renewals_due = len(self.groups)
 
-    def put_off(self, search):
-        search.due_ms = self.env.monotonic_ms + RENEW_MS
-        self.groups.move_to_end(search.number)
+
+def signature_of(blocked: BlockedClient) -> Hashable:
+    """Return what the clients of one group have in common. Sidekiq shuffles the order of its keys."""
+    client, command = blocked.client, blocked.command
+    if command.name in READING:
+        return blocked
+    keys = frozenset(source_keys(command, blocked.args))
+    return client.db, command.group, client.pipeline.write_level, keys

@@ -60,11 +60,20 @@ def parts():
     return Waiting(Traffic(), call_later), Lists(), timers
 
 
+def test_clients_with_other_keys_are_served_in_order_of_arrival(parts):
+    waiting, node, _ = parts
+    clients = [Client(waiting, node, keys) for keys in ([b"a", b"b"], [b"b"], [b"b", b"a"], [b"b"])]
+    assert waiting.queue_of((0, b"b")) == clients and len(waiting.queues[0, b"b"]) == 2
+    waiting.wrote(None, SimpleNamespace(name="brpop", blocks=True), [b"BRPOP", b"a", b"b", b"1"])
+    assert not waiting.filled              # a pop gives nobody anything
+
+
 def test_who_waits_longest_is_served_first_and_only_as_far_as_it_goes(parts):
     waiting, node, _ = parts
     first, second, third = [Client(waiting, node, [b"a", b"b"]) for _ in range(3)]
     node.values[b"b"] = 2
-    pusher, row = SimpleNamespace(db=0, node=node), SimpleNamespace(name="rpush", keys_of=list)
+    pusher = SimpleNamespace(db=0, node=node)
+    row = SimpleNamespace(name="rpush", keys_of=list, blocks=False)
     waiting.wrote(pusher, row, [b"b", b"other"])
     waiting.serve(node)
     assert (first.got, second.got, third.got) == ([b"b"], [b"b"], [])

@@ -81,6 +81,7 @@ def test_the_time_has_an_end(nodes, number):
     nodes.pass_ms(600)
     assert heard(client) == [None]
     assert nodes.clients[0].run("RPUSH", "a", "1") == 1 and nodes.clients[0].run("LLEN", "a") == 1
+    nodes.pass_ms(200)
     assert [len(node.blocked.groups) for node in nodes] == [0] * 3
 
 
@@ -238,7 +239,7 @@ def test_the_node_of_the_client_dies_with_the_pop_under_way(nodes):
     client, other = nodes.clients[1], nodes.clients[2]
     client.send("BLPOP", "q", "0")
     nodes.hold(0, 1)                               # the reply never gets there
-    client.node.blocked.call(1, next(iter(client.node.blocked.groups)), stored_key(0, b"q"), 1)
+    client.node.blocked.notify(1, next(iter(client.node.blocked.groups)), stored_key(0, b"q"), 1)
     other.send("RPUSH", "q", "1")
     nodes.pass_ms(50)
     nodes.lose_held()
@@ -275,7 +276,7 @@ def test_a_lost_call_for_something_older_than_what_the_client_has_seen(nodes):
     """Repair brings such elements, and the key is no newer for them."""
     client = nodes.clients[1]
     client.send("BLPOP", "q", "0")
-    nodes[0].blocked.call(1, next(iter(nodes[1].blocked.groups)), stored_key(0, b"q"), 1 << 63)
+    nodes[0].blocked.notify(1, next(iter(nodes[1].blocked.groups)), stored_key(0, b"q"), 1 << 63)
     assert heard(client) == []
     push_unheard(nodes)
     assert heard(client) == [[b"q", b"1"]]
@@ -283,7 +284,7 @@ def test_a_lost_call_for_something_older_than_what_the_client_has_seen(nodes):
 
 def test_one_whose_leaving_was_lost_holds_nobody_up(nodes):
     client = nodes.clients[1]
-    nodes[0].blocked.queues.heard(1, queues.STANDS, 7, stored_key(0, b"q"), b"list", 0)
+    nodes[0].blocked.queues.receive((1, 7), queues.REGISTER, stored_key(0, b"q"), b"list", 0, 1)
     client.send("BLPOP", "q", "0")
     push_unheard(nodes)
     assert heard(client) == [[b"q", b"1"]]
@@ -330,17 +331,18 @@ def return_pop(nodes, number, line, taken):
     (9, stored_key(0, b"a"), b"list"), (0, b"no stored key", b"list"), (0, stored_key(0, b"a"), b"x" * 17)])
 def test_damaged_places_are_refused(nodes, status, key, turn):
     with pytest.raises(BadFrame):
-        nodes[0].blocked.receive(1, "Q", {"status": status, "request": 1, "hlc": 0}, key, turn)
+        nodes[0].blocked.receive(1, "Q", {"status": status, "request": 1, "hlc": 0, "annotation": 0},
+                                 key, turn)
     with pytest.raises(BadFrame):
         nodes[0].blocked.receive(1, "S", {"request": 1, "hlc": 0}, b"no stored key", b"")
 
 
 def test_one_node_cannot_fill_the_tables_of_another(nodes, monkeypatch):
-    monkeypatch.setattr(queues, "PLACES_MAX", 10)
+    monkeypatch.setattr(queues, "ENTRIES_MAX", 10)
     made = nodes[0].blocked.queues
     for number in range(100):
-        made.heard(1, queues.STANDS, number, stored_key(0, b"%d" % number), b"list", 0)
-    assert len(made.places[1]) == 10 and len(made.keys) == 10
+        made.receive((1, number), queues.REGISTER, stored_key(0, b"%d" % number), b"list", 0, 1)
+    assert len(made.entries[1]) == 10 and len(made.keys) == 10
     client = nodes.clients[2]
     client.send("BLPOP", "q", "0")
     nodes.clients[0].run("RPUSH", "q", "1")

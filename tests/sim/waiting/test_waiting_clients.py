@@ -30,7 +30,7 @@ def test_a_pop_is_put_back_once_though_that_takes_seconds():
 
 CANARIES = [(PopLog, "write", KILLS, "is lost"),
             (PendingPops, "count_ahead", HANG_UPS, "delivered twice"),
-            (BlockedClients, "call", (), "sleeps beside a filled key")]
+            (BlockedClients, "notify", (), "sleeps beside a filled key")]
 
 
 @pytest.mark.parametrize("owner, skipped, ambushes, what", CANARIES)

@@ -1,0 +1,118 @@
+"""The clients of one node that wait for the same keys, registered once at the coordinator of each key.
+
+Idle workers repeat one command for ever, such as BRPOP on fifty queues with a time-out of two seconds. So the
+registration belongs to the group, and clients join and leave without a message. A notification goes to the
+client that has waited longest. When that client has acted on it, the group registers for the key again, and
+is notified again if something is left. A stream reader has a group to itself, because it has ids of its own.
+
+**Order between nodes.** A coordinator serves the group whose first client has waited longest, and is not told
+when that client times out. So a notification says since when the next group waits. If that is earlier, the
+group corrects its registration instead of popping.
+
+**Skipping the first pop.** After EMPTY_POPS commands in a row have found nothing, with no notification in
+between, the next ones join without trying the keys. If a write has just come, its notification is on the way,
+so only commands that can wait for SKIP_TIMEOUT_MS do this. After each renewal one command tries again, so a
+node that has lost its quorum says so.
+"""
+
+from collections.abc import Hashable, Iterable
+from typing import Any
+
+from resp_kv.routing.blocking.arguments import READING
+from resp_kv.routing.blocking.key_queues import LEAVE, REGISTER, SERVED
+from resp_kv.routing.blocking.waiter import BlockedClient, Versions
+
+EMPTY_POPS = 3
+SKIP_TIMEOUT_MS = 1000
+
+
+class WaitGroup:
+    """`blocked` is the node's BlockedClients, which finds the group by `signature` and by `number`."""
+
+    def __init__(self, blocked: Any, signature: Hashable, number: int, first: BlockedClient) -> None:
+        self.blocked, self.signature, self.number = blocked, signature, number
+        self.keys, self.turn, self.level = first.keys, first.turn, first.client.pipeline.write_level
+        self.is_reader = first.command.name in READING
+        self.clients: dict[BlockedClient, None] = {}               # the longest waiting first
+        self.registered: dict[bytes, tuple[int, int]] = {}         # stored key -> (member, since_ms told)
+        self.seen: Versions = {}         # the versions at which the keys had nothing
+        self.notified: Versions = {}     # notifications that no client has been given yet
+        self.empty_pops = self.renew_ms = 0
+
+    def may_skip_pop(self, timeout_ms: int) -> bool:
+        return self.empty_pops >= EMPTY_POPS and not 0 < timeout_ms < SKIP_TIMEOUT_MS
+
+    # -- clients ------------------------------------------------------------------------------
+
+    def add(self, client: BlockedClient, seen: Versions) -> None:
+        client.group, client.since_ms = self, self.blocked.node.now_ms
+        self.clients[client] = None
+        self.empty_pops += 1
+        self.resume(() if self.registered else self.keys, seen)
+
+    def resume(self, keys: Iterable[bytes], seen: Versions) -> None:
+        """Register for `keys` again. A key in `seen` notifies when it is newer, any other if it exists."""
+        for key in keys:
+            self.seen[key] = seen.get(key, 0)
+            self.register(key)
+        self.dispatch()
+
+    def remove(self, client: BlockedClient, served: list[bytes]) -> None:
+        """Pass on the notifications of a client that leaves. It has popped from one of `served`, if any."""
+        del self.clients[client]
+        if self.clients:
+            self.resume(client.notified, {})
+        elif client.notified or self.notified or self.is_reader or client.client.closing:
+            self.close(served)
+        else:
+            self.blocked.linger(self)    # a worker that has timed out is back in a moment
+
+    def first_idle(self) -> BlockedClient | None:
+        return next((client for client in self.clients if not client.is_busy), None)
+
+    # -- coordinators -------------------------------------------------------------------------
+
+    def notify(self, key: bytes, newest_hlc: int, next_since_ms: int) -> None:
+        """A key has changed. The next group in its queue waits since `next_since_ms`; 0 if there is none."""
+        if key not in self.registered:
+            return
+        self.empty_pops, first = 0, self.first_idle()
+        if not self.clients:
+            self.close([])
+        elif first and 0 < next_since_ms < first.since_ms and self.registered[key][1] < first.since_ms:
+            self.resume([key], {})
+        else:
+            self.notified[key] = newest_hlc
+            self.dispatch()
+
+    def dispatch(self) -> None:
+        while self.notified and (client := self.first_idle()):
+            keys = list(self.notified)[:None if self.is_reader else 1]
+            client.notify({key: self.notified.pop(key) for key in keys})
+
+    def register(self, key: bytes) -> None:
+        if not self.clients:             # the previous key had something, and the last client was served
+            return
+        member, before = self.blocked.coordinator_of(key, self.level), self.registered.get(key, (-1, 0))[0]
+        since_ms = (self.first_idle() or next(iter(self.clients))).since_ms
+        self.registered[key] = member, since_ms
+        if before != member:
+            self.blocked.send(before, LEAVE, self, key)
+        self.blocked.send(member, REGISTER, self, key, self.seen[key], since_ms)
+
+    def renew(self) -> None:
+        """Register again, in case a coordinator has changed or a message was lost. The versions seen are not
+        trusted: elements that repair brings need not make a key newer."""
+        if not self.clients:
+            self.close([])
+            return
+        self.empty_pops = min(self.empty_pops, EMPTY_POPS - 1)
+        self.resume(self.keys, self.seen if self.is_reader else {})
+        if self.is_reader and (reader := self.first_idle()):
+            reader.notify({})
+
+    def close(self, served: list[bytes]) -> None:
+        self.blocked.forget(self)
+        registered, self.registered = self.registered, {}
+        for key, (member, _) in registered.items():
+            self.blocked.send(member, SERVED if served == [key] else LEAVE, self, key)

@@ -1,0 +1,80 @@
+"""Clients that wait for the same keys share a registration, and are still served as on one server."""
+
+import pytest
+
+from resp_kv.routing.blocking.wait_group import EMPTY_POPS
+from resp_kv.routing.blocking.waiters import RENEW_MS
+from tests.resp_kv.replicated import nodes
+from tests.resp_kv.routing.test_blocking import heard
+
+__all__ = ["nodes"]
+QUEUES = [f"queue:{number}" for number in range(20)]
+
+
+def block(nodes, number, *words):
+    client = nodes.new_client(number)
+    assert client.send(*words) == b""
+    nodes.pass_ms(2)
+    return client
+
+
+def idle_workers(nodes, number, keys=QUEUES, timeout=0):
+    return [block(nodes, number, "BRPOP", *keys, timeout) for _ in range(EMPTY_POPS)]
+
+
+def test_idle_workers_come_and_go_without_a_message(nodes, monkeypatch):
+    workers, kinds, deliver = idle_workers(nodes, 1, timeout=1), [], nodes.deliver
+    monkeypatch.setattr(nodes, "deliver", lambda *sent: (kinds.append(sent[2][8:9]), deliver(*sent)))
+    for _ in range(3):
+        nodes.pass_ms(1000)
+        for worker in workers:
+            assert heard(worker) == [None] and worker.send("BRPOP", *reversed(QUEUES), 1) == b""
+    assert not set(kinds) & {b"Q", b"R", b"X"}
+    nodes.clients[0].run("RPUSH", QUEUES[7], "job")
+    assert [heard(worker) for worker in workers] == [[[b"queue:7", b"job"]], [], []]
+
+
+def test_the_order_between_nodes_holds_after_time_outs(nodes):
+    early = block(nodes, 1, "BLPOP", "q", 1)
+    clients = [block(nodes, number, "BLPOP", "q", 0) for number in (2, 2, 1, 0, 0, 1)]
+    nodes.pass_ms(1000)
+    assert heard(early) == [None]
+    for number, client in enumerate(clients):
+        nodes.clients[0].run("RPUSH", "q", number)
+        assert heard(client) == [[b"q", b"%d" % number]]
+
+
+@pytest.mark.parametrize(("writes", "reply"), [
+    (["RPUSH {q}low 1", "RPUSH {q}high 2"], "[b'{q}high', b'2']"), (["SET {q}high text"], "WRONGTYPE")])
+def test_a_command_that_skips_its_pop_sees_what_was_written_before(nodes, writes, reply):
+    keys = ["{q}high", "{q}low"]
+    idle_workers(nodes, 1, keys, timeout=1)
+    nodes.pass_ms(1000)
+    nodes.hold(0, 1)                               # the notification is slower than the command
+    assert len(nodes.clients[0].pipeline(*writes)) == len(writes)
+    late = block(nodes, 1, "BRPOP", *keys, 0)
+    nodes.let_go()
+    assert str(heard(late)[0]).startswith(reply)
+
+
+def test_a_later_write_of_another_type_leaves_it_waiting(nodes):
+    idle_workers(nodes, 1, ["q"], timeout=1)
+    client = block(nodes, 1, "BRPOP", "q", 0)
+    nodes.pass_ms(1000)
+    assert nodes.clients[0].pipeline("SET q text") == [b"OK"] and heard(client) == []
+    assert nodes.clients[0].pipeline("DEL q", "RPUSH q 1") == [1, 1] and heard(client) == [[b"q", b"1"]]
+
+
+def test_a_short_wait_asks_the_coordinator(nodes):
+    idle_workers(nodes, 1, ["q"])
+    client = nodes.new_client(1)
+    client.send("BRPOP", "q", "0.5", go=False)
+    assert not client.node.rig.node.waiting.waiters[client.connection].blocked.skipped_pop
+
+
+def test_a_node_without_a_quorum_says_so_to_idle_workers(nodes):
+    idle_workers(nodes, 1, ["q"])
+    nodes.lose(0)
+    nodes.lose(2)
+    nodes.pass_ms(RENEW_MS)
+    assert isinstance(nodes.new_client(1).run_patiently("BRPOP", "q", 0), Exception)

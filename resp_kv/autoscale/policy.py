@@ -23,6 +23,8 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
 
+from resp_kv.config.text import read_text
+
 NUMBER_MAX = 1e15
 PROVISIONERS = ("local", "kubernetes")
 
@@ -92,10 +94,10 @@ PLAIN = ("provisioner", "every-seconds", "nodes", "kubernetes")
 def read(path: Path) -> Policy:
     """PolicyError names every mistake."""
     try:
-        return parse(path.read_text(encoding="utf-8"))
+        return parse(read_text(str(path)))
     except OSError as error:
         raise PolicyError(f"cannot read the policy {path}: {error.strerror}") from None
-    except (PolicyError, UnicodeDecodeError) as error:
+    except PolicyError as error:
         raise PolicyError("\n".join(f"{path}: {line}" for line in str(error).splitlines())) from None
 
 

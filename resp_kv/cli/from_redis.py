@@ -1,13 +1,17 @@
 """`resp-kv config --from redis.conf`: what a file made for Redis means here, before anything is started."""
 
 import json
+from contextlib import suppress
 
+from resp_kv.cli import processes
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
 from resp_kv.cli.running.status import ATTENTION
 from resp_kv.config.config import Config
 from resp_kv.config.directives import DIRECTIVES
+from resp_kv.config.foreign import RENAMED
 from resp_kv.config.loader import ConfigurationError, load
+from resp_kv.shell import forecast
 
 
 def explain(path, as_json=False):
@@ -17,20 +21,24 @@ def explain(path, as_json=False):
     except ConfigurationError as error:
         raise Failure(str(error)) from None
     problems = problems_of(settings)
-    good = [setting for setting in settings
-            if not any(problem.startswith(f"{setting.where}: ") for problem in problems)]
-    notes = notes_of(good)
+    notes, in_use = [], []
+    with suppress(ConfigurationError):     # the other lines contradict each other, which was told
+        config = Config(unblamed(settings, problems))
+        problems += obstacles(config)
+        notes, in_use = config.notes, forecast.ports_in_use(config)
+    good = unblamed(settings, problems)
     without_effect = [*idle(good), *notes]
     taken = sorted({setting.name for setting in good if counts(setting, notes)})
     if as_json:
         print(json.dumps({"starts": not problems, "problems": problems, "without_effect": without_effect,
-                          "as_in_redis": taken}))
+                          "as_in_redis": taken, "ports_in_use": in_use}))
     else:
         show(f"A node does not start with {path}. Change or remove:", problems)
         show("Without effect:", without_effect)
         show("As in Redis:", [", ".join(taken)] if taken else [])
+        show("Stop the server that runs there first, or change:", in_use)
         if not problems:
-            say(f"A node starts with it: resp-kv serve {path}")
+            say(f"A node starts with it{' once its ports are free' * bool(in_use)}: resp-kv serve {path}")
     return ATTENTION if problems else 0
 
 
@@ -42,17 +50,24 @@ def problems_of(settings):
     return []
 
 
-def notes_of(settings):
+def unblamed(settings, problems):
+    return [setting for setting in settings
+            if not any(problem.startswith(f"{setting.where}: ") for problem in problems)]
+
+
+def obstacles(config):
+    """What `serve` finds after it has read the directives."""
     try:
-        return Config(settings).notes
-    except ConfigurationError:             # they contradict each other, which was told
-        return []
+        processes.wanted(config)
+    except Failure as failure:
+        yield str(failure)
+    yield from forecast.obstacles(config)
 
 
 def counts(setting, notes):
     if any(note.startswith(f"{setting.where}: ") for note in notes):
         return False
-    row = DIRECTIVES.get(setting.name)
+    row = DIRECTIVES.get(RENAMED.get(setting.name, setting.name))
     return setting.name == "user" or (row is not None and not row.accepted)
 
 

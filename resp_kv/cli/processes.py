@@ -27,7 +27,7 @@ from resp_kv.cli.local.node import PROGRAM
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.signals import Signals, how_it_ended
 from resp_kv.config.addresses import ANY_IPV4, ANY_IPV6, bus_port, plain_address
-from resp_kv.shell import pidfile, preflight
+from resp_kv.shell import pidfile
 from resp_kv.shell.logs import open_again
 from resp_kv.shell.tls import FILES
 
@@ -49,6 +49,8 @@ def wanted(config):
     if there > count == 1:
         raise Failure(f"{folder} holds the data of {there} processes: "
                       f"start with --processes {there}, or auto")
+    if max(count, there) > 1 and not config.get("port"):
+        raise Failure("processes need a port that they can share (directive port)")
     return max(count, there)
 
 
@@ -73,14 +75,12 @@ def numbers_in(folder):
 
 def run(config, count):
     """Until it is told to stop, or one of them is (SHUTDOWN); the exit status."""
-    if not config.get("port"):
-        raise preflight.CannotStart("processes need a port that they can share (directive port)")
     folder = Path(config.get("dir"))
     processes = [Process(config, folder, number, count) for number in range(1, count + 1)
                  if not has_left(place(folder, number))]
     with Signals(lambda: reopen(processes)) as signals:
         log.info("%d processes share port %d", len(processes), config.get("port"))
-        pidfile.write(config.get("pidfile"))
+        pidfile.write(config.path_of("pidfile"))
         for process in processes:
             process.start()
         try:
@@ -88,7 +88,7 @@ def run(config, count):
         finally:
             stop(processes, signals)
             if config.get("pidfile"):
-                Path(config.get("pidfile")).unlink(missing_ok=True)
+                Path(config.path_of("pidfile")).unlink(missing_ok=True)
 
 
 def watch(processes, signals):
@@ -184,7 +184,7 @@ def changes(config, folder, number, count):
     if not config.get("cluster-secret"):
         folder.mkdir(parents=True, exist_ok=True)
         own["cluster-secret"] = secret(folder)
-    own.update({name: str(folder / config.get(name)) for name in ("aclfile", *FILES) if config.get(name)})
+    own.update({name: config.path_of(name) for name in ("aclfile", "logfile", "unixsocket", *FILES)})
     host = address_in(config.get("bind"))
     if not config.get("cluster-seeds") and not (folder / "CURRENT").exists():
         own["cluster-seeds"] = " ".join([f"{host}:{bus_port(config.get) + other}" for other in range(count)])

@@ -17,8 +17,8 @@ from resp_kv.cli.command_line import hide_secrets
 from resp_kv.cli.failure import Failure, told
 from resp_kv.cli.output import say
 from resp_kv.config import config as configuration
-from resp_kv.config.loader import ConfigurationError
-from resp_kv.shell import preflight, rehearsal
+from resp_kv.config.loader import ConfigurationError, standard_input
+from resp_kv.shell import forecast, preflight, rehearsal
 from resp_kv.shell.host import RESTART
 from resp_kv.shell.logs import start_logging
 
@@ -39,7 +39,7 @@ def serve(arguments: list[str]) -> None:
     is_trial, piped = rehearsal.OPTION in arguments, None
     arguments = [word for word in arguments if word != rehearsal.OPTION]
     if arguments[:1] == ["-"]:
-        piped = sys.stdin.read()
+        piped = standard_input()
         sys.stdin = io.StringIO(piped)
     try:
         config = configuration.read(arguments)
@@ -71,10 +71,8 @@ def serve(arguments: list[str]) -> None:
 
 
 def _try_files(config):
-    try:
-        preflight.check_files(config)
-    except preflight.CannotStart as error:
-        raise Failure(error) from None
+    if problems := list(forecast.obstacles(config)):
+        raise Failure("\n".join(problems))
     say("the configuration is valid")
 
 

@@ -7,6 +7,7 @@ them refuses (ValueError), all values go back to what they were and are applied 
 """
 
 import fnmatch
+import os
 from functools import cache
 
 from cluster.placement.databases import COUNT as DATABASE_COUNT
@@ -16,6 +17,7 @@ from resp_kv.config.directives import DIRECTIVES
 from resp_kv.config.kinds import WithoutEffect
 from resp_kv.config.loader import ConfigurationError, Setting
 from resp_kv.config.secrets import shown, without_secret
+from resp_kv.config.text import read_text
 from resp_kv.errors import CommandError
 
 
@@ -57,6 +59,10 @@ class Config:
     def text(self, name) -> str:
         """As CONFIG GET shows it."""
         return DIRECTIVES[name].kind.show(self._values[name])
+
+    def path_of(self, name) -> str:
+        """The file that a directive names, or "" for none. A relative path begins in `dir`, as in Redis."""
+        return self._values[name] and os.path.join(self._values["dir"], self._values[name])
 
     def match(self, pattern) -> dict[str, str]:
         """name -> text for a name or glob, whatever its case. A plain name comes back as typed."""
@@ -118,9 +124,7 @@ class Config:
         }
         directives["user"] = (users, not users)
         try:
-            with open(self.path, encoding="utf-8", errors="surrogateescape") as file:
-                text = file.read()
-            rewrite.replace_file(self.path, rewrite.rewritten(text, directives))
+            rewrite.replace_file(self.path, rewrite.rewritten(read_text(self.path), directives))
         except OSError as error:
             raise CommandError(f"ERR Rewriting config file: {error.strerror}") from None
 
@@ -132,6 +136,10 @@ class Config:
         row = DIRECTIVES.get(foreign.RENAMED.get(setting.name, setting.name))
         if row is None:
             _check_foreign(setting)
+            if foreign.is_bundled_module(setting):
+                self.notes.append(f"{setting.where}: '{setting}' has no effect: resp-kv has no modules, so "
+                                  "the commands of this one are unknown")
+                return
             skipped.append(setting.name)
             self._unused[setting.name] = without_secret(setting.name, " ".join(setting.words))
             return

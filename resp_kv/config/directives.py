@@ -23,6 +23,7 @@ from resp_kv.config.kinds import (
     Kind,
     Label,
     Level,
+    LogFormat,
     Memory,
     Octal,
     Only,
@@ -73,7 +74,7 @@ network("bind", Words("addresses"), "127.0.0.1 -::1",
 network("port", Integer(0, 65535), "6379", "TCP port for clients; 0 listens on none.")
 network("protected-mode", YesNo(), "yes",
         "Refuse clients from other machines while there is no password.", mutable=True)
-network("unixsocket", Kind(), "", "Path of a Unix socket to listen on as well; empty: none.")
+network("unixsocket", Kind(), "", "Unix socket to listen on as well, relative to dir; empty: none.")
 network("unixsocketperm", Octal(0, 0o777), "0",
         "Permission bits of the Unix socket, octal; 0 admits the user of the server alone.")
 network("processes", Processes(128), "1",
@@ -139,11 +140,11 @@ general = _group("General")
 general("daemonize", Only(YesNo(), False,
         "resp-kv stays in the foreground; let systemd or a container run it in the background",
         harmless=True), "no", "Always no: the server stays in the foreground.")
-general("pidfile", Kind(), "", "File that holds the process number while the server runs.")
+general("pidfile", Kind(), "", "File that holds the process number while the server runs, relative to dir.")
 general("loglevel", Enum("debug", "verbose", "notice", "warning", "nothing"), "notice",
         "The least important messages that are still logged.", mutable=True)
-general("logfile", Kind(), "", "File that log lines go to; empty: standard output.")
-general("log-format", Enum("text", "json"), "text",
+general("logfile", Kind(), "", "File that log lines go to, relative to dir; empty: standard output.")
+general("log-format", LogFormat(), "text",
         "Log lines as people read them, or each as a JSON object.", ours=True)
 general("databases", Integer(1, 16), "16", "Logical databases, chosen with SELECT.")
 general("hz", Integer(1, INT_MAX), "10",

@@ -260,6 +260,18 @@ class Enum(Kind):
         return word.lower()
 
 
+class LogFormat(Enum):
+    """Valkey has this directive too, and calls the plain format `legacy`."""
+
+    def __init__(self):
+        super().__init__("text", "json")
+
+    def parse_word(self, word):
+        if word.lower() == "logfmt":
+            raise WithoutEffect("the log is written as text, or with `log-format json` as JSON")
+        return "text" if word.lower() == "legacy" else super().parse_word(word)
+
+
 class Level(Kind):
     """How many replicas must answer: a name in capitals or a number; the text of either.
 

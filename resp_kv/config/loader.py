@@ -17,6 +17,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
+from resp_kv.config.text import decoded, read_text
 from resp_kv.config.words import UnbalancedQuotes, quoted, split_words
 
 INCLUDE_DEPTH_MAX = 16
@@ -44,18 +45,22 @@ def load(arguments: list[str]) -> tuple[str | None, list[Setting]]:
     if arguments and not arguments[0].startswith("--"):
         first, *arguments = arguments
         if first == "-":
-            settings += parse(sys.stdin.read().splitlines(), "standard input")
+            settings += parse(standard_input().split("\n"), "standard input")
         else:
             path = first
             settings += read_file(path)
     return path, settings + list(parse_arguments(arguments))
 
 
+def standard_input() -> str:
+    """All of it. It may have been replaced by text that was read before."""
+    return decoded(sys.stdin.buffer.read()) if hasattr(sys.stdin, "buffer") else sys.stdin.read()
+
+
 def read_file(path: str, depth: int = 0) -> list[Setting]:
     """The settings of a file and of what it includes; ConfigurationError when it is unreadable."""
     try:
-        with open(path, encoding="utf-8", errors="surrogateescape") as file:
-            lines = file.read().split("\n")
+        lines = read_text(path).split("\n")
     except OSError as error:
         raise ConfigurationError(
             f"cannot read the configuration file {path}: {error.strerror}"

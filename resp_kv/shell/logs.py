@@ -92,7 +92,10 @@ class LogFile(logging.FileHandler):
 
 def start_logging(config):
     """Write the package's log as the directives loglevel and logfile say; OSError names the file."""
-    path = config.get("logfile")
+    path = config.path_of("logfile")
+    if path and not os.path.isdir(os.path.dirname(path)):
+        with contextlib.suppress(OSError):       # the log may belong in a data folder that is still to come
+            os.makedirs(config.get("dir"))
     handler = LogFile(path, errors="backslashreplace") if path else logging.StreamHandler(sys.stdout)
     handler.setFormatter(JsonFormat() if config.get("log-format") == "json" else LineFormat())
     logging.raiseExceptions = False          # a log that cannot be written must not fill standard error

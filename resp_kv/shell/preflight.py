@@ -4,6 +4,7 @@
 is told in the same words.
 """
 
+import contextlib
 import errno
 import logging
 import os
@@ -20,10 +21,15 @@ from resp_kv.users.users import Users, UsersError
 log = logging.getLogger("resp_kv.server")
 
 REDIS_FILES = ("dump.rdb", "appendonlydir", "appendonly.aof")
+SOCKET_PATH_BYTES_MAX = 107
 
 
 class CannotStart(Exception):
     """One sentence for the operator: what is wrong, and which directive changes it."""
+
+
+class PortInUse(CannotStart):
+    pass
 
 
 def check(config):
@@ -84,18 +90,27 @@ def bound(word, port, directive):
     return sock
 
 
+def bind_to_path(sock, path):
+    """A path that is too long for bind(2), as one in a deep `dir` may be, is bound from its own folder."""
+    if len(os.fsencode(path)) <= SOCKET_PATH_BYTES_MAX:
+        sock.bind(path)
+        return
+    with contextlib.chdir(os.path.dirname(path)):
+        sock.bind(os.path.basename(path))
+
+
 def cannot_listen(error, host, port, directive):
     """The CannotStart for an OSError of bind(2) or listen(2)."""
     if error.errno != errno.EADDRINUSE:
         return CannotStart(f"cannot listen on {host} port {port} ({directive}, bind): {error.strerror}")
     if directive == "port":
         other = 6380 if port != 6380 else 6381
-        return CannotStart(f"port {port} is already in use; take another one: --port {other}, or make "
-                           f"serve PORT={other}")
+        return PortInUse(f"port {port} is already in use; take another one: --port {other}, or make "
+                         f"serve PORT={other}")
     if directive != "cluster-port":
-        return CannotStart(f"port {port} is already in use; take another one with --{directive}")
-    return CannotStart(f"bus port {port} is already in use; take another one with --cluster-port (it is "
-                       f"the client port plus {BUS_PORT_OFFSET} where none is given)")
+        return PortInUse(f"port {port} is already in use; take another one with --{directive}")
+    return PortInUse(f"bus port {port} is already in use; take another one with --cluster-port (it is "
+                     f"the client port plus {BUS_PORT_OFFSET} where none is given)")
 
 
 def make_data_folder(path):

@@ -38,7 +38,7 @@ from resp_kv.shell.library_file import LibraryFile
 from resp_kv.shell.member_folder import refuse_member
 from resp_kv.shell.memory import memory_limit, settle_memory
 from resp_kv.shell.periodic import until_next
-from resp_kv.shell.preflight import CannotStart, bound, cannot_listen
+from resp_kv.shell.preflight import CannotStart, bind_to_path, bound, cannot_listen
 from resp_kv.shell.signals import Signals
 from resp_kv.shell.sockets.driver import Driver
 from resp_kv.shell.sockets.listeners import set_client_options
@@ -108,7 +108,7 @@ class Server:
             self.cluster.listen()
         await self.show_metrics()
         await self.show_console()
-        pidfile.write(self.config.get("pidfile"))      # not before: it may be that of a server which runs
+        pidfile.write(self.config.path_of("pidfile"))  # not before: it may be that of a server which runs
         settle_memory()
         self.loop.add_reader(self.driver.epoll_fd, self.driver.turn)
         signals.follow_all()
@@ -264,7 +264,7 @@ class Server:
     def listen(self):
         self.listen_on_port("port")
         self.listen_on_port("tls-port")
-        path, backlog = self.config.get("unixsocket"), self.config.get("tcp-backlog")
+        path, backlog = self.config.path_of("unixsocket"), self.config.get("tcp-backlog")
         try:
             self.listen_on_path(path, backlog)
         except OSError as error:
@@ -338,7 +338,7 @@ class Server:
                 raise FileExistsError("it exists and is not a socket")
             os.unlink(path)
         sock = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
-        sock.bind(path)
+        bind_to_path(sock, path)
         mode = self.config.get("unixsocketperm")
         if mode:
             os.chmod(path, mode)
@@ -483,7 +483,7 @@ class Server:
         log.info("stopped")
 
     def remove_files(self):
-        for path in (self.config.get("unixsocket"), self.config.get("pidfile")):
+        for path in (self.config.path_of("unixsocket"), self.config.path_of("pidfile")):
             if path:
                 with contextlib.suppress(OSError):
                     os.unlink(path)

@@ -8,6 +8,18 @@ CATEGORIES = (
     "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin "
     "fast slow blocking dangerous connection transaction scripting"
 ).split()
+# What Redis 8 and Valkey 9 have and we do not. Rules may name it, so that their ACL files load.
+ABSENT = frozenset(
+    b"""
+    @array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk arcount ardel ardelrange arget
+    argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
+    client|capa client|import-source clusterscan cluster|cancelslotmigrations cluster|flushslot
+    cluster|getslotmigrations cluster|migrateslots cluster|migration cluster|slot-stats cluster|syncslots
+    commandlog digest hotkeys increx msetex script|show trimslots vadd vcard vdim vemb vgetattr vinfo
+    vismember vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack
+    """.split()
+)
+MODULE_COMMANDS = (b"bf.", b"cf.", b"cms.", b"ft.", b"json.", b"tdigest.", b"topk.", b"ts.")
 
 
 class Catalogue:
@@ -30,6 +42,14 @@ class Catalogue:
             for category in row.acl_categories:
                 found[category[1:].encode()].append(row)
         return found
+
+    def lacks(self, name):
+        """Whether it is a command or @category that only Redis or Valkey has, unlike a typing error."""
+        command, _, subcommand = name.partition(b"|")
+        row = self.commands.get(command)
+        if row is None:
+            return command in ABSENT or command.startswith(MODULE_COMMANDS)
+        return name in ABSENT and subcommand not in row.subcommands
 
     def find(self, name):
         """The row of `get` or `config|get`. Raises RuleError."""

@@ -1,6 +1,6 @@
 """Users as lines of text, in the configuration and in the file that `aclfile` names.
 
-    line = "user" name *rule
+    line = "user" name *rule  |  "#" comment
 
 Files are read as a whole: one mistake, and nothing of them counts.
 """
@@ -24,8 +24,9 @@ def in_configuration(users):
 
 
 def from_configuration(settings, new):
-    """{name: User} of `resp_kv.config.loader.Setting`s. `new(name)` makes a User. Raises UsersError."""
-    users = {}
+    """{name: User} of `resp_kv.config.loader.Setting`s. `new(name)` makes a User. Raises UsersError,
+    with a line for each wrong one."""
+    users, problems = {}, []
     for setting in settings:
         name, *rules = words_of(setting)
         problem = name_problem(name, users)
@@ -33,7 +34,9 @@ def from_configuration(settings, new):
             users[name] = new(name)
             problem = next(apply_all(users[name], rules), None)
         if problem is not None:
-            raise UsersError(f"{setting.where}: Error in user declaration '{shown(name)}': {problem}")
+            problems.append(f"{setting.where}: Error in user declaration '{shown(name)}': {problem}")
+    if problems:
+        raise UsersError("\n".join(problems))
     return users
 
 
@@ -54,7 +57,7 @@ def from_file(text, path, new):
     users, problems = {}, []
     for number, line in enumerate(text.split(b"\n"), 1):
         words = line.strip(b" \t\r\n").split(b" ")
-        if words == [b""]:
+        if words == [b""] or words[0].startswith(b"#"):
             continue
         if words[0] != b"user" or len(words) < 2:
             problems.append(f"{path}:{number} should start with user keyword followed by the username. ")

@@ -15,6 +15,7 @@ IDLE = ("Adding a pattern after the * pattern (or the '{0}' flag) is not valid a
 IDLE_KEY = IDLE.format("allkeys", "resetkeys", "patterns")
 IDLE_CHANNEL = IDLE.format("allchannels", "resetchannels", "channels")
 NO_ARGUMENT = "Allowing first-arg of a subcommand is not supported"
+NO_DATABASES = "Users cannot be limited to some databases; key patterns apply to all of them"
 
 
 class Selector(Rights):
@@ -65,12 +66,16 @@ class Selector(Rights):
             self.add_key(rule)
         elif lower[:1] == b"&":
             self.add_channel(rule[1:])
-        else:
+        elif lower == b"resetdbs" or lower.startswith(b"db="):
+            raise RuleError(NO_DATABASES)
+        elif lower != b"alldbs":           # Valkey 9.1 writes it for every user without such a limit
             raise RuleError(SYNTAX)
 
     def choose(self, sign, name):
         """Allow (+) or forbid (-) a command, or all of a category."""
-        if name.startswith(b"@"):
+        if self.catalogue.lacks(name):
+            rows = []
+        elif name.startswith(b"@"):
             rows = self.catalogue.in_category(name[1:])
         elif sign == b"+" and b"|" in name:
             rows = self.with_first_word(name)

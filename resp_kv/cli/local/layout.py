@@ -123,7 +123,7 @@ def settle(folder: Path, wish: Wish) -> Layout:
 def read(folder: Path) -> Layout | None:
     path = folder / "cluster.json"
     try:
-        stored = json.loads(path.read_text(encoding="utf-8"))
+        stored = json.loads(path.read_bytes())
         if "cluster_id" in stored:
             raise Failure(f"{folder} is the data folder of one member of a cluster: start it with resp-kv "
                           "serve --cluster-enabled yes, or name the folder that holds node-1, node-2, ...")
@@ -159,7 +159,7 @@ def secret(folder: Path) -> str:
     """What the nodes of this folder know each other by; the first call makes it."""
     path = folder / "secret"
     try:
-        return path.read_text(encoding="ascii").strip()
+        return path.read_text(encoding="utf-8-sig").strip()
     except FileNotFoundError:
         made = secrets.token_hex(32)
     beside = folder / "secret.new"

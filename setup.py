@@ -45,8 +45,9 @@ LEAN = ["-O1", "-finline-small-functions", "-finline-functions", "-fpartial-inli
 # peers and clients send may lead anywhere. The engine sees none of that; the others count without the GIL.
 NONE_CHECKS = {"nonecheck": True}
 WITHOUT_NONE_CHECKS = (
-    "engine.", "cluster.repair.merkle", "cluster.storage.ahead", "cluster.storage.parts",
-    "cluster.storage.residents", "cluster.storage.sweeper", "resp_kv.shell.sockets.driver")
+    "engine.", "cluster.repair.merkle", "cluster.storage.ahead", "cluster.storage.due_hashes",
+    "cluster.storage.parts", "cluster.storage.residents", "cluster.storage.sweeper",
+    "resp_kv.shell.sockets.driver")
 
 
 def extension(module, source):

@@ -92,7 +92,7 @@ cdef Py_ssize_t limited_bytes(dict changes) except -1:
 
 cdef tuple name_of(State state, uint64_t now_ms):
     """Equal for heads that show the same items."""
-    return digest(state), state.head is not None and 0 < state.head.deadline_ms <= now_ms
+    return digest(state), state.head is not None and cover_at(state.head, now_ms) is not state.head.cover
 
 
 def by_leaves(items, int level, int tag):

@@ -21,6 +21,8 @@ from functools import partial
 from cluster.atomic.known import Known
 from cluster.atomic.leaves import PACKED_BYTES_MAX, PACKED_ITEMS_MAX, Leaves
 from cluster.collections.collection cimport Collection
+from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
+from cluster.collections.hash import Hash
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
 from cluster.placement.keys cimport KEY_BYTES_MAX, is_leaf, stored_key, unit_of
@@ -28,14 +30,15 @@ from cluster.quorum.levels import ALL
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.limits cimport check_pair
 from cluster.versions.causal import LateContext, observe, observe_annotations, observe_state
-from cluster.versions.head import EVERYBODY
+from cluster.versions.head import EVERYBODY, has_fields_ended, is_field_due, key_deadline_ms, summary_of
 from cluster.versions.head cimport exists, items_in, live_items, packed_bytes
-from cluster.versions.joining import dead_at, over_text, under
+from cluster.versions.joining import dead_at, over_text, under, with_summary
 from cluster.versions.joining cimport change, delete, expire
 from cluster.versions.sibling cimport Sibling
 from cluster.versions.state import overruled, parse_context
 from cluster.versions.state cimport (
     annotate, blind, count_on, live, merge, put, state_of_head, to_record, winner)
+from cluster.versions.summary cimport may_have_summary
 from cluster.versions.version cimport Version
 
 # An actor's causal version covers all its earlier ones. Commands of different logs, or of none, do not see
@@ -56,7 +59,7 @@ cdef class Seen:
     def __init__(self, State state, items=None):
         cdef Sibling sibling = winner(state)
         self.items = items
-        self.value, self.deadline_ms, self.head = sibling.value, sibling.deadline_ms, state.head
+        self.value, self.deadline_ms, self.head = sibling.value, deadline_of(state), state.head
         self.hlc, self.actor, self.annotation = sibling.hlc, sibling.actor, sibling.annotation
 
     @property
@@ -314,6 +317,10 @@ cdef class KeyspaceView:
     def places(self):
         return self.local.places
 
+    @property
+    def shared(self):
+        return self.local.shared
+
     cdef bytes stored(self, bytes key):
         if len(key) > KEY_BYTES_MAX:
             raise StoreError(f"ERR a key has at most {KEY_BYTES_MAX} bytes, not {len(key)}")
@@ -355,15 +362,17 @@ cdef class KeyspaceView:
         return self.shown(key) is not None
 
     def deadline(self, key):
-        sibling = self.shown(key)
-        return -2 if sibling is None else sibling.deadline_ms
+        state = self.view.state(self.stored(key))
+        return -2 if live(state, self.view.clock.now_ms) is None else deadline_of(state)
 
     def dot(self, key):
-        sibling = winner(self.view.state(self.stored(key)))
+        state = self.view.state(self.stored(key))
+        sibling = winner(state)
         if sibling is None:
             return None
         expired = 0 < sibling.deadline_ms <= self.view.clock.now_ms
-        return (sibling.hlc, sibling.actor, sibling.annotation, expired)
+        due = may_have_summary(state.head) and is_field_due(state.head, self.view.clock.now_ms)
+        return (sibling.hlc, sibling.actor, due + sibling.annotation, expired)
 
     def need(self, keys):
         missing = False
@@ -406,6 +415,8 @@ cdef class KeyspaceView:
             view.annotate(stored, record.hlc, record.actor, deadline_ms)
         elif record.head.spread:
             view.leaves.expire(stored, record.head, deadline_ms)
+            if summary := summary_of(record.head):         # that may have changed its witness
+                self.put_summary(key, summary)
         else:
             state = view.state(stored)
             head = under(state.head, dead_at(state.head, view.clock.now_ms))       # the expired stay dead
@@ -419,6 +430,19 @@ cdef class KeyspaceView:
         if record.head.spread:
             self.view.leaves.prepare(self.stored(key))
         self.replace_items(key, record.head.tag, record.items(), record.deadline_ms)
+        if (summary := summary_of(record.head)) is not None:
+            copy_summary(self, key, summary)
+
+    def put_summary(self, key, summary):
+        view, stored = self.view, self.stored(key)
+        state = view.state(stored)
+        if state.head is not None and live(state, view.clock.now_ms) is not None:
+            view.written[stored] = state_of_head(
+                with_summary(state.head, summary, view.stamp_above(state), view.actor))
+
+    def has_lost_last_field(self, key):
+        head = self.view.state(self.stored(key)).head
+        return head is not None and has_fields_ended(head, self.view.clock.now_ms)
 
     def collection(self, key, kind, names=None, removing=False):
         stored = self.stored(key)
@@ -427,6 +451,10 @@ cdef class KeyspaceView:
             return kind()
         if state.head is None or state.head.tag != kind.tag[0]:
             raise WrongType
+        if kind is StoredHash:
+            kind = Hash
+        elif may_have_summary(state.head) and (summary := summary_of(state.head)) is not None:
+            return ExpiringHash(self, key, summary, names)
         if state.head.spread:
             return self.view.leaves.value(stored, state.head, kind)
         return kind.load(self._items(stored, state.head))
@@ -441,7 +469,7 @@ cdef class KeyspaceView:
         """A value whose changes are refused still has them noted: see leaves.Large.take_back_refused."""
         added, changes, stored = value.added or (), list(value.changed.items()), self.stored(key)
         if not changes:
-            return
+            return value.commit() if type(value) is ExpiringHash else None
         self.check_items(key, changes)
         view, state = self.view, self.view.state(stored)
         if state.head is not None and state.head.spread:
@@ -551,6 +579,11 @@ cdef class KeyspaceView:
 
     def _was_there(self, name):
         return self.local.shared.on_the_spot(self.local.exists, name)
+
+
+cdef uint64_t deadline_of(State state) except? 0:
+    """Of a live key, as TTL shows it."""
+    return key_deadline_ms(state.head) if may_have_summary(state.head) else winner(state).deadline_ms
 
 
 cpdef Version version_of(bytes key, State state):

@@ -93,6 +93,13 @@ class Database(Protocol):
     def replace(self, key, value, deadline_ms=0):
         """Write a new value, one that no `collection` gave, in place of whatever is there."""
 
+    def put_summary(self, key, summary):
+        """Set the summary of field deadlines in the head of a hash whose items were just written, or remove
+        it (None). While there is one, `collection` gives an ExpiringHash (collections/expiring_hash.pyx)."""
+
+    def has_lost_last_field(self, key):
+        """Whether a hash is absent because its last field has expired, and nobody has deleted it since."""
+
     def stamp(self):
         """(a new timestamp, who gives it): for positions in lists."""
 

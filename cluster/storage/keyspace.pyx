@@ -13,31 +13,32 @@ reads, it is run with `Shared.on_the_spot`: then reads go to the disk themselves
 What commands may ask of a Keyspace is declared in database.py, for the keyspaces of a cluster as well.
 """
 
+from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
+from cluster.collections.hash import Hash
 from cluster.versions.causal import Copy, observe
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.versions.head import (
-    change_alone, create_alone, decode_head, expire_alone, packed_bytes, restamp_alone, spread_alone)
+    change_alone, create_alone, decode_head, expire_alone, has_fields_ended, is_field_due, key_deadline_ms,
+    packed_bytes, restamp_alone, spread_alone, summarize_alone, summary_of)
 from cluster.versions.state import State, annotate, from_record, parse_context, prune, put, to_record
 from cluster.versions.told import context_of
 from cluster.versions.state import blind as blind_state
-from cluster.placement.keys import place_in, run_of, slot_of, stored_key
+from cluster.placement.keys import run_of, stored_key
+from cluster.storage import key_pages
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.residents import items_prefix
 from cluster.storage cimport limits, long_names
 from cluster.storage.residents cimport Resident, Residents
-from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, SLOTS, WHOLE, encode_key
+from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.versions.head cimport Head, head_record, is_head, is_spread, live_items, read_head
 from cluster.versions.packed cimport (
     Packed, changed_packed, new_packed, open_packed, packed_items, timed_packed)
 from cluster.versions.state cimport take_shown
+from cluster.versions.summary cimport is_summarized
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
 from libc.string cimport memcpy
-
-cdef enum:
-    BUCKETS = SLOTS * 256
-    PAGE_KEYS = 1000
 
 TYPES = {b"h": "hash", b"s": "set", b"z": "zset", b"l": "list", b"x": "stream"}
 
@@ -167,7 +168,7 @@ cdef class Keyspace:
         if collection:
             record.type, record.stored = TYPES[row.value[2:3]], stored_key(self.database, key)
         record.value = PyBytes_FromStringAndSize(row.value, row.value_bytes)
-        record.deadline_ms, record.annotation = row.deadline_ms, row.annotation
+        record.deadline_ms, record.annotation = deadline_of(&row), row.annotation
         record.hlc, record.actor = row.hlc, row.actor
         return record
 
@@ -188,7 +189,7 @@ cdef class Keyspace:
         """-2 absent, 0 no deadline, else the absolute deadline in ms."""
         cdef Row row
         cdef bint collection
-        return row.deadline_ms if self.locate(key, &row, &collection) == FOUND else -2
+        return deadline_of(&row) if self.locate(key, &row, &collection) == FOUND else -2
 
     def dot(self, bytes key):
         """Names the state of a key: changes with each write, delete, annotation, expiry and flush."""
@@ -199,10 +200,12 @@ cdef class Keyspace:
         if answer == ABSENT:
             return None
         expired = row.deadline_ms != 0 and row.deadline_ms <= self.shared.clock.now_ms
+        due = is_head(&row) and is_summarized(&row) and is_field_due(
+            read_head(&row), self.shared.clock.now_ms)
         if is_head(&row) and read_head(&row).spread:
-            return (row.hlc, row.actor, self.shared.residents.last_change(
+            return (row.hlc, row.actor, due + self.shared.residents.last_change(
                 items_prefix(stored_key(self.database, key), row.value[2:3])), expired)
-        return (row.hlc, row.actor, row.annotation, expired)
+        return (row.hlc, row.actor, due + row.annotation, expired)
 
     def need(self, keys):
         """Ask for all keys at once: raises NeedsDisk if any of them is not in memory."""
@@ -268,9 +271,26 @@ cdef class Keyspace:
                             exempt=len(record.value) > self.shared.pair_bytes_max)
         cdef Head head = head_of(record)
         if head.spread:
-            return self.replace(key, self.items_of(record, head), record.deadline_ms)
-        self.store_head(key, restamp_alone(head, self.shared.clock.now_ms, self.shared.clock.tick(),
-                                           self.shared.actor))
+            self.replace(key, self.items_of(record, head), record.deadline_ms)
+        else:
+            self.store_head(key, restamp_alone(head, self.shared.clock.now_ms, self.shared.clock.tick(),
+                                               self.shared.actor))
+        if (summary := summary_of(head)) is not None:
+            copy_summary(self, key, summary)
+
+    def put_summary(self, bytes key, bytes summary):
+        cdef Row row
+        cdef bint collection
+        if self.locate(key, &row, &collection) == FOUND:
+            self.store_head(key, summarize_alone(
+                read_head(&row), summary, self.shared.clock.tick(), self.shared.actor))
+
+    def has_lost_last_field(self, bytes key):
+        cdef Row row
+        cdef bint collection
+        if self.locate(key, &row, &collection) == FOUND or not collection or not is_summarized(&row):
+            return False
+        return has_fields_ended(read_head(&row), self.shared.clock.now_ms)
 
     cdef object items_of(self, Record record, Head head):
         """All items of a large collection, once."""
@@ -290,6 +310,10 @@ cdef class Keyspace:
         cdef list items = None
         if self.locate(key, &row, &collection) == ABSENT:
             return kind()
+        if collection and is_summarized(&row):
+            if kind is Hash:
+                return ExpiringHash(self, key, summary_of(read_head(&row)), names)
+            kind = Hash if kind is StoredHash else kind
         if collection and is_spread(&row):
             prefix = self.found_prefix(key, &row)
             resident = shared.residents.at_hand(prefix, &row)
@@ -351,6 +375,8 @@ cdef class Keyspace:
         cdef bint collection, found
         cdef dict changes = value.changed
         if not changes:
+            if type(value) is ExpiringHash:
+                value.commit()
             return 0
         value.changed, value.added = {}, None
         if value.part is not None:
@@ -529,17 +555,8 @@ cdef class Keyspace:
         return self.shared.shown if self.database < WHOLE else (run_of(self.database),)
 
     def page(self, cursor, count=10):
-        """(next cursor, [key, ...]): live keys from a cursor on; 0 starts and ends.
-
-        A cursor is a (slot, bucket) position, so it outlives restarts and means the same on every
-        node; a bucket is never split between two pages, hence `count` is a hint.
-        """
-        if not 0 <= cursor < BUCKETS:
-            return 0, []
-        for first, last in self.places:
-            if cursor < (last + 1) << 8:
-                return self.settled(self.read_page, max(cursor, first << 8), (last + 1) << 8, count)
-        return 0, []
+        """(next cursor, [key, ...]): live keys from a cursor on; 0 starts and ends."""
+        return key_pages.page(self, cursor, count)
 
     def settled(self, ask, *arguments):
         """ask(*arguments), loading on the spot what it lacks where this keyspace is synchronous."""
@@ -551,32 +568,9 @@ cdef class Keyspace:
                     raise
                 self.shared.store.load()
 
-    def read_page(self, cursor, end, count):
-        """A page from one range of slots; behind its last key the next range begins."""
-        keys, following = self.shared.store.page(
-            bucket_start(cursor), bucket_start(end), max(1, count), self.database,
-            self.shared.clock.now_ms)
-        if following is not None:
-            return int.from_bytes(following[:3], "big"), keys
-        return self.next_range(end), keys
-
-    def next_range(self, end):
-        for first, _ in self.places:
-            if first << 8 >= end:
-                return first << 8
-        return 0
-
     def slot_keys(self, slot, count):
         """Up to `count` live keys of a slot."""
-        place, keys = place_in(self.database, slot), []
-        start, end = bucket_start(place << 8), bucket_start((place + 1) << 8)
-        if not any([first <= place <= last for first, last in self.places]):
-            return keys
-        while start is not None and len(keys) < count:
-            names, start = self.settled(self.shared.store.page, start, end, PAGE_KEYS,
-                                        self.database, self.shared.clock.now_ms)
-            keys += names if place == slot else [name for name in names if slot_of(name) == slot]
-        return keys[:count]
+        return key_pages.slot_keys(self, slot, count)
 
     def slot_count(self, slot):
         """Number of live keys in a slot."""
@@ -596,5 +590,6 @@ cdef Head head_of(Record record):
     return decode_head(record.hlc, record.actor, record.value)
 
 
-cdef bytes bucket_start(position):
-    return int(position).to_bytes(3, "big")
+cdef uint64_t deadline_of(const Row* row) except? 0:
+    """Of a live key, as TTL shows it."""
+    return key_deadline_ms(read_head(row)) if is_head(row) and is_summarized(row) else row.deadline_ms

@@ -12,6 +12,7 @@ cdef class Shared:
     cdef public int siblings_max, clock_entries_max
     cdef public int packed_items_max, packed_bytes_max
     cdef public Residents residents
+    cdef readonly object field_schedule
     cdef Resident opened                   # the value that a command has got last, and `writes` then
     cdef uint64_t opened_at
     cdef public bint synchronous           # the command that runs now waits for the disk itself

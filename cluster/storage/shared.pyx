@@ -1,5 +1,6 @@
 """What the databases of a node have in common."""
 
+from cluster.collections.deadline_index import FieldSchedule
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, SLOTS
 from cluster.storage.residents cimport Residents
 from libc.stdlib cimport free, malloc
@@ -27,7 +28,7 @@ cdef class Shared:
         self.shown = ((0, SLOTS - 1),)
         self.siblings_max, self.clock_entries_max = 100, 10
         self.packed_items_max, self.packed_bytes_max = 64, 1024
-        self.residents = Residents(store)
+        self.residents, self.field_schedule = Residents(store), FieldSchedule()
 
     def set_aside(self, Py_ssize_t records, Py_ssize_t text_bytes):
         """Space for records with so many bytes of clients' keys and values, so that a full disk refuses all

@@ -22,13 +22,18 @@ covers all that is older.
     head   := 2:u8 flags:u8 tag:u8 birth:dot  adds:clock  [cover:clock]  [set:dot birth:dot deadline:u64]
               actors:number u64*  part*
     flags  := 1 SPREAD | 2 HAS_TTL | 4 FRESH: the cover is ALL up to just below the birth
-              | 8, 16: level of leaves | 32 COUNTED: some items have a count
+              | 8, 16: level of leaves | 32 COUNTED: some items have a count | 64 SUMMARIZED
     clock  := number (node:u32 hlc:u64)*                     ascending
     part   := tag:u8 items:number item*
     item   := actor << 1 | gone : number   age:number   [gone:u64]   subkey:text   [value:text]
               in a COUNTED head  actor << 2 | has a count << 1 | gone, and  [count:text]  at the end
 
 A number that HINCRBY or ZINCRBY has written has a count (count.pyx), so that both sides of a cut add up.
+
+A hash with field deadlines (collections/expiring_hash.pyx) is SUMMARIZED: part `t` has an item for each node
+that has written it, `witness:u64 first_ms:u64 end_ms:u64 ...`. The witness is a digest of the head that the
+writer left, so a merge with anything that it had not seen voids the summary. At `end_ms`, unless that is 0,
+the last field expires: from then on the hash counts as deleted.
 
 `age` is hlc - birth.hlc, negative ones as odd numbers; `actor` counts from the birth's own. So an item's
 bytes stay as they are when others change. The record's dot is `newest` with an odd actor, as that of every
@@ -42,11 +47,13 @@ from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
     Dot, Input, fold, number_bytes, put_dot, put_number, put_text, put_u64, take_byte, take_count, take_dot,
     take_number, take_text, take_u64, text_bytes)
+from cluster.versions.summary cimport SUMMARIES, SUMMARIZED
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
 
 cdef enum:
     ITEM_BYTES_MIN = 3
+    WITNESS_BYTES = 8
 
 EVERYBODY = ALL
 cdef dict NO_ITEMS = {}
@@ -180,9 +187,12 @@ cdef dict items_in(Head head):
 
 cdef dict cover_at(Head head, uint64_t now_ms):
     """What is dead at a time."""
+    cdef dict cover = head.cover
+    if len(head.parts) > 1 and 0 < fields_end_ms(head) <= now_ms:
+        cover = cover_of_all(head)
     if head.deadline_ms > now_ms or not is_timed(head, head.cover):
-        return head.cover
-    cover = dict(head.cover)
+        return cover
+    cover = dict(cover)
     cover[ALL] = max(cover.get(ALL, 0), (head.deadline_ms << 16) - 1)
     return cover
 
@@ -236,13 +246,89 @@ def gathered(Head head, leaves, uint64_t now_ms):
     return {subkey: item.value for subkey, item in latest.items()}
 
 
+# -- field deadlines ---------------------------------------------------------------------------------
+
+cpdef bytes summary_of(Head head):
+    """Return the summary of a hash's field deadlines: None if it has none, b"" if a merge has voided it."""
+    cdef Item item
+    cdef bytes found = None
+    if len(head.parts) < 2 or head.tag != c"h":
+        return None
+    for item in head.parts.get(SUMMARIES, NO_ITEMS).values():
+        if not item.gone and not is_covered(head.cover, item.hlc, item.actor):
+            found = found or b""
+            if item.value.startswith(witness_of(head)):
+                found = item.value[WITNESS_BYTES:]
+    return found
+
+
+cpdef bytes witness_of(Head head):
+    """Return a digest that changes with every write of items, and not with purging or EXPIRE."""
+    cdef Item item
+    cdef uint64_t folded = 0
+    for item in items_in(head).values():
+        folded += not item.gone and not is_covered(head.cover, item.hlc, item.actor)
+    for clock in (head.adds, head.cover):
+        for node in sorted(clock):
+            folded = fold(fold(folded, node), clock[node])
+        folded = fold(folded, len(clock))
+    return (<object>folded).to_bytes(WITNESS_BYTES, "little")
+
+
+def summarize_alone(Head head, bytes summary, uint64_t hlc, uint64_t actor):
+    """Give the head of a node without others another summary, None for none, and return it."""
+    head.hlc, head.actor = hlc, actor | 1
+    head.parts.pop(SUMMARIES, None)
+    if summary is not None:
+        head.parts[SUMMARIES] = {b"": Item(head.birth_hlc, head.birth_actor, 0, witness_of(head) + summary)}
+    return head
+
+
+def is_field_due(Head head, uint64_t now_ms):
+    """Return whether a field may have expired that is still stored."""
+    summary = summary_of(head)
+    return summary is not None and int.from_bytes(summary[:8], "little") <= now_ms
+
+
+def has_fields_ended(Head head, uint64_t now_ms):
+    """Return whether the last field of a hash has expired, and did so before the key's own deadline."""
+    cdef uint64_t end_ms = fields_end_ms(head)
+    return 0 < end_ms <= now_ms and not 0 < key_deadline_ms(head) < end_ms
+
+
+cpdef uint64_t fields_end_ms(Head head) except? 0:
+    """Return when the last field of a hash expires; 0 for never, or if that is not known. It is put behind a
+    write from a clock that is ahead, so that all items are purged together."""
+    cdef bytes summary = summary_of(head)
+    cdef uint64_t end_ms = int.from_bytes(summary[8:16], "little") if summary else 0, hlc
+    for hlc in head.adds.values() if end_ms else ():
+        end_ms = max(end_ms, (hlc >> 16) + 1)
+    return end_ms
+
+
+cdef dict cover_of_all(Head head):
+    """Return the cover of everything that a head knows."""
+    cdef dict cover = dict(head.cover)
+    for node, hlc in [*head.adds.items(), (head.birth_actor >> 32, head.birth_hlc)]:
+        cover[node] = max(cover.get(node, 0), hlc)
+    return cover
+
+
 # -- bytes -------------------------------------------------------------------------------------------
 
 cdef bint lifetime(Head head, uint64_t* deadline_ms):
     """Whether nothing lives any more, and from when on that is so, 0 for never."""
+    cdef uint64_t end_ms = fields_end_ms(head) if len(head.parts) > 1 else 0
+    deadline_ms[0] = key_deadline_ms(head)
+    if end_ms and not 0 < deadline_ms[0] < end_ms:
+        deadline_ms[0] = end_ms
+    return not is_alone(head) and not exists(head, 0)
+
+
+cpdef uint64_t key_deadline_ms(Head head) except? 0:
+    """Return the deadline that TTL shows, 0 for none. The record's is earlier if all fields expire sooner."""
     cdef Item item
     cdef uint64_t last = 0
-    deadline_ms[0] = 0
     if is_timed(head, head.cover):
         if head.spread:
             for node, hlc in head.adds.items():
@@ -251,8 +337,8 @@ cdef bint lifetime(Head head, uint64_t* deadline_ms):
             if not item.gone and not is_covered(head.cover, item.hlc, item.actor):
                 last = max(last, item.hlc)
         if last < head.deadline_ms << 16:
-            deadline_ms[0] = head.deadline_ms
-    return not is_alone(head) and not exists(head, 0)
+            return head.deadline_ms
+    return 0
 
 
 cdef uint64_t head_digest(Head head):
@@ -357,7 +443,7 @@ cdef bytes encode_head(Head head):
     cdef bytes text = PyBytes_FromStringAndSize(NULL, size)
     cdef char* at = PyBytes_AS_STRING(text)
     at[0], at[2] = HEAD_VERSION, head.tag
-    at[1] = HAS_TTL * timed | FRESH * fresh | COUNTED * counted
+    at[1] = HAS_TTL * timed | FRESH * fresh | COUNTED * counted | SUMMARIZED * (summary_of(head) is not None)
     if head.spread:
         at[1] |= SPREAD | (head.spread - 1) << LEVEL_AT
     at = put_clock(put_dot(at + 3, Dot(head.birth_hlc, head.birth_actor)), head.adds)
@@ -421,7 +507,7 @@ cdef Head take_head(Input* source, uint64_t hlc, uint64_t actor):
     if version != HEAD_VERSION:
         raise Malformed(f"version {version}, known is {HEAD_VERSION}")
     flags, head.tag = take_byte(source), take_byte(source)
-    if flags & ~(SPREAD | HAS_TTL | FRESH | COUNTED | (LEVELS_MAX - 1) << LEVEL_AT):
+    if flags & ~(SPREAD | HAS_TTL | FRESH | COUNTED | SUMMARIZED | (LEVELS_MAX - 1) << LEVEL_AT):
         raise Malformed(f"unknown flags {flags}")
     head.hlc, head.actor, head.spread, head.parts = hlc, actor, 0, {}
     if flags & SPREAD:

@@ -15,7 +15,9 @@ Tried in tests/property/test_collection_histories.py, with each rule broken once
 """
 
 from cluster.versions.count cimport adds_up, count_after, with_others
+from cluster.versions.head import fields_end_ms, witness_of
 from cluster.versions.head cimport ALL, Item, cover_at, exists, is_alone, is_covered, is_timed, make_item
+from cluster.versions.summary cimport SUMMARIES
 
 
 cdef uint64_t MAX_HLC = ~<uint64_t>0
@@ -103,6 +105,9 @@ cpdef Head join(Head one, Head other):
         take_ttl(joined, other)
     joined.adds, joined.cover = join_clocks(one.adds, other.adds), join_clocks(one.cover, other.cover)
     joined.spread = max(one.spread, other.spread)
+    if len(one.parts) > 1 or len(other.parts) > 1:
+        keep_fields_expired(joined, one, other)
+        keep_fields_expired(joined, other, one)
     joined.parts = dict(one.parts)
     for tag, items in other.parts.items():
         joined.parts[tag] = join_items(one.parts[tag], items, joined.cover) if tag in one.parts else items
@@ -120,6 +125,14 @@ cdef int keep_expired(Head joined, Head old, Head new) except -1:
     That makes the expiry final, as `born` does: a later deadline must not bring back what lies in leaves."""
     if old.spread and not new.spread and 0 < old.deadline_ms <= new.birth_hlc >> 16:
         joined.cover = join_clocks(joined.cover, cover_at(old, old.deadline_ms))
+    return 0
+
+
+cdef int keep_fields_expired(Head joined, Head old, Head new) except -1:
+    """The same for a hash whose last field has expired: its deadlines must not end fields of the new one."""
+    cdef uint64_t end_ms = 0 if new.spread or new.birth_hlc <= old.birth_hlc else fields_end_ms(old)
+    if 0 < end_ms <= new.birth_hlc >> 16:
+        joined.cover = join_clocks(joined.cover, cover_at(old, end_ms))
     return 0
 
 
@@ -309,6 +322,19 @@ cpdef Head with_leaves(Head head, uint64_t hlc, uint64_t actor):
     cdef Head written = copy_of(head)
     written.hlc, written.actor = hlc, actor | 1
     written.adds = join_clocks(head.adds, {actor >> 32: hlc})
+    return written
+
+
+def with_summary(Head head, bytes summary, uint64_t hlc, uint64_t actor):
+    """Return a hash with another summary of its field deadlines, None for none, written with that dot. Each
+    node has an item of its own, so the hash stays SUMMARIZED as long as any deadline item may live."""
+    cdef Head written = with_leaves(head, hlc, actor)
+    cdef Item item
+    cdef dict items = {subkey: make_item(item.hlc, item.actor, item.gone or hlc, b"")
+                       for subkey, item in head.parts.get(SUMMARIES, {}).items()}
+    if summary is not None:
+        items[b"%d" % (actor >> 32)] = make_item(hlc, actor, 0, witness_of(written) + summary)
+    written.parts = {**head.parts, SUMMARIES: items}
     return written
 
 

@@ -186,17 +186,18 @@ ONE = {
     **dict.fromkeys(("msetnx", "setnx"), ("OW", "insert")),
     **dict.fromkeys((
         "expire", "expireat", "pexpire", "pexpireat", "persist", "setrange", "hset", "hmset", "lset",
-        "zadd", "geoadd", "xack", "xadd", "xclaim", "xsetid", "xgroup|setid"), ("RW", "update")),
+        "zadd", "geoadd", "xack", "xadd", "xclaim", "xsetid", "xgroup|setid", "hexpire", "hpexpire",
+        "hexpireat", "hpexpireat", "hpersist", "hsetex"), ("RW", "update")),
     **dict.fromkeys(("set", "bitfield"), VARIABLE),
     **dict.fromkeys((
         "append", "hsetnx", "lpush", "rpush", "lpushx", "rpushx", "linsert", "sadd", "pfadd",
         "xgroup|create", "xgroup|createconsumer"), INSERT),
     **dict.fromkeys((
         "hdel", "lrem", "ltrim", "srem", "zrem", "zremrangebyrank", "zremrangebyscore",
-        "zremrangebylex", "xautoclaim", "xdel", "xtrim", "xgroup|destroy", "xgroup|delconsumer"),
+        "zremrangebylex", "xautoclaim", "xdel", "xtrim", "xgroup|destroy", "xgroup|delconsumer", "kv.hpurge"),
         ("RW", "delete")),
     **dict.fromkeys(("blpop", "brpop", "bzpopmin", "bzpopmax"), SOURCE),
-    **dict.fromkeys(("getdel", "lpop", "rpop", "spop", "zpopmin", "zpopmax"), SOURCE),
+    **dict.fromkeys(("getdel", "hgetdel", "lpop", "rpop", "spop", "zpopmin", "zpopmax"), SOURCE),
     **dict.fromkeys(("pfcount", "pfdebug"), ("RW", "access")),
     "move": ("RW", "access", "update"),
 }

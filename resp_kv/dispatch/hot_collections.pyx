@@ -90,6 +90,8 @@ cdef int fast_hset(object connection) except -1:
     cdef Hash found = opened(c, key, Hash, [word(c, i) for i in range(2, c.argc, 2)])
     if found is None:
         return MUST_WAIT
+    if type(found) is not Hash:            # it has field deadlines, and may read while it is written
+        return USE_HANDLER
     for i in range(2, c.argc, 2):
         c.keyspace.check_pair(c.argv[1].size, c.argv[i].size + c.argv[i + 1].size)
     for i in range(2, c.argc, 2):

@@ -5,6 +5,7 @@ They follow the rules of hot.pyx, and commands/keys/expiry.py has the complete c
 
 from cluster.storage.store cimport ABSENT, PENDING
 from cluster.versions.row cimport Row
+from cluster.versions.summary cimport is_summarized
 from libc.stdint cimport int64_t
 from resp_kv.commands.row cimport attach
 from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
@@ -18,6 +19,8 @@ cdef int answer_time_left(Connection c, int64_t unit_ms) except -1:
     cdef int answer = c.keyspace.find_of_any_type(c.argv[1].text, c.argv[1].size, &row, &collection)
     if answer == PENDING:
         return MUST_WAIT
+    if answer != ABSENT and collection and is_summarized(&row):
+        return USE_HANDLER
     if answer == ABSENT or row.deadline_ms == 0:
         c.reply.integer(-2 if answer == ABSENT else -1)
         return DONE

@@ -24,7 +24,7 @@ NAMES = {
     **dict.fromkeys(("pexpire", "expireat", "pexpireat"), ("g", "expire")),
     "bitfield": ("$", "setbit"), "kv.set": ("$", "set"),
     "lpushx": ("l", "lpush"), "rpushx": ("l", "rpush"), "sort": ("l", "sortstore"),
-    "hmset": ("h", "hset"), "hsetnx": ("h", "hset"),
+    "hmset": ("h", "hset"), "hsetnx": ("h", "hset"), "hgetdel": ("h", "hdel"),
     "zincrby": ("z", "zincr"), "geoadd": ("z", "zadd"), "georadius": ("z", "georadiusstore"),
     "georadiusbymember": ("z", "georadiusstore"),
     "xgroup|create": ("t", "xgroup-create"), "xgroup|destroy": ("t", "xgroup-destroy"),
@@ -69,12 +69,14 @@ class Events:
             self.publish(b"__keyevent@%d__:%b" % (db, event), key)
 
 
-def events_of(row, args, place, existed, exists, has_deadline):
-    """[(letter, event), ...] of a changed key, the `place`-th of its command, in Redis's order."""
+def events_of(row, args, place, existed, exists, has_deadline, field_events=None):
+    """[(letter, event), ...] of a changed key, the `place`-th of its command, in Redis's order. Commands on
+    field deadlines name their `field_events`, since the state of the key does not show them."""
     if (not existed and not exists) or row.group == "scripting":         # (its commands have told)
         return []
     found = [("n", "new")] if exists and not existed else []
-    name = name_of(row, args, place, exists, has_deadline)
+    found += [("h", event) for event in field_events or ()]
+    name = name_of(row, args, place, exists, has_deadline) if field_events is None else None
     if name is not None and (exists or name[1] in LEAVING or not stores(row)):
         found.append(name)
     if exists and has_deadline and sets_deadline(row, args):

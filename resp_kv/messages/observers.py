@@ -32,6 +32,7 @@ class Observers:
         self.events, self.chosen_here, self.chosen_elsewhere = Events(self.publish), "", {}
         self.deadlines, self.monitors = Deadlines(), Monitors()
         self.tracking = Tracking(node.clients)
+        self.field_events = None         # set by the handler that runs: see events_of
         self.find_deadline = None        # of a (db, key), on a cluster: shell/cluster/caching.py
 
     def choose_events(self, chosen):
@@ -112,6 +113,7 @@ class Observers:
         if row.name in SCRIPTS:            # before what it calls; it runs once when its keys are at hand
             client.keyspace.need(row.keys_of(args))
             self.show(client, row, args)
+        self.field_events = None
         try:
             value = row.handler(client, args)
         except (CommandError, StoreError):
@@ -185,7 +187,8 @@ class Observers:
             if old != new and row.is_write:
                 if self.tracking.trackers and (was_due != -2 or due != -2):
                     self.tracking.changed(place[1], owner)
-                for letter, event in events_of(row, args, number, was_due != -2, due != -2, due > 0):
+                for letter, event in events_of(row, args, number, was_due != -2, due != -2, due > 0,
+                                               self.field_events if row.group == "hash" else None):
                     self.events.notify(letter, event, *place)
             elif due == -2 and not row.is_write:
                 self.events.notify("m", "keymiss", *place)
@@ -198,6 +201,13 @@ class Observers:
                 self.events.notify("x", "expired", *place)
                 if self.tracking.trackers:
                     self.tracking.changed(place[1], None)
+
+    def last_field_expired(self, db, key):
+        """A hash was deleted that commands have not seen since then, so `tell` finds no change."""
+        self.events.notify("h", "hexpired", db, key)
+        self.events.notify("g", "del", db, key)
+        if self.tracking.trackers:
+            self.tracking.changed(key, None)
 
     def will_read(self, client, row, args):
         """A command of a client that keeps copies goes to the replicas. It is remembered now: a change may be

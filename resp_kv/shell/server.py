@@ -47,6 +47,7 @@ from resp_kv.shell.storage.background import Background
 from resp_kv.shell.storage.census import Census
 from resp_kv.shell.storage.copies import Copies
 from resp_kv.shell.storage.databases import databases_at_start
+from resp_kv.shell.storage.field_purger import FieldPurger
 from resp_kv.shell.storage.keeping_disk import KeepingDisk
 from resp_kv.shell.storage.options import engine_options
 from resp_kv.shell.storage.store import EngineStore
@@ -116,6 +117,9 @@ class Server:
         self.start(self.open_doors())
         self.start(self.tick_forever())
         self.start(self.sync_every_second())
+        purger = FieldPurger(self.node)
+        self.start(purger.purge_forever(self.driver, self.background.readers))
+        self.start(purger.search_forever(self.driver))
         self.start(self.shed_forever(self.node.keyspaces[0].shared.residents))
         if self.cluster is None:
             self.start(self.sweep_forever(self.node.keyspaces[0].shared.store))

@@ -68,7 +68,7 @@ def test_it_has_the_doors_that_are_declared_and_no_others(kind):
             assert list(inspect.signature(door).parameters) == list(
                 inspect.signature(declared).parameters), name
     extra = {name for name in dir(kind) if not name.startswith("_") and callable(getattr(kind, name))}
-    inner = {"stored", "live", "settled", "read_page", "next_range", "annotate_state",
+    inner = {"stored", "live", "settled", "annotate_state",
              "check_items", "replace_items"}
     assert extra - set(DOORS) - OF_THE_NODE - inner == set()
 

@@ -1,0 +1,4 @@
+from cluster.collections.deadline_index import FieldSchedule
+
+class DueHashes:
+    found: FieldSchedule

@@ -1,0 +1,177 @@
+"""Removing expired hash fields in the background, which frees their space and announces `hexpired`.
+
+The work is done by the command KV.HPURGE, a few hundred fields at a time, so it is locked, replicated and
+observed like any other write. The node's FieldSchedule says for which hash it is time. Writes fill the
+schedule at the node that runs them, and so does each purge, for its next step. A walk over all keys fills it
+after a start, when the cluster's nodes or partitions have changed, and when it has overflowed.
+
+On a cluster a purge runs at the key's coordinator and never counts on fallbacks: a side of a split that
+lacks a quorum must not remove a field whose deadline the other side has extended.
+"""
+
+import asyncio
+import logging
+import time
+from concurrent.futures import Executor
+from functools import partial
+from typing import Any
+
+from cluster.bus.wire import STRICT
+from cluster.collections.deadline_index import FieldSchedule
+from cluster.errors import NeedsDisk, StoreError
+from cluster.placement.keys import stored_key
+from cluster.storage.due_hashes import DueHashes
+from resp_kv.commands.portions import run_to_end
+from resp_kv.errors import CommandError
+from resp_kv.node.consistency import Consistency
+from resp_kv.shell.storage.walker import Walker
+
+log = logging.getLogger("resp_kv.server")
+
+PURGE = b"kv.hpurge"
+IDLE_S, SEARCH_PERIOD_S = 0.1, 1.0
+WORK_S, REST_S = 0.002, 0.006      # while there is more to do, purging takes a quarter of the loop
+RETRY_MS = 1000
+JOBS_MAX = 16                      # under way on a cluster
+MOVED_AT_ONCE = 500                # from the result of a walk into the schedule
+WALK_REST = 10                     # after an overflow: from walk to walk, in multiples of what one takes
+FOREVER_MS = (1 << 64) - 1
+
+
+class InternalClient:
+    """What a handler and the observers need of a client, for a command that the node runs by itself."""
+
+    is_guest, tracked = True, False
+
+    def __init__(self, node: Any, db: int) -> None:
+        self.node, self.db, self.keyspace = node, db, node.keyspaces[db]
+
+
+class FieldPurger:
+    """`step` does the work and knows no clock but the node's; `purge_forever` and `search_forever` call it
+    in a server."""
+
+    def __init__(self, node: Any) -> None:
+        self.node, self.store = node, node.keyspaces[0].shared.store
+        self.schedule: FieldSchedule = node.keyspaces[0].shared.field_schedule
+        self.found = FieldSchedule()
+        self.jobs = 0
+        self.resumes_ms = 0
+
+    def step(self) -> bool:
+        """Purge the hash that is due first; return whether there is more to do. Raises NeedsDisk."""
+        has_found = self.take_found()
+        if (self.node.pause_mode is not None or self.jobs >= JOBS_MAX
+                or self.node.monotonic_ms < self.resumes_ms):
+            return has_found
+        due = self.schedule.take(self.node.now_ms)
+        if due is None:
+            return has_found
+        database, key, _ = due
+        for db, keyspace in enumerate(self.node.keyspaces):
+            if keyspace.database == database:
+                (self.send if self.node.traffic.replicated else self.run)(db, database, key)
+        return True
+
+    def run(self, db: int, database: int, key: bytes) -> None:
+        try:
+            if self.store.has_room():
+                run_to_end(self.node.commands[PURGE], InternalClient(self.node, db), [PURGE, key])
+            else:
+                self.retry(database, key, round(1000 * IDLE_S))
+        except NeedsDisk:
+            self.schedule.note(database, key, 0)
+            raise
+        except StoreError as error:
+            log.debug("cannot purge a hash: %s", error.text)
+            self.retry(database, key, RETRY_MS)
+        except CommandError:
+            pass                           # the key has another type now
+
+    def send(self, db: int, database: int, key: bytes) -> None:
+        from cluster.atomic.execution import Levels  # a single node saves their memory
+        from resp_kv.routing.execute.job import Job
+
+        usual = Consistency(self.node.config)
+        levels = Levels(usual.read_level, usual.write_level, usual.read_timeout_ms, usual.write_timeout_ms,
+                        STRICT)
+        self.jobs += 1
+        self.node.router.run(Job(self.node.commands[PURGE], [PURGE, key], db, 2, None, levels),
+                             partial(self.ended, database, key))
+
+    def ended(self, database: int, key: bytes, reply: bytes | None, error: str | None) -> None:
+        self.jobs -= 1
+        if error is not None and not error.startswith("WRONGTYPE"):
+            self.retry(database, key, RETRY_MS)
+
+    def retry(self, database: int, key: bytes, delay_ms: int) -> None:
+        """What has refused this hash most likely refuses others, too, so all of them wait a little."""
+        self.schedule.note(database, key, self.node.now_ms + delay_ms)
+        self.resumes_ms = self.node.monotonic_ms + delay_ms // 100
+
+    def take_found(self) -> bool:
+        """Schedule some of what a walk has found, if this node coordinates it; return if more is left."""
+        for _ in range(min(len(self.found), MOVED_AT_ONCE)):
+            found = self.found.take(FOREVER_MS)
+            if found is not None and self.coordinates(*found[:2]):
+                self.schedule.note(*found)
+        return len(self.found) > 0
+
+    def coordinates(self, database: int, key: bytes) -> bool:
+        if not self.node.traffic.replicated:
+            return True
+        roster, level = self.node.router.coordinator.roster, Consistency(self.node.config).write_level
+        return bool(roster.preferred(roster.plan_for(stored_key(database, key)), level) == roster.me)
+
+    def cluster_state(self) -> object:
+        """Return a value that changes whenever keys may have got another coordinator."""
+        if not self.node.traffic.replicated:
+            return None
+        roster = self.node.router.coordinator.roster
+        return roster.since, [roster.is_alive(member) for member in range(len(roster.members))]
+
+    # -- in a server --------------------------------------------------------------------------
+
+    async def purge_forever(self, driver: Any, readers: Executor) -> None:
+        while True:
+            has_more, work = False, None
+            if len(self.schedule) or len(self.found):
+                driver.begin_outside()
+                try:
+                    self.schedule.trim()
+                    end_s = time.monotonic() + WORK_S
+                    while (has_more := self.step()) and time.monotonic() < end_s:
+                        pass
+                except NeedsDisk:
+                    has_more, work = True, self.store.take_work()
+                except Exception:
+                    log.exception("purging expired fields failed")
+                driver.finish_outside()
+            if work is None:
+                await asyncio.sleep(REST_S if has_more or self.jobs else IDLE_S)
+            else:
+                await asyncio.wrap_future(readers.submit(work.run))
+                self.store.install(work)
+
+    async def search_forever(self, driver: Any) -> None:
+        walker = Walker(driver, asyncio.get_running_loop())
+        searched: object = "never"
+        rested_s = 0.0
+        try:
+            while True:
+                state, began_s = self.cluster_state(), time.monotonic()
+                is_wanted = began_s >= rested_s or not len(self.schedule)
+                if state != searched or (self.schedule.has_overflowed and is_wanted):
+                    searched = state
+                    await self.search(walker)
+                    rested_s = began_s + WALK_REST * (time.monotonic() - began_s)
+                await asyncio.sleep(SEARCH_PERIOD_S)
+        finally:
+            walker.stop()
+
+    async def search(self, walker: Any) -> None:
+        self.schedule.has_overflowed, walk, ended = False, DueHashes(), asyncio.Event()
+        walker.start(self.store.walk(walk), walk, lambda _: ended.set())
+        await ended.wait()
+        self.found = walk.found
+        self.schedule.has_overflowed |= walk.found.has_overflowed

@@ -29,6 +29,7 @@ from mmh3 import hash as hash32
 
 from cluster.atomic.loading import Loading
 from cluster.collections.collection cimport Collection
+from cluster.collections.hash import Hash
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport leaf_key
 from cluster.versions.editing cimport DEAD, added_at, edit
@@ -50,6 +51,7 @@ MARK = 65_535
 ITEMS_PER_LEAF, BYTES_PER_LEAF = 64, 8 << 10         # on average, then comes the next level
 SHORT_BYTES = BYTES_PER_LEAF // ITEMS_PER_LEAF
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10    # of a head
+ORDERED_FIELDS_MAX = 128             # up to here a Hash in memory keeps the order of its fields
 COMMAND_BYTES_MAX = 32 << 20         # that one command writes: frames have an end
 LOOSE_MS = 10_000                    # for each MB: then what was read of too few replicas is read anew
 LOADS_MAX = 5                        # of one collection, by a command that cannot have its lock
@@ -533,6 +535,8 @@ cdef class Leaves:
         self.write_mark(stored, level)
         for number, some in by_leaves(large.changes.items(), level, head.tag).items():
             self.write_items(stored, large, head, number, some, 0)
+        if head.tag == c"h" and len(large.changes) <= ORDERED_FIELDS_MAX:
+            large.value = Hash.load(list(large.changes.items()))       # the leaves do not have that order
         large.changes, large.added = {}, set()
         return self.write_head(stored, spread(head, level))
 

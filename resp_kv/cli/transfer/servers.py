@@ -64,8 +64,8 @@ class Server:
             return [self.database]
         if self.is_resp_kv:                # its INFO may be old, and describes one node
             return list(range(int(self.client.config_get("databases")["databases"])))
-        listed = {int(name[2:]) for name in self.client.info("keyspace")}
-        return sorted(listed | {0} if self.is_cluster else listed)     # other nodes may have keys
+        # Every node is asked, because a Valkey cluster has several databases.
+        return sorted({int(name[2:]) for _, client in self.shards(0) for name in client.info("keyspace")})
 
     def check_databases(self, numbers: Iterable[int]) -> None:
         """Raise Failure unless the server has all of these databases."""

@@ -10,6 +10,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.transfer import batches, importing
 from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, sealed
 from tests.e2e.moving_in.sources import EVERYWHERE, SERVERS, UNSUPPORTED, observed, program, running
+from tests.e2e.server import eventually
 from tests.e2e.two_servers import redis_server
 
 
@@ -76,3 +77,23 @@ def test_a_key_that_no_command_may_read_is_named(local_redis, node):
     with pytest.raises(Failure, match=r"1 keys were not copied:\n  list: cannot be read from .*lrange"):
         importing.import_from(user_without(local_redis, "-dump", "-lrange"), f"redis://127.0.0.1:{node.port}")
     assert observed(node.port) == [line for line in observed(local_redis) if "b'list'" not in line]
+
+
+@pytest.mark.long
+def test_a_database_that_only_another_node_of_a_valkey_cluster_has(node, tmp_path, capsys):
+    if not program("valkey-9.1").exists():
+        pytest.skip("run tests/e2e/moving_in/install_servers first")
+    with contextlib.ExitStack() as stack:
+        ports = []
+        for name, slots in ("first", (0, 8191)), ("second", (8192, 16383)):
+            (tmp_path / name).mkdir()
+            ports.append(stack.enter_context(redis_server(
+                tmp_path / name, "--cluster-enabled", "yes", "--cluster-databases", "4",
+                program=program("valkey-9.1"))))
+            redis.Redis(port=ports[-1]).execute_command("CLUSTER", "ADDSLOTSRANGE", *slots)
+        clients = [redis.Redis(port=port, db=3, protocol=2) for port in ports]
+        clients[0].execute_command("CLUSTER", "MEET", "127.0.0.1", ports[1])
+        eventually(lambda: all(b"state:ok" in each.execute_command("CLUSTER", "INFO") for each in clients))
+        clients[1].set("a", "in slot 15495")
+        assert imported(f"redis://127.0.0.1:{ports[0]}", node, capsys)["equal"]
+    assert node.client(db=3).get("a") == b"in slot 15495"

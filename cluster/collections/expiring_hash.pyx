@@ -20,6 +20,7 @@ is searched for them. A large one has a DeadlineIndex at the node that writes it
 changes whenever another process writes, which tells that node that its index may have missed a deadline.
 """
 
+import random
 import re
 from struct import Struct
 from zlib import crc32
@@ -41,6 +42,7 @@ cdef object is_number = re.compile(rb"-?[0-9]+(\.[0-9]+)?").fullmatch
 
 SMALL_FIELDS_MAX = 128             # up to here a hash is searched, and needs no index
 PURGE_ITEMS = 256                  # that one step of `purge` looks at
+DRAWS_MAX = 64                     # that may miss before all fields are listed
 RESERVED = "ERR a field of this name cannot be written to a hash that has field deadlines"
 
 
@@ -92,7 +94,9 @@ cdef class ExpiringHash(Hash):
     cdef dict stored, pending              # name -> value or None: as it was read, and as it is to be written
     cdef dict before                       # changed field -> (whether it was stored, its deadline)
     cdef set counters                      # changed fields that were only added to
-    cdef list shown                        # [(field, value), ...], for `at`
+    cdef dict drawn                        # for `at`: index -> (field, value)
+    cdef set taken                         # the fields among those
+    cdef list undrawn                      # all others, once drawing by chance has failed
 
     def __init__(self, database, bytes key, bytes summary, names=None):
         self.database, self.key, self.place = database, key, (database.database, key)
@@ -241,9 +245,25 @@ cdef class ExpiringHash(Hash):
         return [value for _, value in self.items()]
 
     def at(self, Py_ssize_t index):
-        if self.shown is None:
-            self.shown = self.items()
-        return self.shown[index]
+        """Return a (field, value), the same one for the same index and another for each other index. In a
+        large hash they are picked by chance, which costs no pass over all fields."""
+        if self.drawn is None:
+            self.drawn, self.taken = {}, set()
+        if index not in self.drawn:
+            self.drawn[index] = self.draw()
+            self.taken.add(self.drawn[index][0])
+        return self.drawn[index]
+
+    cdef tuple draw(self):
+        cdef Hash whole = self.read_whole()
+        if self.undrawn is None:
+            for _ in range(DRAWS_MAX if len(whole) > 2 * SMALL_FIELDS_MAX else 0):
+                name, value = whole.at(random.randrange(len(whole)))
+                if name not in self.taken and self.get(name) is not None:
+                    return name, value
+            self.undrawn = [pair for pair in self.items() if pair[0] not in self.taken]
+            random.shuffle(self.undrawn)
+        return self.undrawn.pop()
 
     def scan(self, cursor, count):
         cursor, items = self.database.scan(self.key, self.kind, cursor, 2 * min(count, 1 << 40))

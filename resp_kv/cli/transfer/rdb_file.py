@@ -28,7 +28,13 @@ from resp_kv.cli.transfer.values import Value
 from resp_kv.commands.keys import rdb_versions
 from resp_kv.commands.keys.rdb_bytes import crc64
 from resp_kv.commands.keys.rdb_expansion import skip_value
-from resp_kv.commands.keys.rdb_hashes import BY_TEMPLATE, PACKED_BY_TEMPLATE, words_by_template
+from resp_kv.commands.keys.rdb_hashes import (
+    BY_TEMPLATE,
+    EXPIRING,
+    EXPIRING_VERSION,
+    PACKED_BY_TEMPLATE,
+    words_by_template,
+)
 from resp_kv.commands.keys.rdb_reader import Reader, written_length
 from resp_kv.commands.keys.rdb_unsupported import module_name, skip_unsupported
 from resp_kv.commands.keys.rdb_values import HASH, strings
@@ -79,12 +85,16 @@ def check_replaceable(path):
 
 
 class Writer:
+    """The file gets the oldest version that can hold its values. That is known only at the end, and the
+    checksum covers it, so there is a checksum for each."""
+
     def __init__(self, file):
-        self.file, self.crc, self.database = file, 0, None
-        self.add(MAGIC + b"%04d" % VERSION)
+        self.file, self.version, self.database = file, VERSION, None
+        self.crcs = {version: crc64(MAGIC + b"%04d" % version) for version in (VERSION, EXPIRING_VERSION)}
+        file.write(MAGIC + b"%04d" % VERSION)
 
     def add(self, text):
-        self.crc = crc64(text, self.crc)
+        self.crcs = {version: crc64(text, crc) for version, crc in self.crcs.items()}
         self.file.write(text)
 
     def library(self, code):
@@ -95,12 +105,16 @@ class Writer:
         if database != self.database:
             self.add(bytes([DATABASE]) + written_length(database))
             self.database = database
+        if payload[0] == EXPIRING:
+            self.version = EXPIRING_VERSION
         life = pack("<BQ", MILLISECONDS, deadline_ms) if deadline_ms else b""
         self.add(life + payload[:1] + string(name) + payload[1:-FOOTER_BYTES])
 
     def finish(self):
         self.add(bytes([END]))
-        self.file.write(pack("<Q", self.crc))
+        self.file.write(pack("<Q", self.crcs[self.version]))
+        self.file.seek(len(MAGIC))
+        self.file.write(b"%04d" % self.version)
         self.file.flush()
         os.fsync(self.file.fileno())
 

@@ -192,6 +192,7 @@ def hsetex(client: Any, args: list[bytes]) -> int:
     fields = options.words[::2]
     hash_ = open_fields(client, args[1], fields)
     if options.condition and any((field in hash_) != (options.condition == b"FXX") for field in fields):
+        commit(client, hash_)
         return 0
     for field, value in zip(fields, options.words[1::2], strict=True):
         set_field(client, hash_, field, value, options)

@@ -1,15 +1,19 @@
 """DUMP and RESTORE: a value as bytes that real Redis servers read and write as well.
 
 rdb_versions.py has the frame and the versions, rdb_values.py the values. We write the format of Redis 7.2,
-which every current Redis and Valkey reads, and never pack. We read what all versions of both write.
+which every current Redis and Valkey reads, and never pack; only a hash with field deadlines needs that of
+Redis 7.4. We read what all versions of both write.
 """
 
 from functools import partial
 from struct import error as StructError
 
+from cluster.collections.expiring_hash import ExpiringHash, replace_with_deadlines
 from resp_kv.commands import parsing
+from resp_kv.commands.hashes.field_options import DEADLINE_MS_MAX
 from resp_kv.commands.keys import rdb_values
 from resp_kv.commands.keys.rdb_expansion import Expansion, skip_value
+from resp_kv.commands.keys.rdb_hashes import EXPIRING_READERS, payload_of_fields
 from resp_kv.commands.keys.rdb_unsupported import skip_unsupported
 from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, check_footer, sealed, value_in
 from resp_kv.commands.limits import check_pair
@@ -27,6 +31,8 @@ BAD_FORMAT = "ERR Bad data format"
 
 
 def payload_of(value):
+    if isinstance(value, ExpiringHash):
+        return payload_of_fields([(field, text, value.deadline(field) or 0) for field, text in value.items()])
     return sealed(rdb_values.written(value))
 
 
@@ -37,7 +43,8 @@ def check_string(client, key, size):
 
 
 def _value_in(client, key, payload):
-    """What a payload holds, bytes or a collection; PairTooLarge before a string is built."""
+    """What a payload holds: bytes, a collection, or the list of a hash's fields with their deadlines.
+    Raises PairTooLarge before a string is built."""
     if payload[:1] == bytes([rdb_values.STRING]):
         check_string(client, key, len(payload) - FRAME_BYTES_MAX)
     check_footer(payload)
@@ -61,6 +68,8 @@ def _collection_in(client, key, kind, reader):
     bytes_max, start = client.node.config.get("max-expanded-bytes"), reader.at
     skip_value(reader, kind, Expansion(bytes_max))
     reader.at = start
+    if kind in EXPIRING_READERS:
+        return _checked_fields(EXPIRING_READERS[kind](reader))
     entries = Expansion(bytes_max)
     entries.add(-len(reader.text))
 
@@ -69,6 +78,12 @@ def _collection_in(client, key, kind, reader):
         entries.add(size)
 
     return rdb_values.collection(kind, reader, client.keyspace.stamp, check_entry)
+
+
+def _checked_fields(fields):
+    if not fields or len({field for field, _, _ in fields}) < len(fields):
+        raise StructError
+    return [(field, value, min(deadline_ms, DEADLINE_MS_MAX)) for field, value, deadline_ms in fields]
 
 
 @payload_command(
@@ -144,6 +159,8 @@ def restore(client, args):
     if not deadline_ms or deadline_ms > client.node.now_ms:
         if isinstance(value, bytes):
             client.keyspace.put(key, value, deadline_ms, exempt=is_sketch(value))
+        elif isinstance(value, list):
+            replace_with_deadlines(client.keyspace, key, value, deadline_ms)
         else:
             client.keyspace.replace(key, value, deadline_ms)
     elif exists:

@@ -4,6 +4,7 @@ A value here has no encoding and no reference count. Clients ask nevertheless, m
 answers are those of a Redis 7.2 with the same thresholds that has just stored the same value.
 """
 
+from cluster.collections.expiring_hash import ExpiringHash
 from resp_kv.commands import parsing
 from resp_kv.commands.help import help_command
 from resp_kv.commands.table import arg, command, container
@@ -64,7 +65,7 @@ def encoding_of(collection, threshold):
     entries_max, bytes_max = map(threshold, LISTPACKS[name])
     if size > entries_max or any(len(word) > bytes_max for word in words_of(collection)):
         return LARGE[name]
-    return b"listpack"
+    return b"listpackex" if isinstance(collection, ExpiringHash) else b"listpack"
 
 
 def is_small(elements, limit):

@@ -5,6 +5,8 @@ import random
 import pytest
 
 from cluster.storage.residents import Residents
+from resp_kv.commands.keys.rdb_hashes import payload_of_fields
+from resp_kv.commands.keys.rdb_versions import sealed
 from tests.resp_kv.commands.hashes.servers import OneNode, fill, numbered, pairs, scanned, server
 
 __all__ = ["server"]
@@ -166,6 +168,39 @@ def test_copies_have_the_same_deadlines(server, size):
         assert server("TTL", key) == -1
     server.advance(100)
     assert server("EXISTS {k}a {k}b {k}c") == 0
+
+
+@SIZES
+def test_dump_and_restore(server, size):
+    fill(server, "h", numbered(size), "PX", 300)
+    fill(server, "h", [b"gone"], "PX", 100)
+    fill(server, "h", [b"goes"], "PX", 200)
+    server.advance(100)
+    payload = server("DUMP h")
+    assert b"gone" not in payload
+    server.advance(100)
+    assert server("RESTORE copy 5000", payload) == b"OK"
+    assert (server("HPTTL copy FIELDS 2 f0 goes"), server("HLEN copy")) == ([100, -2], size)
+    assert server("PTTL copy") == 5000
+    server.advance(100)
+    assert server("EXISTS copy") == 0
+    server("SET copy text")
+    assert (server("RESTORE copy 0", payload, "REPLACE"), server("EXISTS copy")) == (b"OK", 0)
+
+
+def test_a_dump_without_fields_or_with_one_twice_is_refused(rig):
+    twice = payload_of_fields([(b"a", b"1", 2**42), (b"a", b"2", 0)])
+    for payload in (twice, sealed(b"\x18" + bytes(9), 12)):
+        assert str(rig.run("RESTORE", "h", 0, payload)) == "ERR Bad data format"
+
+
+def test_random_fields_of_a_large_hash_are_distinct_and_live(server):
+    fill(server, "h", numbered(300), "PX", 100)
+    fill(server, "h", numbered(200), "PX", 200)
+    server.advance(100)
+    for count in (10, 199, 200, 500):
+        drawn = server("HRANDFIELD h", count)
+        assert len(set(drawn) & set(numbered(200))) == len(drawn) == min(count, 200)
 
 
 @SIZES

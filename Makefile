@@ -47,8 +47,8 @@ build: $(READY)  ## make .venv and compile what changed
 serve: $(RUNNABLE)  ## run one node; PORT=6379 DIR=./data ARGS="--appendfsync always"
 	@exec $(BIN)/resp-kv serve --bind 127.0.0.1 --port $(PORT) --dir "$(DIR)" $(ARGS)
 
-cluster: $(RUNNABLE)  ## run a cluster of NODES=3 on this machine, see also resp-kv local --help
-	@exec $(BIN)/resp-kv local --nodes $(NODES) --port $(CLUSTER_PORT) --dir "$(CLUSTER_DIR)" $(ARGS)
+cluster: $(RUNNABLE)  ## run a cluster of NODES=3 with Sentinels on this machine; ARGS=--standalone, see resp-kv local --help
+	@exec $(BIN)/resp-kv local --nodes $(NODES) --port $(CLUSTER_PORT) --dir "$(CLUSTER_DIR)" --sentinel $(ARGS)
 
 test: $(READY) lint  ## everything that CI runs; WORKERS=4 at a time
 	$(PYTEST) $(SIDE_BY_SIDE) tests
@@ -116,7 +116,7 @@ bench: $(READY)  ## side by side with redis-server
 bench-cluster: $(READY)  ## three nodes side by side with a redis-server and its two replicas
 	$(BIN)/python -m benchmarks.cluster $(ARGS)
 
-bench-failure: $(READY)  ## what clients see while a node dies, freezes, is cut off, loses its disk; 12 minutes
+bench-failure: $(READY)  ## what clients see while a node dies, freezes, is cut off, loses its disk; 15 minutes
 	$(BIN)/python -m benchmarks.failure $(ARGS)
 
 demo-autoscale: $(READY)  ## a cluster that follows its load for 3 minutes, and docs/autoscale.svg of it

@@ -206,6 +206,11 @@ def local(
         typer.Option("--standalone/--no-standalone", show_default=False,
                      help="Act as one Redis server: any command on any keys, in database 0 too.")
     ] = None,
+    sentinel: Annotated[
+        bool | None,
+        typer.Option("--sentinel/--no-sentinel", show_default=False,
+                     help="Let each node answer as a Sentinel, on its port plus 20000.")
+    ] = None,
 ) -> None:
     """Run a whole cluster on this machine until Ctrl-C.
 
@@ -214,7 +219,7 @@ def local(
     if stop:
         local_cluster.stop(folder, as_json)
     else:
-        wish = Wish(nodes, port, dc, weight, tuple(settings or ()), standalone)
+        wish = Wish(nodes, port, dc, weight, tuple(settings or ()), standalone, sentinel)
         raise typer.Exit(local_cluster.local(folder, wish, wait, as_json))
 
 

@@ -192,8 +192,9 @@ def changes(config, folder, number, count):
         own["cluster-seeds"] = f"{host}:{bus_port(config.get)}"
     if number > 1:
         own["unixsocket"], own["console-port"] = "", "0"
-        if config.get("metrics-port"):
-            own["metrics-port"] = str(config.get("metrics-port") + number - 1)
+        for name in ("metrics-port", "sentinel-port", "sentinel-announce-port"):
+            if config.get(name):
+                own[name] = str(config.get(name) + number - 1)
     return own
 
 

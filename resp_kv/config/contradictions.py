@@ -9,6 +9,7 @@ from resp_kv.config.addresses import (
     ANY_IPV4,
     ANY_IPV6,
     BUS_PORT_OFFSET,
+    bus_port,
     client_port,
     is_loopback,
     plain_address,
@@ -26,6 +27,7 @@ def contradictions(values):
     yield from _levels(values)
     yield from _ports(values)
     yield from _tls(values)
+    yield from _sentinel(values)
     if values["requirepass"] == Password().parse_word(PLACEHOLDER):
         yield "requirepass", "is still the one of the sample file: choose a password"
     if values["cluster-standalone"] and len(values["cluster-whole-databases"]) < DATABASE_COUNT:
@@ -42,7 +44,7 @@ def _levels(values):
 
 
 def _ports(values):
-    port, bus_port = client_port(values.get), values["cluster-port"]
+    port, chosen = client_port(values.get), values["cluster-port"]
     if not values["unixsocket"] and not (port and values["bind"]):
         yield ("port" if not port else "bind"), "leaves no way in: there is no unixsocket either"
     yield from _addresses([plain_address(word) for word in values["bind"]])
@@ -50,11 +52,11 @@ def _ports(values):
         return
     if not port:
         yield "port", "0 is not possible on a cluster: the other nodes tell clients the port"
-    elif not bus_port and port + BUS_PORT_OFFSET > PORT_MAX:
+    elif not chosen and port + BUS_PORT_OFFSET > PORT_MAX:
         yield "port", (f"{port} leaves no bus port, which would be {port + BUS_PORT_OFFSET}: set "
                        "cluster-port or take a port up to 55535")
-    elif port == bus_port:
-        yield "cluster-port", f"{bus_port} is the port of the clients, too"
+    elif port == chosen:
+        yield "cluster-port", f"{chosen} is the port of the clients, too"
 
 
 def _tls(values):
@@ -73,6 +75,23 @@ def _tls(values):
             values["tls-ca-cert-file"] or values["tls-ca-cert-dir"]):
         yield "tls-ca-cert-file", ("is missing: it says whose certificates are good, those of clients (or "
                                    "set tls-auth-clients no) and of other nodes")
+
+
+def _sentinel(values):
+    port = values["sentinel-port"]
+    if not port:
+        return
+    if not client_port(values.get) or not values["bind"]:
+        yield "sentinel-port", "needs a TCP port to send clients to: set port and bind"
+    others = {name: values[name] for name in ("port", "tls-port", "metrics-port", "console-port")}
+    others["cluster-port"] = values["cluster-enabled"] and bus_port(values.get)
+    for name in [name for name, other in others.items() if other == port]:
+        yield "sentinel-port", f"{port} is this node's {name}, too"
+    if values["sentinel-tls"] and not values["tls-port"]:
+        yield "sentinel-tls", "needs a tls-port to send clients to"
+    for database in values["sentinel-master"].values():
+        if database is not None and database >= values["databases"]:
+            yield "sentinel-master", f"names database {database}, but databases is {values['databases']}"
 
 
 def _addresses(hosts):

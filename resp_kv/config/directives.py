@@ -39,6 +39,7 @@ from resp_kv.config.kinds import (
     Words,
     YesNo,
 )
+from resp_kv.config.sentinel import MasterNames
 
 MIB = 2**20
 BULK_BYTES_MAX = 1 << 40         # the parser's arithmetic on lengths relies on this bound
@@ -350,6 +351,21 @@ cluster("max-clock-drift", Integer(1, INT_MAX), "500",
         "Milliseconds by which another clock may be ahead before its writes are refused, and by which "
         "this one may be away from a majority's before the node goes by theirs.",
         ours=True)
+
+sentinel = _group("Sentinel")
+sentinel("sentinel-port", Integer(0, 65535), "0",
+         "Port on which this node answers as a Redis Sentinel, on the addresses of `bind`; 0: none. 26379 is "
+         "usual.", ours=True)
+sentinel("sentinel-master", MasterNames(), "mymaster",
+         "A name that Sentinel clients ask for. Its master is the leader of the database, by default of the "
+         "first whole one.", ours=True)
+sentinel("sentinel-requirepass", Password(), "",
+         "Password of the Sentinel port, which shows addresses and no data; empty: none.",
+         mutable=True, ours=True)
+sentinel("sentinel-tls", YesNo(), "no",
+         "Whether the Sentinel port speaks TLS, and names the master's tls-port.", ours=True)
+sentinel("sentinel-announce-port", Integer(0, 65535), "0",
+         "Sentinel port that clients of other Sentinels are told; 0: the real one.", ours=True)
 
 copies = _group("Replication and consistency")
 copies("replication-factor", Copies(), "3",

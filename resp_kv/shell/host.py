@@ -72,8 +72,8 @@ class ServerHost(Host):
 
     def refuse_client(self, address):
         """Why this client must not come in, or None."""
-        node = self.server.node
-        if len(node.clients) >= self.server.clients_max:
+        node, sentinel = self.server.node, self.server.sentinel
+        if len(node.clients) + (len(sentinel.connections) if sentinel else 0) >= self.server.clients_max:
             return TOO_MANY
         if is_tcp(address) and not self.may_enter(address[0]):
             return DENIED

@@ -59,8 +59,9 @@ def ports(config):
         yield "port", port, addresses
     if config.get("tls-port"):
         yield "tls-port", config.get("tls-port"), addresses
-    if config.get("shared-port"):
-        yield "shared-port", config.get("shared-port"), addresses
+    for name in ("shared-port", "sentinel-port"):
+        if config.get(name):
+            yield name, config.get(name), addresses
     if config.get("cluster-enabled"):
         yield "cluster-port", bus_port(config.get), addresses
     for name in ("metrics", "console"):

@@ -88,6 +88,7 @@ class Server:
         self.tasks = set()
         self.file_limit = FileLimit()
         self.pages = self.console = None      # at metrics-port, at console-port
+        self.sentinel = None          # at sentinel-port
         self.tls = Tls(config)
         self.doors = []               # listening sockets, until clients are let in; then None
         self.last_clients = []        # who asked for SHUTDOWN: their connections end with the process
@@ -107,6 +108,7 @@ class Server:
         self.listen()
         if self.cluster is not None:
             self.cluster.listen()
+        self.answer_as_sentinel()
         await self.show_metrics()
         await self.show_console()
         pidfile.write(self.config.path_of("pidfile"))  # not before: it may be that of a server which runs
@@ -273,6 +275,13 @@ class Server:
             self.listen_on_path(path, backlog)
         except OSError as error:
             raise CannotStart(f"cannot listen on {path} (unixsocket): {error.strerror or error}") from None
+
+    def answer_as_sentinel(self):
+        if self.config.get("sentinel-port"):
+            from resp_kv.shell.sentinel.listener import SentinelListener  # it takes memory
+
+            self.sentinel = SentinelListener(self)
+            self.sentinel.listen()
 
     async def show_metrics(self):
         port = self.config.get("metrics-port")
@@ -460,9 +469,13 @@ class Server:
         """
         log.info("stopping")
         self.driver.listeners.stop()
+        if self.sentinel is not None:
+            self.sentinel.stop_listening()
         if self.cluster is not None:
             await self.cluster.retire()
             self.cluster.stop()
+        if self.sentinel is not None:
+            self.sentinel.close_connections()      # they have heard of the next master meanwhile
         self.loop.remove_reader(self.driver.epoll_fd)
         if self.pages is not None:
             self.pages.stop()

@@ -18,7 +18,7 @@ FLOORS = {
     ),
     "resp_kv": (
         "errors pattern printable shadowing", "config", "resp", "messages scripting", "users", "node",
-        "commands", "routing metrics", "dispatch",
+        "commands", "routing metrics sentinel", "dispatch",
         "shell autoscale", "cli",
     ),
 }

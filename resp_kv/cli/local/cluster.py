@@ -23,6 +23,7 @@ from resp_kv.cli.local import layout as local_layout
 from resp_kv.cli.local.node import ADDRESS, NodeProcess
 from resp_kv.cli.output import print_table, tell
 from resp_kv.cli.signals import Signals
+from resp_kv.config.sentinel import databases_by_name
 
 POLL_S = 0.1
 STOP_S = 30.0                    # a node flushes its memtable; then it is killed
@@ -49,6 +50,7 @@ def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -
             if not _wait_until_ready(nodes, signals, wait_s):
                 return 0
         (_print_json if as_json else _print_table)(nodes, missing)
+        _say_sentinels(nodes, layout, say)
         if not missing:
             say(f"nothing to start: all run already; resp-kv local --stop --dir {folder} stops them")
             return 0
@@ -164,6 +166,14 @@ def _wait_for_ends(running, signals, seconds, is_enough, say):
     return running
 
 
+def _say_sentinels(nodes, layout, say):
+    """Print a URL as Celery writes it. Other clients take the same addresses as a list."""
+    if nodes and nodes[0].sentinel_port:
+        for name, database in databases_by_name(local_layout.config_of(layout).get).items():
+            url = ";".join(f"sentinel://{ADDRESS}:{node.sentinel_port}/{database}" for node in nodes)
+            say(f"for clients that fail over, with the master name {name.decode()}: {url}")
+
+
 def _say_who_goes_on(nodes, folder, say):
     others = [node for node in nodes if node.pidfd is not None or node.find()]
     if others:
@@ -174,7 +184,8 @@ def _say_who_goes_on(nodes, folder, say):
 def _print_json(nodes, started):
     rows = [{"node": node.number, "address": f"{ADDRESS}:{node.place.port}", "bus_port": node.place.bus_port,
              "dc": node.place.dc, "weight": float(node.place.weight), "pid": node.pid,
-             "started": node in started, "dir": str(node.folder), "log": str(node.log)} for node in nodes]
+             "started": node in started, "dir": str(node.folder), "log": str(node.log),
+             "sentinel_port": node.sentinel_port} for node in nodes]
     print(json.dumps({"ready": True, "nodes": rows}), flush=True)
 
 

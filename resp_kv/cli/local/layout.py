@@ -5,7 +5,7 @@ for more nodes, which then join: those that are there keep their ports and data 
 `resp-kv cluster leave`. `--set` is remembered too, but may change: it only concerns how nodes run.
 
     cluster.json   {"format": 1, "nodes": [{"port": 7001, "dc": "dc1", "weight": "1"}, ...],
-                    "set": ["appendfsync always", ...], "standalone": false}
+                    "set": ["appendfsync always", ...], "standalone": false, "sentinel": true}
     secret         cluster-secret of its nodes, drawn once, readable by nobody else
 """
 
@@ -32,6 +32,7 @@ FORMAT = 1
 NODES, PORT, DC = 3, 7001, "dc1"              # of a new cluster, where no option says otherwise
 NODES_MAX = 100
 BUS_OFFSET = 10_000
+SENTINEL_OFFSET = 20_000
 OWN = frozenset(                              # each node has its own value of these
     """bind cluster-enabled cluster-port cluster-secret cluster-seeds daemonize dir logfile node-dc node-rack
     node-server node-weight pidfile port unixsocket""".split()
@@ -49,6 +50,7 @@ class Wish:
     weight: str | None = None
     settings: tuple[str, ...] = ()
     standalone: bool | None = None
+    sentinel: bool | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,6 +71,7 @@ class Layout:
     places: tuple[Place, ...]
     settings: tuple[str, ...]
     standalone: bool = False
+    sentinel: bool = False
 
     def lines(self):
         """Return the directives for all nodes: those of flags, then those of --set."""
@@ -94,6 +97,14 @@ class Layout:
                 value = words[0]
         return value
 
+    def sentinel_port(self, number):
+        """Return the Sentinel port of a node, or 0. --set may name that of the first node."""
+        first = int(self.value_of("sentinel-port") or 0)
+        if not first and self.sentinel:
+            first = self.places[0].port
+            first += SENTINEL_OFFSET if first + SENTINEL_OFFSET + NODES_MAX <= 65_535 else -SENTINEL_OFFSET
+        return first and first + number - 1
+
     def __str__(self):
         """The options that ask for these places."""
         dcs = [place.dc for place in self.places]
@@ -112,12 +123,17 @@ def settle(folder: Path, wish: Wish) -> Layout:
                       f"its keys. To grow it, stop the node and make it the first one: mkdir {beside} && mv "
                       f"{folder.resolve()} {beside}/node-1 && resp-kv local --dir {beside}")
     layout = _new(wish) if remembered is None else _again(folder, remembered, wish)
-    config = _check_settings(layout.lines())
+    config = config_of(layout)
     if config.get("cluster-standalone"):
         _check_whole(folder)
     if remembered is None:
         _check_copies(config.get("replication-factor"), layout.places)
     return layout
+
+
+def config_of(layout: Layout) -> Config:
+    """Return the configuration that all nodes share."""
+    return _check_settings(layout.lines())
 
 
 def read(folder: Path) -> Layout | None:
@@ -133,7 +149,8 @@ def read(folder: Path) -> Layout | None:
                        for node in stored["nodes"])
         if not places:
             raise ValueError("no nodes")
-        return Layout(places, tuple(map(str, stored["set"])), bool(stored.get("standalone")))
+        return Layout(places, tuple(map(str, stored["set"])), bool(stored.get("standalone")),
+                      bool(stored.get("sentinel")))
     except (FileNotFoundError, NotADirectoryError):
         return None
     except OSError as error:
@@ -146,7 +163,7 @@ def read(folder: Path) -> Layout | None:
 def write(folder: Path, layout: Layout) -> None:
     nodes = [asdict(place) for place in layout.places]
     text = json.dumps({"format": FORMAT, "nodes": nodes, "set": layout.settings,
-                       "standalone": layout.standalone}, indent=2)
+                       "standalone": layout.standalone, "sentinel": layout.sentinel}, indent=2)
     beside = folder / "cluster.json.new"
     beside.unlink(missing_ok=True)
     # For its owner alone: --set may have given a password.
@@ -174,7 +191,7 @@ def _new(wish):
     dcs = _data_centres(wish) if wish.dc else [DC] * _counted(wish.nodes or NODES)
     weights = _weights(wish, len(dcs)) if wish.weight else ["1"] * len(dcs)
     return Layout(_placed(PORT if wish.port is None else wish.port, dcs, weights), wish.settings,
-                  bool(wish.standalone))
+                  bool(wish.standalone), bool(wish.sentinel))
 
 
 def _placed(port, dcs, weights):
@@ -193,7 +210,8 @@ def _again(folder, remembered, wish):
             "these options out, or only ask for more --nodes; resp-kv cluster leave takes one out"
         )
     return Layout(places, wish.settings or remembered.settings,
-                  remembered.standalone if wish.standalone is None else wish.standalone)
+                  remembered.standalone if wish.standalone is None else wish.standalone,
+                  remembered.sentinel if wish.sentinel is None else wish.sentinel)
 
 
 def _grown(places, wish):

@@ -37,6 +37,7 @@ class NodeProcess:
     def __init__(self, number, layout, folder):
         self.number = number
         self.place = layout.places[number - 1]
+        self.sentinel_port = layout.sentinel_port(number)
         self.layout = layout
         self.folder = folder
         self.log = folder / "node.log"
@@ -61,13 +62,15 @@ class NodeProcess:
 
     def check_ports(self) -> None:
         """Failure when another program has one of them."""
-        for port in (self.place.port, self.place.bus_port):
+        ports = {"port": self.place.port, "bus port": self.place.bus_port}
+        if self.sentinel_port:
+            ports["Sentinel port"] = self.sentinel_port
+        for what, port in ports.items():
             with socket.socket() as probe:
                 probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
                 try:
                     probe.bind((ADDRESS, port))
                 except OSError as error:
-                    what = "bus port" if port == self.place.bus_port else "port"
                     raise Failure(
                         f"{what} {port} of node {self.number} is not available ({error.strerror}): "
                         "stop the program that uses it, or choose another --port (and another "
@@ -110,6 +113,8 @@ class NodeProcess:
             port = int(self.layout.value_of(name) or 0)
             if port:
                 yield from (f"--{name}", str(port + self.number - 1))
+        if self.sentinel_port:
+            yield from ("--sentinel-port", str(self.sentinel_port))
 
     # -- the process --------------------------------------------------------------------------
 

@@ -21,6 +21,8 @@ connection_command = partial(command, group="connection",
                              acl_categories=("@fast", "@connection"))
 
 WRONG_PASSWORD = "WRONGPASS invalid username-password pair or user is disabled."
+NO_PASSWORD = ("ERR AUTH <password> called without any password configured for the default user. "
+               "Are you sure your configuration is correct?")
 LOGIN_FIRST = (
     "NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO "
     "<proto> AUTH <user> <pass> option can be used to authenticate the client and select the RESP "
@@ -99,9 +101,7 @@ def auth(client, args):
     if len(args) > 3:
         raise SyntaxFault()
     if len(args) == 2 and client.node.users.default.any_password:
-        raise CommandError(
-            "ERR AUTH <password> called without any password configured for the default user. "
-            "Are you sure your configuration is correct?")
+        raise CommandError(NO_PASSWORD)
     log_in(client, args[0], args[1] if len(args) == 3 else DEFAULT, args[-1])
     return OK
 

@@ -45,6 +45,7 @@ from resp_kv.shell.cluster.upgrade import upgrade_document
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import cannot_listen
+from resp_kv.shell.sentinel.heartbeats import Heartbeats
 from resp_kv.shell.sockets.link import Link
 from resp_kv.shell.storage.walker import Walker
 
@@ -76,6 +77,7 @@ class ClusterShell(Events):
         self.driver.environment = self.environment
         self.relay = self.node.relay = Relay(self.node.channels, self.send_to)
         self.relay.shelf, self.relay.observers = shelf_of(self.node), self.node.observers
+        self.heartbeats = Heartbeats(self)
         self.directory = server.directory
         self.environment.keeper = Keeper(server.directory, self.loop)
         self.peers_ms = self.seen_id = 0
@@ -141,6 +143,7 @@ class ClusterShell(Events):
         self.coordinator.leases.give_back()
         for member in self.others():
             self.send_to(member, frame_of("Z"))
+        self.heartbeats.update_soon()
         self.driver.flush_now()
         end_s = self.loop.time() + RETIRE_S_MAX
         await asyncio.sleep(RETIRE_S)
@@ -278,6 +281,7 @@ class ClusterShell(Events):
             self.node.use_router(self.router, True)
         else:
             self.refresh_masters()
+        self.heartbeats.update_soon()
         self.tell(document)
 
     def on_unprepared(self):
@@ -370,6 +374,7 @@ class ClusterShell(Events):
             self.environment.links[link.member] = link
             self.look_at(link.member)
             self.relay.greet(link.member)
+            self.heartbeats.monitor.greet(link.member)
         if link.member >= 0 and link.ready and before < 0:
             # It greeted before it was a member. (Later documents must not repeat what its clock showed then.)
             # By the time of this turn, as all clocks: a turn that founds a cluster may be long.
@@ -390,6 +395,7 @@ class ClusterShell(Events):
         if link.member >= 0 and not link.outgoing:
             self.relay.forget(link.member)
             if not self.peers.has_called(link.member):
+                self.heartbeats.lose(link.member)
                 self.blocked.member_lost(link.member)
         if link.member >= 0 and link.outgoing and self.environment.links[link.member] is link:
             log.warning("member %s: no connection (%s)", self.name_of(link.member), reason)
@@ -444,6 +450,8 @@ class ClusterShell(Events):
         if kind == "Z":
             self.coordinator.roster.retires(member)
             self.coordinator.leases.returned(member)
+        elif kind == "s":
+            self.heartbeats.receive(member, body)
         elif kind in "QSP":
             self.blocked.receive(member, kind, header, key, body)
         else:

@@ -143,3 +143,12 @@ def test_a_cluster_with_a_spread_database_cannot_become_standalone(tmp_path):
     (tmp_path / "node-2" / "cluster.json").write_bytes(document.json)
     with pytest.raises(Failure, match="database 0 is spread"):
         settle(tmp_path, Wish(standalone=True))
+
+
+@pytest.mark.parametrize("wish, ports", [
+    (Wish(), [0, 0]), (Wish(sentinel=True), [27001, 27002]),
+    (Wish(sentinel=True, port=50001), [30001, 30002]),
+    (Wish(sentinel=True, settings=("sentinel-port 26379",)), [26379, 26380])])
+def test_sentinel_ports_are_remembered(tmp_path, wish, ports):
+    write(tmp_path, settle(tmp_path, wish))
+    assert list(map(settle(tmp_path, Wish()).sentinel_port, (1, 2))) == ports

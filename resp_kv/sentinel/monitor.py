@@ -1,0 +1,176 @@
+"""Which member all Sentinels name as the master of a database. No sockets and no clock: times are arguments.
+
+Every node serves every key, so a wrong answer costs a hop and never data. What matters is that the answer
+changes soon after a failure, and that all Sentinels give the same one: Jedis believes whichever spoke last.
+Gossip takes four seconds to notice a frozen node, and an idle commit log notices nothing. So the replicas of
+a monitored database send every member a heartbeat (status.py), and each decides by these rules:
+
+    quorum      a node hears a majority of the replicas. Without it, its Sentinel gives no answer
+    eligible    a replica has a quorum, and is neither starting nor stopping
+    available   it is eligible, as this node or any replica that this node hears knows at first hand.
+                So one broken link causes no failover
+    claim       the first available replica, which is also the one that leads the commit log, makes itself
+                the master with the next epoch: at once if the master is not available, and otherwise when it
+                has been eligible for SETTLE_MS and has all data, since each switch breaks clients' pools
+
+The greatest claim wins, as a configuration epoch does in Redis Sentinel. Nothing is stored: a node that
+starts gets the claim with the heartbeats that give it a quorum.
+
+A member monitors the databases that any Sentinel is asked about, whether it has a Sentinel port or not. Where
+no member has one, nothing is sent after the greeting.
+"""
+
+from collections.abc import Sequence
+from typing import NamedTuple, Protocol
+
+from resp_kv.sentinel.status import Claim, Report, Status
+
+HEARTBEAT_MS = 500
+SETTLE_MS = 15_000
+STEP_MS_MAX = HEARTBEAT_MS + 100       # more time between two updates means that this node stood still
+
+
+class Replicas(NamedTuple):
+    """The members that hold a database."""
+
+    candidates: Sequence[int]          # those that may lead, in the order of preference
+    holders: Sequence[int]             # the candidates, and those that the database is moving to or from
+    quorum: int                        # how many of the candidates a write needs
+    is_refilling: bool = False         # this node is still copying the database
+
+
+class Cluster(Protocol):
+    """What a Monitor needs of its node."""
+
+    @property
+    def me(self) -> int: ...
+
+    @property
+    def is_serving(self) -> bool:
+        """Whether this node takes commands, and is not about to stop."""
+
+    @property
+    def silence_ms(self) -> int:
+        """How long a replica may send no heartbeat before it counts as failed."""
+
+    def others(self) -> Sequence[int]: ...
+
+    def replicas(self, database: int) -> Replicas: ...
+
+    def send(self, member: int, body: bytes) -> None:
+        """Send a status, if there is a connection."""
+
+
+class Group:
+    """The replicas of one database, as this node sees them. Times are on the Monitor's clock."""
+
+    def __init__(self, now_ms: int) -> None:
+        self.began_ms = now_ms
+        self.claim: Claim | None = None
+        self.quorum = 1
+        self.has_quorum = self.has_been_master = False
+        self.quorum_lost_ms: int | None = None     # None while it has one, and before the first
+        self.eligible_ms: int | None = None        # since when this node is eligible
+
+    def count_heard(self, count: int, quorum: int, now_ms: int) -> None:
+        if count >= quorum:
+            self.quorum_lost_ms = None
+        elif self.has_quorum:
+            self.quorum_lost_ms = now_ms
+        self.quorum, self.has_quorum = quorum, count >= quorum
+
+
+class Monitor:
+    """`own` is this node's Status without reports. Call `update` after every other call that changes
+    something, and every HEARTBEAT_MS with `beat` while there are `groups`."""
+
+    def __init__(self, cluster: Cluster, own: Status, now_ms: int) -> None:
+        self.cluster, self.own = cluster, own
+        self.statuses: dict[int, Status] = {}      # the last of each other member
+        self.heard_ms: dict[int, int] = {}         # when it came; no entry after its connection broke
+        self.groups: dict[int, Group] = {}         # by database
+        self.updated_ms = now_ms
+        self.clock_ms = 0                          # stands still with the node, so a pause accuses nobody
+
+    def greet(self, member: int) -> None:
+        """There is a new connection to a member."""
+        self.cluster.send(member, self.own.encoded())
+
+    def receive(self, member: int, status: Status, now_ms: int) -> None:
+        self.advance(now_ms)
+        if member not in self.heard_ms:            # it may have dropped the greeting, not yet being a member
+            self.greet(member)
+        self.statuses[member], self.heard_ms[member] = status, self.clock_ms
+
+    def lose(self, member: int) -> None:
+        """The member has no connection to this node any more."""
+        self.heard_ms.pop(member, None)
+
+    def update(self, now_ms: int, beat: bool = False) -> None:
+        """Apply the rules, and tell the others what has changed. With `beat`, a replica tells them anyway."""
+        self.advance(now_ms)
+        others = self.cluster.others()
+        for member in self.statuses.keys() - others:
+            del self.statuses[member]
+            self.lose(member)
+        monitored = {database for status in (self.own, *self.statuses.values())
+                     for database in status.monitored}
+        self.groups = {database: self.groups.get(database) or Group(self.clock_ms)
+                       for database in sorted(monitored)}
+        reports = {database: report for database, group in self.groups.items()
+                   if (report := self.judge(database, group)) is not None}
+        if reports != self.own.reports or (beat and reports):
+            self.own = self.own._replace(reports=reports)
+            body = self.own.encoded()
+            for member in others:
+                self.cluster.send(member, body)
+
+    def advance(self, now_ms: int) -> None:
+        step_ms, self.updated_ms = now_ms - self.updated_ms, now_ms
+        self.clock_ms += min(step_ms, STEP_MS_MAX)
+        if step_ms > self.cluster.silence_ms:
+            for group in self.groups.values():
+                group.eligible_ms = None
+
+    def judge(self, database: int, group: Group) -> Report | None:
+        """Bring a group up to date. Return this node's report, or None if it is no replica."""
+        me, replicas = self.cluster.me, self.cluster.replicas(database)
+        heard = self.reports_of(database, replicas.holders)
+        group.count_heard(len({me, *heard}.intersection(replicas.candidates)), replicas.quorum, self.clock_ms)
+        claims = [report.claim for report in heard.values() if report.claim is not None]
+        if me not in replicas.holders:
+            group.claim, group.eligible_ms = max(claims, default=group.claim), None
+            return None
+        group.claim = max(filter(None, [*claims, group.claim]), default=None)
+        eligible = {member for member, report in heard.items() if member in report.eligible}
+        if group.has_quorum and self.cluster.is_serving:
+            eligible.add(me)
+            if group.eligible_ms is None or replicas.is_refilling:
+                group.eligible_ms = self.clock_ms
+            self.claim_if_due(group, self.available(group, replicas, heard),
+                              self.clock_ms - group.eligible_ms >= SETTLE_MS)
+        else:
+            group.eligible_ms = None
+        group.has_been_master |= group.claim is not None and group.claim.master == me
+        return Report(group.claim, tuple(sorted(eligible)))
+
+    def reports_of(self, database: int, members: Sequence[int]) -> dict[int, Report]:
+        """Return the reports of those members whose heartbeats arrive."""
+        oldest_ms = self.clock_ms - self.cluster.silence_ms
+        return {member: self.statuses[member].reports[database] for member in members
+                if self.heard_ms.get(member, oldest_ms) > oldest_ms
+                and database in self.statuses[member].reports}
+
+    def available(self, group: Group, replicas: Replicas, heard: dict[int, Report]) -> list[int]:
+        """Return the available candidates in order, given that this node is eligible."""
+        found = {self.cluster.me, *[member for member, report in heard.items() if member in report.eligible]}
+        for report in heard.values():
+            found.update(member for member in report.eligible if member not in heard)
+        if group.claim is None and self.clock_ms < group.began_ms + self.cluster.silence_ms:
+            found.update(replicas.candidates)      # nodes start together: leave the first one time to claim
+        return [member for member in replicas.candidates if member in found]
+
+    def claim_if_due(self, group: Group, available: list[int], is_settled: bool) -> None:
+        me, claim = self.cluster.me, group.claim or Claim(0, -1)
+        if available[:1] == [me] and claim.master != me and (is_settled or claim.master not in available):
+            group.claim = Claim(claim.epoch + 1, me)

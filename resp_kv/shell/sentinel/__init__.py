@@ -1,0 +1,1 @@
+"""The Sentinel port, and the heartbeats behind its answers: resp_kv/sentinel with sockets and timers."""

@@ -1,0 +1,134 @@
+"""Runs a member's Monitor (resp_kv/sentinel/monitor.py) on the bus, and sheds clients when it is cut off.
+
+Half of the Sentinel clients ask for the master again only when their connection ends. So a node that has been
+a master and loses its quorum closes its client connections, or they would get NOQUORUM for as long as the cut
+lasts. It repeats this for a few seconds, because some come back before the other side has switched.
+Connections that have chosen their own consistency levels stay.
+"""
+
+import logging
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from cluster.bus.wire import BadFrame, frame_of
+from cluster.placement.keys import stored_key
+from cluster.quorum import levels
+from resp_kv.config.sentinel import databases_by_name
+from resp_kv.sentinel.monitor import HEARTBEAT_MS, Monitor, Replicas
+from resp_kv.sentinel.status import Status, decoded
+from resp_kv.shell.periodic import until_next
+
+log = logging.getLogger("resp_kv.sentinel")
+
+SILENCE_MS_MIN = 1250                  # two heartbeats are missing, and the third is nearly due
+SHED_AFTER_MS, SHED_UNTIL_MS = 250, 3000           # without a quorum
+NO_MAJORITY_LEVELS = (1, levels.LOCAL_ONE, levels.ANY)
+
+
+class Heartbeats:
+    """`shell` is the ClusterShell. This is the Monitor's Cluster."""
+
+    def __init__(self, shell: Any) -> None:
+        self.shell, self.node, self.config = shell, shell.node, shell.config
+        get = self.config.get
+        port = get("sentinel-port") and (get("sentinel-announce-port") or get("sentinel-port"))
+        monitored = tuple(sorted(set(databases_by_name(get).values()))) if port else ()
+        own = Status(port, separate_tls_port(get), monitored, {})
+        self.monitor = Monitor(self, own, self.node.monotonic_ms)
+        self.on_update: Callable[[], None] = lambda: None
+        self.is_beating = self.is_update_due = False
+        self.use_level(get("write-consistency"))
+        self.config.subscribe("write-consistency", self.use_level)
+
+    def use_level(self, name: str) -> None:
+        self.write_level: int = levels.code_of(name, writing=True)
+
+    # -- what the shell reports ---------------------------------------------------------------
+
+    def receive(self, member: int, body: bytes) -> None:
+        """Take a frame `s`. Raises BadFrame."""
+        try:
+            status = decoded(body)
+        except ValueError as error:
+            raise BadFrame(str(error)) from None
+        self.monitor.receive(member, status, self.node.monotonic_ms)
+        self.update()
+
+    def lose(self, member: int) -> None:
+        self.monitor.lose(member)
+        self.update_soon()
+
+    def update_soon(self) -> None:
+        """Update in a turn of its own, since the caller may be in the middle of a change."""
+        if not self.is_update_due:
+            self.is_update_due = True
+            self.node.host.call_later(0, self.update)
+
+    # -- regular work -------------------------------------------------------------------------
+
+    def update(self, beat: bool = False) -> None:
+        self.is_update_due = False
+        if self.node.cluster is None:
+            return
+        self.monitor.update(self.node.monotonic_ms, beat)
+        if self.monitor.groups and not self.is_beating:
+            self.is_beating = True
+            self.node.host.call_later(1000 * until_next(self.shell.loop, HEARTBEAT_MS / 1000), self.beat)
+        self.on_update()
+
+    def beat(self) -> None:
+        self.is_beating = False
+        self.update(beat=True)
+        if any(group.has_been_master and group.quorum_lost_ms is not None
+               and SHED_AFTER_MS <= self.monitor.clock_ms - group.quorum_lost_ms <= SHED_UNTIL_MS
+               for group in self.monitor.groups.values()):
+            self.shed_clients()
+
+    def shed_clients(self) -> None:
+        clients = [client for client in self.node.clients.values()
+                   if client.pipeline is None or not client.pipeline.chosen]
+        if clients:
+            log.warning("too few replicas are heard: closing %d client connections, so that their clients "
+                        "ask a Sentinel for the master", len(clients))
+        for client in clients:
+            self.node.host.close_client(client)
+
+    # -- the Monitor's Cluster ----------------------------------------------------------------
+
+    @property
+    def me(self) -> int:
+        return int(self.shell.membership.index)
+
+    @property
+    def is_serving(self) -> bool:
+        return bool(self.shell.server.clock.agreed and not self.shell.server.stopping.is_set())
+
+    @property
+    def silence_ms(self) -> int:
+        """Commands stay with a silent leader for half of the write time-out, so its clients may as well."""
+        return int(max(SILENCE_MS_MIN, self.config.get("write-request-timeout") // 2))
+
+    def others(self) -> Sequence[int]:
+        return list(self.shell.others())
+
+    def replicas(self, database: int) -> Replicas:
+        """A spread database has no single leader; that of one of its partitions stands for it."""
+        coordinator, number = self.shell.coordinator, self.shell.membership.document.databases[database]
+        plan = coordinator.roster.plan_for(stored_key(number, b""))
+        holders = list(filter(self.counts, plan.replicas)) or plan.replicas
+        candidates = [member for member in plan.replicas[:plan.readable] if member in holders]
+        quorum = 1 if self.write_level in NO_MAJORITY_LEVELS else len(candidates) // 2 + 1
+        return Replicas(candidates, holders, quorum, coordinator.replica.is_refilling(plan.partition))
+
+    def counts(self, member: int) -> bool:
+        """Return whether a member counts at the default write level, which may be local to a data centre."""
+        dcs = self.shell.coordinator.roster.dcs
+        return self.write_level not in levels.LOCAL or dcs[member] == dcs[self.me]
+
+    def send(self, member: int, body: bytes) -> None:
+        self.shell.send_to(member, frame_of("s", body=body))
+
+
+def separate_tls_port(get: Callable[[str], Any]) -> int:
+    """Return the TLS port, unless it is the only client port and therefore the announced one."""
+    return int(get("port") and get("tls-port"))

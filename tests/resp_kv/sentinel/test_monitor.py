@@ -1,0 +1,231 @@
+"""Monitors on a virtual clock: whom they name, and when that changes."""
+
+import itertools
+import random
+from collections import deque
+
+import pytest
+
+from resp_kv.sentinel.monitor import HEARTBEAT_MS, SETTLE_MS, Monitor, Replicas
+from resp_kv.sentinel.status import Claim, Report, Status, decoded
+
+DATABASE, SILENCE_MS = 1, 1250
+FAILOVER_MS = SILENCE_MS + HEARTBEAT_MS
+
+
+class Member:
+    silence_ms = SILENCE_MS
+
+    def __init__(self, net, me, has_sentinel):
+        self.net, self.me, self.is_serving, self.is_refilling = net, me, True, False
+        self.inbox = deque()
+        own = Status(26379, 0, (DATABASE,), {}) if has_sentinel else Status(0, 0, (), {})
+        self.monitor = Monitor(self, own, net.now_ms)
+
+    def others(self):
+        return [member for member in range(self.net.count) if member != self.me]
+
+    def replicas(self, database):
+        replicas = self.net.replicas
+        return Replicas(replicas, replicas, len(replicas) // 2 + 1, self.is_refilling)
+
+    def send(self, member, body):
+        if member in self.net.members and frozenset((self.me, member)) not in self.net.cuts:
+            self.net.members[member].inbox.append((self.me, body))
+            self.net.sent += 1
+
+
+class Net:
+    def __init__(self, count=3, sentinels=None, replicas=(0, 1, 2)):
+        self.count, self.replicas = count, replicas
+        self.sentinels = range(count) if sentinels is None else sentinels
+        self.members, self.frozen, self.cuts, self.now_ms, self.sent = {}, set(), set(), 0, 0
+        for number in reversed(range(count)):
+            self.start(number)
+        self.run(HEARTBEAT_MS)
+
+    def start(self, number):
+        member = self.members[number] = Member(self, number, number in self.sentinels)
+        member.monitor.update(self.now_ms)
+        for other in member.others():
+            if other in self.members:
+                member.monitor.greet(other)
+                self.members[other].monitor.greet(number)
+        self.deliver()
+
+    def kill(self, number):
+        del self.members[number]
+        self.frozen.discard(number)
+        for member in self.members.values():
+            member.inbox.append((number, None))
+        self.deliver()
+
+    def cut(self, number, *others):
+        self.cuts |= {frozenset((number, other)) for other in others}
+
+    def awake(self):
+        return [member for number, member in self.members.items() if number not in self.frozen]
+
+    def deliver(self):
+        while member := next((member for member in self.awake() if member.inbox), None):
+            sender, body = member.inbox.popleft()
+            if body is None:
+                member.monitor.lose(sender)
+            else:
+                member.monitor.receive(sender, decoded(body), self.now_ms)
+            member.monitor.update(self.now_ms)
+
+    def run(self, for_ms):
+        for _ in range(0, for_ms, HEARTBEAT_MS):
+            self.now_ms += HEARTBEAT_MS
+            for member in self.awake():
+                member.monitor.update(self.now_ms, beat=True)
+            self.deliver()
+
+    def group(self, number):
+        return self.members[number].monitor.groups[DATABASE]
+
+    def answers(self):
+        """The master that each running member names, in their order; None where it has no quorum."""
+        groups = [self.group(number) for number in sorted(self.members.keys() - self.frozen)]
+        return [group.claim.master if group.has_quorum and group.claim else None for group in groups]
+
+
+def test_all_name_the_first_replica_although_it_started_last():
+    net = Net(5, replicas=(0, 3, 1))
+    assert net.answers() == [0] * 5
+    assert net.group(4).claim == Claim(1, 0)
+
+
+def test_the_next_replica_takes_over_as_soon_as_the_connections_break():
+    net = Net(4)
+    net.kill(0)
+    assert net.answers() == [1, 1, 1]
+
+
+def test_the_next_replica_takes_over_from_a_master_that_stops():
+    net = Net()
+    net.members[0].is_serving = False
+    net.members[0].monitor.update(net.now_ms)
+    net.deliver()
+    assert net.answers() == [1, 1, 1]
+
+
+def test_a_frozen_master_is_replaced_and_accuses_nobody_when_it_wakes():
+    net = Net()
+    net.frozen.add(0)
+    net.run(2 * HEARTBEAT_MS)
+    assert net.answers() == [0, 0]
+    net.run(HEARTBEAT_MS)
+    assert net.answers() == [1, 1]
+    net.run(SETTLE_MS)
+    net.frozen.clear()
+    net.members[0].monitor.update(net.now_ms, beat=True)
+    assert net.group(0).has_quorum
+    net.run(HEARTBEAT_MS)
+    assert net.answers() == [1, 1, 1]
+
+
+def test_a_master_that_is_cut_off_names_nobody():
+    net = Net()
+    net.cut(0, 1, 2)
+    net.run(FAILOVER_MS)
+    assert net.answers() == [None, 1, 1]
+    assert net.group(0).has_been_master and net.group(0).quorum_lost_ms is not None
+
+
+def test_one_broken_link_causes_no_failover():
+    net = Net()
+    net.cut(0, 1)
+    net.run(2 * SETTLE_MS)
+    assert net.answers() == [0, 0, 0]
+    assert net.group(1).claim.epoch == 1
+
+
+def test_a_returned_replica_takes_over_only_when_it_has_had_all_data_for_a_while():
+    net = Net()
+    net.kill(0)
+    net.start(0)
+    net.members[0].is_refilling = True
+    net.run(2 * SETTLE_MS)
+    net.members[0].is_refilling = False
+    net.run(SETTLE_MS - HEARTBEAT_MS)
+    assert net.answers() == [1, 1, 1]
+    net.run(HEARTBEAT_MS)
+    assert net.answers() == [0, 0, 0]
+
+
+def test_the_master_follows_a_move_of_the_database():
+    net = Net(4)
+    net.replicas = (3, 1, 2)
+    net.run(2 * HEARTBEAT_MS)
+    assert len(set(net.answers())) == 1 and net.answers()[0] != 0
+    net.run(SETTLE_MS)
+    assert net.answers() == [3] * 4
+
+
+def test_a_member_that_is_no_replica_follows_replicas_that_have_all_restarted():
+    net = Net(4)
+    net.kill(0)
+    net.kill(1)
+    net.kill(2)
+    assert net.answers() == [None]
+    for number in range(3):
+        net.start(number)
+    assert net.answers() == [0] * 4
+
+
+def test_one_sentinel_is_enough_to_have_the_replicas_report():
+    net = Net(4, sentinels=[3])
+    net.kill(0)
+    assert net.answers() == [1, 1, 1]
+
+
+def test_without_any_sentinel_nothing_is_sent():
+    net = Net(sentinels=[])
+    before = net.sent
+    net.run(SETTLE_MS)
+    assert net.sent == before and not net.members[0].monitor.groups
+
+
+@pytest.mark.parametrize("seed", range(30))
+def test_after_any_faults_all_agree_and_return_to_the_first_replica(seed):
+    chance, net = random.Random(seed), Net(4)
+    for _ in range(12):
+        number, other = chance.sample(range(4), 2)
+        fault = chance.choice(["kill", "freeze", "cut", "heal"])
+        if number not in net.members:
+            net.start(number)
+        elif fault == "kill":
+            net.kill(number)
+        elif fault == "freeze":
+            net.frozen ^= {number}
+        elif fault == "cut":
+            net.cut(number, other)
+        else:
+            net.cuts.clear()
+        net.run(chance.randrange(3000))
+    net.frozen.clear()
+    net.cuts.clear()
+    for number in set(range(4)) - net.members.keys():
+        net.start(number)
+    for number, other in itertools.permutations(range(4), 2):
+        net.members[number].monitor.greet(other)
+    net.run(FAILOVER_MS)
+    assert len(set(net.answers()) - {None}) == 1 and None not in net.answers()
+    net.run(SETTLE_MS + HEARTBEAT_MS)
+    assert net.answers() == [0] * 4
+
+
+def test_a_status_survives_its_encoding():
+    status = Status(26379, 6380, (0, 15), {0: Report(Claim(7, 2), (1, 2)), 15: Report(None, ())})
+    assert decoded(status.encoded()) == status
+
+
+@pytest.mark.parametrize("body", [
+    b"", b"\xff", b"{}", b"[1,2,3,4]", b"[70000,0,[],[]]", b"[1,0,[16],[]]", b"[true,0,[],[]]",
+    b'[1,0,[1],[[1,[["a",0],[]]]]]', b"[1,0,[1],[[1,[null]]]]", b"[1,0,[1],[[1,[[1,1000],[]]]]]",
+    b"[" * 9999], ids=len)
+def test_a_damaged_status_is_refused(body):
+    with pytest.raises(ValueError, match="damaged"):
+        decoded(body)

@@ -4,7 +4,8 @@ A table with a line for each fault (faults.py), measured twice: latency at a fix
 throughput with as many commands as are answered (load.py). What is wanted stands in report.py. Load and
 nodes share the machine, so figures are of one machine only; ratios compare moments of the same run.
 
-    python -m benchmarks.failure                            all of it, in at most 12 minutes
+    python -m benchmarks.failure                            all of it, in at most 15 minutes
+    python -m benchmarks.failure --case leader,sentinel     only the failover times, in 2 minutes
     python -m benchmarks.failure --case kill,cut --nodes 3 --rate 1000 --json runs.jsonl
 """
 
@@ -20,7 +21,8 @@ import tempfile
 import time
 from pathlib import Path
 
-from benchmarks.failure import measure, report
+from benchmarks.failure import leader, measure, report, sentinel
+from benchmarks.failure.failover import missed_goals
 from benchmarks.failure.faults import FAULTS
 from benchmarks.failure.handover import handover
 from benchmarks.failure.load import History
@@ -36,10 +38,10 @@ SPARK_S = 0.25
 
 def main(arguments=None):
     options = parse(arguments)
-    cases = options.case.split(",") if options.case else [fault.name for fault in FAULTS] + list(OTHERS)
+    cases = options.case or CASES
     about = describe(options)
     print("\n".join(f"{name:8} {text}" for name, text in about.items()), flush=True)
-    found = {"faults": [], "cases": []}
+    found = {"faults": [], "cases": [], "failovers": []}
     for nodes in options.nodes:
         chosen = [fault for fault in FAULTS if fault.name in cases]
         if chosen:
@@ -47,6 +49,9 @@ def main(arguments=None):
     for case in OTHERS:
         if case in cases:
             found["cases"].append(OTHERS[case](options, case))
+    for case in FAILOVERS:
+        if case in cases:
+            found["failovers"] += FAILOVERS[case](options.rounds)
     missed = summary(found)
     if options.json:
         with open(options.json, "a", encoding="utf-8") as file:
@@ -56,16 +61,24 @@ def main(arguments=None):
 
 def parse(arguments):
     parser = argparse.ArgumentParser(prog="benchmarks.failure", description=__doc__.split("\n")[0])
-    parser.add_argument("--case", metavar="A,B", help="of kill, pause, cut, disk, hints, refill, repair")
+    parser.add_argument("--case", metavar="A,B", type=known_cases,
+                        help="of kill, pause, cut, disk, hints, refill, repair, leader, sentinel")
     parser.add_argument("--nodes", type=lambda text: [int(word) for word in text.split(",")], default=[3, 5])
     parser.add_argument("--rate", type=float, default=1000, help="commands a second, for latency")
     parser.add_argument("--keys", type=int, default=1_000_000, help="of the case repair")
-    parser.add_argument("--rounds", type=int, default=2, help="of the cases hints and refill")
+    parser.add_argument("--rounds", type=int, default=2, help="of hints, refill, leader and sentinel")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--pictures", metavar="FOLDER", help="write an SVG for each fault there")
     parser.add_argument("--json", metavar="FILE", help="append one line with everything measured")
     parser.add_argument("--strict", action="store_true", help="exit status 1 when a goal is missed")
     return parser.parse_args(arguments)
+
+
+def known_cases(text):
+    for case in text.split(","):
+        if case not in CASES:
+            raise argparse.ArgumentTypeError(f"'{case}' is none of {', '.join(CASES)}")
+    return text.split(",")
 
 
 def describe(options):
@@ -110,13 +123,13 @@ def spark(run):
 
 
 @contextlib.contextmanager
-def cluster_of(nodes, no_network):
+def cluster_of(nodes, no_network, *options):
     """A cluster that runs; with addresses of its own where that is permitted."""
     folder = Path(tempfile.mkdtemp(prefix="bench-failure-"))
     try:
         with contextlib.ExitStack() as running:
             network = None if no_network else running.enter_context(Network(nodes))
-            yield running.enter_context(Cluster(folder, nodes=nodes, network=network))
+            yield running.enter_context(Cluster(folder, *options, nodes=nodes, network=network))
     finally:
         shutil.rmtree(folder, ignore_errors=True)
 
@@ -135,13 +148,21 @@ def measure_repair(options, case):
     return row
 
 
+def measure_leader(rounds):
+    with cluster_of(3, why_not(), *leader.OPTIONS) as cluster:
+        return leader.recoveries(cluster, rounds)
+
+
 OTHERS = {"hints": measure_handover, "refill": measure_handover, "repair": measure_repair}
+FAILOVERS = {"leader": measure_leader, "sentinel": sentinel.compare}
+CASES = [*[fault.name for fault in FAULTS], *OTHERS, *FAILOVERS]
 
 
 def summary(found):
     missed = [f"{row['fault']}, {row['nodes']} nodes: {text}" for row in found["faults"]
               for text in report.missed(row)]
     missed += [f"{row['case']}: {text}" for row in found["cases"] for text in report.missed_case(row)]
+    missed += [text for row in found["failovers"] for text in missed_goals(row)]
     print("\nas wanted" if not missed else "\nnot as wanted:")
     for text in missed:
         print(f"  {text}")

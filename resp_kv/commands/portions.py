@@ -1,5 +1,7 @@
 """Long commands in portions: other clients go first between two of them (commands/table.py)."""
 
+UNTIL_WOKEN = -1                     # a pause that ends when the client is put into `traffic.woken`
+
 
 def portions(items, size):
     """`items` in lists of at most `size`."""

@@ -499,7 +499,7 @@ cdef class Connection(Session):
                 f"ERR internal error while running '{self.generator_row.name}', "
                 "see the server's log"))
         self.generator_nsec += monotonic_ns() - began
-        self.waiting = WAIT_TURN
+        self.waiting = WAIT_REPLICAS if self.pause_ms < 0 else WAIT_TURN       # see UNTIL_WOKEN
         return 1
 
     cdef int finish_generator(self, object value) except -1:

@@ -25,6 +25,7 @@ CACHED_KIND = 4                  # to clients that keep copies of what they read
 CODE_KIND = 8                    # to nodes alone: libraries and scripts (commands/scripts/shelf.py)
 EVENTS_KIND = 16                 # the same: the value of notify-keyspace-events
 COUNT_KIND = 32                  # the same: how many clients listen to what (audience.py)
+CALL_KIND = 64                   # the same: a call or its answer (shell/cluster/peer_calls.py)
 
 
 class Subscriptions:

@@ -37,6 +37,7 @@ class Tracking:
 
     def __init__(self, clients):
         self.clients = clients
+        self.forward = None              # on a cluster: PeerCalls.invalidate, for clients of other nodes
         self.keys_max = 0                # that are remembered; 0: any number
         self.trackers = {}               # client -> Tracker
         self.readers = {}                # key -> {id of a client: None}, the key that was read first in front
@@ -93,20 +94,39 @@ class Tracking:
 
     def invalidate(self, client, tracker, keys):
         """`keys` None: all of them."""
-        listener = client
-        if tracker.redirect:
-            listener = self.clients.get(tracker.redirect)
-            if listener is None:
-                tracker.broken = True
-                if client.resp == 3:
-                    client.tell(b">2\r\n$21\r\ntracking-redir-broken\r\n:%d\r\n" % tracker.redirect)
-                return
-        tell = listener.tell_behind if listener is client else listener.tell
+        if tracker.redirect in (0, client.id) and client.resp == 3:
+            client.tell_behind(push(keys))
+        elif tracker.redirect and not self.redirect(tracker.redirect, keys) and not (
+                self.forward is not None and self.forward(tracker.redirect, keys)):
+            report_broken(client, tracker)
+
+    def redirect(self, id, keys):
+        """Pass an invalidation to the client of this node with that id. Return False if there is none."""
+        listener = self.clients.get(id)
+        if listener is None:
+            return False
         if listener.resp == 3:
-            tell(b">2\r\n$10\r\ninvalidate\r\n" + (b"_\r\n" if keys is None else names(keys)))
-        elif tracker.redirect and listener.subscriptions:
+            listener.tell(push(keys))
+        elif listener.subscriptions:
             listener.tell(b"*3\r\n$7\r\nmessage\r\n$%d\r\n%b\r\n" % (len(CHANNEL), CHANNEL)
                           + (b"$-1\r\n" if keys is None else names(keys)))
+        return True
+
+    def redirect_gone(self, id):
+        """Another node no longer has the client with that id."""
+        for client, tracker in self.trackers.items():
+            if tracker.redirect == id:
+                report_broken(client, tracker)
+
+
+def report_broken(client, tracker):
+    tracker.broken = True
+    if client.resp == 3:
+        client.tell(b">2\r\n$21\r\ntracking-redir-broken\r\n:%d\r\n" % tracker.redirect)
+
+
+def push(keys):
+    return b">2\r\n$10\r\ninvalidate\r\n" + (b"_\r\n" if keys is None else names(keys))
 
 
 def names(keys):

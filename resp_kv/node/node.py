@@ -42,6 +42,7 @@ class Node:
         self.version = resp_kv.__version__
         self.commands = commands
         self.clients = {}
+        self.client_id_base = 0         # keeps the ids of the members of a cluster apart
         self.traffic = traffic or Traffic()
         self.stats = Stats(self.traffic, keyspaces[0].shared)
         self.meter = Meter() if config.get("metrics-port") else None

@@ -42,3 +42,15 @@ def test_the_tools_see_three_nodes(cluster, tmp_path):
     status = json.loads(run("status", "--at", cluster.address(2), "--json"))
     assert len(status["nodes"]) == 3
     assert json.loads(run("backup", tmp_path / "backups", "--at", cluster.address(2), "--json"))["nodes"] == 3
+
+
+def test_users_are_changed_on_all_nodes(cluster):
+    first, second, third = map(cluster.client, cluster.numbers)
+    first.execute_command("ACL SETUSER app on >word ~* +@all")
+    app = cluster.client(cluster.numbers[1], username="app", password="word")
+    assert app.acl_whoami() == "app" and third.acl_getuser("app") is not None
+    with pytest.raises(redis.ResponseError, match="^Error in ACL SETUSER modifier"):
+        first.execute_command("ACL SETUSER app nonsense")
+    assert third.acl_deluser("app") == 1 and second.acl_getuser("app") is None
+    with pytest.raises(redis.AuthenticationError):
+        app.ping()

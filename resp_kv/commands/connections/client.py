@@ -6,6 +6,7 @@ apart. The rows that act on other clients are in client_control.py, client-side 
 
 from functools import partial
 
+from resp_kv.commands.other_nodes import for_their_clients
 from resp_kv.commands.parsing import check_attribute, integer
 from resp_kv.commands.portions import portions
 from resp_kv.commands.reply_limit import ReplyBudget
@@ -100,6 +101,8 @@ def client_list(client, args):
         if lines:
             yield
         lines += [budget.charge(line_of(other) + b"\n") for other in others if not other.closed]
+    for reply in (yield from for_their_clients(client, args)):
+        lines.append(budget.charge(reply.partition(b"\r\n")[2][:-2]))
     return Verbatim(b"".join(lines))
 
 

@@ -1,9 +1,10 @@
-"""CLIENT KILL, PAUSE, UNPAUSE, UNBLOCK: what one client may do to others."""
+"""CLIENT KILL, PAUSE, UNPAUSE, UNBLOCK: what one client may do to others, on all nodes of a cluster."""
 
 from functools import partial
 
 from resp_kv.commands.connections.client import TYPE_ARGUMENTS, type_given, type_of
 from resp_kv.commands.help import help_command, wrong_subcommand
+from resp_kv.commands.other_nodes import for_their_clients
 from resp_kv.commands.parsing import INT64_MAX, integer, integer_or_none
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
@@ -41,11 +42,18 @@ admin_command = partial(command, group="connection", flags="admin noscript loadi
 )
 def kill(client, args):
     if len(args) == 3:
-        if not kill_matching(client, {"addr": args[2]}, skip_me=False):
+        elsewhere = yield from for_their_clients(client, args)
+        if not kill_matching(client, {"addr": args[2]}, skip_me=False) and not elsewhere:
             raise CommandError("ERR No such client")
         return OK
     filters, skip_me = kill_filters(client, args[2:])
-    return kill_matching(client, filters, skip_me)
+    elsewhere = yield from for_their_clients(client, args)
+    return kill_matching(client, filters, skip_me) + total(elsewhere)
+
+
+def total(replies):
+    """Return the sum of encoded integers."""
+    return sum([int(reply[1:]) for reply in replies])
 
 
 def kill_filters(client, words):
@@ -124,6 +132,7 @@ def pause(client, args):
         raise CommandError("ERR CLIENT PAUSE mode must be WRITE or ALL")
     until_ms = client.node.monotonic_ms + timeout_ms(client, args[2])
     client.node.pause(until_ms, mode.decode())
+    yield from for_their_clients(client, args)
     return OK
 
 
@@ -142,6 +151,7 @@ def timeout_ms(client, word):
                summary="Ends a pause before its time.")
 def unpause(client, args):
     client.node.unpause()
+    yield from for_their_clients(client, args)
     return OK
 
 
@@ -162,7 +172,9 @@ def unblock(client, args):
         raise CommandError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR")
     other = client.node.clients.get(integer(args[2]))
     answer = CommandError(UNBLOCKED) if len(args) > 3 and args[3].lower() == b"error" else NULL_ARRAY
-    return int(other is not None and client.node.waiting.end(other, answer))
+    if other is None:
+        return total((yield from for_their_clients(client, args)))
+    return int(client.node.waiting.end(other, answer))
 
 
 help_command("client", since="5.0.0", acl_categories=("@slow", "@connection"))

@@ -2,6 +2,7 @@
 
 from resp_kv.commands.connections.client import on_off, own_command
 from resp_kv.commands.messages.pubsub import known
+from resp_kv.commands.other_nodes import has_client
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.table import arg
 from resp_kv.errors import CommandError, SyntaxFault
@@ -82,7 +83,7 @@ def caching(client, args):
     summary="Tells this client when keys that it has read are changed, so that it can keep copies.",
 )
 def tracking(client, args):
-    tracker = tracker_wanted(client, args[3:])
+    tracker = yield from tracker_wanted(client, args[3:])
     if not on_off(args[2]):
         client.node.observers.track(client, None)
         return OK
@@ -111,7 +112,7 @@ def tracker_wanted(client, words):
         if "redirect" in chosen:
             raise CommandError("ERR A client can only redirect to a single other client")
         chosen["redirect"] = integer(value)
-        if chosen["redirect"] not in client.node.clients:
+        if not (yield from has_client(client, chosen["redirect"])):
             raise CommandError("ERR The client ID you want redirect to does not exist")
     return Tracker(prefixes=prefixes, **chosen)
 

@@ -7,6 +7,7 @@ A subscription is answered with one message for each name. On RESP2 a client tha
 from functools import partial
 
 from resp_kv.commands.help import help_command
+from resp_kv.commands.other_nodes import propagate
 from resp_kv.commands.table import arg, command, container
 from resp_kv.messages.audience import Audience
 from resp_kv.messages.channels import PATTERN, PLAIN, PLAIN_KIND, SHARD, SHARD_KIND
@@ -16,7 +17,6 @@ from resp_kv.resp.values import Encoded, Push, Several
 pubsub_command = partial(command, group="pubsub", acl_categories=("@pubsub", "@slow"))
 CHANNELS = arg("channel", "string", flags=["multiple"])
 SOME_CHANNELS = arg("channel", "string", flags=["optional", "multiple"])
-KNOWN_MS_MAX = 200
 WORDS = {PLAIN: b"subscribe", PATTERN: b"psubscribe", SHARD: b"ssubscribe"}
 LEAVING = {PLAIN: b"unsubscribe", PATTERN: b"punsubscribe", SHARD: b"sunsubscribe"}
 
@@ -31,15 +31,12 @@ def subscribed(client, kind, names):
 
 
 def known(client, kind):
-    """On a cluster, wait until the other nodes send messages of this kind here: whoever sees the confirmation
-    may publish at any of them at once."""
+    """On a cluster, wait until the other nodes send messages of this kind here, and count the listeners:
+    whoever sees the confirmation may publish at any of them at once."""
     relay = client.node.relay
     if relay is not None:
         relay.announce(kind)
-        for _ in range(KNOWN_MS_MAX):
-            if relay.is_known(kind):
-                break
-            yield 1
+        yield from propagate(client)
 
 
 def confirmed(client, kind, names):
@@ -62,6 +59,8 @@ def unsubscribed(client, kind, names):
     if not replies:
         replies.append(Push([LEAVING[kind], None, own.count(kind) if own is not None else 0]))
     client.listen()
+    if own is not None:
+        yield from propagate(client)
     return Several(replies)
 
 
@@ -87,7 +86,7 @@ def psubscribe(client, args):
     complexity="O(N) where N is the number of channels to unsubscribe.",
     summary="Listens no longer to these channels, or to none at all.")
 def unsubscribe(client, args):
-    return unsubscribed(client, PLAIN, args[1:])
+    return (yield from unsubscribed(client, PLAIN, args[1:]))
 
 
 @pubsub_command(
@@ -96,7 +95,7 @@ def unsubscribe(client, args):
     complexity="O(N) where N is the number of patterns to unsubscribe.",
     summary="Listens no longer to these patterns, or to none at all.")
 def punsubscribe(client, args):
-    return unsubscribed(client, PATTERN, args[1:])
+    return (yield from unsubscribed(client, PATTERN, args[1:]))
 
 
 @pubsub_command(
@@ -114,7 +113,7 @@ def ssubscribe(client, args):
     complexity="O(N) where N is the number of shard channels to unsubscribe.",
     summary="Listens no longer to these shard channels, or to none at all.")
 def sunsubscribe(client, args):
-    return unsubscribed(client, SHARD, args[1:])
+    return (yield from unsubscribed(client, SHARD, args[1:]))
 
 
 @pubsub_command(

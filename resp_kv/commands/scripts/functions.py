@@ -3,6 +3,7 @@
 from functools import partial
 
 from resp_kv.commands.help import help_command, wrong_subcommand
+from resp_kv.commands.other_nodes import propagate
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.scripts.eval import ARGUMENTS, BASE, script_command, scripts_of
 from resp_kv.commands.scripts.libraries import Functions
@@ -64,12 +65,15 @@ def load(client, args):
     for word in args[2:-1]:
         if word.upper() != b"REPLACE":
             raise CommandError(f"ERR Unknown option given: {word.decode(errors='surrogateescape')}")
-    return functions_of(client).load(client, args[-1], len(args) > 3)
+    name = functions_of(client).load(client, args[-1], len(args) > 3)
+    yield from propagate(client)
+    return name
 
 
 @changing("function|delete", arity=3, flags="write noscript", args=[NAME], summary="Deletes a library.")
 def delete(client, args):
     functions_of(client).delete(args[2].decode(errors="replace"))
+    yield from propagate(client)
     return OK
 
 
@@ -84,6 +88,7 @@ def flush(client, args):
     if len(args) == 3 and args[2].upper() not in (b"ASYNC", b"SYNC"):
         raise CommandError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option")
     functions_of(client).flush()
+    yield from propagate(client)
     return OK
 
 

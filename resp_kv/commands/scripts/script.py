@@ -3,6 +3,7 @@
 from functools import partial
 
 from resp_kv.commands.help import help_command
+from resp_kv.commands.other_nodes import propagate
 from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError, SyntaxFault
@@ -22,6 +23,7 @@ def load(client, args):
     scripts = scripts_of(client.node)
     script = scripts.load(args[2])
     scripts.shelf.share(args[2])
+    yield from propagate(client)
     return script.sha
 
 
@@ -44,6 +46,7 @@ def flush(client, args):
     if len(args) > 3 or (len(args) == 3 and args[2].upper() not in (b"ASYNC", b"SYNC")):
         raise CommandError("ERR SCRIPT FLUSH only support SYNC|ASYNC option")
     scripts_of(client.node).flush()
+    yield from propagate(client)
     return OK
 
 

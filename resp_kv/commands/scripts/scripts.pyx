@@ -78,6 +78,7 @@ cdef class Scripts:
         while len(self.known) >= SCRIPTS_MAX:
             del self.by_text[self.known.pop(next(iter(self.known))).text]
         self.known[script.sha] = self.by_text[text] = self.latest = script
+        self.shelf.share_new(text)
         return script
 
     def spelled_out(self, words):

@@ -1,8 +1,9 @@
 """The code that a node was given to keep: libraries of functions for good, scripts until the next start.
 
 On a cluster all nodes have the same, since a client cannot know where its next command runs. What is loaded
-or deleted is told to the others (shell/cluster/relay.py), and a new connection tells of every library. Of two
-codes of one library the later counts; one that was deleted leaves its stamp behind, for those who were away.
+or deleted is told to the others (shell/cluster/relay.py), and a new connection tells of every library and of
+the latest scripts. Of two codes of one library the later counts; one that was deleted leaves its stamp
+behind, for those who were away.
 
     between nodes   "l" and a name: stamp:u64, then the code, nothing if it is deleted
                     "s": the text of a script        "x": forget all scripts
@@ -10,6 +11,7 @@ codes of one library the later counts; one that was deleted leaves its stamp beh
 
 import logging
 import re
+from itertools import accumulate
 from struct import pack, unpack_from
 
 from resp_kv.errors import CommandError
@@ -20,7 +22,8 @@ log = logging.getLogger("resp_kv.scripting")
 
 LIBRARY, SCRIPT, NO_SCRIPTS = b"l", b"s", b"x"
 DELETED_MAX = 1000
-SCRIPTS_BYTES_MAX = 32 << 20
+SCRIPTS_MAX, SCRIPTS_BYTES_MAX = 10_000, 32 << 20
+GREETING_BYTES_MAX = 4 << 20         # of the scripts that a new connection carries
 STAMP_BYTES = 8
 
 
@@ -72,8 +75,15 @@ class Shelf:
     # -- scripts ------------------------------------------------------------------------------
 
     def share(self, text):
-        """A script that SCRIPT LOAD was given."""
+        """Tell the other nodes of a script that a client has given."""
+        if self.node.relay is not None:
+            self.note(text)
         self.tell(SCRIPT, text)
+
+    def share_new(self, text):
+        """Share a script that was just compiled for EVAL, unless it has come from another node."""
+        if self.node.relay is not None and text not in self.texts and len(text) <= GREETING_BYTES_MAX:
+            self.share(text)
 
     def note(self, text):
         """One that another node was given."""
@@ -82,7 +92,7 @@ class Shelf:
         self.scripts[sha1(text)] = text
         self.texts.add(text)
         self.script_bytes += len(text)
-        while self.script_bytes > SCRIPTS_BYTES_MAX:
+        while self.script_bytes > SCRIPTS_BYTES_MAX or len(self.scripts) > SCRIPTS_MAX:
             oldest = self.scripts.pop(next(iter(self.scripts)))
             self.texts.discard(oldest)
             self.script_bytes -= len(oldest)
@@ -106,11 +116,14 @@ class Shelf:
 
     def everything(self):
         """[(key, body), ...] for a node that may know less."""
+        latest = list(reversed(self.scripts.values()))
+        scripts = [(SCRIPT, text) for text, size in zip(latest, accumulate(map(len, latest)))
+                   if size <= GREETING_BYTES_MAX]
         try:
-            return list(map(self.told, self.libraries))
+            return [*map(self.told, self.libraries), *reversed(scripts)]
         except CommandError as error:
             log.warning("other nodes are not told of this one's libraries: %s", error.text)
-            return []
+            return scripts
 
     def heard(self, key, body):
         """What another node tells. Raises ValueError."""

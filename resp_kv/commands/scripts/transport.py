@@ -9,6 +9,7 @@ from struct import error as StructError
 from resp_kv.commands.help import wrong_subcommand
 from resp_kv.commands.keys.rdb_reader import Reader, written_string
 from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, check_footer, sealed
+from resp_kv.commands.other_nodes import propagate
 from resp_kv.commands.scripts.functions import changing, functions_of, library_command
 from resp_kv.commands.table import arg
 from resp_kv.errors import CommandError
@@ -39,6 +40,7 @@ def restore(client, args):
     if policy not in POLICIES:
         raise CommandError("ERR Wrong restore policy given, value should be either FLUSH, APPEND or REPLACE.")
     functions_of(client).restore(client, codes_in(args[2]), policy.decode().lower())
+    yield from propagate(client)
     return OK
 
 

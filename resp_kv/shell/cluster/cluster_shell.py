@@ -39,6 +39,7 @@ from resp_kv.shell.cluster.caching import Caching
 from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.cluster.founder import Founder
 from resp_kv.shell.cluster.keeper import Keeper
+from resp_kv.shell.cluster.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
 from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.cluster.relay import Relay
 from resp_kv.shell.cluster.upgrade import upgrade_document
@@ -107,6 +108,7 @@ class ClusterShell(Events):
         self.limit_collections(config.get("collection-cache-bytes"))
         self.router.redirects.use_mode(config.get("cluster-redirect"))
         self.caching = Caching(self.relay, self.node.observers, self.coordinator)
+        self.calls = PeerCalls(self.node, self.relay, self.coordinator.roster.is_alive)
         self.coordinator.remote.executor = self.router
         self.driver.coordinator = self.coordinator
         self.server.background.garbage = self.cluster_node.garbage
@@ -225,6 +227,7 @@ class ClusterShell(Events):
             driver.look_at_links()
             self.relay.tick(now_ms, self.others())
             self.caching.tick()
+            self.calls.tick()
             self.blocked.tick()
             for member in self.membership.document.present if self.environment.links else ():
                 self.look_at(member)
@@ -270,6 +273,7 @@ class ClusterShell(Events):
         self.activity = None               # ends the rest
         links = self.environment.links
         links += [None] * (len(document.members) - len(links))
+        self.node.client_id_base = (self.membership.index + 1) * CLIENT_IDS_A_MEMBER
         for link in [*self.peers.outgoing.values(), *self.peers.incoming]:
             self.identify(link)
         if self.node.cluster is None:

@@ -1,7 +1,7 @@
 """Messages to the clients of other nodes: PUBLISH reaches whoever listens anywhere in the cluster.
 
     L   flags: what kinds of channels clients of the sender listen to; at once when that grows, and again.
-        With HEARD it is the answer, which repeats them: SUBSCRIBE is confirmed when all others know of it.
+        With HEARD it is the answer, which repeats them.
     B   flags: the kind, key: the channel, body: the message; to each node that has listeners of that kind.
         Of kind COUNT how many clients listen to what here, with the key ALL if that is all there are; with
         the key ASK and nothing else: tell all.
@@ -18,6 +18,7 @@ from resp_kv.commands.portions import portions
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.messages.channels import (
     CACHED_KIND,
+    CALL_KIND,
     CODE_KIND,
     COUNT_KIND,
     EVENTS_KIND,
@@ -48,6 +49,7 @@ class Relay:
         self.told, self.repeat_ms = 0, 0
         self.known_to = {}               # member -> kinds that it has heard of this node
         self.caching = None              # a Caching
+        self.calls = None                # a PeerCalls
         self.shelf = None                # a Shelf: code that all nodes have
         self.observers = None            # Observers: they tell of keys what anybody wants to hear
         self.miscounted: set[int] = set()          # members that may not know who listens here
@@ -67,10 +69,6 @@ class Relay:
         kinds |= self.kinds_wanted
         if kinds & ~self.told:
             self.tell(kinds | self.told)
-
-    def is_known(self, kind):
-        """Whether all others send messages of this kind, as far as they can be reached."""
-        return all(self.known_to[member] & kind for member in self.others if member in self.known_to)
 
     def tick(self, now_ms, others):
         """Now and then: what nobody wants any more, and all again for those who did not hear it. At once for
@@ -123,6 +121,8 @@ class Relay:
             self.observers.others_choose(member, "")
         if self.caching is not None:
             self.caching.lost(member)
+        if self.calls is not None:
+            self.calls.member_lost(member)
 
     # -- how many listen ----------------------------------------------------------------------
 
@@ -172,7 +172,7 @@ class Relay:
         """For the clients of other nodes. Raises CommandError."""
         if len(channel) + len(message) > MESSAGE_BYTES_MAX:
             raise CommandError(f"ERR a message has at most {MESSAGE_BYTES_MAX >> 20} MB in a cluster")
-        if self.channels.held is not None:
+        if self.channels.held is not None and kind != CODE_KIND:
             self.channels.held.append(partial(self.publish, channel, message, kind))
             return
         frame = None
@@ -200,6 +200,9 @@ class Relay:
         elif flags == CACHED_KIND:
             if self.caching is not None:
                 self.caching.heard(channel, message)
+        elif flags == CALL_KIND:
+            if self.calls is not None:
+                self.calls.receive(member, channel, message)
         elif flags == CODE_KIND:
             if self.shelf is not None:
                 self.shelf.heard(channel, message)

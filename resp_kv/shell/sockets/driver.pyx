@@ -88,7 +88,7 @@ cdef class Driver(Links):
         """A new client on an open socket; `context`: the SSLContext of one that comes by TLS."""
         self.next_id += 1
         sock.setblocking(False)
-        connection = Connection(self.node, self.index, self.traffic, self.next_id)
+        connection = Connection(self.node, self.index, self.traffic, self.node.client_id_base + self.next_id)
         connection.fd = sock.fileno()
         self.node.host.describe_client(connection, sock, address)
         connection.stream = accepted(self.epoll_fd, sock, connection.out, context)

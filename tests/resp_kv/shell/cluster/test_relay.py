@@ -9,7 +9,7 @@ from resp_kv.commands.messages.pubsub import confirmed
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import PATTERN, PLAIN, SHARD, Channels
 from resp_kv.shell.cluster import relay as module
-from resp_kv.shell.cluster.relay import COUNT_KIND, HEARD, PLAIN_KIND, SHARD_KIND, Relay
+from resp_kv.shell.cluster.relay import COUNT_KIND, SHARD_KIND, Relay
 
 
 class Client:
@@ -87,22 +87,13 @@ def test_who_comes_later_is_told(cluster):
     assert cluster.frames == [(1, 0, "B"), (1, 0, "L"), (0, 1, "L"), (0, 1, "B")]
 
 
-def test_a_subscription_is_known_before_it_is_confirmed(cluster):
-    relay, cluster.relays[2].send = cluster.relays[1], lambda to, frame: True        # it does not answer
-    relay.announce(PLAIN_KIND)
-    assert relay.known_to == {0: PLAIN_KIND | HEARD, 2: 0} and not relay.is_known(PLAIN_KIND)
-    relay.forget(2)
-    assert relay.is_known(PLAIN_KIND)
-
-
 def test_what_comes_before_the_confirmation_comes_behind_it(cluster):
-    relay, cluster.relays[2].send = cluster.relays[1], lambda to, frame: True        # it does not answer
-    client = Client()
+    relay, client = cluster.relays[1], Client()
+    relay.calls = SimpleNamespace(call=lambda *_: iter([0]))       # the others answer after one pause
     client.node, client.listen = SimpleNamespace(channels=relay.channels, relay=relay), lambda: None
     steps = confirmed(client, PLAIN, [b"news"])
     next(steps)
     assert relay.channels.publish(b"news", b"early") == 1 and client.heard == []
-    relay.forget(2)
     with pytest.raises(StopIteration) as ended:
         next(steps)
     confirmation, early = ended.value.value.replies

@@ -11,7 +11,7 @@ from resp_kv.shell.periodic import until_next
 @pytest.fixture
 def shell():
     shell = object.__new__(ClusterShell)
-    for part in ("coordinator cluster_node node driver loop environment peers relay caching blocked "
+    for part in ("coordinator cluster_node node driver loop environment peers relay caching calls blocked "
                  "membership router").split():
         setattr(shell, part, MagicMock())
     shell.peers_ms = shell.seen_id = shell.active_ms = shell.skipped_ticks = 0

@@ -87,5 +87,5 @@ class Merge:
             reason = f"not in database {self.selection.database} of the backup, or expired since"
         absent = [value.key for value in batch if value.payload is None]
         self.totals.record(into.database, [Result(key, outcome, reason) for key in absent])
-        ahead_ms = self.server.clock_offset_ms
-        write(into, [value.shifted(ahead_ms) for value in batch if value.payload is not None], self.totals)
+        # Deadlines stay as they are: the backed-up cluster's clock has set them, not this machine's.
+        write(into, [value for value in batch if value.payload is not None], self.totals)

@@ -8,6 +8,10 @@ is one too many.
     kv-0  kv-1  kv-2  kv-3 | kv-4          spec.replicas: 4
                            |  leaves
 
+A set that is scaled to zero is shut down, not emptied: there would be nobody to take the data. A pod that may
+not leave, because too few would be left, keeps its data too; it first waits for those that do leave, since
+their partitions may be on the way to it.
+
 A volume outlives its pod. When the set grows again, the pod finds on it what the node that left had; that
 is emptied, and the node joins as a new one.
 """
@@ -15,7 +19,7 @@ is emptied, and the node joins as a new one.
 import socket
 import time
 from pathlib import Path
-from typing import Annotated
+from typing import Annotated, Any
 
 import typer
 
@@ -26,6 +30,7 @@ from resp_kv.cli.output import say
 
 NAMESPACE = Path("/var/run/secrets/kubernetes.io/serviceaccount/namespace")
 POLL_S = 1.0
+STALLED_S = 600.0              # for so long a handover may wait for nodes that are down
 
 app = typer.Typer(no_args_is_help=True, help="For pods of Kubernetes: see deploy/kubernetes.")
 Folder = Annotated[Path, typer.Argument(help="The node's data folder.")]
@@ -48,13 +53,36 @@ def stop(
 ) -> None:
     """Before the pod is stopped: if the set shall have fewer pods, leave the cluster and wait for that."""
     name, _, number = socket.gethostname().rpartition("-")
-    if int(number) < wanted(name):
+    count = wanted(name)
+    if int(number) < count or not count:
         say("this pod comes back: its node stops and keeps its data")
         return
-    with departure.sent_away(folder), Connection(at, password) as node:
-        node.ask("KV.LEAVE")
-    while answers(at, password):           # it stops by itself when nothing is left to hand over
+    try:
+        with departure.sent_away(folder), Connection(at, password) as node:
+            node.ask("KV.LEAVE")
+    except Failure as failure:
+        say(f"its node cannot leave, and keeps its data: {str(failure).partition('. To ')[0]}")
+    wait_for_handovers(name, at, password)
+
+
+def wait_for_handovers(name: str, at: str, password: str) -> None:
+    """Return when the node has stopped by itself, or no member is leaving. Raises Failure where that would
+    take until the end of the grace period."""
+    moved_s = time.monotonic()
+    while (topology := topology_at(at, password)) and any(
+            member["standing"] == "leaving" for member in topology["members"]):
+        if not topology["in-the-way"]:
+            moved_s = time.monotonic()
+        elif time.monotonic() - moved_s > STALLED_S or is_scaled_to_zero(name):
+            raise Failure(f"the node stops and keeps its data, since {topology['in-the-way'][0]}")
         time.sleep(POLL_S)
+
+
+def is_scaled_to_zero(name: str) -> bool:
+    try:
+        return not wanted(name)
+    except Failure:
+        return False
 
 
 def wanted(name: str) -> int:
@@ -68,11 +96,10 @@ def wanted(name: str) -> int:
         raise Failure(f"does this pod come back? Its node keeps its data, since {error}") from None
 
 
-def answers(at, password):
+def topology_at(at: str, password: str) -> Any:
+    """Return None if the node does not answer."""
     try:
         with Connection(at, password) as node:
-            node.ask("PING")
+            return node.ask("KV.TOPOLOGY", "STATUS")
     except Failure:
-        return False
-    return True
-
+        return None

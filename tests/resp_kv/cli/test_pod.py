@@ -1,5 +1,6 @@
 """`resp-kv pod` against a made-up node, and the manifests that call it."""
 
+import contextlib
 import json
 import re
 import socket
@@ -46,23 +47,52 @@ def test_only_the_volume_of_a_node_that_was_sent_away_and_has_left_is_emptied(
     assert len(list(tmp_path.iterdir())) == left
 
 
-@pytest.mark.parametrize(("name", "asked"), [("kv-4", ["KV.LEAVE"]), ("kv-3", [])])
-def test_a_pod_leaves_only_if_it_is_one_too_many(tmp_path, monkeypatch, name, asked):
-    said = []
+class MadeUpNode:
+    """Answers KV.TOPOLOGY with each of `sights` in turn, (standing of a member, obstacles); then it stops."""
 
-    class Node:
-        def __init__(self, *_):
-            if said:
-                raise pod.Failure("it has stopped")
+    def __init__(self, sights, may_leave=True):
+        self.sights, self.may_leave, self.asked = list(sights), may_leave, []
 
-        __enter__, __exit__ = (lambda self: self), (lambda *_: None)
-        ask = staticmethod(said.append)
+    def ask(self, name, *_):
+        self.asked.append(name)
+        if name == "KV.LEAVE" and self.may_leave:
+            return "OK"
+        if name == "KV.LEAVE" or not self.sights:
+            raise Failure("refused, or stopped")
+        standing, obstacles = self.sights.pop(0)
+        return {"members": [{"standing": standing}], "in-the-way": obstacles}
 
-    monkeypatch.setattr(socket, "gethostname", lambda: name)
-    monkeypatch.setattr(pod, "wanted", {"kv": 4}.__getitem__)
-    monkeypatch.setattr(pod, "Connection", Node)
-    run("stop", tmp_path)
-    assert said == asked and (tmp_path / "sent-away").exists() == bool(asked)
+
+@pytest.fixture
+def stop(tmp_path, monkeypatch):
+    """Runs the hook of pod kv-3. The set wants each of `counts` in turn, and then stays at the last."""
+    def stop(node, *counts):
+        monkeypatch.setattr(socket, "gethostname", lambda: "kv-3")
+        monkeypatch.setattr(pod, "wanted", lambda _, left=list(counts): left.pop(0) if left else counts[-1])
+        monkeypatch.setattr(pod, "Connection", lambda *_: contextlib.nullcontext(node))
+        monkeypatch.setattr(pod, "POLL_S", 0)
+        return CliRunner().invoke(pod.app, ["stop", str(tmp_path)])
+    return stop
+
+
+@pytest.mark.parametrize(("count", "leaves"), [(4, False), (3, True), (0, False)])
+def test_a_pod_leaves_only_if_it_is_one_too_many_and_others_stay(stop, tmp_path, count, leaves):
+    node = MadeUpNode([("leaving", [])] * 3)
+    assert stop(node, count).exit_code == 0
+    assert ("KV.LEAVE" in node.asked) == (tmp_path / "sent-away").exists() == (not node.sights) == leaves
+
+
+def test_a_pod_that_may_not_leave_waits_for_those_that_do(stop, tmp_path):
+    node = MadeUpNode([("leaving", []), ("leaving", []), ("in", []), ("in", [])], may_leave=False)
+    assert "keeps its data" in stop(node, 2).output
+    assert len(node.sights) == 1 and not (tmp_path / "sent-away").exists()
+
+
+@pytest.mark.parametrize(("counts", "stalled_s"), [((3, 0), 600), ((3,), -1)])
+def test_a_handover_that_cannot_go_on_is_not_waited_for(stop, monkeypatch, counts, stalled_s):
+    monkeypatch.setattr(pod, "STALLED_S", stalled_s)
+    node = MadeUpNode([("leaving", ["kv-0 is down"])] * 2)
+    assert "keeps its data, since kv-0 is down" in str(stop(node, *counts).exception)
 
 
 def test_the_manifests_start_what_there_is():

@@ -12,7 +12,7 @@ from resp_kv.config.secrets import SECRET
 
 ARG_START = 48 - 3               # fields of /proc/self/stat, see proc(5), behind the program's name
 NAMES = frozenset(map(str.encode, SECRET | {"password"}))
-INSIDE_A_WORD = re.compile(rb"(?<=--password=)[^\0]+|(?<=://)[^\0/]+(?=@)")
+INSIDE_A_WORD = re.compile(rb"(?<=://)[^\0/]+(?=@)")
 
 
 def hide_secrets() -> None:
@@ -29,12 +29,14 @@ def hide_secrets() -> None:
 def starred(line: bytes) -> bytes:
     """`line` holds the arguments with a zero byte behind each; its length stays."""
     words, hidden = INSIDE_A_WORD.sub(lambda found: b"*" * len(found[0]), line).split(b"\0"), False
+    lacks_value = False
     for at, word in enumerate(words):
-        if hidden and (words[at - 1].startswith(b"--") or not word.startswith(b"--")):
-            words[at] = b"*" * len(word)
+        if hidden and (lacks_value or not word.startswith(b"--")):
+            words[at], lacks_value = b"*" * len(word), False
             continue
-        name, blank, value = word.removeprefix(b"--").partition(b" ")
-        hidden = word.startswith(b"--") and name.lower() in NAMES
-        if blank and name.lower() in NAMES:          # "--requirepass x", or local --set "requirepass x"
+        name, blank, value = re.split(rb"([ =]|\Z)", word.removeprefix(b"--set=").removeprefix(b"--"),
+                                      maxsplit=1)
+        hidden, lacks_value = word.startswith(b"--") and name.lower() in NAMES, not blank
+        if blank and name.lower() in NAMES:          # --requirepass=x, or local --set "requirepass x"
             words[at] = word[:-len(value)] + b"*" * len(value) if value else word
     return b"\0".join(words)

@@ -6,13 +6,14 @@ redis-server takes:
 
     [FILE | -] [--directive value ...] ...        `-` reads standard input
 
-and comes after the file, so it wins. A value that itself begins with `--` is taken as a value when
-it directly follows its directive. What the directives mean is not known here: the caller checks
-names and values, and uses `Setting.where` to say which line was wrong.
+and comes after the file, so it wins. `--directive=value` is taken too. A value that itself begins with `--`
+is taken as a value when it directly follows its directive. What the directives mean is not known here:
+the caller checks names and values, and uses `Setting.where` to say which line was wrong.
 """
 
 import difflib
 import glob
+import re
 import sys
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -21,6 +22,7 @@ from resp_kv.config.text import decoded, read_text
 from resp_kv.config.words import UnbalancedQuotes, quoted, split_words
 
 INCLUDE_DEPTH_MAX = 16
+JOINED_OPTION = re.compile(r"--([\w-]+)=(.*)", re.DOTALL)
 
 
 class ConfigurationError(Exception):
@@ -85,8 +87,10 @@ def parse_arguments(arguments: list[str]) -> Iterator[Setting]:
         if argument.startswith("--") and not _is_value(name, words, position, arguments):
             if name:
                 yield _from_arguments(name, words)
-            # A shell that quoted too much: "--port 7000" in one word is taken apart.
-            name, *words = _words_of(argument[2:], argument) or [""]
+            if joined := JOINED_OPTION.fullmatch(argument):
+                name, *words = joined.groups()
+            else:          # a shell that quoted too much: "--port 7000" in one word is taken apart
+                name, *words = _words_of(argument[2:], argument) or [""]
         elif name is None:
             raise ConfigurationError(
                 f"'{argument}' is neither a configuration file nor a --directive"

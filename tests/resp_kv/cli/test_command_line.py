@@ -22,6 +22,8 @@ print(open("/proc/self/cmdline").read().split("\\0")[-4:-1], sys.argv[-2:])
     ("serve|--cluster-secret abc|", "serve|--cluster-secret ***|"),
     ("local|--set|requirepass 'a b'|--set|hz 1|", "local|--set|requirepass *****|--set|hz 1|"),
     ("top|--password=abc|--json|", "top|--password=***|--json|"),
+    ("serve|--requirepass=a b|--hz=1|", "serve|--requirepass=***|--hz=1|"),
+    ("local|--set=requirepass a|", "local|--set=requirepass *|"),
     ("import|redis://a:1|--to|redis://:p@w@b/1|", "import|redis://a:1|--to|redis://****@b/1|"),
     ("serve|--requirepass|", "serve|--requirepass|"),
     ("serve|requirepass.conf|", "serve|requirepass.conf|"),

@@ -34,6 +34,13 @@ def test_a_typo_is_not_taken_for_a_sick_cluster(line):
     assert CliRunner().invoke(app, line.split()).exit_code == 64
 
 
+@pytest.mark.parametrize("line", ["stauts", "status --nope", "cluster weight", "bench --clients x"])
+def test_a_typo_is_reported_in_json(line, monkeypatch):
+    monkeypatch.setattr("sys.argv", ["resp-kv", *line.split(), "--json"])
+    done = CliRunner().invoke(app, [*line.split(), "--json"])
+    assert (done.exit_code, list(json.loads(done.stderr))) == (64, ["error"])
+
+
 def test_every_command_takes_json():
     commands = [command for group in get_command(app).commands.values() if not group.hidden
                 for command in getattr(group, "commands", {"": group}).values()]

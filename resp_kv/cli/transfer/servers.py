@@ -1,5 +1,6 @@
 """A Redis or resp-kv server that a URL names, with the other nodes of its cluster."""
 
+import os
 import time
 from collections.abc import Iterable
 from contextlib import suppress
@@ -19,6 +20,9 @@ FAR_APART = ("a", "b")           # slots 15495 and 3300
 CLOCK_TOLERANCE_MS = 1000
 # RESP2, because Redis before 6.0 speaks nothing else.
 DEFAULTS = {"socket_timeout": 60, "protocol": 2}
+TLS_FILES = {"ssl_ca_certs": "RESP_KV_CACERT", "ssl_certfile": "RESP_KV_CERT", "ssl_keyfile": "RESP_KV_KEY"}
+NEEDS_CERTIFICATE = (". If it wants a certificate of its clients, as it does by default, add "
+                     "ssl_certfile=FILE&ssl_keyfile=FILE to the URL, or set RESP_KV_CERT and RESP_KV_KEY")
 
 
 class Server:
@@ -30,11 +34,13 @@ class Server:
         self.database, self.name = database_in(url), shown(url)
         try:
             options = parse_url(url)  # type: ignore[no-untyped-call]
-            self.options: dict[str, Any] = DEFAULTS | options | {"decode_responses": False}
+            self.options: dict[str, Any] = DEFAULTS | tls_files(url) | options | {"decode_responses": False}
             self.client = self.client_of(self.database or 0)
             self.client.ping()
         except (RedisError, OSError, ValueError, TypeError) as error:
-            raise Failure(f"cannot reach {self.name}: {error}") from None
+            lacks_certificate = is_tls(url) and "ssl_certfile" not in url + " ".join(tls_files(url))
+            advice = NEEDS_CERTIFICATE if lacks_certificate else ""
+            raise Failure(f"cannot reach {self.name}: {str(error).rstrip('.')}{advice}") from None
 
     def pool_of(self, database: int, address: Address | None = None, **more: Any) -> ConnectionPool:
         """Return connections to this server, or with the same login to the node at `address`."""
@@ -116,6 +122,16 @@ class Server:
         except ResponseError as error:
             return isinstance(error, AskError) or str(error).startswith("MOVED ")
         return True
+
+
+def is_tls(url: str) -> bool:
+    return url.startswith("rediss://")
+
+
+def tls_files(url: str) -> dict[str, str]:
+    """Return the certificates that the environment names, as for the commands that take --at."""
+    return {option: os.environ[name] for option, name in TLS_FILES.items()
+            if is_tls(url) and os.environ.get(name)}
 
 
 def ask_for_share(connection: Connection) -> None:

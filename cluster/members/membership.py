@@ -353,6 +353,8 @@ class Membership:
         place = newcomer.place
         member = self.document.indices.get(place.node_id)
         if member is None:
+            if any(former.node_id == place.node_id for former in self.document.members):
+                return self.send_away(place.node_id)           # it was removed while it joined
             member = self.member_at(place)
             if member is None:
                 return self.admit(newcomer)

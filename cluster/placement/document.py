@@ -14,8 +14,8 @@ nothing in it may depend on who computes it, or when. After that an epoch has on
 voters have agreed on (cluster/topology).
 
 `assignments` is what holds, `target` only a wish: partitions get there one replica after the other, as the
-data does. What changes while the cluster runs (liveness, an address after a move to another host) is
-not in here but in the gossip rows; the addresses in here are enough to find the others after a start.
+data does. Liveness is not in here but in the gossip rows, and so is a member's new address until the
+voters have agreed on it; the addresses in here are enough to find the others after a start.
 Two first documents are ordered by digest: it only matters if founders saw each other with different
 addresses, and then all settle on the same one.
 """

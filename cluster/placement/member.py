@@ -44,6 +44,11 @@ class Member(NamedTuple):
         """The member as placement sees it. A node that names no server is alone at its address."""
         return Holder(self.node_id, self.server or self.ip, self.dc, self.rack, self.weight)
 
+    @property
+    def is_loopback(self):
+        """Whether only its own machine can reach it at the address that it announces."""
+        return self.ip.startswith("127.") or self.ip in ("::1", "localhost")
+
     def is_at(self, address):
         """Whether (host, bus port) names this node, by ip or by host name."""
         host, bus_port = address

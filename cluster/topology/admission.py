@@ -28,6 +28,11 @@ class Admission:
         place = newcomer.place
         if newcomer.has_data:
             return encode_refusal(HAS_DATA)
+        if all(other.is_loopback != place.is_loopback for other in self.membership.places().values()):
+            return encode_refusal(
+                f"this node announces {place.ip} and the cluster {self.membership.me.ip}, but a loopback "
+                "address leads to no other machine: restart the nodes that announce one with bind and "
+                "cluster-announce-ip set to the address of their machine")
         if place.node_id in self.asked or len(self.asked) >= ADMITTED_AT_ONCE:
             return None
         self.asked[place.node_id] = None

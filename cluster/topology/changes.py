@@ -75,7 +75,7 @@ def check_newcomer(document, member):
         if (other.ip, other.bus_port) == (member.ip, member.bus_port) \
                 and document.standings[number].state != GONE:
             raise Refused(f"{member.ip}:{member.bus_port} is the address of member {other.node_id}: if that "
-                          "is gone for good, take it out with KV.REMOVE first")
+                          f"is gone for good, take it out first: KV.REMOVE {other.node_id}")
 
 
 def free_number(document, before_ms):
@@ -102,7 +102,8 @@ def left(document, number, force=False):
     if state_of(document, number) != IN:
         return None
     following = claimed(document, **standing_as(document, number, LEAVING))
-    check_copies(document, following, force)
+    if not force:
+        check_copies(document, following, forced("KV.LEAVE", document, number))
     return following
 
 
@@ -111,9 +112,9 @@ def removed(document, number, force=False):
     if state_of(document, number) in (DEAD, GONE):
         return None
     following = claimed(document, **standing_as(document, number, DEAD))
-    check_copies(document, following, force)
     if not force:
-        check_majorities(following)
+        check_majorities(following, forced("KV.REMOVE", document, number))
+        check_copies(document, following, forced("KV.REMOVE", document, number))
     return following
 
 
@@ -126,8 +127,8 @@ def replaced(document, number, newcomer):
     rows = [tuple(dict.fromkeys([newcomer if member == number else member for member in where.new]))
             for where in document.assignments]
     following = claimed(document, rows, **standing_as(document, number, DEAD))
-    check_copies(document, following, False)
-    check_majorities(following)
+    check_majorities(following, forced("KV.REMOVE", document, number))
+    check_copies(document, following, forced("KV.REMOVE", document, number))
     return following
 
 
@@ -239,20 +240,27 @@ def claimed(document, rows=None, **fields):
     return replace(following, target=target)
 
 
-def check_copies(document, following, force):
+def forced(name, document, number):
+    """Return the command that overrides a refusal. It ends the sentence, so that it can be pasted."""
+    member = document.members[number]
+    return f"{name} {member.ip}:{member.port} FORCE"
+
+
+def check_copies(document, following, override):
     """Fewer copies than there shall be are an accident, unless somebody says that they are not."""
     before, after = min(map(len, document.target)), min(map(len, following.target))
-    if after < before and not force:
+    if after < before:
         raise Refused(f"{copies_in(document.replication)} copies of each key are wanted, and the machines "
-                      f"that are left have room for {after}: add a node first, lower KV.REPLICATION, or say "
-                      "FORCE")
+                      f"that are left have room for {after}: add a node first, or lower the replication "
+                      f"factor. To go on with fewer copies: {override}")
 
 
-def check_majorities(document):
+def check_majorities(document, override):
     """A write that was acknowledged may be on the dead ones alone where they are half of a partition."""
     short = [partition for partition, where in enumerate(document.assignments)
              if 2 * sum(number in where.readable for number in document.dead) >= len(where.readable)]
     if short:
         shown = ", ".join(map(str, short[:10])) + (", ..." if len(short) > 10 else "")
         raise Refused(f"half or more of the copies of {len(short)} partitions are on dead members ({shown}): "
-                      "acknowledged writes may be lost. Start one of them again, or say FORCE")
+                      "acknowledged writes may be lost. Start one of them again. To accept the loss: "
+                      f"{override}")

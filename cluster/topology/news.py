@@ -44,3 +44,8 @@ def news_of_member(before, after, number):
         yield f"{address} {BECAME[state]}"
     if before.members[number].weight != member.weight:
         yield f"{address} now has weight {member.weight:g}, was {before.members[number].weight:g}"
+    was = before.members[number]
+    if (was.ip, was.port) != (member.ip, member.port):
+        yield f"{address} is the new address of {was.ip}:{was.port}"
+    if (was.server, was.rack) != (member.server, member.rack):
+        yield f"{address} is now on machine {member.server} in {member.rack}, was {was.server} in {was.rack}"

@@ -22,7 +22,14 @@ groups:
     labels: {severity: warning}
     annotations:
       summary: "{{ $labels.address }} has been down for ten minutes"
-      description: "Every key that it holds has one copy less. If it does not come back: resp-kv cluster remove"
+      description: "Every key that it holds has one copy less. If it does not come back, resp-kv status prints the command that removes it."
+  - alert: RespKvTooFewCopies
+    expr: min(resp_kv_copies) < max(resp_kv_copies_wanted)
+    for: 10m
+    labels: {severity: warning}
+    annotations:
+      summary: "Some keys are on only {{ $value }} machines, fewer than the replication factor"
+      description: "Nodes share a machine or a node-server, machines are missing, or copies are still being made. resp-kv status says which."
   - alert: RespKvWritesRefused
     expr: resp_kv_writes_refused == 1
     labels: {severity: critical}

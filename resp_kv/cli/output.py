@@ -7,6 +7,7 @@ line breaks, so a caller passes a name through `escape` before it puts the name 
 
 import contextlib
 import json
+import shlex
 import sys
 
 from resp_kv.printable import printable
@@ -17,6 +18,11 @@ WIDTH = 160                      # of tables where there is no terminal
 def escape(value: object) -> str:
     r"""Return bytes, text or any other value as one line for a terminal, with escapes such as \n and \x1b."""
     return printable(value)
+
+
+def shell_word(value: object) -> str:
+    """Return a path or other text as one argument of a command that the reader is told to run."""
+    return shlex.quote(str(value))
 
 
 def say(text: object = "", *, file=None, end: str = "\n") -> None:

@@ -26,7 +26,7 @@ from resp_kv.cli.local.layout import secret
 from resp_kv.cli.local.node import PROGRAM
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.signals import Signals, how_it_ended
-from resp_kv.config.addresses import ANY_IPV4, ANY_IPV6, bus_port, plain_address
+from resp_kv.config.addresses import bus_port
 from resp_kv.shell import pidfile
 from resp_kv.shell.logs import open_again
 from resp_kv.shell.tls import FILES
@@ -185,7 +185,7 @@ def changes(config, folder, number, count):
         folder.mkdir(parents=True, exist_ok=True)
         own["cluster-secret"] = secret(folder)
     own.update({name: config.path_of(name) for name in ("aclfile", "logfile", "unixsocket", *FILES)})
-    host = address_in(config.get("bind"))
+    host = seed_host(config)
     if not config.get("cluster-seeds") and not (folder / "CURRENT").exists():
         own["cluster-seeds"] = " ".join([f"{host}:{bus_port(config.get) + other}" for other in range(count)])
     elif number > 1:
@@ -198,8 +198,9 @@ def changes(config, folder, number, count):
     return own
 
 
-def address_in(bind):
-    """One at which the other processes find this machine."""
-    host = plain_address(bind[0])
-    host = {ANY_IPV4: "127.0.0.1", ANY_IPV6: "::1"}.get(host, host)
+def seed_host(config):
+    """The address at which the other processes find this machine: the one that all of them announce."""
+    from resp_kv.shell.cluster.announcing import announced_ip  # a single process does without it
+
+    host = announced_ip(config)
     return f"[{host}]" if ":" in host else host

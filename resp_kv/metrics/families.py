@@ -10,6 +10,7 @@ from prometheus_client import ProcessCollector
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 
 from cluster.quorum.levels import text_of
+from cluster.topology.redundancy import redundancy_of
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.node.cluster_view import GONE
@@ -185,6 +186,9 @@ def cluster(view):
     yield labelled(states, {(address_of(line), line.dc, line.state): 1 for line in lines})
     yield gauge("slots_unserved", "Slots, of 16384, that have too few reachable replicas.",
                 view.slots_unserved)
+    redundancy = redundancy_of(view.document)
+    yield gauge("copies", "Machines that hold a copy of the keys with the fewest.", redundancy.copies)
+    yield gauge("copies_wanted", "The replication factor, of all data centres together.", redundancy.wanted)
     yield gauge("partitions_to_move", "Partitions of the cluster that still have to move.",
                 len(view.document.unsettled))
     yield gauge("clock_correction_seconds", "By how much the system clock differs from that of most nodes.",

@@ -12,6 +12,7 @@ DBSIZE show a cluster client follows, so that the nodes of one data centre show 
 from typing import NamedTuple
 
 from cluster.placement.keys import SLOTS
+from cluster.topology.relocation import misplacement
 from resp_kv.config.kinds import Copies
 
 UP, SUSPECT, UNREACHABLE, DOWN = "up", "suspect", "unreachable", "down"
@@ -65,16 +66,26 @@ class ClusterView:
     def lines(self):
         return []
 
+    def misplaced(self):
+        """Return a sentence for each member whose new place has not reached the topology."""
+        return []
+
+    def refusals(self):
+        """Return {member: why this node has no connection to it}, where more is known than silence, and
+        sentences about other nodes that were refused just now."""
+        return {}, []
+
 
 class LiveView(ClusterView):
-    """Of a ClusterNode that has a document. `shared` is told what this node shows in SCAN."""
+    """Of a ClusterNode that has a document. `shared` is told what this node shows in SCAN. `peers` holds
+    its connections to other nodes."""
 
     ready = True
 
-    def __init__(self, cluster_node, shared):
+    def __init__(self, cluster_node, shared, peers=None):
         self.membership, self.coordinator = cluster_node.membership, cluster_node.coordinator
         self.trust_clock, self.register = cluster_node.trust_clock, cluster_node.register
-        self.timekeeper, self.shared = cluster_node.timekeeper, shared
+        self.timekeeper, self.shared, self.peers = cluster_node.timekeeper, shared, peers
         self.refresh()
 
     @property
@@ -134,6 +145,16 @@ class LiveView(ClusterView):
                 index == self.membership.index,
                 tuple(self.ranges[index]), self.coordinator.roster.is_alive(index)))
         return lines
+
+    def misplaced(self):
+        return [sentence for member, place in self.membership.places().items()
+                if self.membership.alive[member] and (sentence := misplacement(self.members[member], place))]
+
+    def refusals(self):
+        if self.peers is None:
+            return super().refusals()
+        return {member: self.peers.complaints.get(self.membership.address_of(member), "")
+                for member in self.document.present}, self.peers.refused_lately()
 
     @property
     def slots_unserved(self):

@@ -35,6 +35,11 @@ class PortInUse(CannotStart):
 def check(config):
     """Users, certificates, ports and folder; CannotStart."""
     check_files(config)
+    if config.get("cluster-enabled"):
+        from resp_kv.shell.cluster.announcing import doubts  # a single node does without it
+
+        for doubt in doubts(config):
+            log.warning("%s", doubt)
     for directive, port, addresses in ports(config):
         for word in addresses:
             sock = bound(word, port, directive)
@@ -44,12 +49,17 @@ def check(config):
 
 
 def check_files(config):
-    """Users and certificates, which can be tried beside a running node; CannotStart."""
+    """Users, certificates and the announced place, which can be tried beside a running node; CannotStart."""
     try:
         Users(config, commands.load(), {}, partial(read_users, config))
         contexts(config.get)
     except (UsersError, ValueError) as error:
         raise CannotStart(error) from None
+    if config.get("cluster-enabled"):
+        from resp_kv.shell.cluster.announcing import mistakes
+
+        for mistake in mistakes(config):
+            raise CannotStart(mistake)
 
 
 def ports(config):

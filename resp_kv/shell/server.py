@@ -26,9 +26,11 @@ from cluster.versions.hlc import Clock
 from engine import Engine
 from engine.errors import EngineError
 from resp_kv import __version__, commands
+from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.index import CommandIndex
 from resp_kv.config.addresses import plain_address
 from resp_kv.dispatch import hot
+from resp_kv.node.cluster_view import GONE
 from resp_kv.node.node import Node
 from resp_kv.shell import pidfile
 from resp_kv.shell.file_limit import FileLimit
@@ -312,9 +314,9 @@ class Server:
                 log.info("console: http://%s", written((plain_address(address), port)))
 
     def member_addresses(self):
-        document = self.cluster.cluster_node.document if self.cluster is not None else None
-        members = () if document is None else [document.members[number] for number in document.present]
-        return {written((member.ip, member.port)) for member in members}
+        """As KV.NODES shows them: a member that has moved is where gossip says."""
+        lines = self.node.cluster.lines() if self.node.cluster is not None else ()
+        return {address_of(line) for line in lines if line.state != GONE}
 
     def why_not_ready(self):
         if self.cluster is None:

@@ -45,8 +45,7 @@ def test_each_is_one_of_the_seeds_and_announces_it(configs):
     assert tuple(announced) == configs[0].get("cluster-seeds")
     for config in configs:
         assert config.get("cluster-announce-ip") in config.get("bind")
-        assert config.get("cluster-announce-port") == config.get("port")
-        assert config.get("cluster-announce-bus-port") == config.get("cluster-port")
+        assert not config.get("cluster-announce-port") and not config.get("cluster-announce-bus-port")
         assert config.get("cluster-secret") and config.get("requirepass")
 
 

@@ -25,13 +25,15 @@ tests:
     - exp_labels: {severity: warning, address: b}
       exp_annotations:
         summary: b has been down for ten minutes
-        description: "Every key that it holds has one copy less. If it does not come back: resp-kv cluster remove"
+        description: "Every key that it holds has one copy less. If it does not come back, resp-kv status prints the command that removes it."
   - {alertname: RespKvKeysUnserved, eval_time: 13m, exp_alerts: []}
 
 - name: everything else goes wrong
   interval: 15s
   input_series:
   - {series: 'resp_kv_slots_unserved{instance="a"}', values: 16384x60}
+  - {series: 'resp_kv_copies{instance="a"}', values: 1x60}
+  - {series: 'resp_kv_copies_wanted{instance="a"}', values: 3x60}
   - {series: 'resp_kv_writes_refused{instance="a"}', values: 1x60}
   - {series: 'resp_kv_disk_free_bytes{instance="a"}', values: 10x60}
   - {series: 'resp_kv_disk_total_bytes{instance="a"}', values: 100x60}
@@ -47,4 +49,5 @@ tests:
     - {labels: '{alertname="RespKvDiskNearlyFull"}', value: 1}
     - {labels: '{alertname="RespKvHintsGrowOld"}', value: 1}
     - {labels: '{alertname="RespKvKeysUnserved"}', value: 1}
+    - {labels: '{alertname="RespKvTooFewCopies"}', value: 1}
     - {labels: '{alertname="RespKvWritesRefused"}', value: 1}

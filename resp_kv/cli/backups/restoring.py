@@ -21,7 +21,7 @@ from resp_kv.cli.backups.target import PIECE_BYTES
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import Layout, Place, write
 from resp_kv.cli.local.node import ADDRESS
-from resp_kv.cli.output import progress, tell
+from resp_kv.cli.output import progress, shell_word, tell
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.storage.keeping_disk import segments_in
@@ -40,7 +40,7 @@ def restore(target, point, folder: Path, address, port, as_json):
                 give_new_id(stage)
         else:
             fetch_cluster(target, point, stage, port)
-    command = f"resp-kv {'serve' if alone else 'local'} --dir {folder}"
+    command = f"resp-kv {'serve' if alone else 'local'} --dir {shell_word(folder)}"
     besides = f" ... (with the configuration of {address})" if alone and is_cluster else ""
     tell(as_json, {"name": point.name, "folder": str(folder)},
          f"{point.name} is in {folder}; start it with:\n  {command}{besides}")
@@ -120,10 +120,12 @@ def give_new_id(folder):
 def give_places(folders, node_ids, places):
     """The nodes find each other here, and are another cluster than the one that they are a copy of."""
     at, cluster_id = dict(zip(node_ids, places, strict=True)), secrets.token_hex(20)
+    names = {node_id: folder.name for node_id, folder in zip(node_ids, folders, strict=True)}
     for folder in folders:
         document = from_json((folder / DOCUMENT_FILE).read_bytes())
         members = [member if (place := at.get(member.node_id)) is None else
-                   member._replace(ip=ADDRESS, port=place.port, bus_port=place.bus_port)
+                   member._replace(ip=ADDRESS, port=place.port, bus_port=place.bus_port, hostname="",
+                                   server=names[member.node_id], rack=names[member.node_id])
                    for member in document.members]
         document = replace(document, members=tuple(members), cluster_id=cluster_id)
         (folder / DOCUMENT_FILE).write_bytes(document.json)

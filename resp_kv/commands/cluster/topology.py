@@ -19,6 +19,7 @@ from cluster.placement.assignment import AT_REST
 from cluster.placement.member import GONE
 from cluster.topology import changes
 from cluster.topology.changes import Refused
+from cluster.topology.redundancy import redundancy_of
 from resp_kv.commands.cluster.servers import address_of, lines
 from resp_kv.commands.table import arg, command
 from resp_kv.config.kinds import Copies
@@ -203,6 +204,7 @@ def status(client):
               if where.stage != AT_REST]
     begun = dict(moving)
     waiting = [partition for partition in document.unsettled if partition not in begun]
+    redundancy, (refusals, strangers) = redundancy_of(document), cluster.refusals()
     return {
         "epoch": document.epoch, "replication": document.replication, "partitions": document.partitions,
         "moving": len(moving), "waiting": len(waiting),
@@ -212,11 +214,17 @@ def status(client):
             "state": line.state, "weight": float(document.members[number].weight),
             "votes": "yes" if number in voters else "no",
             "partitions": held[number], "target": wanted[number],
+            "server": document.members[number].holder.server, "rack": line.rack,
+            "refusal": refusals.get(number, ""),
         } for number, line in enumerate(shown) if line.state != GONE],
         "moves": [move(shown, partition, where) for partition, where in moving[:SHOWN_MAX]],
         "in-the-way": obstacles(document, shown, moving, waiting),
         "single-copy": sum(len(readable) == 1 < len(target)
                            for readable, target in zip(document.placement, document.target)),
+        "copies": redundancy.copies, "copies-wanted": redundancy.wanted, "shortage": redundancy.shortage,
+        # The processes of one `serve` share their machine on purpose.
+        "shared-machines": [] if client.node.config.get("shared-port") else list(redundancy.shared),
+        "misplaced": cluster.misplaced(), "refused": strangers,
     }
 
 
@@ -236,7 +244,7 @@ def obstacles(document, shown, moving, waiting):
         count = sum(number in members for members in awaited)
         if count:
             found.append(f"{address_of(shown[number])} is down, and {count} partitions wait for it: start it "
-                         "again, or take it out with KV.REMOVE")
+                         f"again, or take it out: KV.REMOVE {address_of(shown[number])}")
     silent = [number for number, _ in document.voters if number in down]
     if 2 * len(silent) >= len(document.voters):
         found.append("most voting nodes are down: the topology cannot change before "

@@ -26,6 +26,7 @@ from cluster.quorum import levels
 from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.topology.format import decode_answer
 from cluster.topology.news import news
+from cluster.topology.redundancy import redundancy_of
 from cluster.topology.voter import FILE as VOTES_FILE
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.config.addresses import bus_port, is_optional, plain_address
@@ -35,6 +36,7 @@ from resp_kv.routing.blocking.waiters import BlockedClients
 from resp_kv.routing.execute.command_keys import WALKS
 from resp_kv.routing.pipeline.reply_queue import LOCAL
 from resp_kv.routing.router import Router
+from resp_kv.shell.cluster.announcing import announced_ip, seeds_of
 from resp_kv.shell.cluster.caching import Caching
 from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.cluster.founder import Founder
@@ -85,6 +87,7 @@ class ClusterShell(Events):
         self.activity, self.active_ms = None, 0        # counters as last seen, and when they had changed
         self.skipped_ticks = 0             # still to come
         self.told = None                   # the last document that the log has told of
+        self.first_ip = announced_ip(self.config)
 
     # -- start and stop -----------------------------------------------------------------------
 
@@ -93,7 +96,7 @@ class ClusterShell(Events):
         config, votes = self.config, self.stored_votes()       # (may rename the disk)
         self.cluster_node = ClusterNode(
             self.environment, self.own_member(), self.identity.generation, self.options(),
-            document=self.stored_document(), votes=votes, seeds=self.seeds(),
+            document=self.stored_document(), votes=votes, seeds=seeds_of(config),
             founding=Settings(config.get("cluster-partitions"), config.get("replication-factor"), True,
                               numbers_of(config.get("cluster-whole-databases"),
                                          config.get("cluster-partitions"))),
@@ -139,7 +142,7 @@ class ClusterShell(Events):
     async def retire(self):
         """Others run the commands from now on; those that have begun here may end. It takes a moment."""
         roster = self.coordinator.roster
-        if self.membership.document is None or len(self.membership.document.present) < 2:
+        if self.cluster_node.document is None or len(self.membership.document.present) < 2:
             return
         roster.retires(roster.me)
         self.coordinator.leases.give_back()
@@ -169,15 +172,11 @@ class ClusterShell(Events):
                     for host, port in self.membership.founding.others if (host, port) in complaints]
         return "; ".join([self.cluster_node.status(), *refusals[:1]])
 
-    def seeds(self):
-        return [(host.strip("[]"), int(port)) for host, _, port in (
-            seed.rpartition(":") for seed in self.config.get("cluster-seeds"))]
-
     def own_member(self):
         """This node as it tells the others of itself."""
         get = self.config.get
         ip, port, bus_port = self.node.announce
-        ip = ip or first_address(get("bind"))
+        ip = ip or self.first_ip
         return Member(
             self.identity.node_id, ip, port, bus_port, get("cluster-announce-hostname"),
             get("node-server") or ip, get("node-dc"), get("node-rack"), float(get("node-weight")),
@@ -281,7 +280,7 @@ class ClusterShell(Events):
             # without a document would count as data that this node brings to a new cluster.
             self.environment.keeper.wait()
             self.use_databases(document.databases)
-            self.node.cluster = LiveView(self.cluster_node, self.shared)
+            self.node.cluster = LiveView(self.cluster_node, self.shared, self.peers)
             self.node.use_router(self.router, True)
         else:
             self.refresh_masters()
@@ -312,6 +311,10 @@ class ClusterShell(Events):
                      document.epoch, len(document.present), self.membership.index)
         for sentence in news(before, document):
             log.info("epoch %d: %s", document.epoch, sentence)
+        if before is None or (before.members, before.target, before.replication) != (
+                document.members, document.target, document.replication):
+            if shortage := redundancy_of(document).shortage:
+                log.warning("epoch %d: %s", document.epoch, shortage)
 
     def refresh_masters(self):
         before = self.node.cluster.masters
@@ -407,6 +410,9 @@ class ClusterShell(Events):
             self.look_at(link.member)
             self.peers.link_to(link.address)
 
+    def is_awaited_seed(self, address):
+        return self.membership.document is None and address in self.membership.founding.others
+
     def address_refused(self, address):
         membership = self.membership
         for member in () if membership.document is None else membership.document.present:
@@ -480,6 +486,9 @@ class ClusterShell(Events):
                      "hint-bytes-max", "repair-rate-limit", "repair-interval"):
             self.config.subscribe(name, lambda _: self.use_config())
         self.config.subscribe("cluster-node-timeout", lambda ms: self.membership.use_period(period_of(ms)))
+        for name in ("ip", "hostname", "port", "bus-port"):
+            self.config.subscribe(f"cluster-announce-{name}",
+                                  lambda _: self.membership.announce(self.own_member()))
 
     def use_config(self):
         self.cluster_node.use_options(self.options())
@@ -514,12 +523,3 @@ class Unformed:
         if row.first_key == 0 and not (row.is_write or row.movable_keys) and row.name not in NEED_DATA:
             return LOCAL
         raise CommandError(f"CLUSTERDOWN the cluster is not formed yet: {self.why()}")
-
-
-def first_address(addresses):
-    """The address that other nodes are told when none is configured."""
-    for address in addresses:
-        host = address.lstrip("-")
-        if host not in ("*", "0.0.0.0", "::", "::*"):
-            return host
-    return "127.0.0.1"

@@ -21,9 +21,10 @@ import json
 import logging
 import socket
 import time
-from collections import Counter
+from collections import Counter, deque
 
 from cluster.bus.wire import BadFrame, frame_of
+from resp_kv.config.addresses import BUS_PORT_OFFSET
 from resp_kv.shell.cluster.handshake import BadGreeting, Greeting, Identity, Refusal
 from resp_kv.shell.host import is_loopback
 
@@ -40,6 +41,8 @@ NO_DESCRIPTOR_PAUSE_S = 0.5
 LINKS_OF_A_NODE_MAX = 4          # that it may have opened to this one
 CLOCKS_APART_MS = 500
 COMPLAINTS_MAX = 1000            # remembered, so that each is logged once
+REFUSAL_SHOWN_MS = 5000          # a node that is refused tries again every second
+REFUSALS_SHOWN_MAX = 5
 
 
 class Peers:
@@ -54,6 +57,7 @@ class Peers:
         self.strangers = {}          # those of them that have not proved themselves, oldest first
         self.listeners = []
         self.complaints = {}
+        self.turned_away = deque(maxlen=REFUSALS_SHOWN_MAX)      # (ms, sentence) of incoming connections
         self.past_traffic = Counter(), Counter()         # of connections that have ended
 
     # -- listening ----------------------------------------------------------------------------
@@ -219,6 +223,7 @@ class Peers:
     def refused(self, link, error):
         self.outgoing.pop(link.address, None)
         if isinstance(error, ConnectionRefusedError) or getattr(error, "errno", 0) == 111:
+            self.complaints.pop(link.address, None)
             self.shell.address_refused(link.address)
 
     def lost(self, link, reason):
@@ -230,7 +235,16 @@ class Peers:
             del self.outgoing[link.address]
             if link.member >= 0:
                 self.retries.pop(link.address, None)
+            elif self.listeners and link.state.expected == "I" and not link.connecting:
+                self.complain_of_seed(link.address)
         self.shell.link_lost(link, reason)
+
+    def complain_of_seed(self, address):
+        """Something has accepted a connection there, and has not answered the greeting."""
+        if self.shell.is_awaited_seed(address):
+            self.complain(address, (
+                "does not answer as a bus port. If it is a client port, name the bus port in cluster-seeds, "
+                f"by default {address[1] + BUS_PORT_OFFSET}; otherwise check that tls-cluster is the same"))
 
     def tick(self):
         """Ten times a second: connections to every member; none that greets for ever, or is dead."""
@@ -315,12 +329,19 @@ class Peers:
             self.complain(link.address, complaint)
         else:
             self.complain(link.address[0], complaint)        # (its port is another one each time)
+            self.turned_away.append((self.now_ms, f"a node at {link.address[0]} is refused: {complaint}"))
             self.greet(link, "E", json.dumps({"error": complaint}).encode())
         self.driver.close_link(link, complaint)
 
     def refused_by(self, link, sentence):
+        link.state.expected = ""
         self.complain(link.address, f"refuses this node: {sentence}")
         self.driver.close_link(link, sentence)
+
+    def refused_lately(self):
+        """Return a sentence for each node that keeps calling, and is refused."""
+        since_ms = self.now_ms - REFUSAL_SHOWN_MS
+        return list(dict.fromkeys([sentence for at_ms, sentence in self.turned_away if at_ms > since_ms]))
 
     def complain(self, about, sentence):
         """Once for each cause. `about` is an address or a node id."""

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.placement.assignment import at_rest
 from cluster.placement.member import GONE, LEAVING
-from cluster.topology.changes import following_of, left, removed
+from cluster.topology.changes import following_of, joined, left, removed
 from tests.cluster.topology import member_of
 from tests.cluster.topology.voting import Voting
 
@@ -73,6 +73,25 @@ def test_another_node_at_the_address_of_one_that_has_moved():
     world.run(3000)
     assert world.voting[number].index == 3
     assert world.newest.members[2].ip == "10.0.7.7"
+
+
+def test_a_node_that_announces_a_loopback_address_is_refused_by_other_machines():
+    world = Voting(3)
+    node = world.voting[world.join(member_of(7, ip="127.0.0.1"), 0)]
+    world.run(2000)
+    assert node.document is None and "cluster-announce-ip" in node.status()
+
+
+def test_a_node_that_was_removed_before_it_got_its_first_document_stops():
+    world = Voting(3)
+    world.want(0, lambda document: joined(document, member_of(7, disk=f"{4:016x}"), 0, 0))
+    world.run(1000)
+    world.want(0, lambda document: removed(document, 3))
+    world.run(4000)
+    assert world.newest.standings[3].state == GONE
+    number = world.join(member_of(7), 0)
+    world.run(2000)
+    assert world.removed == [number]
 
 
 # -- going ----------------------------------------------------------------------------------------

@@ -10,7 +10,7 @@ import time
 from datetime import UTC, datetime
 
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import say, tell
+from resp_kv.cli.output import say, shell_word, tell
 
 DOCUMENT = "cluster.json"
 
@@ -20,7 +20,7 @@ def show(directory, now_ms=None, as_json=False):
     count, greatest = _counted(directory, _moment(None, now_ms))
     verdict = "nothing is from the future" if not count else (
         f"{count} entries are from the future. When the clocks are right, stop every node of the cluster, "
-        f"then run resp-kv clock {directory} --heal now")
+        f"then run resp-kv clock {shell_word(directory)} --heal now")
     tell(as_json, {"latest_ms": greatest >> 16, "from_the_future": count},
          f"{directory}: the latest timestamp is from {_written(greatest >> 16)}\n{verdict}")
 

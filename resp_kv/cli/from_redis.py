@@ -5,7 +5,7 @@ from contextlib import suppress
 
 from resp_kv.cli import processes
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import say
+from resp_kv.cli.output import say, shell_word
 from resp_kv.cli.running.status import ATTENTION
 from resp_kv.config.config import Config
 from resp_kv.config.directives import DIRECTIVES
@@ -38,7 +38,8 @@ def explain(path, as_json=False):
         show("As in Redis:", [", ".join(taken)] if taken else [])
         show("Stop the server that runs there first, or change:", in_use)
         if not problems:
-            say(f"A node starts with it{' once its ports are free' * bool(in_use)}: resp-kv serve {path}")
+            say(f"A node starts with it{' once its ports are free' * bool(in_use)}: "
+                f"resp-kv serve {shell_word(path)}")
     return ATTENTION if problems else 0
 
 

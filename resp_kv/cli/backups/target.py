@@ -21,6 +21,7 @@ import secrets
 from typing import Any, NamedTuple
 
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import shell_word
 
 FORMAT = 2                     # 1 had tables alone: no log, and no hlc
 PIECE_BYTES = 1 << 20
@@ -232,7 +233,7 @@ class Target:
             os.fsync(copy.fileno())
         if digest.hexdigest() != file.sum:
             raise Failure(f"{self.path('files', file.place)} is damaged: its checksum is wrong. "
-                          "Restore another one: resp-kv backup --list shows them")
+                          f"Restore another one, from: resp-kv backup {shell_word(self.url)} --list")
 
     def pieces(self, file):
         with self.failures(), self.files.open(self.path("files", file.place), "rb") as source:

@@ -21,7 +21,7 @@ from pathlib import Path
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local import layout as local_layout
 from resp_kv.cli.local.node import ADDRESS, NodeProcess
-from resp_kv.cli.output import print_table, tell
+from resp_kv.cli.output import print_table, shell_word, tell
 from resp_kv.cli.signals import Signals
 from resp_kv.config.sentinel import databases_by_name
 
@@ -52,7 +52,8 @@ def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -
         (_print_json if as_json else _print_table)(nodes, missing)
         _say_sentinels(nodes, layout, say)
         if not missing:
-            say(f"nothing to start: all run already; resp-kv local --stop --dir {folder} stops them")
+            say("nothing to start: all run already; "
+                f"resp-kv local --stop --dir {shell_word(folder)} stops them")
             return 0
         port = nodes[0].place.port
         as_cluster = "" if layout.standalone else f", or redis-cli -c -p {port}"
@@ -135,7 +136,8 @@ def _watch(nodes, started, signals, folder, say):
             how = node.end()
             status |= node in started and how != "stopped"
             say(f"node {node.number} has left the cluster and {how}" if node.has_left() else
-                f"node {node.number} {how}, see {node.log}; resp-kv local --dir {folder} starts it again")
+                f"node {node.number} {how}, see {node.log}; "
+                f"resp-kv local --dir {shell_word(folder)} starts it again")
     return 0 if own else int(status)
 
 
@@ -178,7 +180,7 @@ def _say_who_goes_on(nodes, folder, say):
     others = [node for node in nodes if node.pidfd is not None or node.find()]
     if others:
         say(f"still running, since not started here: {_names(others)}; resp-kv local --stop --dir "
-            f"{folder} stops all")
+            f"{shell_word(folder)} stops all")
 
 
 def _print_json(nodes, started):

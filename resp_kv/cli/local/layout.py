@@ -21,6 +21,7 @@ from cluster.placement.copies import shortage
 from cluster.placement.databases import is_whole
 from cluster.placement.document import DOCUMENT_FILE, DocumentError, from_json
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import shell_word
 from resp_kv.config.config import Config
 from resp_kv.config.kinds import Copies, Weight
 from resp_kv.config.loader import ConfigurationError, Setting
@@ -118,10 +119,10 @@ def settle(folder: Path, wish: Wish) -> Layout:
     """The layout to start; Failure when the wish makes no sense, or not with what is there."""
     remembered = read(folder)
     if remembered is None and (folder / IDENTITY_FILE).exists():
-        beside = f"{folder.resolve()}-cluster"
+        beside = shell_word(f"{folder.resolve()}-cluster")
         raise Failure(f"{folder} is the data folder of a single node, and a cluster here would start without "
                       f"its keys. To grow it, stop the node and make it the first one: mkdir {beside} && mv "
-                      f"{folder.resolve()} {beside}/node-1 && resp-kv local --dir {beside}")
+                      f"{shell_word(folder.resolve())} {beside}/node-1 && resp-kv local --dir {beside}")
     layout = _new(wish) if remembered is None else _again(folder, remembered, wish)
     config = config_of(layout)
     if config.get("cluster-standalone"):

@@ -21,6 +21,7 @@ from resp_kv.cli.local import layout as local_layout
 from resp_kv.cli.local.cluster import alone, nodes_of
 from resp_kv.cli.local.layout import Place
 from resp_kv.cli.local.node import ADDRESS
+from resp_kv.cli.output import shell_word
 
 
 class LocalNodes:
@@ -32,7 +33,8 @@ class LocalNodes:
         self.folder, self.lock = folder, None
         layout = local_layout.read(folder)
         if layout is None:
-            raise Failure(f"{folder} holds no local cluster: make one with resp-kv local --dir {folder}")
+            raise Failure(f"{folder} holds no local cluster: make one with "
+                          f"resp-kv local --dir {shell_word(folder)}")
         self.password = password or layout.value_of("requirepass")
 
     def addresses(self):

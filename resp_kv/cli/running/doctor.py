@@ -13,6 +13,7 @@ from pathlib import Path
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
+from resp_kv.cli.running.advice import NO_NODE
 from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
 from resp_kv.config import addresses
 
@@ -31,9 +32,11 @@ def doctor(at, password, as_json):
     try:
         sight = look(at, password)
         findings += complaints(sight)
+        findings += [sight.note] if sight.note else []
         nodes = [about(address, info, password) for address, info in sight.told.items()]
         answering = len(nodes)
-        findings += of_nodes(nodes, bool(password or os.environ.get("REDISCLI_AUTH")))
+        findings += of_nodes(nodes, bool(password or os.environ.get("REDISCLI_AUTH")), sight.adviser)
+        findings += of_seeds(nodes, sight.members)
     except Failure as failure:
         findings.append(str(failure))
     if as_json:
@@ -79,7 +82,7 @@ def has_swap(root):
 def about(address, info, password):
     """What matters of one node, beside its INFO. Raises Failure."""
     with Connection(address, password, ASK_S) as node:
-        settings = node.ask("CONFIG", "GET", "maxclients", *ABOUT_ACCESS, *SAME_EVERYWHERE)
+        settings = node.ask("CONFIG", "GET", "maxclients", "cluster-seeds", *ABOUT_ACCESS, *SAME_EVERYWHERE)
         asked_ms = time.time() * 1000
         seconds, micros = node.ask("TIME")
         half_ms = (time.time() * 1000 - asked_ms) / 2
@@ -88,15 +91,24 @@ def about(address, info, password):
             "ahead_ms": int(seconds) * 1000 + int(micros) / 1000 - asked_ms - half_ms}
 
 
-def of_nodes(nodes, has_password):
+def of_nodes(nodes, has_password, adviser=NO_NODE):
     for node in nodes:
         yield from of_one(node, has_password)
     yield from of_clocks(nodes)
     for name in SAME_EVERYWHERE:
         yield from unlike(name, {node["address"]: node["settings"].get(name, "") for node in nodes},
-                          "in the configuration files, then resp-kv cluster restart")
+                          f"in the configuration files, then {adviser.command('cluster restart')}")
     yield from unlike("version", {node["address"]: node["version"] for node in nodes},
                       "update the older ones")
+
+
+def of_seeds(nodes, members):
+    """A member works with wrong seeds, until it loses its disk or all addresses change."""
+    for node in nodes:
+        for seed in node["settings"].get("cluster-seeds", "").split():
+            if members.get(seed.replace("[", "").replace("]", "")):
+                yield (f"{node['address']} has the client port {seed} in its cluster-seeds: name the bus "
+                       f"port, by default the client port plus {addresses.BUS_PORT_OFFSET}")
 
 
 def of_one(node, has_password):

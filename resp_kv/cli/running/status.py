@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 from resp_kv.cli.asking import Connection, Fields, Unsupported, not_ours
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say
+from resp_kv.cli.running.advice import NO_NODE, Adviser
 
 ASK_S = 5.0
 WATCH_S = 1.0
@@ -29,7 +30,8 @@ class Sight(NamedTuple):
     """`members`: {address: row of KV.TOPOLOGY STATUS, {} for a node without others}; `told`: {address: INFO
     of those who answer}; `serves`: whether CLUSTER INFO says ok; `moving`: partitions; `hints`: [(address of
     who keeps them, row of KV.HINTS), ...]; `single_copy`: partitions that wait for their second copy;
-    `unformed`: why the node is no member yet; `note`: a fact to show that needs no action."""
+    `unformed`: why the node is no member yet; `note`: a fact to show that needs no action; `problems`:
+    sentences of the node about the topology; `adviser` words commands for the node that was asked."""
 
     members: dict[str, dict[str, Any]]
     told: dict[str, dict[str, str]]
@@ -39,6 +41,8 @@ class Sight(NamedTuple):
     single_copy: int = 0
     unformed: str = ""
     note: str = ""
+    problems: Sequence[str] = ()
+    adviser: Adviser = NO_NODE
 
     @property
     def away(self) -> list[str]:
@@ -58,7 +62,8 @@ def status(at, password, as_json, watch):
         wants = list(complaints(sight))
         if as_json:
             print(json.dumps({"healthy": not wants, "attention": wants,
-                              "nodes": [row_of(sight, address) for address in sight.members]}), flush=True)
+                              "nodes": [row_of(sight, address) for address in sight.members],
+                              "copies": sight.adviser.topology.get("copies")}), flush=True)
         else:
             show(sight, wants, clear=watch)
         if not watch:
@@ -76,7 +81,7 @@ def look(at, password, sections=SECTIONS):
         if "redis_version" in own and "resp_kv_version" not in own:
             raise not_ours(at)
         if not is_member(own):
-            return Sight({at: {}}, {at: own})
+            return Sight({at: {}}, {at: own}, adviser=Adviser(at, password))
         serves = own["cluster_state"] == "ok" if "cluster_standalone" in own else (
             "cluster_state:ok" in node.ask("CLUSTER", "INFO"))
         try:
@@ -86,7 +91,7 @@ def look(at, password, sections=SECTIONS):
         except Failure as failure:
             if str(failure).startswith("NOPERM"):
                 raise NoSight(f"{failure}: allow it, or name another user in RESP_KV_USER") from None
-            return Sight({at: {}}, {at: own}, False, unformed=str(failure))
+            return Sight({at: {}}, {at: own}, False, unformed=str(failure), adviser=Adviser(at, password))
     members = {member["address"]: member for member in sorted(topology["members"], key=by_address)}
     told, hints = {}, []
     for address in members:
@@ -96,30 +101,18 @@ def look(at, password, sections=SECTIONS):
                 hints += [(address, row) for row in node.ask("KV.HINTS") if row["count"]]
         except Failure:
             continue
+    shortage, is_shared = topology.get("shortage", ""), bool(topology.get("shared-machines"))
+    problems = [shortage] * is_shared + topology.get("misplaced", [])
+    if not any(member.get("refusal") for member in members.values()):
+        problems += topology.get("refused", [])
     return Sight(members, told, serves, topology["moving"] + topology["waiting"], hints,
-                 topology.get("single-copy", 0), note=missing_copies(topology))
+                 topology.get("single-copy", 0), note="" if is_shared else shortage, problems=problems,
+                 adviser=Adviser(at, password, topology))
 
 
 def is_member(info):
     """Return whether this is the INFO of a node of a cluster, including one that looks standalone."""
     return "1" in (info.get("cluster_enabled"), info.get("cluster_standalone"))
-
-
-def missing_copies(topology):
-    """Return a sentence if there are enough nodes for the configured copies, but too few machines."""
-    holders = [member for member in topology["members"] if member.get("target")]
-    if not holders:
-        return ""
-    wanted = topology["replication"]
-    if isinstance(wanted, dict):
-        wanted = sum(min(count, sum(member["dc"] == dc for member in holders))
-                     for dc, count in wanted.items())
-    wanted = min(wanted, len(holders))
-    copies = sum(member["target"] for member in holders) // topology["partitions"]
-    if copies >= wanted:
-        return ""
-    return (f"keys have {copies} of {wanted} copies, because nodes on one machine never hold the same key "
-            "(see node-server)")
 
 
 def by_address(member):
@@ -141,20 +134,33 @@ def complaints(sight):
     elif not sight.serves:
         yield "not every key can be read and written: too few replicas are reachable"
     for address, member in sight.members.items():
-        if member.get("state") == "down":
-            yield (f"{address} is down. Start it again; if it is gone for good: "
-                   f"resp-kv cluster remove {address}")
-        elif address not in sight.told:
-            yield f"{address} does not answer from here: look at its log, and at the firewall"
+        yield from complaints_about_member(sight, address, member)
+    if not any(sight.members[address].get("state", "up") != "up" for address in sight.told):
+        yield from sight.adviser.for_lost_majority()       # never in a split that this machine can see across
+    yield from sight.problems
     if sight.single_copy:
         yield (f"{sight.single_copy} partitions have only one complete copy so far: keep all nodes running "
                "until they have moved")
     for address, info in sight.told.items():
         yield from complaints_about(address, info)
     if sight.hints:
-        yield f"hints waiting for delivery: {sight.owed} (see resp-kv hints)"
+        yield f"hints waiting for delivery: {sight.owed}, see {sight.adviser.command('hints')}"
     if sight.moving:
-        yield f"{sight.moving} partitions have yet to move: resp-kv cluster status --watch"
+        yield f"{sight.moving} partitions have yet to move: {sight.adviser.command('cluster status --watch')}"
+
+
+def complaints_about_member(sight, address, member):
+    if member.get("refusal"):
+        yield f"{address} has no connection with {sight.adviser.at}: {member['refusal']}"
+    elif member.get("standing") == "dead":
+        yield f"{address} was removed, and the others are making its copies again"
+    elif member.get("state") == "down" and address in sight.told:
+        yield (f"{address} answers clients, but is down for the other nodes: check its log, its "
+               "cluster-announce-ip, and the firewall of its bus port")
+    elif member.get("state") == "down":
+        yield f"{address} is down. Start it again. {sight.adviser.for_dead(address)}".rstrip()
+    elif address not in sight.told:
+        yield f"{address} does not answer from here: look at its log, and at the firewall"
 
 
 def complaints_about(address, info):

@@ -16,10 +16,12 @@ from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say, tell
 from resp_kv.cli.running import restart as restarts
+from resp_kv.cli.running.advice import Adviser
 from resp_kv.cli.running.status import size
 from resp_kv.config.kinds import Copies
 
 WATCH_S = 0.5
+COLUMNS = ("address", "dc", "server", "standing", "state", "weight", "votes", "partitions", "target")
 
 app = typer.Typer(no_args_is_help=True, help="Show and change which nodes a running cluster has.")
 At = Annotated[str, typer.Option("--at", metavar="HOST:PORT", help="Any node of the cluster.")]
@@ -46,13 +48,11 @@ def status(
                 shown = node.ask("KV.TOPOLOGY", "STATUS")
                 print(json.dumps(shown), flush=True)
             return
-        _print_members(shown["members"], ("address", "dc", "standing", "state", "weight", "votes",
-                                          "partitions", "target"))
-        say(f"copies of each key: {Copies().show(shown['replication'])}")
+        _print_members(shown["members"], COLUMNS)
         if watch:
-            _watch(node, shown)
-        else:
-            _say_what_moves(shown)
+            shown = _watch(node, shown, at, password)
+        _say_copies(shown)
+        _say_what_moves(Adviser(at, password, shown))
 
 
 @app.command()
@@ -105,7 +105,7 @@ def abort(at: At = HERE, password: Password = "", as_json: Json = False) -> None
     if as_json:
         print(json.dumps(shown))
     else:
-        _say_what_moves(shown)
+        _say_what_moves(Adviser(at, password, shown))
 
 
 @app.command()
@@ -158,21 +158,42 @@ def _unused(directory):
 
 def _change(at, password, plan, as_json, name, *words):
     with Connection(at, password) as node:
-        planned = node.ask("KV.TOPOLOGY", "PLAN", name, *words)
-        if not plan:
-            node.ask(f"KV.{name}", *words)
+        try:
+            planned = node.ask("KV.TOPOLOGY", "PLAN", name, *words)
+            if not plan:
+                node.ask(f"KV.{name}", *words)
+        except Failure as failure:
+            raise Failure(Adviser(at, password).reworded(str(failure))) from None
         if as_json:
             print(json.dumps(planned))
             return
         _print_members(planned["members"], ("address", "partitions", "target", "receives"))
         what = f"{planned['copies']} copies of partitions, about {size(planned['bytes'])},"
-        say(f"{what} would move" if plan else f"{what} move now; see resp-kv cluster status --watch")
+        if plan:
+            say(f"{what} would move")
+        else:
+            watch = Adviser(_staying(node, name, planned), password).command("cluster status --watch")
+            say(f"{what} move now; see {watch}")
+
+
+def _staying(node, name, planned):
+    """Return the address of a node that can be watched until the end: one that leaves stops before."""
+    if name != "LEAVE":
+        return node.address
+    staying = {member["address"] for member in planned["members"] if member["target"]}
+    if node.address in staying:
+        return node.address
+    with contextlib.suppress(Failure):
+        for member in node.ask("KV.TOPOLOGY", "STATUS")["members"]:
+            if member["address"] in staying and member["state"] == "up":
+                return member["address"]
+    return min(staying, default=node.address)
 
 
 # -- tables and bars ------------------------------------------------------------------------------
 
 def _print_members(members, columns):
-    print_table(columns, [[_text(member[column]) for column in columns] for member in members],
+    print_table(columns, [[_text(member.get(column, "")) for column in columns] for member in members],
                 unwrapped=("address",))
 
 
@@ -184,17 +205,30 @@ def _left(shown):
     return shown["moving"] + shown["waiting"]
 
 
-def _say_what_moves(shown):
+def _say_copies(shown):
+    factor, copies = Copies().show(shown["replication"]), shown.get("copies")
+    if copies is None or copies == shown["copies-wanted"]:
+        say(f"copies of each key: {factor}")
+    else:
+        say(f"copies of each key: {copies} (the replication factor is {factor})")
+    for sentence in filter(None, [shown.get("shortage"), *shown.get("misplaced", ())]):
+        say(f"! {escape(sentence)}")
+
+
+def _say_what_moves(adviser):
+    shown = adviser.topology
     if _left(shown):
         say(f"epoch {shown['epoch']}: {shown['moving']} partitions are moving, {shown['waiting']} queued")
     else:
         say(f"epoch {shown['epoch']}: all partitions are in place")
     for sentence in shown["in-the-way"]:
+        say(adviser.for_obstacle(sentence))
+    for sentence in adviser.for_lost_majority():
         say(sentence)
 
 
-def _watch(node, shown):
-    """A bar until all partitions are in place."""
+def _watch(node, shown, at, password):
+    """A bar until all partitions are in place; the status then."""
     from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
 
     total, said = _left(shown), []
@@ -209,6 +243,7 @@ def _watch(node, shown):
             progress.update(task, total=total, completed=total - _left(shown))
             for sentence in shown["in-the-way"]:
                 if sentence not in said:
-                    progress.print(escape(sentence))
+                    progress.print(escape(Adviser(at, password, shown).for_obstacle(sentence)),
+                                   soft_wrap=True)
                     said.append(sentence)
-    _say_what_moves(shown)
+    return shown

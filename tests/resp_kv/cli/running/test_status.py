@@ -1,6 +1,7 @@
 """What `resp-kv status` makes of the answers of two nodes."""
 
 from resp_kv.cli.running import status
+from resp_kv.cli.running.advice import Adviser
 
 NODES = ("10.0.0.1:6379", "10.0.0.2:6379")
 HINTS = {NODES[0]: 5, NODES[1]: 2}
@@ -27,7 +28,8 @@ class Answering:
 def test_each_node_is_asked_once_what_it_keeps(monkeypatch):
     monkeypatch.setattr(status, "Connection", Answering)
     sight = status.look(NODES[0], "")
-    assert list(status.complaints(sight)) == ["hints waiting for delivery: 7 (see resp-kv hints)"]
+    assert list(status.complaints(sight)) == [
+        "hints waiting for delivery: 7, see resp-kv hints --at 10.0.0.1:6379"]
 
 
 def test_a_narrow_terminal_shows_whole_addresses(monkeypatch, capsys):
@@ -36,13 +38,12 @@ def test_a_narrow_terminal_shows_whole_addresses(monkeypatch, capsys):
     assert "192.168.100.101:6379" in capsys.readouterr().out
 
 
-def test_copies_that_a_shared_machine_prevents_are_named(capsys):
-    def note(replication, *targets):
-        return status.missing_copies({"replication": replication, "partitions": 256,
-                                      "members": [{"dc": "a", "target": target} for target in targets]})
-
-    assert note(3, 256, 256, 256) == note(3, 256, 256) == note(1, 128, 128) == ""
-    assert note({"a": 2, "b": 2}, 171, 171, 170) == ""
-    assert note({"a": 3}, 86, 85, 85) == note(3, 86, 85, 85)
-    status.show(status.Sight({NODES[0]: {}}, {}, note=note(3, 86, 85, 85)), [], clear=False)
-    assert "keys have 1 of 3 copies" in capsys.readouterr().out
+def test_recovery_is_not_advised_while_the_silent_voters_answer_this_machine():
+    """It would make two clusters of one."""
+    members = {address: {"address": address, "state": state, "votes": "yes"}
+               for address, state in zip((*NODES, "10.0.0.3:6379"), ("up", "down", "down"))}
+    info = dict(line.split(":") for line in INFO.splitlines())
+    sight = status.Sight(members, dict.fromkeys(members, info),
+                         adviser=Adviser(NODES[0], "", {"members": list(members.values())}))
+    said = list(status.complaints(sight))
+    assert len(said) == 2 and all("answers clients, but is down for the other nodes" in line for line in said)

@@ -1,0 +1,89 @@
+"""Advice that works when it is pasted.
+
+A command ends its line, names the node to ask, and has the flags that the cluster's present state requires.
+Nodes name Redis commands in their sentences, which suits redis-cli; here these become `resp-kv` commands.
+"""
+
+import re
+import shlex
+from collections.abc import Iterator, Mapping
+from contextlib import suppress
+from functools import lru_cache
+from types import MappingProxyType
+from typing import Any, NamedTuple
+
+from resp_kv.cli.asking import Connection
+from resp_kv.cli.failure import Failure
+
+ASK_S = 5.0
+CHANGE = re.compile(r"KV\.(LEAVE|REMOVE) (\S+)( FORCE)?$")
+STILL_RUNNING = re.compile(r"^(\S+)( is \w+): use KV\.LEAVE for a running node$")
+LISTED_NODE = "or id that KV.NODES shows"
+
+
+class Adviser(NamedTuple):
+    """`at` is a node that answers, and `topology` its reply to KV.TOPOLOGY STATUS."""
+
+    at: str = ""
+    password: str = ""
+    topology: Mapping[str, Any] = MappingProxyType({})
+
+    def command(self, words: str) -> str:
+        return f"resp-kv {words} --at {shlex.quote(self.at)}" if self.at else f"resp-kv {words}"
+
+    def reworded(self, sentence: str) -> str:
+        """Return a node's sentence with the commands of this program."""
+        sentence = STILL_RUNNING.sub(
+            r"\1\2, and only a node that is down can be removed. To take out a running one: KV.LEAVE \1",
+            sentence)
+        sentence = sentence.replace(LISTED_NODE, f"from {self.command('cluster status')}")
+        return CHANGE.sub(lambda found: self.command(
+            f"cluster {found[1].lower()} {shlex.quote(found[2])}{' --force' if found[3] else ''}"), sentence)
+
+    def for_dead(self, address: str) -> str:
+        """Return what to do if a member never comes back; nothing while the topology cannot change."""
+        if self.has_lost_majority():
+            return ""
+        refusal = refusal_of_removal(self.at, self.password, address, self.topology.get("epoch"))
+        return "If it is gone for good: " + self.reworded(refusal or f"KV.REMOVE {address}")
+
+    def for_obstacle(self, sentence: str) -> str:
+        """Return a sentence of `in-the-way`, with a removal that the cluster would accept."""
+        found = CHANGE.search(sentence)
+        if found is None:
+            return sentence
+        fact = sentence[:found.start()].removesuffix(", or take it out: ")
+        return f"{fact}. {self.for_dead(found[2])}".rstrip()
+
+    def for_lost_majority(self) -> Iterator[str]:
+        if not self.has_lost_majority():
+            return
+        folder = "DIR"
+        with suppress(Failure), Connection(self.at, self.password, ASK_S) as node:
+            folder = node.ask("CONFIG", "GET", "dir")["dir"]
+        dead = " ".join(f"--dead {shlex.quote(member['address'])}" for member in self.topology["members"]
+                        if member["state"] != "up" and member["votes"] == "yes")
+        yield (f"most voting nodes do not answer. Only if they are gone for good, stop {self.at}, run this "
+               f"on its machine, and start it again: resp-kv cluster recover {shlex.quote(folder)} {dead}")
+
+    def has_lost_majority(self) -> bool:
+        """A node that refuses connections is alive, and must never be declared dead."""
+        voters = [member for member in self.topology.get("members", ()) if member.get("votes") == "yes"]
+        lost = [member for member in voters
+                if member["state"] in ("down", "unreachable") and not member.get("refusal")]
+        return bool(lost) and 2 * len(lost) >= len(voters)
+
+
+NO_NODE = Adviser()
+
+
+@lru_cache(maxsize=1000)
+def refusal_of_removal(at: str, password: str, address: str, epoch: int | None) -> str:
+    """Return why a removal needs FORCE, or "". A plan takes the node some time, so `status --watch` asks once
+    in each epoch."""
+    try:
+        with Connection(at, password, ASK_S) as node:
+            node.ask("KV.TOPOLOGY", "PLAN", "REMOVE", address)
+    except Failure as failure:
+        return str(failure) if CHANGE.search(str(failure)) else ""
+    return ""

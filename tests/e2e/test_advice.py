@@ -1,0 +1,195 @@
+"""What the tools say is true, and each command that they print works in the state that prints it."""
+
+import json
+import re
+import shlex
+import signal
+import time
+import urllib.request
+
+import pytest
+from typer.testing import CliRunner
+
+from resp_kv.cli.app import app
+from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
+from tests.e2e.cluster import Cluster
+from tests.e2e.server import eventually
+from tests.e2e.two_servers import free_port
+
+QUICK = ("--cluster-partitions", "8", "--cluster-node-timeout", "1000")
+
+
+def at(node):
+    return f"127.0.0.1:{node.port}"
+
+
+def run(*words):
+    """Return the exit code and all that was said."""
+    done = CliRunner().invoke(app, list(map(str, words)))
+    failure = "" if isinstance(done.exception, SystemExit | None) else str(done.exception)
+    return done.exit_code, done.output + failure
+
+
+def says(text, *words):
+    """Wait until the command says this, and return the line."""
+    def line():
+        time.sleep(0.1)
+        return next((line for line in run(*words)[1].splitlines() if text in line), None)
+    return eventually(line)
+
+
+def paste(text):
+    """Run the command that ends the text, and return what it says."""
+    code, said = run(*shlex.split(re.search(r"resp-kv (.*)$", text)[1]))
+    assert code == 0, said
+    return said
+
+
+def topology(node):
+    return json.loads(run("cluster", "status", "--json", "--at", at(node))[1])
+
+
+def settle(node, members):
+    def is_settled():
+        time.sleep(0.1)
+        shown = topology(node)
+        return (len(shown["members"]), shown["moving"], shown["waiting"]) == (members, 0, 0)
+    eventually(is_settled)
+
+
+def test_a_node_of_three_gets_a_wrong_secret_and_then_dies(tmp_path):
+    with Cluster(tmp_path, *QUICK) as cluster:
+        first, last = at(cluster[0]), at(cluster[2])
+        cluster[0].client().set("a", "1")
+        assert "--force" in says("To go on", "cluster", "leave", last, "--at", first)
+        cluster[2].kill()
+        cluster[2].start("--cluster-secret", "another secret, as long as it must be")
+        for tool, asked in ("status", first), ("doctor", last):
+            says("the cluster-secret differs", tool, "--at", asked)
+            assert not re.search("cluster (remove|recover)", run(tool, "--at", asked)[1])
+        cluster[2].kill()
+        advice = says("gone for good", "status", "--at", first)
+        code, refusal = run("cluster", "remove", last, "--at", first)
+        assert code == 1 and "FORCE" not in refusal and advice.endswith(refusal)
+        assert "all partitions are in place" in paste(paste(advice))
+        assert "keys have 2 of 3 copies" in run("doctor", "--at", first)[1]
+        assert cluster[1].client().get("a") == b"1"
+
+
+@pytest.mark.long
+def test_nodes_on_one_address_keep_one_copy_until_each_names_its_machine(tmp_path):
+    metrics = free_port()
+    with Cluster(tmp_path, *QUICK, "--node-server", "") as cluster:
+        first = at(cluster[0])
+        cluster[0].client().set("a", "1")
+        assert "copies of each key: 1 " in run("cluster", "status", "--at", first)[1]
+        for code, said in run("status", "--at", first), run("doctor", "--at", first), (2, cluster[0].log):
+            assert code == 2 and "keys have 1 of 3 copies" in said
+        for number, node in enumerate(cluster.nodes):
+            node.stop()
+            cluster.start(number, f"--node-server=m{number}", f"--metrics-port={0 if number else metrics}")
+        says("copies of each key: 3", "cluster", "status", "--at", first)
+        with urllib.request.urlopen(f"http://127.0.0.1:{metrics}/metrics") as page:
+            assert b"\nresp_kv_copies 3.0" in page.read()
+        assert cluster[0].client().execute_command("KV.GET", "a", "LEVEL", "ALL")[1] == [b"1"]
+
+
+@pytest.mark.long
+def test_a_new_port_and_machine_reach_the_topology(tmp_path):
+    with Cluster(tmp_path, *QUICK, nodes=4) as cluster:
+        moved = cluster[3]
+        moved.stop()
+        moved.options += ("--cluster-port", str(moved.port + 10_000), "--node-server", "server-0")
+        moved.port = free_port()
+        cluster.start(3)
+        eventually(lambda: f"{at(moved)} is now on machine server-0" in cluster[0].log)
+        settle(cluster[0], 4)
+        assert topology(cluster[0])["copies"] == 3
+        assert moved.port in [member["port"] for member in json.loads(
+            (cluster[0].data / "cluster.json").read_text())["members"]]
+        moved.stop()
+        with pytest.raises(RuntimeError, match="start it with --node-dc dc1"):
+            moved.start("--node-dc", "elsewhere")
+        advice = moved.log.splitlines()[-1].removeprefix("resp-kv: ")
+        cluster.start(3, "--node-dc", "dc1")
+        assert "all partitions are in place" in paste(paste(advice))
+        assert moved.process.wait(60) == 0
+
+
+@pytest.mark.long
+def test_wrong_seeds_and_secrets_of_a_new_node_are_named(tmp_path):
+    with Cluster(tmp_path, *QUICK, nodes=1) as cluster:
+        node = cluster.newcomer("new")
+        options = node.options
+        node.options = (*options, "--cluster-seeds", at(cluster[0]))
+        with node:
+            for tool in "status", "doctor":
+                assert f"by default {cluster[0].port + 10_000}" in says("client port", tool, "--at", at(node))
+        node.options = (*options, "--cluster-secret", "another secret, as long as it must be")
+        with node:
+            for asked in node, cluster[0]:
+                says("the cluster-secret differs", "status", "--at", at(asked))
+        node.options = (*options, "--cluster-seeds", f"{cluster[0].seed} {at(cluster[0])}")
+        with node:
+            says(f"has the client port {at(cluster[0])} in its cluster-seeds", "doctor", "--at", at(node))
+
+
+@pytest.mark.long
+def test_recovery_from_two_dead_nodes_of_three(tmp_path):
+    with Cluster(tmp_path, *QUICK) as cluster:
+        cluster[0].client().set("a", "1")
+        cluster.catch_up()
+        cluster.kill(1)
+        cluster.kill(2)
+        advice = says("cluster recover", "status", "--at", at(cluster[0]))
+        assert "cluster remove" not in run("status", "--at", at(cluster[0]))[1]
+        cluster[0].stop()
+        paste(advice)
+        cluster[0].start()
+        settle(cluster[0], 1)
+        assert cluster[0].client().get("a") == b"1"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("how", ["leave", "remove"])
+def test_a_node_that_is_taken_out_while_it_joins_stops(tmp_path, how):
+    with Cluster(tmp_path, *QUICK, "--cluster-partitions", "64") as cluster, cluster.newcomer("new") as node:
+        eventually(lambda: len(topology(cluster[0])["members"]) == 4)
+        if how == "leave":
+            paste(f"resp-kv cluster leave {at(node)} --at {at(cluster[0])}")
+        else:
+            node.process.send_signal(signal.SIGSTOP)
+            paste(says("gone for good", "status", "--at", at(cluster[0])))
+            node.process.send_signal(signal.SIGCONT)
+        settle(cluster[0], 3)
+        assert node.process.wait(60) == 0
+
+
+@pytest.mark.long
+def test_a_data_centre_is_given_up_as_the_manual_says(tmp_path):
+    with Cluster(tmp_path, *QUICK, "--replication-factor", "a:3,b:2", nodes=5, dcs="aaabb") as cluster:
+        first = at(cluster[0])
+        cluster[0].client().set("a", "1")
+        cluster.kill(3)
+        cluster.kill(4)
+        paste(f"resp-kv cluster replication a:3 --at {first}")
+        for node in cluster.nodes[3:]:
+            advice = says(f"{at(node)} is down. ", "status", "--at", first)
+            assert "--force" not in advice
+            paste(advice)
+        settle(cluster[0], 3)
+        assert topology(cluster[0])["copies"] == 3 and cluster[1].client().get("a") == b"1"
+
+
+@needs_openssl
+def test_a_url_with_tls_and_a_client_certificate(make_node, tmp_path, monkeypatch):
+    port, folder = free_port(), make_certificates(tmp_path)
+    make_node(f"--tls-port={port}", *tls_options(folder))
+    url, file = f"rediss://127.0.0.1:{port}?ssl_ca_certs={folder}/ca.crt", tmp_path / "dump.rdb"
+    code, said = run("export", file, "--from", url)
+    assert code == 1 and "ssl_certfile=FILE&ssl_keyfile=FILE" in said
+    whole = f"{url}&ssl_certfile={folder}/client.crt&ssl_keyfile={folder}/client.key"
+    assert run("export", file, "--from", whole)[0] == 0
+    for name, value in {"CACERT": "ca.crt", "CERT": "client.crt", "KEY": "client.key"}.items():
+        monkeypatch.setenv(f"RESP_KV_{name}", str(folder / value))
+    assert run("import", file, "--to", f"rediss://127.0.0.1:{port}")[0] == 0

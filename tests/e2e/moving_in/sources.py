@@ -32,7 +32,13 @@ EVERYWHERE = [
     ("XGROUP", "CREATECONSUMER", "stream", "workers", "idle"),
     ("XGROUP", "CREATE", "empty stream", "workers", "$", "MKSTREAM"),
 ]
-SINCE_REDIS_7 = [
+SINCE_REDIS_7_4 = [
+    ("HSET", "small session", "z", 1, "a", "text", "m", 2), ("HSET", "session", "f", LONG, "g", 1, "h", 2),
+    ("HPEXPIREAT", "small session", YEAR_2100_MS + 5, "FIELDS", 2, "z", "a"),
+    ("HPEXPIREAT", "session", YEAR_2100_MS + 7, "FIELDS", 1, "f"),
+    ("HPEXPIREAT", "session", YEAR_2100_MS + 70_000, "FIELDS", 1, "g"),
+    ("PEXPIREAT", "session", YEAR_2100_MS + 9), ("HSET", "persisted", "f", 1),
+    ("HEXPIRE", "persisted", 1000, "FIELDS", 1, "f"), ("HPERSIST", "persisted", "FIELDS", 1, "f"),
     ("FUNCTION", "LOAD", "#!lua name=shop\nredis.register_function('price', function() return 7 end)"),
 ]
 ONLY_REDIS_8 = [
@@ -65,8 +71,8 @@ def running(server, folder, *, is_cluster=False):
 
 
 def fill(client, server):
-    commands = EVERYWHERE + SINCE_REDIS_7 * (server != "redis-6.2") + ONLY_REDIS_8 * (server == "redis-8.8")
-    for command in commands:
+    commands = EVERYWHERE + SINCE_REDIS_7_4 * (server != "redis-6.2")
+    for command in commands + ONLY_REDIS_8 * (server == "redis-8.8"):
         client.execute_command(*command)
 
 
@@ -95,7 +101,9 @@ def pairs(words):
 
 
 def hash_view(ask, key):
-    return sorted(pairs(ask("HGETALL", key)))
+    fields = sorted(pairs(ask("HGETALL", key)))
+    deadlines = ask("HPEXPIRETIME", key, "FIELDS", len(fields), *[name for name, _ in fields])
+    return fields, deadlines if isinstance(deadlines, list) else [-1] * len(fields)
 
 
 def stream_view(ask, key):

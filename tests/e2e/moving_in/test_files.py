@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.transfer.exporting import export
 from resp_kv.cli.transfer.loading import import_file
 from resp_kv.commands.keys.rdb_bytes import crc64
 from resp_kv.commands.keys.rdb_reader import written_string
@@ -107,6 +108,27 @@ def test_the_keys_behind_a_type_that_we_do_not_have(node, load, header, entry, n
 def test_data_of_modules_outside_of_keys_is_mentioned(load):
     said = load(file_of(b"REDIS0012", b"\xf7" + SEARCH_MODULE + MODULE_FIELDS + KEY), as_json=False)
     assert "1 keys copied" in said.out and "is not copied: ft_index0" in said.err
+
+
+def test_fields_that_have_expired_since_the_snapshot(node, load):
+    def field(name, deadline_ms):
+        return written_string(name) + b"\x01v" + deadline_ms.to_bytes(8, "little", signed=True)
+
+    node.client().set("gone", "ours")
+    facts = load(file_of(b"VALKEY080", b"\x16\x04some\x02" + field(b"a", 1000) + field(b"b", -1)
+                         + b"\x16\x04gone\x01" + field(b"a", 1000)))
+    assert (facts["copied"], facts["expired"]) == (1, 1)
+    assert (node.client().hkeys("some"), node.client().get("gone")) == ([b"b"], b"ours")
+
+
+def test_an_export_needs_redis_7_4_only_for_field_deadlines(node, load, tmp_path):
+    for stem, header in ("redis-6.2", b"REDIS0011"), ("valkey-9.1", b"REDIS0012"):
+        load(DUMPS / f"{stem}.rdb")
+        expected = observed(node.port)
+        export(f"redis://127.0.0.1:{node.port}", str(tmp_path / "export.rdb"))
+        node.client().flushall()
+        load(tmp_path / "export.rdb")
+        assert (tmp_path / "export.rdb").read_bytes().startswith(header) and observed(node.port) == expected
 
 
 def test_hashes_that_share_a_template(node, load):

@@ -8,8 +8,17 @@ import redis
 
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.transfer import batches, importing
+from resp_kv.cli.transfer.exporting import export
 from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, sealed
-from tests.e2e.moving_in.sources import EVERYWHERE, SERVERS, UNSUPPORTED, observed, program, running
+from tests.e2e.moving_in.sources import (
+    EVERYWHERE,
+    SERVERS,
+    UNSUPPORTED,
+    YEAR_2100_MS,
+    observed,
+    program,
+    running,
+)
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import redis_server
 
@@ -55,6 +64,23 @@ def test_all_that_we_have_arrives_and_the_rest_is_named(source, node, capsys, ru
         len(expected), refused, len(expected) + refused, not missing)
     again = imported(user_without(port), node, capsys)
     assert (again["copied"], again["unchanged"]) == (0, len(expected))
+
+
+@pytest.mark.parametrize("source", ["redis-7.4", "redis-8.8", "valkey-9.1"], indirect=True)
+def test_a_changed_deadline_of_a_field_is_copied(source, node, capsys):
+    url, words = f"redis://127.0.0.1:{source[1]}", ("FIELDS", 1, "f")
+    imported(url, node, capsys)
+    node.client().execute_command("HPEXPIREAT", "session", YEAR_2100_MS, *words)
+    assert imported(url, node, capsys)["copied"] == 1
+    assert node.client().execute_command("HPEXPIRETIME", "session", *words) == [YEAR_2100_MS + 7]
+
+
+@pytest.mark.parametrize("source", ["redis-7.4", "redis-8.8"], indirect=True)
+def test_the_way_back(source, node, capsys, tmp_path):
+    imported(f"redis://127.0.0.1:{source[1]}", node, capsys)
+    export(f"redis://127.0.0.1:{node.port}", str(tmp_path / "dump.rdb"))
+    with redis_server(tmp_path, program=program(source[0])) as port:
+        assert observed(port) == observed(source[1])
 
 
 @pytest.mark.parametrize("change", [

@@ -2,9 +2,14 @@
 
 import pytest
 
+from resp_kv.cli.transfer.values import Value
+from resp_kv.commands.keys.rdb_hashes import payload_of_fields
 from resp_kv.commands.keys.rdb_reader import written_string
 from resp_kv.commands.keys.rdb_streams import written_listpack
 from resp_kv.commands.keys.rdb_versions import sealed
+from tests.resp_kv.replicated import nodes
+
+__all__ = ["nodes"]
 
 BAD = "ERR Bad data format"
 NAMES = b"\x01\x02\x01a\x02bb"
@@ -15,6 +20,14 @@ HASHES = [
     (15, b"\x1f" + NAMES + b"\x01x\xc0\x01"), (15, b"\x1f" + PACKED_NAMES + b"\x01x\xc0\x01"),
     (3, b"\x09" + written_string(b"\x02\x01a\x01\x00x\x02bb\x01\x011?\xff")),
     (13, b"\xf3\x01meta\x02\x05\x00\x04\x02\x01a\x01x\x02bb\x011"),
+]
+LATER_MS = 4_102_444_800_000
+LATER = LATER_MS.to_bytes(8, "little")
+PACKED_FIELDS = written_string(written_listpack([b"a", b"x", LATER_MS, b"bb", 1, 0]))
+EXPIRING = [
+    (12, b"\x18" + LATER + b"\x02\x01\x01a\x01x\x00\x02bb\x011"), (12, b"\x19" + LATER + PACKED_FIELDS),
+    (12, b"\x16\x02\x81" + LATER[::-1] + b"\x01a\x01x\x00\x02bb\x011"), (12, b"\x17" + PACKED_FIELDS),
+    (80, b"\x16\x02\x01a\x01x" + LATER + b"\x02bb\x011" + b"\xff" * 8),
 ]
 
 
@@ -29,7 +42,38 @@ def test_hashes(rig, version, body):
     assert rig.run("HGETALL", "k") == [b"a", b"x", b"bb", b"1"]
 
 
-@pytest.mark.parametrize(("version", "body"), HASHES)
+@pytest.mark.parametrize(("version", "body"), EXPIRING)
+def test_hashes_with_field_deadlines(rig, nodes, version, body):
+    for client in rig, nodes.clients[1]:
+        client.run("HSET", "k", "old", 1)
+        assert client.run("RESTORE", "k", LATER_MS + 1, sealed(body, version), "REPLACE", "ABSTTL") == b"OK"
+        assert client.run("HGETALL", "k") == [b"a", b"x", b"bb", b"1"]
+        assert client.run("HPEXPIRETIME", "k", "FIELDS", 2, "a", "bb") == [LATER_MS, -1]
+        assert client.run("PEXPIRETIME", "k") == LATER_MS + 1
+        assert client.run("DUMP", "k") == payload_of_fields([(b"a", b"x", LATER_MS), (b"bb", b"1", 0)])
+
+
+def test_a_large_hash_with_expired_and_expiring_fields(rig, nodes):
+    fields = [(b"%d" % number, b"v", (0, 1, LATER_MS + number)[number % 3]) for number in range(600)]
+    for client in rig, nodes.clients[1]:
+        assert client.run("RESTORE", "k", 0, payload_of_fields(fields)) == b"OK"
+        assert client.run("HLEN", "k") == 400
+        dumped = Value(b"k", client.run("DUMP", "k")).expiring_fields()
+        assert sorted(dumped) == sorted([field for field in fields if field[2] != 1])
+        assert client.run("RESTORE", "k", 0, payload_of_fields([(b"a", b"x", 1)]), "REPLACE") == b"OK"
+        assert client.run("EXISTS", "k") == 0
+
+
+def test_field_deadlines_move_with_the_clock_of_the_target():
+    value = Value(b"k", payload_of_fields([(b"a", b"x", 5000), (b"b", b"y", 0)]), 9000).shifted(-1000)
+    assert (value.expiring_fields(), value.deadline_ms) == ([(b"a", b"x", 4000), (b"b", b"y", 0)], 8000)
+
+
+def test_a_field_that_is_named_twice(rig):
+    assert str(rig.run("RESTORE", "k", 0, payload_of_fields([(b"a", b"x", LATER_MS)] * 2))) == BAD
+
+
+@pytest.mark.parametrize(("version", "body"), HASHES + EXPIRING)
 def test_a_damaged_hash_is_an_error_or_another_hash(rig, version, body):
     for at in range(len(body)):
         assert str(rig.run("RESTORE", "k", 0, sealed(body[:at], version), "REPLACE")) == BAD

@@ -3,10 +3,10 @@
     a pass    SCAN the source; DUMP each key on both sides; RESTORE those that differ
     the end   a pass that found nothing to copy, or PASSES_MAX of them while clients go on writing
 
-Keys whose DUMP is denied, or is in a format that we or the target cannot read, are read with plain commands.
-
 So the last pass verifies the earlier ones, and the same command resumes an aborted import: what has arrived
 is compared and not copied. Nothing is ever written to the source.
+
+Keys whose DUMP is denied, or is in a format that we or the target cannot read, are read with plain commands.
 """
 
 from contextlib import suppress

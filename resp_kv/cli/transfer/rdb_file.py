@@ -9,7 +9,7 @@ characters behind it with which the server has marked the end of the transfer.
 
 Values are those of DUMP (commands/keys/dump.py), so both ways only frame what a server gave or takes.
 
-Source: rdb.h and rdb.c of Redis and Valkey name the entries and their numbers.
+commands/keys/rdb_versions.py lists the versions, and the sources for their formats.
 """
 
 import contextlib

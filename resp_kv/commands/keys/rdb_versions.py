@@ -13,6 +13,9 @@
 
 The two projects number their types and opcodes independently from 22 to 243, so one byte has two meanings.
 `read_type` adds VALKEY to those of Valkey, and from there on a number has one.
+
+Sources: up to version 12, rdb.h and rdb.c of Redis. For 13, 14 and 80, what Redis 8.8 and Valkey 9.1 write.
+For the later ones, key attributes and slot imports, what other readers such as RedisShake say of the format.
 """
 
 from struct import error as StructError

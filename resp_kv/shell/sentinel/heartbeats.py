@@ -2,8 +2,9 @@
 
 Half of the Sentinel clients ask for the master again only when their connection ends. So a node that has been
 a master and loses its quorum closes its client connections, or they would get NOQUORUM for as long as the cut
-lasts. It repeats this for a few seconds, because some come back before the other side has switched.
-Connections that have chosen their own consistency levels stay.
+lasts. That comes before their commands time out, and an error would end a Celery worker. It repeats this for a
+few seconds, because some clients come back before the other side has switched. Connections that have chosen
+their own consistency levels stay.
 """
 
 import logging
@@ -21,7 +22,7 @@ from resp_kv.shell.periodic import until_next
 log = logging.getLogger("resp_kv.sentinel")
 
 SILENCE_MS_MIN = 1250                  # two heartbeats are missing, and the third is nearly due
-SHED_AFTER_MS, SHED_UNTIL_MS = 250, 3000           # without a quorum
+SHED_MS = 3000                         # after the quorum was lost
 NO_MAJORITY_LEVELS = (1, levels.LOCAL_ONE, levels.ANY)
 
 
@@ -80,7 +81,7 @@ class Heartbeats:
         self.is_beating = False
         self.update(beat=True)
         if any(group.has_been_master and group.quorum_lost_ms is not None
-               and SHED_AFTER_MS <= self.monitor.clock_ms - group.quorum_lost_ms <= SHED_UNTIL_MS
+               and self.monitor.clock_ms <= group.quorum_lost_ms + SHED_MS
                for group in self.monitor.groups.values()):
             self.shed_clients()
 

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 const name = process.argv[2];
 const sentinels = JSON.parse(process.env.SENTINELS).map(([host, port]) => ({ host, port }));
 const report = (error) => console.error(`${error}`);
+console.log = console.error; // node-redis logs there
 const options = {
   sentinels, name: "mymaster", db: 1,
   failoverDetector: true, sentinelCommandTimeout: 500, connectTimeout: 500, maxRetriesPerRequest: null,
@@ -44,6 +45,6 @@ async function bullmq() {
 process.stdin.on("end", () => process.exit(0)).resume();
 const send = await { ioredis, "node-redis": nodeRedis, bullmq }[name]();
 for (let number = 1; ; number++) {
-  await send(number).then(() => console.log(`${number}`), report);
+  await send(number).then(() => process.stdout.write(`${number}\n`), report);
   await sleep(name === "bullmq" ? 100 : 10);
 }

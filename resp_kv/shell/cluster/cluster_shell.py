@@ -142,7 +142,8 @@ class ClusterShell(Events):
     async def retire(self):
         """Others run the commands from now on; those that have begun here may end. It takes a moment."""
         roster = self.coordinator.roster
-        if self.cluster_node.document is None or len(self.membership.document.present) < 2:
+        document = self.cluster_node.document
+        if document is None or len(document.present) < 2 or self.membership.removed:
             return
         roster.retires(roster.me)
         self.coordinator.leases.give_back()

@@ -200,6 +200,13 @@ class Peers:
         """Whether a member has a connection to this node, too: it can ask others, and be asked."""
         return any(link.member == member and link.ready for link in self.incoming)
 
+    def has_left(self, link):
+        """Return whether the node there was a member and is none any more. Its commands get no answer: it
+        stops in a moment, and its clients cope better with a closed connection than with an error."""
+        document = self.shell.cluster_node.document
+        return link.member < 0 and document is not None and any(
+            member.node_id == link.node_id for member in document.members)
+
     def put_off(self, address):
         """When the next try may be: each one waits longer, up to a second."""
         wait_ms = self.retries.get(address, (0, 0))[1]

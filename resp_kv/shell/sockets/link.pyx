@@ -80,7 +80,7 @@ cdef class Link:
                     or frame.kind == CONSULTED):
                 self.wrote = True
             coordinator.receive(self.member, self, frame)
-        elif coordinator is not None and frame.kind == EXECUTE:
+        elif coordinator is not None and frame.kind == EXECUTE and not self.peers.has_left(self):
             # Others take a node with an empty disk for alive before it has confirmed the topology.
             coordinator.executed(self, frame.header.request, NOT_READY, False)
         return 0

@@ -104,6 +104,16 @@ def test_leave(tmp_path):
 
 
 @pytest.mark.long
+def test_a_client_that_stays_with_a_leaving_node_is_disconnected_and_gets_no_error(tmp_path):
+    """Celery's worker, for one, connects again after the first and ends after the second."""
+    with SentinelCluster(tmp_path, nodes=4) as cluster:
+        client = cluster[cluster.master()].client(db=DATABASE)
+        assert client.execute_command("KV.LEAVE") == b"OK"
+        with pytest.raises(redis.ConnectionError):
+            eventually(lambda: not client.incr("count"))
+
+
+@pytest.mark.long
 def test_rolling_restart_and_the_return_to_the_leader(tmp_path):
     with SentinelCluster(tmp_path) as cluster, working_clients(cluster, tmp_path):
         run("cluster", "restart", "--at", f"127.0.0.1:{cluster[0].port}")

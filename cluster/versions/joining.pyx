@@ -246,17 +246,26 @@ cpdef Head delete(Head head, uint64_t now_ms, uint64_t hlc, uint64_t actor):
     values do not."""
     cdef Head deleted = copy_of(head)
     cdef Item item
-    cdef dict cover = join_clocks(cover_at(head, now_ms), head.adds), kept
+    cdef dict cover = join_clocks(cover_at(head, now_ms), known_adds(head)), kept
     deleted.hlc, deleted.actor, deleted.cover, deleted.parts = hlc, actor | 1, cover, {}
     for tag, items in head.parts.items():
         kept = {}
         for subkey, item in items.items():
-            if not is_covered(cover, item.hlc, item.actor):
-                kept[subkey] = item
-            elif tag != c"l":
+            if tag != c"l":
                 kept[subkey] = make_item(item.hlc, item.actor, item.gone, b"")
         deleted.parts[tag] = kept
     return deleted
+
+
+cdef dict known_adds(Head head):
+    """`adds`, with the items that a node has written while it had no others: it notes none there."""
+    cdef dict adds = head.adds
+    cdef Item item
+    for items in head.parts.values():
+        for item in items.values():
+            if item.hlc > adds.get(item.actor >> 32, 0):
+                adds = join_clocks(adds, {item.actor >> 32: item.hlc})
+    return adds
 
 
 cpdef Head expire(Head head, uint64_t deadline_ms, uint64_t hlc, uint64_t actor):
@@ -292,7 +301,8 @@ cpdef Head spread(Head head, uint8_t level):
     if is_timed(head, head.cover):
         emptied.ttl_hlc, emptied.ttl_actor = head.hlc, head.actor
         emptied.ttl_birth_hlc, emptied.ttl_birth_actor = head.hlc, head.actor
-    emptied.cover = join_clocks(head.cover, {node: min(hlc, head.hlc - 1) for node, hlc in head.adds.items()})
+    emptied.cover = join_clocks(head.cover, {
+        node: min(hlc, head.hlc - 1) for node, hlc in known_adds(head).items()})
     emptied.adds = join_clocks(head.adds, {head.actor >> 32: head.hlc})
     return emptied
 

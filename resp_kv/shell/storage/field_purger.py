@@ -58,8 +58,15 @@ class FieldPurger:
         self.jobs = 0
         self.resumes_ms = 0
 
+    @property
+    def is_joining(self) -> bool:
+        """Whether the node still waits to learn its cluster's topology."""
+        return bool(self.node.traffic.replicated and self.node.router.coordinator is None)
+
     def step(self) -> bool:
         """Purge the hash that is due first; return whether there is more to do. Raises NeedsDisk."""
+        if self.is_joining:
+            return False
         has_found = self.take_found()
         if (self.node.pause_mode is not None or self.jobs >= JOBS_MAX
                 or self.node.monotonic_ms < self.resumes_ms):
@@ -125,7 +132,7 @@ class FieldPurger:
 
     def cluster_state(self) -> object:
         """Return a value that changes whenever keys may have got another coordinator."""
-        if not self.node.traffic.replicated:
+        if self.is_joining or not self.node.traffic.replicated:
             return None
         roster = self.node.router.coordinator.roster
         return roster.since, [roster.is_alive(member) for member in range(len(roster.members))]

@@ -1,5 +1,7 @@
 """Expired fields are removed in the background: their items go, and listeners hear of it."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from cluster.atomic.view import KeyspaceView
@@ -8,6 +10,7 @@ from cluster.collections.expiring_hash import PURGE_ITEMS, StoredHash
 from cluster.collections.hash import Hash
 from cluster.storage.due_hashes import DueHashes
 from resp_kv.messages.channels import PATTERN
+from resp_kv.shell.storage.field_purger import FieldPurger
 from tests.resp_kv.commands.hashes.servers import OneNode, ThreeNodes, fill, numbered, server
 
 __all__ = ["server"]
@@ -153,6 +156,14 @@ def test_only_the_coordinator_schedules_what_a_walk_has_found(tmp_path):
         server.nodes.down(0)
     assert follower.cluster_state() != state
     server.close()
+
+
+def test_a_node_that_knows_no_topology_yet_waits(rig):
+    rig.run("HSETEX", "h", "PX", 1, "FIELDS", 1, "a", 1)
+    rig.advance(1)
+    rig.node.use_router(SimpleNamespace(coordinator=None), True)
+    purger = FieldPurger(rig.node)
+    assert (purger.step(), purger.cluster_state(), len(purger.schedule)) == (False, None, 1)
 
 
 def test_a_pause_holds_purging_back(tmp_path):

@@ -39,7 +39,7 @@ TOO_LONG = ("ERR on a cluster a script is ended when it has run for longer than 
 BLIND = frozenset(("del", "unlink", "mset", "setex", "psetex"))
 # What these do depends on what is there, so two sides of a split cannot both run them.
 DECIDING = frozenset(("setnx", "msetnx", "hsetnx", "renamenx", "watch"))
-SET_CONDITIONS = frozenset((b"NX", b"XX"))
+SET_CONDITIONS, FIELD_CONDITIONS = frozenset((b"NX", b"XX")), frozenset((b"FNX", b"FXX"))
 CONDITIONS = frozenset((b"NX", b"XX", b"GET", b"KEEPTTL"))
 
 
@@ -114,6 +114,8 @@ cdef class Job:
         for row, args in self.commands():
             if row.name in DECIDING or row.group == "scripting" or (row.name == "set" and len(args) > 3 and (
                     not SET_CONDITIONS.isdisjoint([word.upper() for word in args[3:]]))):
+                return False
+            if row.name == "hsetex" and not FIELD_CONDITIONS.isdisjoint([word.upper() for word in args[2:]]):
                 return False
         return True
 

@@ -1,8 +1,14 @@
-"""What becomes of field deadlines when both sides of a split have written a hash: docs/consistency.md."""
+"""What becomes of field deadlines when both sides of a split have written a hash: docs/field-expiry.md."""
+
+import random
 
 import pytest
 
+from cluster.quorum.outcome import NOT_MERGEABLE
+from cluster.versions.head import shown, summary_of
+from cluster.versions.joining import change, join, with_summary
 from tests.resp_kv.commands.hashes.servers import ThreeNodes, fill, numbered, pairs, scanned
+from tests.resp_kv.replicated import Replicated
 
 NO_FIELD, LASTING = -2, -1
 
@@ -77,6 +83,19 @@ def test_one_field_on_both_sides(split, before, earlier, later, value, seconds):
     assert server("HGET h a") == (value if seconds == LASTING else None)
 
 
+def test_a_field_that_one_side_has_removed_is_gone(split):
+    server = split.server
+    server("HSETEX h PX 5000 FIELDS 1 a 1")
+    split.nodes.down(2)
+    split.write(1, "HPERSIST h FIELDS 1 a")
+    server.advance(5000)
+    for _ in range(20):
+        server.purge()
+        server.advance(100)
+    split.heal()
+    assert server("HGET h a") is None
+
+
 def test_a_field_from_the_other_side_outlives_a_hash_that_has_ended(split):
     server = split.server
     fill(server, "h", numbered(split.others + 1), "PX", 5000)
@@ -118,3 +137,48 @@ def test_a_side_without_a_quorum_removes_nothing(split):
     split.heal()
     server.purge()
     assert server("HGET h a") == b"1"
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_random_splits_converge_and_lose_no_lasting_write(split, seed):
+    """Each side also sets fields of its own, for good: no deadline of the other side may end those."""
+    server, chance, lasting = split.server, random.Random(seed), set()
+    for number in range(4):
+        split.cut()
+        for step in range(8):
+            side, field, ms = chance.randrange(2), chance.choice("abc"), chance.choice((20, 3000, 100_000))
+            split.write(side, chance.choice((
+                f"HSETEX h PX {ms} FIELDS 1 {field} {chance.choice('12xy')}", f"HDEL h {field}",
+                f"HPEXPIRE h {ms} FIELDS 2 {field} f1", f"HPERSIST h FIELDS 1 {field}", f"HSET h {field} x")))
+            if chance.random() < 0.1:
+                lasting.add(f"own{number}.{step}".encode())
+                split.write(side, f"HSET h own{number}.{step} 1")
+            server.advance(chance.choice((0, 30)))
+        split.heal()
+        merged = pairs(server("HGETALL h"))
+        assert lasting <= set(merged) <= {*lasting, b"a", b"b", b"c", *numbered(split.others)}
+        server.purge()
+        for client in split.sides:
+            assert pairs(client.run_patiently("HGETALL", "h")) == merged
+        assert (server("HLEN h"), server("EXISTS h")) == (len(merged), bool(merged))
+
+
+def test_a_conditional_hsetex_needs_a_majority_of_the_replicas(tmp_path):
+    """As HSETNX does: two sides could both find the field missing."""
+    nodes = Replicated(tmp_path, 5, [0, 1, 2])
+    for node in nodes:
+        node.coordinator.defaults.sloppy = True
+    nodes.down(1, 2)
+    client = nodes.clients[0]
+    assert str(client.run_patiently("HSETEX", "h", "FNX", "FIELDS", 1, "a", 1)) == NOT_MERGEABLE
+    assert str(client.run_patiently("HSETEX", "h", "KEEPTTL", "FIELDS", 1, "a", 1)) != NOT_MERGEABLE
+    nodes.close()
+
+
+def test_a_replica_that_kept_an_ended_hash_does_not_end_the_new_one():
+    """The others have purged the old head, so the new one covers nothing."""
+    old = change(None, ord("h"), [(b"a", b"1"), (b"its deadline", b"...")], 1000, 1000 << 16, 2 << 32)
+    old = with_summary(old, (2000).to_bytes(8, "little") * 2, (1000 << 16) + 1, 2 << 32)
+    new = change(None, ord("h"), [(b"a", b"1")], 3000, 3000 << 16, 2 << 32)
+    for merged in (join(old, new), join(new, old)):
+        assert (shown(merged, 3000), summary_of(merged)) == ({b"a": b"1"}, None)

@@ -55,6 +55,11 @@ def test_scripts(guide):
     guide.run_the_rest()
 
 
+def test_field_expiry(guide, node):
+    guide.run_the_rest()
+    assert node.client().hlen("session:7") == 2
+
+
 def test_messages(guide, configure):
     configure("notify-keyspace-events", "")
     listener = guide.start("subscribe news", "news")

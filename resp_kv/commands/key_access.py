@@ -200,6 +200,7 @@ ONE = {
     **dict.fromkeys(("getdel", "hgetdel", "lpop", "rpop", "spop", "zpopmin", "zpopmax"), SOURCE),
     **dict.fromkeys(("pfcount", "pfdebug"), ("RW", "access")),
     "move": ("RW", "access", "update"),
+    "delex": ("RW", "delete"), "delifeq": ("RM", "delete"),
 }
 
 

@@ -20,7 +20,7 @@ NAMES = {
     **dict.fromkeys(("mset", "msetnx", "setnx", "setex", "psetex", "getset", "bitop"), ("$", "set")),
     **dict.fromkeys(("incr", "decr", "incrby", "decrby"), ("$", "incrby")),
     **dict.fromkeys(("pfadd", "pfmerge"), ("$", "pfadd")),
-    **dict.fromkeys(("unlink", "getdel", "kv.del"), ("g", "del")),
+    **dict.fromkeys(("unlink", "getdel", "delex", "delifeq", "kv.del"), ("g", "del")),
     **dict.fromkeys(("pexpire", "expireat", "pexpireat"), ("g", "expire")),
     "bitfield": ("$", "setbit"), "kv.set": ("$", "set"),
     "lpushx": ("l", "lpush"), "rpushx": ("l", "rpush"), "sort": ("l", "sortstore"),

@@ -11,6 +11,7 @@ from functools import partial
 from resp_kv.commands import parsing
 from resp_kv.commands.limits import check_pair, check_string_length, set_aside
 from resp_kv.commands.reply_limit import ReplyBudget
+from resp_kv.commands.strings.comparing import COMPARISON_ARGUMENTS, COMPARISONS, holds
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK
@@ -39,18 +40,21 @@ class Options:
     """What follows the value in SET, or the key in GETEX.
 
     expire   None or (token, text): the text is checked later, because Redis does so too
+    operand  what a `condition` such as IFEQ compares with
     """
 
-    __slots__ = ("condition", "get", "keep_deadline", "persist", "expire")
+    __slots__ = ("condition", "operand", "get", "keep_deadline", "persist", "expire")
 
     def __init__(self, words, *, setting):
-        self.condition = self.expire = None
+        self.condition = self.operand = self.expire = None
         self.get = self.keep_deadline = self.persist = False
         words = iter(words)
         for word in words:
             token = word.upper()
             if token in parsing.DEADLINES:
                 self._set_expire(token, next(words, None))
+            elif setting and token in COMPARISONS:
+                self._set_comparison(token, next(words, None))
             elif setting:
                 self._set_option(token)
             elif token == b"PERSIST" and self.expire is None:
@@ -64,6 +68,11 @@ class Options:
             raise SyntaxFault()
         self.expire = (token, text)
 
+    def _set_comparison(self, token, operand):
+        if operand is None or self.condition not in (None, token):
+            raise SyntaxFault()
+        self.condition, self.operand = token, operand
+
     def _set_option(self, token):
         if token in (b"NX", b"XX") and self.condition in (None, token):
             self.condition = token
@@ -73,6 +82,12 @@ class Options:
             self.keep_deadline = True
         else:
             raise SyntaxFault()
+
+    def allows(self, old):
+        """Return whether the condition, if any, holds for a Record or None. Raises CommandError."""
+        if self.operand is not None:
+            return holds(self.condition, self.operand, None if old is None else old.value)
+        return self.condition is None or (old is None) == (self.condition == b"NX")
 
     def deadline_ms(self, client, name):
         """0 for none."""
@@ -102,11 +117,12 @@ def get(client, args):
         ("6.0.0", "KEEPTTL"),
         ("6.2.0", "GET, EXAT and PXAT"),
         ("7.0.0", "NX together with GET"),
+        ("8.4.0", "IFEQ, IFNE, IFDEQ and IFDNE"),
     ),
     args=[
         KEY, VALUE,
         arg("condition", "oneof", flags=["optional"], since="2.6.12", args=[
-            arg("nx", "pure-token", "NX"), arg("xx", "pure-token", "XX")]),
+            arg("nx", "pure-token", "NX"), arg("xx", "pure-token", "XX"), *COMPARISON_ARGUMENTS]),
         arg("get", "pure-token", "GET", flags=["optional"], since="6.2.0"),
         expiration(arg("keepttl", "pure-token", "KEEPTTL", since="6.0.0"), ("2.6.12", "6.2.0")),
     ],
@@ -117,10 +133,10 @@ def set_(client, args):
     deadline_ms = options.deadline_ms(client, "set")
     old = None
     if options.condition or options.get or options.keep_deadline:
-        old = client.keyspace.get(key) if options.get else client.keyspace.record(key)
+        needs_string = options.get or options.operand is not None
+        old = client.keyspace.get(key) if needs_string else client.keyspace.record(key)
     reply_value = old.value if options.get and old is not None else None
-    refused = old is not None if options.condition == b"NX" else old is None
-    if options.condition and refused:
+    if not options.allows(old):
         return reply_value
     if options.keep_deadline and old is not None:
         deadline_ms = old.deadline_ms

@@ -38,9 +38,10 @@ TOO_LONG = ("ERR on a cluster a script is ended when it has run for longer than 
             "and write-request-timeout; nothing was done")
 BLIND = frozenset(("del", "unlink", "mset", "setex", "psetex"))
 # What these do depends on what is there, so two sides of a split cannot both run them.
-DECIDING = frozenset(("setnx", "msetnx", "hsetnx", "renamenx", "watch"))
-SET_CONDITIONS, FIELD_CONDITIONS = frozenset((b"NX", b"XX")), frozenset((b"FNX", b"FXX"))
-CONDITIONS = frozenset((b"NX", b"XX", b"GET", b"KEEPTTL"))
+DECIDING = frozenset(("setnx", "msetnx", "hsetnx", "renamenx", "delex", "delifeq", "watch"))
+SET_CONDITIONS = frozenset((b"NX", b"XX", b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE"))
+FIELD_CONDITIONS = frozenset((b"FNX", b"FXX"))
+CONDITIONS = SET_CONDITIONS | {b"GET", b"KEEPTTL"}
 
 
 cdef class Job:

@@ -52,6 +52,7 @@ from resp_kv.resp.unread cimport Unread
 
 from resp_kv.commands.permission import check
 from resp_kv.commands.reply_limit import check_reply, is_short
+from resp_kv.commands.scripts.pausing import is_paused_as_write
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
 from resp_kv.dispatch.resolving import ONLY_LISTENING, RUN_AT_ONCE, WHILE_LISTENING, call, resolve
@@ -408,7 +409,7 @@ cdef class Connection(Session):
             self.current_transaction.queue(self, row, args)
             return 1
         if self.traffic.paused == ALL_PAUSED or (
-                self.traffic.paused == WRITES_PAUSED and self.would_write(row)):
+                self.traffic.paused == WRITES_PAUSED and is_paused_as_write(self, row, args)):
             self.wait(WAIT_PAUSE)
             return 1
         return 0

@@ -7,6 +7,7 @@ when there is room, and what other clients do in between.
 import pytest
 
 from engine.files.disk_faulty import FaultyDisk
+from resp_kv.scripting.lua import sha1
 from tests.resp_kv.rig import Rig, encode
 
 WAIT_DISK, WAIT_ROOM, WAIT_PAUSE, WAIT_TURN = 1, 2, 3, 4
@@ -331,6 +332,26 @@ def test_pause_holds_back_and_lets_go(rig):
     admin.run("CLIENT", "UNPAUSE")
     client.connection.resume()
     assert replies(client) == [b"OK", b"2"]
+
+
+NO_WRITES = "#!lua flags=no-writes\nreturn 1"
+LIBRARY = """#!lua name=lib
+redis.register_function('any', function() return 1 end)
+redis.register_function{function_name='reader', callback=function() return 1 end, flags={'no-writes'}}"""
+
+
+@pytest.mark.parametrize("in_transaction", [False, True])
+@pytest.mark.parametrize(("words", "runs"), [
+    (["EVAL", NO_WRITES, 0], True), (["EVALSHA", sha1(NO_WRITES.encode()), 0], True),
+    (["FCALL", "reader", 0], True), (["EVAL_RO", "return 1", 0], True), (["EVAL", "return 1", 0], False),
+    (["EVAL", "#!lua\nreturn 1", 0], False), (["FCALL", "any", 0], False), (["PUBLISH", "a", "b"], False)])
+def test_a_pause_of_writes_lets_scripts_run_that_cannot_write(rig, words, runs, in_transaction):
+    rig.run("SCRIPT", "LOAD", NO_WRITES)
+    rig.run("FUNCTION", "LOAD", LIBRARY)
+    rig.run("CLIENT", "PAUSE", "1000", "WRITE")
+    feed(rig.client, *([["MULTI"], words, ["EXEC"]] if in_transaction else [words]))
+    assert (rig.client.connection.waiting != WAIT_PAUSE) == runs
+    assert (replies(rig.client)[-1:] in ([1], [[1]])) == runs
 
 
 def test_queued_commands_do_not_run_before_exec(rig):

@@ -7,6 +7,7 @@ single node they return at once.
 from collections.abc import Generator
 from typing import Any
 
+from resp_kv.config.directives import DIRECTIVES
 from resp_kv.errors import CommandError
 
 
@@ -47,6 +48,25 @@ def for_their_users(client: Any, args: list[bytes]) -> Generator[int, None, Comm
         return None
     return CommandError(f"ERR done on this node, but {failed} of {others} other nodes have not confirmed it "
                         f"({errors[0] if errors else 'no answer'}); repeat it when they can")
+
+
+def is_shared(node: Any, name: bytes) -> bool:
+    """Return whether CONFIG SET changes a directive on all nodes. Those about encodings decide the results of
+    commands, which run at the coordinator of their keys. The password belongs to the users."""
+    directive = DIRECTIVES.get(name.decode(errors="replace").lower().replace("ziplist", "listpack"))
+    return directive is not None and (directive.group == "Encodings" or (
+        directive.name == "requirepass" and bool(node.config.get("cluster-standalone"))))
+
+
+def share_directives(client: Any, args: list[bytes]) -> Generator[int, None, None]:
+    """Pass on the shared directives of a CONFIG SET that has succeeded here. Raises CommandError."""
+    pairs = zip(args[2::2], args[3::2], strict=True)
+    shared = [word for pair in pairs if is_shared(client.node, pair[0]) for word in pair]
+    if b"requirepass" in map(bytes.lower, shared[::2]):
+        if failure := (yield from for_their_users(client, [*args[:2], *shared])):
+            raise failure
+    elif shared and (calls := calls_of(client)):
+        yield from calls.call(client, [*args[:2], *shared])
 
 
 def has_client(client: Any, client_id: int) -> Generator[int, None, bool]:

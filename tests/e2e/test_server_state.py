@@ -95,16 +95,26 @@ def test_a_pause_holds_back_the_writes_of_all_nodes(cluster, clients):
 def test_invalidations_are_redirected_to_another_node(cluster, clients):
     listener, listener_id = connection_to(cluster[0], "SUBSCRIBE", "__redis__:invalidate")
     listener.read_response()
+    reader = cluster[1].client(protocol=2)
     with pytest.raises(redis.ResponseError, match="does not exist"):
-        clients[1].client_tracking_on(clientid=listener_id + 10**6)
-    clients[1].client_tracking_on(clientid=listener_id)
-    clients[1].get("cached")
+        reader.client_tracking_on(clientid=listener_id + 10**6)
+    reader.client_tracking_on(clientid=listener_id)
+    reader.get("cached")
     clients[2].set("cached", "new")
     assert listener.read_response() == [b"message", b"__redis__:invalidate", [b"cached"]]
     assert clients[2].client_kill_filter(_id=listener_id) == 1
-    clients[1].get("cached")
+    reader.get("cached")
     clients[2].set("cached", "newer")
-    eventually(lambda: "broken_redirect" in str(clients[1].client_trackinginfo()))
+    eventually(lambda: "broken_redirect" in str(reader.client_trackinginfo()))
+
+
+def test_streams_are_trimmed_by_the_directives_set_at_any_node(clients):
+    for client in clients:
+        client.config_set("stream-node-max-entries", 10)
+        for _ in range(100):
+            client.xadd("stream", {"field": "value"})
+        assert client.xtrim("stream", maxlen=55, limit=30) == 30 and client.delete("stream")
+        client.config_set("stream-node-max-entries", 100)
 
 
 def test_users_belong_to_one_node(clients):

@@ -54,3 +54,6 @@ def test_users_are_changed_on_all_nodes(cluster):
     assert third.acl_deluser("app") == 1 and second.acl_getuser("app") is None
     with pytest.raises(redis.AuthenticationError):
         app.ping()
+    first.config_set("requirepass", "word")
+    assert second.acl_getuser("default")["passwords"] and first.config_set("requirepass", "")
+    assert not third.acl_getuser("default")["passwords"]

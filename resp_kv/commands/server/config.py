@@ -3,7 +3,7 @@
 from functools import partial
 
 from resp_kv.commands.help import help_command
-from resp_kv.commands.other_nodes import propagate
+from resp_kv.commands.other_nodes import propagate, share_directives
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import SyntaxFault
@@ -46,6 +46,7 @@ def config_set(client, args):
     if len(args) % 2:
         raise SyntaxFault()
     client.node.config.set(list(zip(args[2::2], args[3::2], strict=True)))
+    yield from share_directives(client, args)
     if b"notify-keyspace-events" in map(bytes.lower, args[2::2]):
         yield from propagate(client)
     return OK

@@ -6,6 +6,7 @@ call; number 0 wants no answer. The body of a call is one RESP command, that of 
     PING                        a barrier: the callee has handled all that the caller has sent before
     CLIENT LIST, KILL, ...      CLIENT_COMMANDS, for the clients of the callee
     ACL SETUSER, ...            USER_COMMANDS; refused unless the callee has cluster-standalone
+    CONFIG SET ...              refused unless all of its directives are shared ones
     REDIRECT id                 :1 if that client exists. The caller will send invalidations for it
     INVALIDATE id key ...       pass an invalidation to that client; without keys, of all keys
     GONE id                     the answer to INVALIDATE if the client has left
@@ -20,6 +21,7 @@ from functools import partial
 from typing import Any
 
 from cluster.bus.wire import BadFrame
+from resp_kv.commands.other_nodes import is_shared
 from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError, ProtocolError
@@ -141,6 +143,8 @@ class PeerCalls:
                 answer(CommandError("ERR this command is not run for another node"))
 
     def may_run(self, command: Any, args: list[bytes]) -> bool:
+        if command.name == "config|set":
+            return all(is_shared(self.node, name) for name in args[2::2])
         return bool(command.arity_fits(len(args)) and (command.name in CLIENT_COMMANDS or (
             command.name in USER_COMMANDS and self.node.config.get("cluster-standalone"))))
 

@@ -81,8 +81,8 @@ class Group:
 
 
 class Monitor:
-    """`own` is this node's Status without reports. Call `update` after every other call that changes
-    something, and every HEARTBEAT_MS with `beat` while there are `groups`."""
+    """`own` is this node's Status without reports. Call `update` after news, a loss or a change of
+    the cluster, and every HEARTBEAT_MS with `beat` while there are `groups`."""
 
     def __init__(self, cluster: Cluster, own: Status, now_ms: int) -> None:
         self.cluster, self.own = cluster, own
@@ -96,11 +96,14 @@ class Monitor:
         """There is a new connection to a member."""
         self.cluster.send(member, self.own.encoded())
 
-    def receive(self, member: int, status: Status, now_ms: int) -> None:
+    def receive(self, member: int, status: Status, now_ms: int) -> bool:
+        """Take a member's status. Return whether it is news, which an ordinary heartbeat is not."""
         self.advance(now_ms)
+        is_news = not self.is_heard(member) or status != self.statuses[member]
         if member not in self.heard_ms:            # it may have dropped the greeting, not yet being a member
             self.greet(member)
         self.statuses[member], self.heard_ms[member] = status, self.clock_ms
+        return is_news
 
     def lose(self, member: int) -> None:
         """The member has no connection to this node any more."""
@@ -156,10 +159,11 @@ class Monitor:
 
     def reports_of(self, database: int, members: Sequence[int]) -> dict[int, Report]:
         """Return the reports of those members whose heartbeats arrive."""
-        oldest_ms = self.clock_ms - self.cluster.silence_ms
         return {member: self.statuses[member].reports[database] for member in members
-                if self.heard_ms.get(member, oldest_ms) > oldest_ms
-                and database in self.statuses[member].reports}
+                if self.is_heard(member) and database in self.statuses[member].reports}
+
+    def is_heard(self, member: int) -> bool:
+        return member in self.heard_ms and self.clock_ms < self.heard_ms[member] + self.cluster.silence_ms
 
     def available(self, group: Group, replicas: Replicas, heard: dict[int, Report]) -> list[int]:
         """Return the available candidates in order, given that this node is eligible."""

@@ -2,6 +2,7 @@
 
 import json
 from collections.abc import Mapping
+from functools import lru_cache
 from typing import Any, NamedTuple
 
 from cluster.placement.databases import COUNT as DATABASE_COUNT
@@ -37,6 +38,7 @@ class Status(NamedTuple):
                            list(self.reports.items())]).encode()
 
 
+@lru_cache(maxsize=64)                 # most heartbeats repeat the last one
 def decoded(body: bytes) -> Status:
     """Return the Status in a frame's body. Raises ValueError."""
     try:

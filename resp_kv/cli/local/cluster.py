@@ -170,7 +170,8 @@ def _wait_for_ends(running, signals, seconds, is_enough, say):
 
 def _say_sentinels(nodes, layout, say):
     """Print a URL as Celery writes it. Other clients take the same addresses as a list."""
-    if nodes and nodes[0].sentinel_port:
+    nodes = [node for node in nodes if node.sentinel_port]
+    if nodes:
         for name, database in databases_by_name(local_layout.config_of(layout).get).items():
             url = ";".join(f"sentinel://{ADDRESS}:{node.sentinel_port}/{database}" for node in nodes)
             say(f"for clients that fail over, with the master name {name.decode()}: {url}")

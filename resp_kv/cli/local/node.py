@@ -173,8 +173,19 @@ class NodeProcess:
                               f"--stop --dir {self.folder.parent}`, then start them again")
             # That takes a majority; level ALL and FLUSHALL take everybody.
             is_alone = lines["cluster_members_connected"] != lines["cluster_known_nodes"]
-            return "has no connection to another node yet" if is_alone else None
+            return "has no connection to another node yet" if is_alone else self._sentinel_lacks()
         return f"says cluster_state:{lines.get('cluster_state', 'unknown')}"
+
+    def _sentinel_lacks(self):
+        """A node that ran already may have been started without a Sentinel, and `ask` speaks no TLS."""
+        if not self.sentinel_port or not self.started_here or self.layout.value_of("sentinel-tls"):
+            return None
+        try:
+            reply = ask(self.sentinel_port, "INFO", "sentinel",
+                        password=self.layout.value_of("sentinel-requirepass"))
+        except OSError:
+            return "does not answer on its Sentinel port"
+        return "names no master on its Sentinel port" if "status=sdown" in reply else None
 
     # -- who is the process of this node ------------------------------------------------------
 

@@ -445,6 +445,7 @@ class ClusterShell(Events):
         before_ms = keeper.correction_ms
         if member < 0 or not self.cluster_node.clock_is_heard(member, clock_ms):
             return
+        self.heartbeats.update_soon()      # this node may serve from now on
         if keeper.correction_ms:
             log.warning("the system clock is %d ms away from that of most nodes; this node goes by "
                         "theirs until it is set right", -keeper.correction_ms)

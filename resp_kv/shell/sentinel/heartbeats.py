@@ -52,8 +52,8 @@ class Heartbeats:
             status = decoded(body)
         except ValueError as error:
             raise BadFrame(str(error)) from None
-        self.monitor.receive(member, status, self.node.monotonic_ms)
-        self.update()
+        if self.monitor.receive(member, status, self.node.monotonic_ms):
+            self.update()
 
     def lose(self, member: int) -> None:
         self.monitor.lose(member)

@@ -102,7 +102,8 @@ class SentinelListener:
         masters = self.directory.masters()
         known = {name: master.instance for name, master in masters.items() if master is not None}
         for name in self.known - known.keys():
-            log.warning("sentinel: too few replicas are heard to name the master of %s", name.decode())
+            if not self.server.stopping.is_set():
+                log.warning("sentinel: too few replicas are heard to name the master of %s", name.decode())
             self.close_connections()
         for name, new in known.items():
             old = self.announced.get(name, new)

@@ -71,9 +71,8 @@ class Net:
             sender, body = member.inbox.popleft()
             if body is None:
                 member.monitor.lose(sender)
-            else:
-                member.monitor.receive(sender, decoded(body), self.now_ms)
-            member.monitor.update(self.now_ms)
+            if body is None or member.monitor.receive(sender, decoded(body), self.now_ms):
+                member.monitor.update(self.now_ms)
 
     def run(self, for_ms):
         for _ in range(0, for_ms, HEARTBEAT_MS):

@@ -3,6 +3,9 @@
 #   export PASSWORD=$(openssl rand -hex 16) CLUSTER_SECRET=$(openssl rand -hex 32)
 #   docker compose -f deploy/docker/compose.yaml up --build
 #   redis-cli -a "$PASSWORD" set greeting hello && redis-cli -a "$PASSWORD" -p 6381 get greeting
+#
+# An application in this network fails over with the Sentinels node-1:26379, node-2:26379 and node-3:26379, and
+# the master name mymaster. They name the containers' addresses, so their port is not published.
 
 name: resp-kv
 
@@ -28,7 +31,7 @@ services:
     command: &command [
       serve, --dir, /data, --bind, 0.0.0.0, --requirepass, "${PASSWORD:?}",
       --cluster-enabled, "yes", --cluster-secret, "${CLUSTER_SECRET:?}",
-      --cluster-seeds, "node-1:16379 node-2:16379 node-3:16379"]
+      --cluster-seeds, "node-1:16379 node-2:16379 node-3:16379", --sentinel-port, "26379"]
   node-2:
     <<: *node
     hostname: node-2

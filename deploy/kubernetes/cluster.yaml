@@ -7,6 +7,9 @@
 # Then the image `resp-kv` (deploy/docker/Dockerfile) must be on the machines: push it to a registry that they
 # reach, and write its full name here and in autoscaler.yaml, as in `image: registry.example.org/resp-kv:0.1.0`.
 #
+# Applications connect to resp-kv:6379. Sentinel clients, which leave a frozen node sooner, take kv-0.kv:26379,
+# kv-1.kv:26379 and kv-2.kv:26379, and the master name mymaster.
+#
 # One StatefulSet for each data centre or zone: copy it as kv-b with another node-dc and a nodeSelector, and give
 # all of them the same cluster-seeds.
 
@@ -21,6 +24,7 @@ spec:
   ports:
   - {name: redis, port: 6379}
   - {name: bus, port: 16379}
+  - {name: sentinel, port: 26379}
 ---
 apiVersion: v1
 kind: Service                        # for clients: any node serves any key
@@ -30,6 +34,7 @@ spec:
   selector: {app: resp-kv}
   ports:
   - {name: redis, port: 6379}
+  - {name: sentinel, port: 26379}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget            # machines are drained one after the other
@@ -119,10 +124,11 @@ spec:
           --cluster-announce-ip, $(POD_IP), --cluster-announce-hostname, $(POD_NAME).kv,
           --node-dc, dc1, --node-rack, $(MACHINE),
           --node-server, $(MACHINE),             # copies of a key never share a machine
-          --metrics-port, "9479", --metrics-bind, 0.0.0.0]
+          --sentinel-port, "26379", --metrics-port, "9479", --metrics-bind, 0.0.0.0]
         ports:
         - {name: redis, containerPort: 6379}
         - {name: bus, containerPort: 16379}
+        - {name: sentinel, containerPort: 26379}
         - {name: metrics, containerPort: 9479}
         readinessProbe:              # clients are served: that other nodes are down is no reason to say no
           periodSeconds: 5

@@ -10,6 +10,7 @@ import pytest
 import redis
 
 from tests.e2e.network import Network, why_not
+from tests.e2e.sentinel.rig import master_at
 from tests.e2e.server import eventually
 
 yaml = pytest.importorskip("yaml")
@@ -39,6 +40,9 @@ def test_the_nodes_of_compose_become_one_cluster(tmp_path):
         eventually(lambda: is_whole(first) and is_whole(last))
         first.set("greeting", "hello")
         assert last.get("greeting") == b"hello"
+        sentinel = (network.address(2), 26379)
+        master = redis.Redis(*eventually(lambda: master_at(sentinel)), password=PASSWORD)
+        assert master.get("greeting") == b"hello"
 
 
 def is_whole(client):

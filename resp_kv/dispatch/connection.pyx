@@ -43,7 +43,7 @@ from resp_kv.dispatch.session cimport (
 )
 from resp_kv.node.meter cimport NO_LEVEL
 from resp_kv.node.traffic cimport (
-    ALL_PAUSED, BUSY, RUNNING, WRITES_OBSERVED, WRITES_PAUSED, Traffic, boot_ms, monotonic_ns,
+    ALL_PAUSED, BUSY, RUNNING, WRITES_OBSERVED, WRITES_PAUSED, Traffic, monotonic_ns,
 )
 from resp_kv.routing.execute.command_keys cimport names_one_key
 from resp_kv.routing.pipeline.reply_queue cimport ReplyQueue
@@ -136,8 +136,8 @@ cdef class Connection(Session):
     cdef Py_ssize_t run(self, const char* text, Py_ssize_t count) except -1:
         """Run commands from `text`; returns how many bytes are done with."""
         cdef Py_ssize_t at = 0, foreseen = 0
-        if self.traffic.replicated:
-            self.traffic.steady_ms = boot_ms()
+        if self.traffic.replicated and self.pipeline is not None:
+            self.traffic.steady_ms = self.pipeline.coordinator.env.steady_ms()
         try:
             while at < count and not self.waiting and not self.closing:
                 if (self.traffic.turn_ns > self.traffic.share_end_ns or self.owes_enough(self.out)

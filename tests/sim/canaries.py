@@ -30,8 +30,11 @@
     nostalgic    what an earlier tenure has left of a partition stays when it comes back
 """
 
+from contextlib import nullcontext
 from functools import partial
+from unittest.mock import patch
 
+from cluster import node as cluster_node
 from cluster.atomic.view import KeyspaceView
 from cluster.bus.wire import (
     BESIDE,
@@ -43,6 +46,7 @@ from cluster.bus.wire import (
     split_frame,
     split_versions,
 )
+from cluster.commits.logs import CommitLogs
 from cluster.leases.gaps import TOLD
 from cluster.quorum.plan import Plan
 from cluster.repair.format import EQUAL, ROOT
@@ -57,12 +61,14 @@ STATUS_AT = 16 + 61            # in a frame: the last byte of its header
 class Honest:
     """No bug."""
 
-    adds = True                    # INCR
-    merges = True                  # HSET
-    is_logged = True               # commands at a majority's level
+    logs_class = None              # in place of CommitLogs
 
     def __init__(self, world):
         self.world, self.random = world, world.stream("canary")
+
+    def building(self):
+        """Return the context in which a node is built."""
+        return patch.object(cluster_node, "CommitLogs", self.logs_class) if self.logs_class else nullcontext()
 
     def tampers(self, node, member, link, frame):
         return False
@@ -70,8 +76,8 @@ class Honest:
     def waits(self, node, position):
         return node.engine.synced_position < position
 
-    def read_level(self, operation, code):
-        return code
+    def read_level(self, operation, level):
+        return level
 
     def garbage(self, node):
         return node.whole.garbage()
@@ -129,7 +135,9 @@ class Complacent(Honest):
 
 
 class Offhand(Honest):
-    is_logged = False
+    class logs_class(CommitLogs):
+        def leader_for(self, *_):
+            return None
 
 
 class Sociable(Offhand):
@@ -147,8 +155,8 @@ class Hasty(Honest):
 
 
 class Lazy(Honest):
-    def read_level(self, operation, code):
-        return 1 if operation.level == "QUORUM" else code
+    def read_level(self, operation, level):
+        return "ONE" if operation.kind == "GET" and level == "QUORUM" else level
 
 
 class Impatient(Honest):
@@ -210,6 +218,7 @@ class Credulous(Honest):
 class Generous(Honest):
     def started(self, node):
         node.coordinator.defaults.sloppy = True
+        node.front.config.set({"sloppy-quorum": "yes"})
 
 
 class RewritingKeyspace(KeyspaceView):
@@ -227,12 +236,27 @@ class OfElements(Honest):
         return KEYSPACES[self.world.options.canary](keyspace.view, keyspace.local)
 
 
+class SelfishKeyspace(KeyspaceView):
+    def put(self, key, value, deadline_ms=0, **_):
+        super().put(key, value, deadline_ms)
+
+
 class Selfish(Offhand):
-    adds = False
+    def keyspace(self, keyspace):
+        return SelfishKeyspace(keyspace.view, keyspace.local)
+
+
+class WholesaleKeyspace(KeyspaceView):
+    def collection(self, key, kind, *_, **__):
+        return super().collection(key, kind)
+
+    def keep(self, key, value):
+        self.replace(key, value)
 
 
 class Wholesale(Honest):
-    merges = False
+    def keyspace(self, keyspace):
+        return WholesaleKeyspace(keyspace.view, keyspace.local)
 
 
 class Stubborn(Honest):

@@ -56,7 +56,7 @@ from tests.sim.history import CLOCKS_US, NO, OK
 from tests.sim.linear import is_linearizable, steps_of
 from tests.sim.stored import state_of
 
-COUNT = b"count"                # the field of a hash that counts the others (commands.py)
+COUNT = b"count"                # the field of a hash that counts the others (requests.py)
 GROWTH_US = 2_000_000           # after that every coordinator has heard of what was written
 SLOW_MS = 250                   # cold reads and slow messages may add up to so much
 

@@ -5,9 +5,10 @@ reads a key with versions keeps the context, and may write with it much later, o
 (mode bag) clients add fields that nobody has added before, and take out some that they have met.
 """
 
-from cluster.versions.told import context_of
-from tests.sim.commands import COUNT, Shown, siblings_of
+from cluster.versions.state import live
+from tests.sim.checkers import COUNT, Violation
 from tests.sim.history import NO, OK, UNKNOWN, Operation, Past
+from tests.sim.requests import Call, commands_of, is_plain_get
 
 PATIENCE_MS = 3000             # behind others of the same key, each of which may take its time-out
 HURRY_MS = 20
@@ -58,7 +59,12 @@ class Client:
             self.end(operation, NO, "connection refused")
             return
         operation.generation = node.generation
-        node.deliver(node.command_arrives, operation)
+        level = operation.level if operation.kind == "GET" or operation.level == "SERIAL" else "QUORUM"
+        node.deliver(node.request_arrives, Call(operation, self.commands_of(operation),
+                                                self.world.canary.read_level(operation, level)))
+
+    def commands_of(self, operation):
+        return commands_of(operation)
 
     # -- what to do ----------------------------------------------------------------------------
 
@@ -80,7 +86,8 @@ class Client:
         if not operation.tombstone and operation.writes and kind != "INCR":
             operation.value = b"v:%d:" % operation.number + b"x" * self.random.choice((0, 10, 300))
             if kind == "SET" and self.random.random() < self.world.options.expiring:
-                operation.deadline_ms = self.world.loop.now_ms + self.random.choice((200, 1000, 4000))
+                operation.life_ms = self.random.choice((200, 1000, 4000))
+                operation.deadline_ms = self.loop.now_ms + operation.life_ms
         if kind in ("PUT", "BURY"):
             known = self.contexts.get(key.name, [(b"", Past())])
             operation.context, operation.past = self.random.choice(known[-2:])
@@ -133,28 +140,60 @@ class Client:
     # -- how it ends ---------------------------------------------------------------------------
 
     def answered(self, operation, outcome):
-        result, text, content = outcome
+        result, text, replies = outcome
         if operation.result != "open":
             return                         # too late
-        if result == OK and operation.kind == "GET" and operation.key.mode == "bag":
-            operation.items = dict(pair.split(b"=") for pair in content.split())
-            self.met[operation.key.name] = [item for item in operation.items if item != COUNT]
-        elif result == OK and operation.kind == "GET":
-            operation.siblings = siblings_of(operation.key, content)
-            if isinstance(content, Shown):
-                operation.shown, operation.shows_nothing = content.value or b"", content.value is None
-                self.end(operation, result, text)
-                return
-            operation.deadlines = {(sibling.hlc, sibling.actor): (sibling.deadline_ms, sibling.annotation)
-                                   for sibling in content.siblings}
-            operation.shown = content.siblings[0].value if content.siblings else b""
-            self.remember(operation.key, context_of(content),
-                          operation.key.past_of(operation.siblings))
-        elif result == OK and operation.kind in ("PUT", "BURY"):
-            self.remember(operation.key, content, operation.past | Past(
-                operation.key.bits[operation.dot]))
-        operation.reply = content if isinstance(content, bytes) else None
+        if result == OK:
+            self.note_replies(operation, replies)
         self.end(operation, result, text)
+
+    def note_replies(self, operation, replies):
+        key, reply = operation.key, replies[0]
+        if operation.kind == "GET" and key.mode == "bag":
+            operation.items = dict(zip(reply[::2], reply[1::2]))
+            self.met[key.name] = [item for item in operation.items if item != COUNT]
+        elif is_plain_get(operation):
+            self.note_value(operation, reply)
+        elif operation.kind == "GET":
+            context, values = reply
+            siblings = operation.seen.siblings
+            if len(values) != len(siblings) or any(
+                    value not in (None, sibling.value) for value, sibling in zip(values, siblings)):
+                raise Violation("a reply differs from what was read", key, [operation], self.loop.now_us)
+            self.note_state(operation)
+            self.remember(key, context, key.past_of(operation.siblings))
+        elif operation.kind in ("PUT", "BURY"):
+            self.remember(key, reply, operation.past | Past(key.bits[operation.dot]))
+        elif operation.kind == "DEL" and reply == 0:
+            self.make_read(operation)
+        else:
+            operation.reply = b"%d" % reply if isinstance(reply, int) else reply or b""
+
+    def note_value(self, operation, value):
+        """What was observed counts only if it explains the reply."""
+        if operation.seen is not None:
+            shown = live(operation.seen, operation.answered_ms)
+            if value == (shown and shown.value):
+                self.note_state(operation)
+                return
+        operation.shown, operation.shows_nothing = value or b"", value is None
+        if value is not None:
+            writer = operation.key.writer_of(value)
+            operation.siblings = [(writer and writer.dot, writer)]
+
+    def note_state(self, operation):
+        siblings = operation.seen.siblings
+        operation.siblings = operation.key.siblings_of(operation.seen)
+        operation.deadlines = {(one.hlc, one.actor): (one.deadline_ms, one.annotation) for one in siblings}
+        operation.shown = siblings[0].value if siblings else b""
+
+    def make_read(self, operation):
+        """A DEL that finds nothing writes nothing: it has read a quorum, and says that there is no value."""
+        operation.key.writes.remove(operation)
+        operation.key.reads.append(operation)
+        operation.kind, operation.tombstone, operation.shows_nothing = "GET", False, True
+        operation.need = self.world.need("QUORUM")
+        operation.level = "QUORUM" if operation.level == "QUORUM" else "DEL"
 
     def remember(self, key, context, past):
         self.contexts.setdefault(key.name, []).append((context, past))
@@ -173,7 +212,7 @@ class Client:
         self.operation = None
         if result != OK and not self.world.options.sticky and self.random.random() < 0.5:
             self.home = self.world.draw_node(self.random)
-        self.world.trace.note(f"client {self.number}", repr(operation))
+        self.world.trace.note(f"client {self.number}", "", operation)
         options = self.world.options
         think_ms = options.think_ms if self.loop.now_ms >= options.hurry_ms else HURRY_MS
         self.loop.call_later(self.random.uniform(0, think_ms), self.step)

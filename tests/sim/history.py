@@ -35,7 +35,7 @@ class Operation:
                  "value", "dots", "dot", "siblings", "node", "generation", "start_us", "end_us",
                  "result", "text", "tombstone", "reply", "taken", "deadline_ms", "final", "annotation",
                  "deadlines", "others", "shown", "item", "items", "shows_nothing", "at_former_replica",
-                 "asked_deadline_ms")
+                 "asked_deadline_ms", "life_ms", "seen", "answered_ms")
 
     def __init__(self, client, number, kind, key, level, need, timeout_ms):
         self.client, self.number, self.kind, self.key = client, number, kind, key
@@ -45,13 +45,15 @@ class Operation:
         self.node = self.generation = self.start_us = self.end_us = None
         self.result, self.text, self.reply, self.taken = OPEN, None, None, None
         self.deadline_ms = 0               # since the beginning of the run; 0: it does not expire
+        self.life_ms = 0                   # of a SET with PX, whose deadline goes by its node's clock
+        self.seen = None                   # of a read: the State that it met, if that was observed
         self.final = False                 # a read after everything was healed
         self.annotation = 0                # of an EXPIRE or PERSIST: its hlc; its `dot` is what it saw
         self.deadlines = {}                # of a read: dot -> (deadline as stored, annotation)
         self.item = None                   # what an ADD puts into a hash, or a TAKE out of it
         self.items = {}                    # of a read of a hash: field -> value
         self.shown = b""                   # of a read: what GET would answer
-        self.shows_nothing = False         # another node was consulted, and says that there is no value
+        self.shows_nothing = False         # only its reply is known, and that has no value
         self.at_former_replica = False     # its node has not heard that the key has moved away
         self.others = ()                   # of a FLUSH: the same for all other keys
 
@@ -140,6 +142,17 @@ class Key:
         if dot not in self.bits:
             self.bits[dot] = 1 << len(self.bits)
             self.owners[dot] = operation
+
+    def siblings_of(self, state):
+        """Return [(dot, Operation or None)]: whose versions a State has."""
+        dots = [(sibling.hlc, sibling.actor) for sibling in state.siblings]
+        for dot, sibling in zip(dots, state.siblings):
+            if self.owners.get(dot) is None:
+                self.stamped(dot, self.writer_of(sibling.value))
+        return [(dot, self.owners[dot]) for dot in dots]
+
+    def writer_of(self, value):
+        return next((write for write in self.writes if value and write.value == value), None)
 
     def covers(self, sibling, dot):
         """Whether a version (dot, Operation) has `dot` in its past."""

@@ -20,7 +20,6 @@ from cluster.repair.watermarks import note_lost_disk
 from cluster.topology.voter import FILE as VOTES
 from cluster.versions.hlc import Clock
 from resp_kv.shell.storage.store import EngineStore
-from tests.sim import commands
 from tests.sim.clock import Timer
 from tests.sim.stored import record_of
 
@@ -34,7 +33,7 @@ PROPOSE_MS, ANSWER_MS = 100, 4000          # as much sooner as everything
 class Node(Environment, membership.Events):
     # Attributes in a dict are slow to reach in a subclass of a compiled class.
     __slots__ = ("world", "loop", "machine", "engine", "number", "generation", "chance", "inbox", "frames",
-                 "answers", "replies", "held", "writing", "waking", "stopped", "syncing", "stepped", "whole",
+                 "answers", "replies", "held", "waking", "stopped", "syncing", "stepped", "whole",
                  "coordinator", "members")
 
     def __init__(self, world, machine, engine):
@@ -51,7 +50,6 @@ class Node(Environment, membership.Events):
         self.files = []                    # that are still to be written
         self.held = []                     # (log position, answers and replies) until it is synced
         self.reached = {}                  # without gossip: member -> whether it is
-        self.writing = {}                  # client's operation -> its Request, to learn its dots
         self.waking = self.loading = self.stopped = False
         self.syncing = self.stepped = None
         self.build()
@@ -71,7 +69,6 @@ class Node(Environment, membership.Events):
             gossip=membership.Options(period_ms=options.gossip_ms), events=self)
         self.replica, self.coordinator = self.whole.replica, self.whole.coordinator
         self.hints, self.repairer, self.locks = self.whole.hints, self.whole.repairer, self.whole.locks
-        self.coordinator.remote.executor = self
         if options.sharing:
             self.coordinator.leases.reads_a_write = self.coordinator.leases.reads_min = 0
         self.whole.moves.pauses_ms = PROPOSE_MS, PROPOSE_MS
@@ -101,7 +98,7 @@ class Node(Environment, membership.Events):
         self.coordinator.requests.abandon()
         self.world = self.store = self.replica = self.coordinator = self.engine = None
         self.whole = self.hints = self.repairer = None
-        self.inbox, self.held, self.writing, self.locks, self.syncing = [], [], {}, None, None
+        self.inbox, self.held, self.locks, self.syncing = [], [], None, None
 
     # -- the doors of Environment --------------------------------------------------------------
 
@@ -179,6 +176,7 @@ class Node(Environment, membership.Events):
         self.waking = False
         if self.stopped or self.machine.paused:
             return
+        self.world.running = self
         self.read_clock()
         inbox, self.inbox = self.inbox, []
         self.engine.write_room()
@@ -208,9 +206,7 @@ class Node(Environment, membership.Events):
         self.coordinator.commits.committed(engine.written_position, engine.synced_position)
         if engine.dirty():                 # a write that was stamped again: the next turn's
             self.deliver(self.nothing)
-        if self.writing:
-            for operation, request in self.writing.items():
-                operation.stamped(request.hlc, request.actor)
+        self.note_turn()
         if self.replies:
             self.world.watch_turn(self)
         if self.frames:
@@ -221,6 +217,9 @@ class Node(Environment, membership.Events):
                 self.world.options.always and engine.synced_position < engine.written_position):
             self.let_answers_leave()
         self.run_steps()
+
+    def note_turn(self):
+        """The log has the writes of the turn: `replies` may be added to."""
 
     def nothing(self):
         pass
@@ -309,26 +308,6 @@ class Node(Environment, membership.Events):
             work.run()
             self.store.install(work)
         super().loaded()
-
-    def command_arrives(self, operation):
-        self.world.trace.note(f"node {self.number}", f"client: {operation}")
-        if self.members:
-            plan = self.coordinator.roster.plan_for(operation.key.stored)
-            operation.at_former_replica = plan.is_read_here and (
-                self.number not in self.world.epochs.newest.assignments[plan.partition].written)
-            commands.begin(self, operation)
-        else:
-            self.reply(operation, commands.failure("CLUSTERDOWN the cluster is not formed yet"))
-
-    def execute(self, member, link, request_id, header, key, body):
-        """The executor's door: a command that another node sent here."""
-        commands.execute_for(self, link, request_id, header, body)
-
-    def reply(self, operation, outcome):
-        request = self.writing.pop(operation, None)
-        if request is not None:
-            operation.stamped(request.hlc, request.actor)
-        self.replies.append((operation, outcome))
 
     # -- syncing the log -----------------------------------------------------------------------
 

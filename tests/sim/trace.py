@@ -23,9 +23,11 @@ class Trace:
         self.count = 0
 
     def note(self, who, what, content=b""):
-        """`content` is bytes, a frame or a value; the rest is text."""
+        """`content` is bytes, a frame or a value, or else an object whose repr belongs to `what`."""
         if self.lines is None:
             return
+        if not isinstance(content, bytes):
+            what, content = f"{what} {content!r}".lstrip(), b""
         self.count += 1
         self.hash.update(f"{self.loop.now_us} {who} {what} {len(content)} ".encode())
         self.hash.update(content)

@@ -35,7 +35,7 @@ from tests.sim.history import NOWHERE, OK, Key, Operation
 from tests.sim.machine import Machine, disk_name
 from tests.sim.moves import Moves
 from tests.sim.network import Network
-from tests.sim.node import Node
+from tests.sim.observed import ObservedNode, Witness
 from tests.sim.scenario import PARTITIONS
 from tests.sim.trace import Trace
 
@@ -46,7 +46,7 @@ MEMORY = "/dev/shm"
 
 
 class World:
-    node_class = Node
+    node_class = ObservedNode
 
     def __init__(self, options, keep_trace=False):
         self.options, self.loop = options, Loop()
@@ -63,6 +63,7 @@ class World:
                          for i in range(options.nodes)]
         self.network = Network(self)
         self.operations = []
+        self.running = None                # the node whose turn it is
         self.keys = [self.draw_key(i) for i in range(options.key_count)]
         self.clients = [self.new_client(i) for i in range(options.clients)]
         self.faults, self.epochs, self.moves = Faults(self, options.schedule), Epochs(self), Moves(self)
@@ -153,15 +154,15 @@ class World:
     def garbage(self, node):
         return self.canary.garbage(node)
 
-    def read_level(self, operation, code):
-        return self.canary.read_level(operation, code)
-
     # -- the run -------------------------------------------------------------------------------
 
     def run(self):
         """Raises Violation."""
-        with tiny_levels(self.options.items_per_leaf):
+        with tiny_levels(self.options.items_per_leaf), self.watching():
             return self.run_phases()
+
+    def watching(self):
+        return Witness(self).watching()
 
     def run_phases(self):
         try:

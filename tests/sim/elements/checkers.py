@@ -15,8 +15,8 @@
 """
 
 from tests.sim.checkers import Violation, quorum_of
-from tests.sim.elements.commands import CONFIRMED
 from tests.sim.elements.endings import has_ended, may_have_ended, may_hit, must_see
+from tests.sim.elements.requests import CONFIRMED
 from tests.sim.history import NO, OK
 
 

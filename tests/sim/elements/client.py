@@ -1,13 +1,17 @@
-"""Clients of the keys in commands.py. An element is a number: that of its command, and a digit."""
+"""Clients of the keys in requests.py. An element is a number: that of its command, and a digit."""
 
 from tests.sim.client import PATIENCE_MS, Client
-from tests.sim.elements.commands import CONFIRMED, ENDINGS, POPPED
-from tests.sim.history import OK, Operation
+from tests.sim.elements.requests import CONFIRMED, ENDINGS, POPPED, commands_of, elements_in
+from tests.sim.history import Operation
 
 LOADING_MS = 6000                  # two levels of leaves are read in six steps, each with its own time-out
 
 
 class ElementClient(Client):
+    def __init__(self, world, number):
+        super().__init__(world, number)
+        self.ids, self.with_group = {}, set()
+
     @property
     def patience_ms(self):
         return PATIENCE_MS + (LOADING_MS if self.world.options.leaf_level > 1 else 0)
@@ -18,6 +22,8 @@ class ElementClient(Client):
             kind = self.random.choice(ENDINGS)
         if kind == "POP" and key.mode not in POPPED:
             kind = "TAKE"
+        if kind == "POP" and key.mode == "group" and key not in self.with_group:
+            kind = "GROUP"
         met = self.met.get(key.name)
         if kind == "TAKE" and not met:
             kind = "GET"
@@ -33,11 +39,13 @@ class ElementClient(Client):
             operation.deadline_ms = self.loop.now_ms + self.random.choice((100, 700, 2500))
         return operation
 
-    def answered(self, operation, outcome):
-        result, text, reply = outcome
-        if operation.result != "open":
-            return                         # too late
-        if result == OK and operation.kind == ("POP" if operation.key.mode in CONFIRMED else "GET"):
-            self.met[operation.key.name] = reply.split()
-        operation.reply = reply
-        self.end(operation, result, text)
+    def commands_of(self, operation):
+        return commands_of(operation, self.ids)
+
+    def note_replies(self, operation, replies):
+        elements = elements_in(operation, replies, self.ids)
+        if operation.kind == ("POP" if operation.key.mode in CONFIRMED else "GET"):
+            self.met[operation.key.name] = list(elements)
+        elif operation.kind == "GROUP":
+            self.with_group.add(operation.key)
+        operation.reply = b" ".join(elements)

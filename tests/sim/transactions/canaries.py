@@ -18,8 +18,6 @@ from tests.sim import canaries
 
 
 class Honest(canaries.Honest):
-    logs_class = CommitLogs
-
     def sends(self, node, member, frame):
         """The node is about to send a request."""
 
@@ -100,10 +98,8 @@ class UnsettledMove(Honest):
         node.whole.moves.settle_logs = lambda plan, dead: True
 
 
-class NoLog(Honest):
-    class logs_class(CommitLogs):
-        def leader_for(self, plan, level, may_merge=False):
-            return None
+class NoLog(Honest, canaries.Offhand):
+    pass
 
 
 CANARIES = {"": Honest, "hidden-entries": HiddenEntries, "own-log": OwnLog, "lower-term": LowerTerm,

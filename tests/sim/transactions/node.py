@@ -1,21 +1,19 @@
 """A serving node with a whole database, and with connections that last for more than one reply."""
 
-from unittest.mock import patch
-
-from cluster import node as cluster_node
 from cluster.placement.databases import numbers_of
 from cluster.storage.keyspace import Keyspace
 from tests.sim.scenario import PARTITIONS
-from tests.sim.waiting.node import ServingNode
+from tests.sim.serving import ServingNode
 
 DATABASES = numbers_of((1,), PARTITIONS)
 
 
 class BankNode(ServingNode):
-    def build(self):
-        with patch.object(cluster_node, "CommitLogs", self.world.canary.logs_class):
-            super().build()
-        self.front.keyspaces.append(Keyspace(self.front.keyspaces[0].shared, DATABASES[1]))
+    def keyspaces(self, shared):
+        return [Keyspace(shared, 0), Keyspace(shared, DATABASES[1])]
+
+    def watch(self):
+        self.world.leaders.watch(self)
 
     @property
     def leaders(self):

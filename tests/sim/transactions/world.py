@@ -1,5 +1,6 @@
 """One run with banks. After the healing every call has ended, the logs drain, and the replicas agree."""
 
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import partial
 
@@ -29,7 +30,7 @@ class BankWorld(World):
         super().__init__(replace(options, canary=""), keep_trace)
         self.canary = CANARIES[options.canary](self)
         self.calls, self.failed = [], []
-        self.holders = Leaders(self)       # a ServingNode shows it every turn
+        self.leaders = Leaders(self)
         self.banks = [Bank(*arguments) for arguments in options.banks]
         self.keys = [self.key_of(bank, name) for bank in self.banks for name in bank.names]
         if options.dcs:
@@ -41,6 +42,9 @@ class BankWorld(World):
 
     def new_client(self, number):
         return Client(self, number)
+
+    def watching(self):
+        return nullcontext()
 
     def key_of(self, bank, name):
         stored = stored_key(DATABASES[bank.database], bank.key(name).encode())

@@ -7,7 +7,7 @@ from tests.sim.waiting.ambush import Ambush
 from tests.sim.waiting.checkers import check_awake, check_delivered, check_once
 from tests.sim.waiting.client import BEGUN, FRESH, Call, Client
 from tests.sim.waiting.holders import Holders
-from tests.sim.waiting.node import ServingNode
+from tests.sim.waiting.node import BlockingNode
 from tests.sim.world import REPAIR_ROUNDS, SETTLE_MS, World
 
 FOUNDED_MS = 250
@@ -16,7 +16,7 @@ CALM_MS = 1500                  # longer than any time-out of a client, shorter 
 
 
 class WaitingWorld(World):
-    node_class = ServingNode
+    node_class = BlockingNode
 
     def __init__(self, options, keep_trace=False):
         super().__init__(options, keep_trace)

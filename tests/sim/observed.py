@@ -1,0 +1,213 @@
+"""What the checkers need and replies do not tell: the dots that a write got, the versions that a read met.
+
+Nothing here decides anything. It looks at two places below the router:
+
+    handlers   before and after each run of a command, at the states of its key (Witness)
+    requests   at the request of a plain GET, or of a write that may be stamped again (ObservedNode)
+"""
+
+from contextlib import contextmanager
+from functools import partial
+
+from cluster.storage.keyspace import Keyspace
+from cluster.versions.state import State, from_record, winner
+from tests.sim.checkers import check_alive
+from tests.sim.clock import EPOCH_MS
+from tests.sim.elements import observed as elements
+from tests.sim.history import NO
+from tests.sim.requests import is_plain_get
+from tests.sim.serving import ServingNode, command_table
+
+OPERATIONS_MAX = 4096
+EVERYONE = -1                      # the partition of a sweep
+WATCHED = (b"kv.get", b"kv.set", b"kv.del", b"set", b"getset", b"del", b"incr", b"pexpireat", b"persist",
+           b"hset", b"hincrby", b"hdel", *elements.WATCHED)
+
+
+class ObservedNode(ServingNode):
+    """`expected`: operations whose request may be made in this turn. `writing`: operation -> its request."""
+
+    __slots__ = ("expected", "writing", "reading")
+
+    def build(self):
+        super().build()
+        self.expected, self.writing, self.reading = [], {}, {}
+
+    def keyspaces(self, shared):
+        return [Keyspace(shared, 0)] * OPERATIONS_MAX
+
+    def stop(self):
+        super().stop()
+        self.writing = self.reading = None
+
+    def request_arrives(self, call):
+        operation = call.operation
+        self.world.trace.note(f"node {self.number}", "client:", operation)
+        if not self.members:
+            self.replies.append((operation, (NO, "CLUSTERDOWN the cluster is not formed yet", None)))
+            return
+        plan = self.coordinator.roster.plan_for(operation.key.stored)
+        operation.at_former_replica = plan.is_read_here and (
+            self.number not in self.world.epochs.newest.assignments[plan.partition].written)
+        if is_plain_get(operation):
+            self.watch_get(call)
+        else:
+            super().request_arrives(call)
+            self.expect(operation)
+
+    def watch_get(self, call):
+        """It is answered from this replica, or by a quorum. If it is left to another node, only its reply
+        tells."""
+        requests, operation = self.coordinator.requests, call.operation
+        last = max(requests.pending, default=0)
+        super().request_arrives(call)
+        made = [request for number, request in requests.pending.items() if number > last]
+        if made:
+            self.reading[operation] = made[0]
+        else:
+            operation.seen = self.replica.known(operation.key.stored)
+            self.reading[operation] = None
+
+    def expect(self, operation):
+        if operation.kind in ("SET", "FLUSH"):
+            self.expected.append(operation)
+            self.find_requests()
+
+    def find_requests(self):
+        """A DEL whose run has led to no write is expected again after its next run."""
+        expected, self.expected = self.expected, []
+        claimed = list(self.writing.values())
+        requests = [one for one in self.coordinator.requests.pending.values()
+                    if not one.stamped_elsewhere and one not in claimed]
+        for operation in expected:
+            request = next((one for one in reversed(requests) if is_request_of(operation, one)), None)
+            if request is not None:
+                self.writing[operation] = request
+                if operation.life_ms:
+                    operation.deadline_ms = self.clock.now_ms + operation.life_ms - EPOCH_MS
+            elif operation.kind != "DEL" and any(call.operation is operation for call in self.sockets):
+                self.expected.append(operation)
+
+    def note_turn(self):
+        if self.expected:
+            self.find_requests()
+        for operation, request in list(self.writing.items()):
+            operation.stamped(request.hlc, request.changes[0].actor if request.changes else request.actor)
+            if request.result:
+                del self.writing[operation]
+        for call, connection in list(self.sockets.items()):
+            output = connection.take_output()
+            assert not connection.closing
+            if output and (outcome := call.take(output)):
+                self.note_read(call.operation)
+                self.replies.append((call.operation, outcome))
+                self.close(call)
+            elif call.operation in self.reading and self.reading[call.operation] is None:
+                call.operation.seen = None
+                del self.reading[call.operation]
+
+    def note_read(self, operation):
+        request = self.reading.pop(operation, None)
+        if request is not None and request.succeeded:
+            operation.seen = State() if not request.found else from_record(
+                request.hlc, request.actor, request.deadline_ms, request.annotation, request.tombstone,
+                request.value)
+        operation.answered_ms = self.clock.now_ms
+
+    def write_sockets(self):
+        """Replies leave with the node's answers, after the sync if they have to wait for it."""
+
+
+def is_request_of(operation, request):
+    if operation.kind == "SET":
+        return request.changes is None and request.value == operation.value and request.key == (
+            operation.key.stored) and bool(request.heard_until_ms)
+    if operation.kind == "FLUSH":
+        return request.plan.partition == EVERYONE
+    first = request.changes[0] if request.changes else None
+    return first is not None and first.tombstone and first.key == operation.key.stored and (
+        first.actor == operation.dot[1] and first.hlc >= operation.dot[0])
+
+
+class WithKeyspace:
+    """A handler's client with a canary's keyspace."""
+
+    def __init__(self, client, keyspace):
+        self.client, self.keyspace = client, keyspace
+
+    def __getattr__(self, name):
+        return getattr(self.client, name)
+
+
+class Witness:
+    """A handler may be run several times for one command; only the last run can take effect."""
+
+    def __init__(self, world):
+        self.world = world
+
+    @contextmanager
+    def watching(self):
+        table, _ = command_table()
+        rows = [table[name] for name in WATCHED] + [table[b"xgroup"].subcommands[b"create"]]
+        handlers = [row.handler for row in rows]
+        for row in rows:
+            row.handler = partial(self.run, row.handler)
+        try:
+            yield
+        finally:
+            for row, handler in zip(rows, handlers):
+                row.handler = handler
+
+    def run(self, handler, client, args):
+        operation, keyspace = self.world.operations[client.db], client.keyspace
+        if operation.kind != "GET" and (other := self.world.canary.keyspace(keyspace)) is not keyspace:
+            client = WithKeyspace(client, other)
+        call = partial(handler, client, args)
+        if operation.key.options.elements_max:
+            return elements.observe(operation, self.world.running, client, call)
+        if operation.kind == "GET":
+            operation.seen = keyspace.state(args[1])
+            return call()
+        if operation.key.mode == "bag":
+            return self.change_hash(operation, keyspace.view, call)
+        return self.write_string(operation, keyspace.view, call)
+
+    def change_hash(self, operation, view, call):
+        before = view.state(operation.key.stored).head
+        reply = call()
+        after = view.state(operation.key.stored).head
+        if after is not None and after.spread > (before.spread if before is not None else 0):
+            operation.key.grown_us.append(self.world.loop.now_us)
+        return reply
+
+    def write_string(self, operation, view, call):
+        node, key = self.world.running, operation.key
+        if node.expected:
+            node.find_requests()
+        operation.take_back()
+        seen = view.state(key.stored) if operation.kind == "INCR" or operation.annotates else None
+        reply = call()
+        if key.stored not in view.written:
+            return reply
+        first = winner(view.written[key.stored])
+        if operation.annotates:
+            self.note_annotation(operation, seen, first, view.clock.last)
+            return reply
+        if seen is not None:
+            operation.past = key.past_of(key.siblings_of(seen))
+        operation.stamped(first.hlc, first.actor)
+        if operation.kind == "DEL":
+            node.expected.append(operation)
+        return reply
+
+    def note_annotation(self, operation, seen, first, hlc):
+        """Note the dot that was annotated, or that of the delete which a deadline in the past is."""
+        key, loop = operation.key, self.world.loop
+        loop.call_later(0, check_alive, operation, winner(seen), loop.now_us)      # outside of the router
+        if first.tombstone:
+            operation.tombstone, operation.deadline_ms = True, 0
+            operation.past = key.past_of(key.siblings_of(seen))
+            key.writes.append(operation)
+            operation.stamped(first.hlc, first.actor)
+        elif (first.hlc, first.actor) in [(sibling.hlc, sibling.actor) for sibling in seen.siblings]:
+            key.annotate((first.hlc, first.actor), operation, hlc)

@@ -30,6 +30,10 @@ class Host:
         """Call it as a turn of its own; a Timer."""
         return Timer(callback)
 
+    def call_after_timeout(self, delay_ms, callback):
+        """As `call_later`, but a long delay may end up to a tenth of a second late."""
+        return self.call_later(delay_ms, callback)
+
     def saved_functions(self):
         """{name of a library: (stamp, code or None)} of the last `save_functions`."""
         return {}

@@ -58,7 +58,7 @@ class Node:
         self.users = Users(config, commands, self.clients, self.host.read_users)
         config.subscribe("requirepass", self.users.set_password)
         self.relay = None               # takes messages to other nodes (shell/cluster/relay.py)
-        self.waiting = Waiting(self.traffic, self.host.call_later)
+        self.waiting = Waiting(self.traffic, self.host.call_after_timeout)
         self.scripts = None             # commands/scripts/scripts.pyx, from the first script on
         self.shelf = None               # the code that it keeps: commands/scripts/shelf.py
         self.follow_config()
@@ -124,6 +124,11 @@ class Node:
         if self.traffic.replicated != replicated:
             self.traffic.replicated = replicated
             self.waiting.begin_anew()
+
+    @property
+    def activity(self):
+        """A counter that stands still while clients do nothing but wait for keys and time out."""
+        return self.traffic.commands - self.waiting.timeouts
 
     @property
     def cluster_enabled(self):

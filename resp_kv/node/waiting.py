@@ -42,7 +42,7 @@ class Waiting:
         self.traffic, self.call_later = traffic, call_later
         self.queues = {}             # (db, key) -> {key set: None}
         self.key_sets = {}           # (db, frozenset of keys) -> {client: its number in order of arrival}
-        self.arrivals = 0
+        self.arrivals = self.timeouts = 0
         self.waiters = {}            # client -> Waiter
         self.filled = {}             # (db, key): written since the queues were last looked at
         self.serving = False
@@ -74,7 +74,10 @@ class Waiting:
         if waiter.memo is None:
             waiter.memo = memo
         if timeout_ms and waiter.timer is None:
-            waiter.timer = self.call_later(timeout_ms, lambda: self.end(client))
+            waiter.timer = self.call_later(timeout_ms, partial(self.time_out, client))
+
+    def time_out(self, client):
+        self.timeouts += self.end(client)
 
     def remove(self, client):
         """It has what it wanted, or is gone."""

@@ -8,10 +8,12 @@ import logging
 import os
 import resource
 import time
+from functools import cached_property
 
 from engine.errors import EngineError
 from resp_kv.node.host import Host, Token
 from resp_kv.shell import user_file
+from resp_kv.shell.coarse_timers import CoarseTimers
 from resp_kv.shell.rehearsal import rehearse
 from resp_kv.shell.sockets.busy import serve_while_busy
 from resp_kv.shell.sockets.targets import Targets
@@ -43,6 +45,13 @@ class ServerHost(Host):
             driver.finish_outside()
 
         return self.server.loop.call_later(delay_ms / 1000, as_turn)
+
+    @cached_property
+    def coarse_timers(self):
+        return CoarseTimers(self.server.loop, self.call_later)
+
+    def call_after_timeout(self, delay_ms, callback):
+        return self.coarse_timers.call_later(delay_ms, callback)
 
     def saved_functions(self):
         return self.server.library_file.read()

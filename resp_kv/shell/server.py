@@ -382,15 +382,15 @@ class Server:
             node.unpause()
         timeout_ms = self.config.get("timeout") * 1000
         for client in clients:
-            waits = client.blocked or client.subscriptions
-            if timeout_ms and not waits and now_ms - client.last_used_ms >= timeout_ms:
+            if timeout_ms and now_ms - client.last_used_ms >= timeout_ms and not (
+                    client.blocked or client.subscriptions):
                 self.driver.close(client)
             elif client.output_bytes and node.host.output_too_large(client):
                 log.warning("client %d at %s is too slow for its replies: closed (directive "
                             "client-output-buffer-limit)", client.id, client.addr)
                 self.driver.close(client)
         # Without commands, only the passing of time gives the engine work that it was not told of.
-        seen = node.traffic.commands, now_ms // (1000 * IDLE_PERIOD_S)
+        seen = node.activity, now_ms // (1000 * IDLE_PERIOD_S)
         if seen != self.seen_at_step:
             self.seen_at_step = seen
             self.background.step_soon()

@@ -11,8 +11,8 @@ group corrects its registration instead of popping.
 
 **Skipping the first pop.** After EMPTY_POPS commands in a row have found nothing, with no notification in
 between, the next ones join without trying the keys. If a write has just come, its notification is on the way,
-so only commands that can wait for SKIP_TIMEOUT_MS do this. After each renewal one command tries again, so a
-node that has lost its quorum says so.
+so only commands that can wait for SKIP_TIMEOUT_MS do this. When the live members change, the count begins
+again, so a node that has lost its quorum says so.
 """
 
 from collections.abc import Hashable, Iterable
@@ -55,7 +55,8 @@ class WaitGroup:
         for key in keys:
             self.seen[key] = seen.get(key, 0)
             self.register(key)
-        self.dispatch()
+        if self.notified:
+            self.dispatch()
 
     def remove(self, client: BlockedClient, served: list[bytes]) -> None:
         """Pass on the notifications of a client that leaves. It has popped from one of `served`, if any."""
@@ -106,7 +107,6 @@ class WaitGroup:
         if not self.clients:
             self.close([])
             return
-        self.empty_pops = min(self.empty_pops, EMPTY_POPS - 1)
         self.resume(self.keys, self.seen if self.is_reader else {})
         if self.is_reader and (reader := self.first_idle()):
             reader.notify({})

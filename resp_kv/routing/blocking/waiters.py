@@ -195,6 +195,8 @@ class BlockedClients:
     def renew_soon(self) -> None:
         """Renew every group, because the live members have changed or a connection is new."""
         self.renewals_due = len(self.groups)
+        for group in self.groups.values():
+            group.empty_pops = 0
 
 
 def signature_of(blocked: BlockedClient) -> Hashable:

@@ -210,7 +210,7 @@ class ClusterShell(Events):
         idle = (not self.coordinator.requests.under_way and not self.cluster_node.logs.campaigns
                 and self.coordinator.requests.next_id == self.seen_id)
         self.seen_id = self.coordinator.requests.next_id
-        activity = self.seen_id, self.node.traffic.commands, self.cluster_node.replica.writes
+        activity = self.seen_id, self.node.activity, self.cluster_node.replica.writes
         rests = self.skipped_ticks > 0 and idle and activity == self.activity
         self.loop.call_later(
             until_next(self.loop, REST_TICK_S if rests else IDLE_TICK_S) if idle else TICK_S, self.tick)
@@ -244,7 +244,7 @@ class ClusterShell(Events):
         retransmissions, and the first of them ends the rest."""
         document = self.membership.document
         return (document is not None and document.is_at_rest and not document.unsettled
-                and not self.blocked.groups and not self.cluster_node.repairer.has_work_due()
+                and not self.blocked.pending_pops.pops and not self.cluster_node.repairer.has_work_due()
                 and all(map(self.coordinator.roster.is_alive, self.others())) and self.peers.are_sound())
 
     def others(self):

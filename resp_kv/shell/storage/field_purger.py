@@ -24,6 +24,7 @@ from cluster.storage.due_hashes import DueHashes
 from resp_kv.commands.portions import run_to_end
 from resp_kv.errors import CommandError
 from resp_kv.node.consistency import Consistency
+from resp_kv.shell.periodic import until_next
 from resp_kv.shell.storage.walker import Walker
 
 log = logging.getLogger("resp_kv.server")
@@ -140,6 +141,7 @@ class FieldPurger:
     # -- in a server --------------------------------------------------------------------------
 
     async def purge_forever(self, driver: Any, readers: Executor) -> None:
+        loop = asyncio.get_running_loop()
         while True:
             has_more, work = False, None
             if len(self.schedule) or len(self.found):
@@ -155,7 +157,7 @@ class FieldPurger:
                     log.exception("purging expired fields failed")
                 driver.finish_outside()
             if work is None:
-                await asyncio.sleep(REST_S if has_more or self.jobs else IDLE_S)
+                await asyncio.sleep(REST_S if has_more or self.jobs else until_next(loop, IDLE_S))
             else:
                 await asyncio.wrap_future(readers.submit(work.run))
                 self.store.install(work)
@@ -172,7 +174,7 @@ class FieldPurger:
                     searched = state
                     await self.search(walker)
                     rested_s = began_s + WALK_REST * (time.monotonic() - began_s)
-                await asyncio.sleep(SEARCH_PERIOD_S)
+                await asyncio.sleep(until_next(asyncio.get_running_loop(), SEARCH_PERIOD_S))
         finally:
             walker.stop()
 

@@ -3,7 +3,6 @@
 import pytest
 
 from resp_kv.routing.blocking.wait_group import EMPTY_POPS
-from resp_kv.routing.blocking.waiters import RENEW_MS
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.routing.test_blocking import heard
 
@@ -25,11 +24,12 @@ def idle_workers(nodes, number, keys=QUEUES, timeout=0):
 def test_idle_workers_come_and_go_without_a_message(nodes, monkeypatch):
     workers, kinds, deliver = idle_workers(nodes, 1, timeout=1), [], nodes.deliver
     monkeypatch.setattr(nodes, "deliver", lambda *sent: (kinds.append(sent[2][8:9]), deliver(*sent)))
+    activity = nodes[1].rig.node.activity
     for _ in range(3):
         nodes.pass_ms(1000)
         for worker in workers:
             assert heard(worker) == [None] and worker.send("BRPOP", *reversed(QUEUES), 1) == b""
-    assert not set(kinds) & {b"Q", b"R", b"X"}
+    assert not set(kinds) & {b"Q", b"R", b"X"} and nodes[1].rig.node.activity == activity
     nodes.clients[0].run("RPUSH", QUEUES[7], "job")
     assert [heard(worker) for worker in workers] == [[[b"queue:7", b"job"]], [], []]
 
@@ -76,5 +76,5 @@ def test_a_node_without_a_quorum_says_so_to_idle_workers(nodes):
     idle_workers(nodes, 1, ["q"])
     nodes.lose(0)
     nodes.lose(2)
-    nodes.pass_ms(RENEW_MS)
+    nodes.pass_ms(100)
     assert isinstance(nodes.new_client(1).run_patiently("BRPOP", "q", 0), Exception)

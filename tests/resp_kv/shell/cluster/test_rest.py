@@ -18,7 +18,7 @@ def shell():
     shell.environment.monotonic_ms = 0
     shell.activity, shell.others = None, lambda: [1, 2]
     shell.coordinator.requests.under_way = shell.membership.document.unsettled = 0
-    shell.blocked.groups, shell.cluster_node.logs.campaigns = {}, {}
+    shell.blocked.pending_pops.pops, shell.cluster_node.logs.campaigns = {}, {}
     shell.cluster_node.repairer.has_work_due.return_value = False
     shell.loop.time.return_value = 0
     ticks_done(shell, 100)
@@ -38,7 +38,7 @@ def test_at_rest_it_skips_four_ticks_in_five(shell):
 
 
 @pytest.mark.parametrize("event", [
-    lambda shell: setattr(shell.node.traffic, "commands", 1),
+    lambda shell: setattr(shell.node, "activity", 1),
     lambda shell: setattr(shell.cluster_node.replica, "writes", 1),
     lambda shell: setattr(shell.coordinator.requests, "next_id", 1),
     lambda shell: shell.cluster_node.logs.campaigns.update(election=None),
@@ -54,7 +54,7 @@ def test_an_event_ends_the_rest_at_once(shell, event):
     lambda shell: shell.peers.are_sound.configure_mock(return_value=False),
     lambda shell: shell.coordinator.roster.is_alive.configure_mock(return_value=False),
     lambda shell: shell.cluster_node.repairer.has_work_due.configure_mock(return_value=True),
-    lambda shell: shell.blocked.groups.update({1: None}),
+    lambda shell: shell.blocked.pending_pops.pops.update({1: None}),
 ])
 def test_it_does_not_rest_while_trouble_lasts(shell, trouble):
     trouble(shell)

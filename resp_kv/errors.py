@@ -14,7 +14,7 @@ class CommandError(Exception):
 
     def __init__(self, text):
         super().__init__(text)
-        self.text = text
+        self.text = str(text)              # compiled code takes no subclass of str
 
 
 class SyntaxFault(CommandError):

@@ -4,7 +4,7 @@ from cluster.atomic.view cimport View
 from cluster.commits.leader cimport Leader, Proposer
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
-from cluster.requests.request cimport Request
+from cluster.requests.request cimport Request, Sink
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 
@@ -15,48 +15,66 @@ cdef class Levels:
     cpdef bint same(self, Levels other) except -1
 
 
+cpdef enum Retry:          # how a command that has failed without doing anything may run again
+    NO_RETRY
+    RETRY_ELSEWHERE        # too few replicas answer this node; another replica may reach more
+    RETRY_MOVED            # the keys have other replicas now
+    RETRY_LOCKED           # it reads a large collection, and needs the lock of its key for that
+    RETRY_AT_LEADER        # `leader_member` leads the commit log, or reaches the leader
+    RETRY_UNLOGGED         # full disks let no leader be elected; a command that only reads needs none
+
+
+cdef class Task(Sink):
+    cdef public Levels levels
+    cdef public Leader leader
+    cdef public list keys, reads
+    cdef public Py_ssize_t pair_bytes_max, siblings_max
+    cdef public bint gathers, is_impatient, is_noted
+    cpdef run(self, View view)
+    cpdef bint is_wanted(self) except -1
+    cpdef before_write(self, reply)
+    cpdef ended(self, Execution execution, reply, error)
+
+
 cdef class Execution(Proposer):
     cdef readonly Coordinator coordinator
-    cdef readonly Locks locks
-    cdef readonly dict keys
-    cdef readonly bytes key
-    cdef object run, is_wanted, before_write
-    cdef readonly object done
+    cdef Locks locks
+    cdef Task task                     # None once it has ended
+    cdef readonly dict keys            # the stored keys that it locks
+    cdef bytes key                     # the first of them
     cdef readonly Levels levels
     cdef readonly View view
-    cdef readonly Plan plan
-    cdef readonly Leader leader        # of the commit log that it goes through, None if its writes merge
+    cdef Plan plan
+    cdef readonly Leader leader
     cdef uint64_t term                 # in which it has read
     cdef int read_level
-    cdef uint8_t flags
     cdef KeyReader reader              # None until other replicas have to be asked
     cdef list changes                  # that it has proposed
-    cdef object timer, failure
-    cdef object reply
+    cdef object timer, failure, reply
     cdef uint64_t began_ms, due_ms
     cdef readonly uint64_t leader_due_ms
-    cdef public int runs
-    cdef readonly bint waits
+    cdef readonly int runs
     cdef bint locked, is_counted, is_renewing_lease
-    cdef public bint not_begun         # too few replicas live: nothing was done, another node may do it
-    cdef public bint moved             # nothing was done: another node runs the commands of these keys now
-    cdef readonly bint must_lock       # nothing was done: it has to run with its keys locked (leaves.pyx)
-    cdef readonly int leader_member    # nothing was done: this member leads, or reaches the leader; else -1
-    cdef readonly bint is_disk_full    # nothing was done: no leader can be elected for lack of disk space
+    cdef readonly Retry retry
+    cdef readonly int leader_member
+    cdef int prepare(self, Coordinator coordinator, Locks locks, Task task) except -1
     cpdef start(self)
+    cpdef begin(self)
+    cdef bint is_its_place(self) except -1
     cdef bint has_leader(self) except -1
     cdef int restart(self) except -1
     cdef int end_reading(self, failure) except -1
     cdef int propose(self, list changes) except -1
     cdef int submit(self, list changes, bytes body, uint32_t timeout_ms) except -1
     cdef int cancel_timer(self) except -1
-    cdef run_once(self)
-    cpdef begin(self)
     cpdef step(self)
-    cpdef write(self, changes)
-    cpdef end(self, error)
-    cpdef bint is_its_place(self) except -1
+    cdef run_once(self)
+    cdef bint has_run(self) except -1
+    cpdef write_in_time(self, list changes, bint holds)
     cdef bint may_change(self, dict keys) except -1
     cdef bint has_all(self, dict keys) except -1
-    cpdef write_done(self, Request request)
-    cdef unlock(self)
+    cdef bint is_in_scope(self, bytes key) except -1
+    cdef int write(self, list changes) except -1
+    cdef int write_done(self, Request request) except -1
+    cdef int unlock(self) except -1
+    cdef int end(self, error, Retry retry=*) except -1

@@ -30,35 +30,35 @@ from functools import partial
 from cluster.atomic.leaves import MustLock
 from cluster.atomic.renewal import Renewal
 from cluster.bus.results cimport SUCCESS
-from cluster.bus.wire cimport SOLE, STRICT, version_frame
+from cluster.bus.wire cimport SOLE, STRICT, bundle_body
 from cluster.commits.leader cimport COMMITTED, DEPOSED, ENTRY_BYTES_MAX, Outcome
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport unit_of
 from cluster.quorum import outcome
 from cluster.quorum import levels as level_codes
+from cluster.quorum.failure import Failure, as_failure, refusal
 from cluster.quorum.levels import BadLevel, is_majority
 from cluster.quorum.need cimport Need
-from cluster.requests.request cimport Sink
 from cluster.versions.causal import settled
-from cluster.versions.hlc import UNAGREED
 from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_GET_SIZE
 
 cdef int QUORUM = level_codes.QUORUM, SERIAL = level_codes.SERIAL
 LEASE_MS = 3000                      # shorter than the silence after which the failure detector says down
-FROM_LONG_AGO = (f"TIMEOUT it took longer than {LEASE_MS} ms, and others may have written meanwhile; "
-                 "nothing was done")
+FROM_LONG_AGO = refusal(f"TIMEOUT it took longer than {LEASE_MS} ms, and others may have written meanwhile")
 WAIT_MS_MIN = 1000                   # for keys, however short the time-out is
-STUCK = "TIMEOUT earlier commands of this key still wait for its replicas; nothing was done"
-GIVEN_UP = "TIMEOUT nobody waits for the reply any more; nothing was done"
-APART = ("CROSSSLOT on a cluster a command changes keys of one slot, or of one database that is whole "
-         "(directive cluster-whole-databases); nothing was done")
+STUCK = refusal("TIMEOUT earlier commands of this key still wait for its replicas")
+IN_USE = refusal("ERR others use some of these keys")
+TOO_MANY = Failure("BUSY too many commands wait for keys that are in use", True)
+GIVEN_UP = refusal("TIMEOUT nobody waits for the reply any more")
+APART = refusal("CROSSSLOT on a cluster a command changes keys of one slot, or of one database that is whole "
+                "(directive cluster-whole-databases)")
 RUNS_MAX = 100
 FOREIGN_LOOK_MS = 1
 BUNDLE_BYTES_MAX = ENTRY_BYTES_MAX   # of what is written at once; frames between nodes have an end
-TOO_LARGE = (f"ERR on a cluster one command, or a transaction, writes at most {BUNDLE_BYTES_MAX >> 20} MB; "
-             "nothing was done")
+TOO_LARGE = refusal(
+    f"ERR on a cluster one command, or a transaction, writes at most {BUNDLE_BYTES_MAX >> 20} MB")
 
 
 cdef class WriteSink(Sink):
@@ -68,8 +68,7 @@ cdef class WriteSink(Sink):
         self.execution = execution
 
     cdef int done(self, Request request) except -1:
-        self.execution.write_done(request)
-        return 0
+        return self.execution.write_done(request)
 
 
 cdef class Levels:
@@ -87,52 +86,68 @@ cdef class Levels:
                 and self.write_timeout_ms == other.write_timeout_ms)
 
 
-cdef class Execution(Proposer):
-    """One run. `run(view)` gives the reply; `done(reply, error text or None)` is called once.
+cdef class Task(Sink):
+    """A command as an Execution sees it.
 
-    keys        stored keys that it locks, all of one unit, of which this node has a replica; in a dict
-    reads       those that it will certainly ask for: they are read before its first run
-    is_wanted   whether somebody still waits for the reply; if not, nothing is written
-    before_write    is told the reply before anything of it is stored or sent; may raise StoreError
-    gathers     whether it may put large collections together without their lock, as they may never have been
-    waits       for keys that others use; if not, it ends at once
-    leader      this node's Leader of the commit log that it goes through, or None (CommitLogs.leader_for)
+    keys            the stored keys that it locks; this node has a replica of their partition
+    reads           those that it will certainly ask for: they are read before its first run
+    leader          this node's Leader of the commit log that it goes through, or None (CommitLogs.leader_for)
+    gathers         it may put large collections together without their lock
+    is_impatient    it fails at once where others use one of its keys
+    is_noted        `before_write` is to be called
     """
 
-    def __init__(self, Coordinator coordinator, Locks locks, keys, run, levels, done, pair_bytes_max,
-                 siblings_max, is_wanted=None, before_write=None, bint gathers=False, reads=(), waits=True,
-                 Leader leader=None):
-        self.coordinator, self.locks = coordinator, locks
-        self.keys = {key: None for key in keys}
-        self.key = next(iter(keys), None)
-        self.run, self.levels, self.done = run, levels, done
-        self.leader, self.leader_member, self.read_level, self.flags = leader, -1, levels.read, levels.flags
-        self.view = View(coordinator.clock, coordinator.roster.actor, pair_bytes_max, siblings_max,
-                         locks.known, None if gathers else self.keys, leader)
-        if leader is not None:
-            self.flags |= STRICT
-        for key in reads:
-            self.view.wanted[key] = True
-        self.waits = waits
-        self.is_wanted, self.before_write = is_wanted, before_write
+    cpdef run(self, View view):
+        """Return the reply. It is called again after NeedsDisk, and under a new leader."""
+        raise NotImplementedError
+
+    cpdef bint is_wanted(self) except -1:
+        """Return whether somebody still waits for the reply. If not, nothing is written."""
+        return True
+
+    cpdef before_write(self, reply):
+        """Hear the reply before anything of it is stored or sent. May raise StoreError."""
+        raise NotImplementedError
+
+    cpdef ended(self, Execution execution, reply, error):
+        """Take the reply, or a Failure. It is called once."""
+        raise NotImplementedError
+
+
+cdef class Execution(Proposer):
+    """The run of one Task, from `start` to `Task.ended`."""
+
+    def __init__(self, Coordinator coordinator, Locks locks, Task task):
+        self.prepare(coordinator, locks, task)
+
+    cdef int prepare(self, Coordinator coordinator, Locks locks, Task task) except -1:
+        self.coordinator, self.locks, self.task = coordinator, locks, task
+        self.levels, self.leader, self.read_level = task.levels, task.leader, task.levels.read
+        self.keys = {key: None for key in task.keys}
+        self.key = task.keys[0] if task.keys else None
+        self.view = View.__new__(View)
+        self.view.prepare(coordinator.clock, coordinator.roster.actor, task.leader)
+        self.view.pair_bytes_max, self.view.siblings_max = task.pair_bytes_max, task.siblings_max
+        self.view.known, self.view.locked = locks.known, None if task.gathers else self.keys
+        return 0
 
     cpdef start(self):
         if self.due_ms:
             self.end_if_overdue()
-        if self.done is None or (self.keys and not self.is_its_place()):
+        if self.task is None or (self.keys and not self.is_its_place()):
             return
         if self.leader is not None and not self.has_leader():
             return
-        try:
-            self.locked = self.locks.acquire(self)
-        except StoreError as error:
-            self.end(error.text)
-            return
+        self.locked = self.locks.acquire(self.keys)
         if self.locked:
             if self.keys and not self.is_counted:
                 self.is_counted = True
                 self.locks.begin(self.plan.partition)
             self.begin()
+        elif self.task.is_impatient:
+            self.end(IN_USE)
+        elif not self.locks.wait(self):
+            self.end(TOO_MANY)
         elif not self.due_ms:
             self.due_ms = self.coordinator.env.steady_ms() + max(
                 self.levels.read_timeout_ms, self.levels.write_timeout_ms, WAIT_MS_MIN)
@@ -144,27 +159,28 @@ cdef class Execution(Proposer):
 
     cpdef begin(self):
         """It has its keys."""
-        if self.done is None:
+        cdef View view = self.view
+        if self.task is None:
             return
         self.began_ms = self.coordinator.env.steady_ms()
-        self.view.ask(self.coordinator, self.read_level, bool(self.keys), self.lock_at_once)
-        for key in self.keys if self.coordinator.replica.staged else ():
-            if self.view.is_foreign(key):
-                self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
-                return
-        self.view.look_at_wanted()
-        if self.view.lacks():
+        view.ask(self.coordinator, self.read_level, len(self.keys) != 0, self)
+        if self.coordinator.replica.staged:
+            for key in self.keys:
+                if view.is_foreign(key):
+                    self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
+                    return
+        view.look_ahead(self.task.reads)
+        if view.lacks():
             self.read_wanted()             # at first, or what it came to before others were in its way
         else:
             self.step()
 
-    cpdef bint is_its_place(self) except -1:
+    cdef bint is_its_place(self) except -1:
         """Whether this node runs the commands of these keys. While it waited for them another one may have
         become the one that does; or this one, and the one before may still run some."""
-        plan = self.coordinator.roster.plan_of(self.key)
+        cdef Plan plan = self.coordinator.roster.plan_of(self.key)
         if not 0 <= plan.mine < plan.readable or (self.plan is not None and self.plan.since != plan.since):
-            self.moved = True
-            self.end(outcome.MOVED_ON)
+            self.end(outcome.MOVED_ON, RETRY_MOVED)
             return False
         self.plan = plan
         if self.leader is not None and self.read_level != self.leader.level and (
@@ -179,13 +195,13 @@ cdef class Execution(Proposer):
         """Return whether this node leads. If not, the command has ended, or `start` is called again."""
         cdef Leader leader = self.leader
         # A deposed leader must not call `before_write`, so it finds that out first.
-        if leader.is_ready() and (self.before_write is None or self.term or leader.holds_lease()):
+        if leader.is_ready() and (not self.task.is_noted or self.term or leader.holds_lease()):
             self.term = leader.term
             return True
         if not self.leader_due_ms:         # before the node of a remote client gives up
             self.leader_due_ms = self.coordinator.env.monotonic_ms + self.levels.write_timeout_ms * 3 // 4
         if not self.coordinator.clock.agreed:
-            self.end(UNAGREED)
+            self.end(outcome.NO_AGREED_TIME)
         elif leader.is_ready():
             self.is_renewing_lease, self.term = True, leader.term
             self.end_reading(None)
@@ -195,11 +211,10 @@ cdef class Execution(Proposer):
 
     def redirect(self, member):
         self.leader_member = member
-        self.end(outcome.MOVED_ON)
+        self.end(outcome.MOVED_ON, RETRY_AT_LEADER)
 
     def refuse(self, error, is_disk_full):
-        self.not_begun, self.is_disk_full = not is_disk_full, is_disk_full
-        self.end(error)
+        self.end(Failure(error, True), RETRY_UNLOGGED if is_disk_full else RETRY_ELSEWHERE)
 
     cdef int restart(self) except -1:
         """Begin again, because what it has read belongs to a term that has ended. Nothing was done."""
@@ -230,7 +245,7 @@ cdef class Execution(Proposer):
 
     cdef int propose(self, list changes) except -1:
         cdef uint32_t living = self.coordinator.roster.living(self.plan)
-        cdef bytes body = b"".join([version_frame(change) for change in changes])
+        cdef bytes body = bundle_body(changes)
         cdef Need need
         try:
             need = self.plan.need(self.levels.write, True)
@@ -242,11 +257,11 @@ cdef class Execution(Proposer):
                 self.refuse(outcome.refused_at_once(need.total, need.counted(living)), False)
             else:
                 self.view.end(changes)
-                if self.before_write is not None:
-                    self.before_write(self.reply)
+                if self.task.is_noted:
+                    self.task.before_write(self.reply)
                 self.submit(changes, body, self.levels.write_timeout_ms)
         except (StoreError, BadLevel) as error:
-            self.end(getattr(error, "text", f"ERR {error}"))
+            self.end(refusal_for(error))
         return 0
 
     cdef int submit(self, list changes, bytes body, uint32_t timeout_ms) except -1:
@@ -263,7 +278,7 @@ cdef class Execution(Proposer):
                 self.leader.propose(changes, body, self.levels.write, timeout_ms, self)
         except StoreError as error:
             member = self.leader.election.step_aside()
-            if member >= 0 and self.before_write is None:
+            if member >= 0 and self.task is not None and not self.task.is_noted:
                 self.redirect(member)
             else:
                 self.refuse(error.text, True)
@@ -281,13 +296,13 @@ cdef class Execution(Proposer):
         """Its client waits less long than an entry may take."""
         self.end(outcome.not_committed(timeout_ms, self.changes is not None))
 
-    cdef int decided(self, Outcome result, str error) except -1:
+    cdef int decided(self, Outcome result, object error) except -1:
         cdef list changes = self.changes
-        if self.done is None:
+        if self.task is None:
             return 0
         if result == DEPOSED:
             self.changes = None
-            if changes is not None and self.before_write is not None:
+            if changes is not None and self.task.is_noted:
                 self.end(outcome.MOVED_ON)
             else:
                 self.restart()
@@ -318,52 +333,27 @@ cdef class Execution(Proposer):
             clock.now_ms = now_ms
 
     cdef run_once(self):
-        cdef uint64_t read_ms = self.coordinator.env.steady_ms() - self.began_ms
-        if self.view.used is not None:
-            if self.view.used.loading is not None:
+        cdef View view = self.view
+        cdef uint64_t read_ms = self.coordinator.env.steady_ms() - self.began_ms, took_ms
+        if view.used is not None:
+            if view.used.loading is not None:
                 self.load()
                 return
-            if self.view.used.has_loaded:
+            if view.used.has_loaded:
                 read_ms = 0                # that counts as a long run
-        self.runs += 1
-        if self.keys and self.view.states:
-            self.view.guessing = self.coordinator.replica
-        self.view.begin()
-        failure = None
-        try:
-            self.reply = self.run(self.view)
-            if not self.view.lacks():
-                self.view.finish(self.coordinator.replica.lines[self.plan.partition] if self.keys else 0)
-        except NeedsDisk:
-            if self.view.used is not None and self.view.used.loading is not None:
-                self.view.begin()
-                self.load()
-            else:
-                self.read_wanted()
+        if not self.has_run():
             return
-        except StoreError as error:
-            failure, self.must_lock = error.text, isinstance(error, MustLock)
-        except ValueError as error:
-            failure = f"ERR {error}"
-        if self.view.lacks():              # it was run on guesses
-            self.read_wanted()
-            return
-        if self.view.has_read_foreign and self.keys:
-            if self.lock_more(self.view.states):
-                self.forget_read()
-                self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
-            return
-        changes = [] if failure is not None else self.view.changes()
+        cdef list changes = None if self.failure is not None else view.changes()
         if not changes:
-            self.end_reading(failure)
+            self.end_reading(self.failure)
             return
-        if self.keys and not self.may_change(self.view.written):
+        if self.keys and not self.may_change(view.written):
             return
-        if bytes_in(changes) > BUNDLE_BYTES_MAX:
+        if bytes_in(changes) > <Py_ssize_t>BUNDLE_BYTES_MAX:
             self.end(TOO_LARGE)
             return
-        cdef uint64_t took_ms = self.coordinator.env.steady_ms() - self.began_ms
-        if read_ms <= LEASE_MS < took_ms and self.leader is None:
+        took_ms = self.coordinator.env.steady_ms() - self.began_ms
+        if self.leader is None and read_ms <= LEASE_MS < took_ms:
             self.began_ms = self.coordinator.env.steady_ms()
             Renewal(self, self.levels.flags | SOLE, partial(self.write_in_time, changes)).start()
         elif 2 * (took_ms - read_ms) > self.levels.write_timeout_ms:
@@ -372,14 +362,47 @@ cdef class Execution(Proposer):
         else:
             self.write_in_time(changes, True)
 
-    def write_in_time(self, changes, bint holds):
+    cdef bint has_run(self) except -1:
+        """Run the task, and note its reply or failure. Return False if it has to run again, which is then
+        arranged."""
+        cdef View view = self.view
+        self.runs += 1
+        if self.keys and view.states:
+            view.guessing = self.coordinator.replica
+        view.begin()
+        self.failure, self.retry = None, NO_RETRY
+        try:
+            self.reply = self.task.run(view)
+            if view.used is not None and not view.lacks():
+                view.finish(self.coordinator.replica.lines[self.plan.partition] if self.keys else 0)
+        except NeedsDisk:
+            if view.used is not None and view.used.loading is not None:
+                view.begin()
+                self.load()
+            else:
+                self.read_wanted()
+            return False
+        except (StoreError, ValueError) as error:
+            self.failure = refusal_for(error)
+            if isinstance(error, MustLock) and not self.keys:
+                self.retry = RETRY_LOCKED
+        if view.lacks():                   # it was run on guesses
+            self.read_wanted()
+            return False
+        if view.has_read_foreign and self.keys:
+            if self.lock_more(view.states):
+                self.forget_read()
+                self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
+            return False
+        return True
+
+    cpdef write_in_time(self, list changes, bint holds):
         """`holds`: nothing says that its keys have changed since they were read."""
-        if self.done is None:
+        if self.task is None:
             return
-        cdef bint is_stale = not holds or self.coordinator.env.steady_ms() - self.began_ms > LEASE_MS
-        if is_stale and self.leader is None:
+        if self.leader is None and (not holds or self.coordinator.env.steady_ms() - self.began_ms > LEASE_MS):
             self.end(FROM_LONG_AGO)
-        elif self.is_wanted is not None and not self.is_wanted():
+        elif not self.task.is_wanted():
             self.end(GIVEN_UP)
         elif self.leader is not None:
             self.propose(changes)
@@ -405,9 +428,17 @@ cdef class Execution(Proposer):
                 return False
         return True
 
+    cdef bint is_in_scope(self, bytes key) except -1:
+        """Return whether a stored key may change together with one that the task names."""
+        cdef int unit = unit_of(key)
+        for named in self.task.keys:
+            if unit_of(named) == unit:
+                return True
+        return False
+
     def lock_at_once(self, key):
         """False: somebody else has it, or it lies elsewhere."""
-        if not self.keys or unit_of(key) != unit_of(self.key) or not self.locks.acquire_more((key,)):
+        if not self.keys or not self.is_in_scope(key) or not self.locks.acquire({key: None}):
             return False
         self.keys[key] = None
         return True
@@ -415,14 +446,14 @@ cdef class Execution(Proposer):
     def lock_more(self, touched):
         """Lock what it has come to, as far as that lies together with what it has. False: it has lost all,
         and begins anew when nobody else uses any of it."""
-        more = [key for key in touched if key not in self.keys and unit_of(key) == unit_of(self.key)]
-        if not more or self.locks.acquire_more(more):
-            self.keys.update(dict.fromkeys(more))
+        cdef dict more = {key: None for key in touched if key not in self.keys and self.is_in_scope(key)}
+        if not more or self.locks.acquire(more):
+            self.keys.update(more)
             return True
         self.unlock()
         self.locks.end(self.plan.partition)
         self.is_counted = False
-        self.keys.update(dict.fromkeys(more))
+        self.keys.update(more)
         self.forget_read()
         self.start()
         return False
@@ -430,8 +461,10 @@ cdef class Execution(Proposer):
     # -- reading ------------------------------------------------------------------------------
 
     def read_wanted(self):
+        if self.task is None:              # it has ended while it was loading
+            return
         wanted = self.view.unread
-        copied = [key for key in self.view.wanted_copies if key not in self.view.copies]
+        copied = [key for key in self.view.wanted_copies or () if key not in self.view.copies]
         if not (wanted or copied) or self.runs > RUNS_MAX:
             self.end("ERR internal error: a command asks for nothing and cannot go on")
             return
@@ -440,7 +473,8 @@ cdef class Execution(Proposer):
             return                         # (what this node had was read without a lock: others come next)
         if self.reader is None:
             self.reader = KeyReader(self.coordinator, self.view, self.keys, self.read_level,
-                                    self.levels.read_timeout_ms, self.flags)
+                                    self.levels.read_timeout_ms,
+                                    self.levels.flags | (0 if self.leader is None else STRICT))
         self.reader.read(wanted, copied, self.read_ended)
 
     def load(self):
@@ -449,26 +483,23 @@ cdef class Execution(Proposer):
             self.view.used.load()
         except NeedsDisk:
             self.read_wanted()
-        except StoreError as error:
-            self.end(error.text)
-        except ValueError as error:
-            self.end(f"ERR {error}")
+        except (StoreError, ValueError) as error:
+            self.end(refusal_for(error))
         else:
             self.coordinator.env.call_later(0, self.go_on)
 
     def go_on(self):
-        if self.done is not None:
+        if self.task is not None:
             self.step()
 
     def read_ended(self, error, not_begun):
         """The KeyReader has everything that was wanted, or has failed."""
-        if self.done is None:
+        if self.task is None:
             return
         if error is None:
             self.step()
         else:
-            self.not_begun = not_begun
-            self.end(error)
+            self.end(error, RETRY_ELSEWHERE if not_begun else NO_RETRY)
 
     def forget_read(self):
         self.view.forget_read()
@@ -477,47 +508,56 @@ cdef class Execution(Proposer):
 
     # -- writing, and the end -----------------------------------------------------------------
 
-    cpdef write(self, changes):
+    cdef int write(self, list changes) except -1:
+        cdef Request request
         self.view.end(changes)
         try:
-            if self.before_write is not None:
-                self.before_write(self.reply)
+            if self.task.is_noted:
+                self.task.before_write(self.reply)
             request = self.coordinator.write_changes(
                 changes, self.levels.write, self.levels.write_timeout_ms, WriteSink(self),
                 self.levels.flags | (SOLE if self.view.builds_on_value else 0))
         except (StoreError, ValueError) as error:
-            self.end(getattr(error, "text", f"ERR {error}"))
-            return
-        if not request.cold:
-            self.unlock()
+            return self.end(refusal_for(error))
+        return 0 if request.cold else self.unlock()
 
-    cpdef write_done(self, Request request):
+    cdef int write_done(self, Request request) except -1:
         self.view.settle(request.changes)
         if self.view.overruled and request.touched:
             self.coordinator.note_overruled(self.view.overruled)
         if request.result == SUCCESS:
-            self.end(None)
-        else:
-            self.not_begun = request.not_begun
-            self.end(request.text)
+            return self.end(None)
+        return self.end(request.text, RETRY_ELSEWHERE if request.not_begun else NO_RETRY)
 
-    cdef unlock(self):
+    cdef int unlock(self) except -1:
         if self.locked:
             self.locked = False
             self.locks.release(self.keys)
+        return 0
 
-    cpdef end(self, error):
-        done, self.done = self.done, None
-        if done is None:
-            return
+    cdef int end(self, error, Retry retry=NO_RETRY) except -1:
+        cdef Task task = self.task
+        if task is None:
+            return 0
+        self.task = self.reader = None
+        if retry != NO_RETRY:
+            self.retry = retry
         if self.is_counted:
             self.locks.end(self.plan.partition)
         self.cancel_timer()
         self.view.close()
-        self.run = self.is_wanted = self.before_write = self.reader = None         # (they know it, too)
         reply, self.reply = self.reply, None
-        done(None if error is not None else settled(reply) if self.view.late else reply, error)
-        self.unlock()
+        if error is not None:
+            task.ended(self, None, as_failure(error))
+        else:
+            task.ended(self, settled(reply) if self.view.late else reply, None)
+        return self.unlock()
+
+
+cdef object refusal_for(error):
+    """Return the Failure for a StoreError or ValueError that came before anything was written."""
+    text = error.text if isinstance(error, StoreError) else f"ERR {error}"
+    return text if isinstance(text, Failure) else Failure(text, True)
 
 
 cdef Py_ssize_t bytes_in(list changes) except -1:

@@ -4,7 +4,8 @@ cdef class Locks:
     cdef readonly dict held, running
     cdef readonly Py_ssize_t waiting
     cdef bint has_timer
-    cpdef bint acquire(self, execution) except -1
-    cdef begin(self, partition)
-    cdef end(self, partition)
-    cpdef release(self, keys)
+    cpdef bint acquire(self, dict keys) except -1
+    cpdef bint wait(self, execution) except -1
+    cdef int begin(self, partition) except -1
+    cdef int end(self, partition) except -1
+    cpdef int release(self, dict keys) except -1

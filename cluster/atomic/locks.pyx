@@ -3,11 +3,9 @@
 from collections import deque
 
 from cluster.atomic.known import Known
-from cluster.errors import StoreError
 
 WAITERS_MAX = 10_000
 OVERDUE_LOOK_MS = 100
-IN_USE = "ERR others use some of these keys; nothing was done"
 
 
 cdef class Locks:
@@ -19,34 +17,30 @@ cdef class Locks:
         self.held, self.waiting = {}, 0                     # key -> those who wait, None for nobody
         self.running = coordinator.remote.running           # partition -> executions that have had their keys
 
-    cpdef bint acquire(self, execution) except -1:
-        """True: it has its keys. False: it waits, `start` is called later. Raises StoreError."""
-        keys = execution.keys
-        for key in keys:
-            if key in self.held:
-                if not execution.waits:
-                    raise StoreError(IN_USE)
-                if self.waiting >= WAITERS_MAX:
-                    raise StoreError("BUSY too many commands wait for keys that are in use")
-                self.waiting += 1
-                self.queue_of(key).append(execution)
-                self.set_timer()
-                return False
+    cpdef bint acquire(self, dict keys) except -1:
+        """Lock all keys, or return False if one of them is in use."""
+        if self.held:
+            for key in keys:
+                if key in self.held:
+                    return False
         for key in keys:
             self.held[key] = None
+        return True
+
+    cpdef bint wait(self, execution) except -1:
+        """Call `execution.start` when the first of its keys that is in use is free. Return False instead if
+        too many executions wait."""
+        if self.waiting >= WAITERS_MAX:
+            return False
+        self.waiting += 1
+        self.queue_of(next(filter(self.held.__contains__, execution.keys))).append(execution)
+        self.set_timer()
         return True
 
     def queue_of(self, key):
         if self.held[key] is None:
             self.held[key] = deque()
         return self.held[key]
-
-    def acquire_more(self, keys):
-        """The same for an execution that has some already: it never waits, and gets all of these or none."""
-        if any(key in self.held for key in keys):
-            return False
-        self.held.update(dict.fromkeys(keys))
-        return True
 
     def set_timer(self):
         if self.waiting and not self.has_timer:
@@ -61,16 +55,22 @@ cdef class Locks:
             execution.end_if_overdue()
         self.set_timer()
 
-    cdef begin(self, partition):
+    cdef int begin(self, partition) except -1:
         self.running[partition] = self.running.get(partition, 0) + 1
+        return 0
 
-    cdef end(self, partition):
-        self.running[partition] -= 1
-        if not self.running[partition]:
-            del self.running[partition]
+    cdef int end(self, partition) except -1:
+        cdef Py_ssize_t count = self.running.pop(partition)
+        if count > 1:
+            self.running[partition] = count - 1
+        return 0
 
-    cpdef release(self, keys):
+    cpdef int release(self, dict keys) except -1:
         """Let the keys go; whoever waited for them tries again, in order, until somebody has the key."""
+        if not self.waiting:
+            for key in keys:
+                del self.held[key]
+            return 0
         for key, queue in [(key, self.held.pop(key)) for key in keys]:
             while queue:
                 if key in self.held:
@@ -78,3 +78,4 @@ cdef class Locks:
                     break
                 self.waiting -= 1
                 queue.popleft().start()
+        return 0

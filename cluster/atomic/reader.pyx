@@ -3,6 +3,7 @@
 from cluster.atomic.view import state_of_nothing
 from cluster.bus.wire cimport SOLE
 from cluster.placement.keys cimport is_leaf
+from cluster.quorum.failure import Failure
 from cluster.requests.request cimport Sink
 from cluster.versions.causal import Copy
 from cluster.versions.state cimport State, from_record, merge
@@ -35,7 +36,7 @@ cdef class KeyReader:
             self.coordinator.read(key, self.level, self.timeout_ms,
                                   ReadSink(self, key), self.flags | (SOLE if self.keys else 0))
         except ValueError as error:
-            self.read_failed(f"ERR {error}")
+            self.read_failed(Failure(f"ERR {error}", True))
 
     def read_done(self, key, request):
         if not request.succeeded:
@@ -140,7 +141,7 @@ cdef class MoreSink(Sink):
     cdef object key
     cdef State state
     cdef int count
-    cdef str error
+    cdef object error
 
     def __init__(self, reader, key, state, count):
         self.reader, self.key, self.state, self.count = reader, key, state, count

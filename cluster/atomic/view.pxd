@@ -19,21 +19,24 @@ cdef class View:
     cdef bint has_read_foreign             # a key that another log has staged
     cdef bint is_foreign(self, key) except -1
     cdef public bint builds_on_value
-    cdef readonly dict states, wanted, copies, wanted_copies, follows, written, valued
+    cdef readonly dict states, wanted, written, valued
+    cdef readonly dict copies, wanted_copies       # None until a command asks for one
+    cdef dict heads                        # `follows`, or None
     cdef readonly dict alone               # of `states`: those that no other node was asked for
     cdef Coordinator coordinator           # who may have them, or None
-    cdef object lock                       # of a stored key, at once: True if it is had now
+    cdef object execution                  # which locks more keys, or None
     cdef int level
     cdef bint building
-    cdef readonly list late, overruled
+    cdef readonly list late, overruled     # None while they would be empty
     cdef Replica guessing
     cdef public bint whole                 # its reads are of a majority of the replicas
     cdef object known, locked, used        # `used`: the Leaves, None as long as nobody has asked for them
     cpdef State state(self, key)
     cdef State look(self, key)
     cdef State staged_state(self, key)
-    cdef int look_at_wanted(self) except -1
-    cdef int ask(self, Coordinator coordinator, int level, bint building, lock) except -1
+    cdef int prepare(self, Clock clock, uint64_t actor, Leader leader) except -1
+    cdef int look_ahead(self, list keys) except -1
+    cdef int ask(self, Coordinator coordinator, int level, bint building, execution) except -1
     cpdef State put_blind(self, key, bytes value, bint tombstone=*, uint64_t deadline_ms=*)
     cpdef int begin(self) except -1
     cdef bint lacks(self) except -1
@@ -54,9 +57,13 @@ cdef class KeyspaceView:
     cdef readonly View view
     cdef readonly object local
     cdef readonly int database
+    cdef bytes last_key, last_stored       # most commands name their key several times
     cdef bytes stored(self, bytes key)
     cdef Sibling shown(self, key)
     cpdef object record(self, key)
     cpdef list _items(self, stored, Head head)
     cpdef check_items(self, key, changes)
     cpdef check_size(self, key_bytes, value_bytes)
+
+
+cdef KeyspaceView keyspace_view(View view, local, int database)

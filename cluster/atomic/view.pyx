@@ -25,7 +25,7 @@ from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_sum
 from cluster.collections.hash import Hash
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
-from cluster.placement.keys cimport KEY_BYTES_MAX, is_leaf, stored_key, unit_of
+from cluster.placement.keys cimport KEY_BYTES_MAX, is_leaf, stored_key
 from cluster.quorum.levels import ALL
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.limits cimport check_pair
@@ -56,15 +56,18 @@ cdef class Seen:
     cdef readonly Head head
     cdef readonly object items
 
-    def __init__(self, State state, items=None):
-        cdef Sibling sibling = winner(state)
-        self.items = items
-        self.value, self.deadline_ms, self.head = sibling.value, deadline_of(state), state.head
-        self.hlc, self.actor, self.annotation = sibling.hlc, sibling.actor, sibling.annotation
-
     @property
     def type(self):
         return "string" if self.head is None else TYPES[chr(self.head.tag)]
+
+
+cdef Seen record_of(State state, items):
+    cdef Sibling sibling = winner(state)
+    cdef Seen record = Seen.__new__(Seen)
+    record.value, record.deadline_ms, record.head = sibling.value, deadline_of(state), state.head
+    record.hlc, record.actor, record.annotation = sibling.hlc, sibling.actor, sibling.annotation
+    record.items = items
+    return record
 
 
 cdef class View:
@@ -77,16 +80,24 @@ cdef class View:
 
     def __init__(self, clock, actor, pair_bytes_max, siblings_max, known=None, locked=None,
                  Leader leader=None):
-        self.clock, self.actor, self.leader = clock, actor, leader
-        if leader is not None:
-            self.actor |= LOCAL_LOG_ACTOR if leader.log.group & 1 else LOG_ACTOR
+        self.prepare(clock, actor, leader)
         self.pair_bytes_max, self.siblings_max = pair_bytes_max, siblings_max
-        self.states, self.wanted = {}, {}            # (dicts in place of sets: they keep their order)
-        self.copies, self.wanted_copies = {}, {}
-        self.follows = {}                # leaf -> its head: both have to come from the same replicas
-        self.alone = {}
-        self.written, self.valued, self.late, self.overruled = {}, {}, [], []
-        self.known, self.locked, self.whole = known, locked, True
+        self.known, self.locked = known, locked
+
+    cdef int prepare(self, Clock clock, uint64_t actor, Leader leader) except -1:
+        self.clock, self.actor, self.leader, self.whole = clock, actor, leader, True
+        if leader is not None:
+            self.actor |= LOCAL_LOG_ACTOR if leader.log.is_local else LOG_ACTOR
+        self.states, self.wanted, self.alone = {}, {}, {}        # (dicts in place of sets keep their order)
+        self.written, self.valued = {}, {}
+        return 0
+
+    @property
+    def follows(self):
+        """{leaf: its head}: both have to come from the same replicas."""
+        if self.heads is None:
+            self.heads = {}
+        return self.heads
 
     @property
     def leaves(self):
@@ -102,7 +113,7 @@ cdef class View:
     cpdef int begin(self) except -1:
         """Before each run: what an earlier one wrote is forgotten."""
         if self.written or self.valued:
-            self.written, self.valued, self.late, self.overruled = {}, {}, [], []
+            self.written, self.valued, self.late, self.overruled = {}, {}, None, None
         self.builds_on_value = False
         if self.used is not None:
             self.used.begin()
@@ -124,26 +135,26 @@ cdef class View:
         """Nothing runs any more. Without cycles its memory is free at once, and warm for the next command."""
         if self.used is not None:
             self.used.end([])
-        self.used = self.lock = None
+        self.used = self.execution = None
         return 0
 
-    cdef int ask(self, Coordinator coordinator, int level, bint building, lock) except -1:
+    cdef int ask(self, Coordinator coordinator, int level, bint building, execution) except -1:
         """Where this node answers reads alone, what it has counts as read at this level."""
-        self.coordinator, self.level, self.building, self.lock = coordinator, level, building, lock
+        self.coordinator, self.level, self.building, self.execution = coordinator, level, building, execution
         return 0
 
     cdef State look(self, key):
         """What this node has, if it answers reads of the key alone; else None. A large collection is put
         together by those who have its lock."""
         cdef State state
-        head = self.follows.get(key)
+        head = None if self.heads is None else self.heads.get(key)
         if self.coordinator is None or (head is not None and head not in self.alone):
             return None
         state = self.coordinator.alone(key, self.level, self.building)
         if state is not None and key in self.coordinator.replica.staged:
             state = merge(self.staged_state(key) or state, state)
         if state is None or (state.head is not None and state.head.spread and self.locked is not None
-                             and key not in self.locked and not self.lock(key)):
+                             and key not in self.locked and not self.execution.lock_at_once(key)):
             return None
         self.clock.follow(state.seen.greatest().hlc)
         self.states[key] = self.alone[key] = state
@@ -153,8 +164,9 @@ cdef class View:
         """Return what earlier commands have staged of a stored key, or None."""
         cdef State state = None if self.leader is None else self.leader.staged_state(key)
         self.has_read_staged |= state is not None
-        if self.locked and self.is_foreign(key):           # keys of another unit cannot be locked
-            self.has_read_foreign |= unit_of(key) == unit_of(next(iter(self.locked)))
+        if self.locked and self.is_foreign(key):           # keys of another partition cannot be locked
+            self.has_read_foreign |= self.coordinator.roster.scope_of(key) == (
+                self.coordinator.roster.scope_of(next(iter(self.locked))))
         return state
 
     cdef bint is_foreign(self, key) except -1:
@@ -162,10 +174,14 @@ cdef class View:
         version = self.coordinator.replica.staged.get(key)
         return version is not None and (self.leader is None or self.leader.staged.get(key) is not version)
 
-    cdef int look_at_wanted(self) except -1:
+    cdef int look_ahead(self, list keys) except -1:
+        """Read these stored keys and the wanted ones, as far as this node can do that alone."""
         for key in self.wanted:
             if key not in self.states:
                 self.look(key)
+        for key in keys:
+            if key not in self.states and self.look(key) is None:
+                self.wanted[key] = True
         return 0
 
     def certain(self, key):
@@ -174,9 +190,9 @@ cdef class View:
 
     def forget_read(self):
         """All is to be read anew, leaves after their heads."""
+        self.wanted = {key: True for key in (*self.wanted, *self.states) if key not in self.follows}
         self.states.clear()
         self.alone.clear()
-        self.wanted = {key: True for key in self.wanted if key not in self.follows}
         if self.used is not None:
             self.used.forget_read()
 
@@ -246,7 +262,7 @@ cdef class View:
         cdef uint64_t now_ms = self.clock.now_ms
         self.builds_on_value = True
         if len(state.siblings) > 1:
-            self.overruled += [(key, sibling) for sibling in overruled(state, now_ms)]
+            self.overruled = (self.overruled or []) + [(key, one) for one in overruled(state, now_ms)]
         # A collection has replaced all older strings, and a replica may still have one of them.
         seen = state.seen if state.head is None else blind(state.head.hlc, 0, b"").seen
         return self.put_causal(key, seen, value, tombstone, deadline_ms,
@@ -288,6 +304,8 @@ cdef class View:
 
     def copies_of(self, key):
         """[Copy, ...] of a stored key, in the order of its replicas. Raises NeedsDisk."""
+        if self.copies is None:
+            self.copies, self.wanted_copies = {}, {}
         copies = self.copies.get(key)
         if copies is None:
             self.wanted_copies[key] = True
@@ -296,8 +314,9 @@ cdef class View:
 
     cpdef settle(self, changes):
         """The writes have ended, as these: contexts of blind ones are known now."""
-        for late in self.late:
-            late.settle(self.written, changes)
+        if self.late is not None:
+            for late in self.late:
+                late.settle(self.written, changes)
 
     cpdef list changes(self):
         """What there is to write, as Versions."""
@@ -322,9 +341,11 @@ cdef class KeyspaceView:
         return self.local.shared
 
     cdef bytes stored(self, bytes key):
-        if len(key) > KEY_BYTES_MAX:
-            raise StoreError(f"ERR a key has at most {KEY_BYTES_MAX} bytes, not {len(key)}")
-        return stored_key(self.database, key)
+        if key is not self.last_key:
+            if len(key) > KEY_BYTES_MAX:
+                raise StoreError(f"ERR a key has at most {KEY_BYTES_MAX} bytes, not {len(key)}")
+            self.last_key, self.last_stored = key, stored_key(self.database, key)
+        return self.last_stored
 
     cdef Sibling shown(self, key):
         return live(self.view.state(self.stored(key)), self.view.clock.now_ms)
@@ -345,8 +366,8 @@ cdef class KeyspaceView:
             return None
         if state.head is None:
             self.view.valued[stored] = True
-            return Seen(state)
-        return Seen(state, partial(self._items, stored, state.head))
+            return record_of(state, None)
+        return record_of(state, partial(self._items, stored, state.head))
 
     cpdef list _items(self, stored, Head head):
         """[(subkey, value), ...] of a collection."""
@@ -356,7 +377,7 @@ cdef class KeyspaceView:
 
     def type(self, key):
         state = self.view.state(self.stored(key))
-        return None if live(state, self.view.clock.now_ms) is None else Seen(state).type
+        return None if live(state, self.view.clock.now_ms) is None else record_of(state, None).type
 
     def exists(self, key):
         return self.shown(key) is not None
@@ -545,7 +566,7 @@ cdef class KeyspaceView:
         self.check_size(len(key), len(value))
         stored = self.stored(key)
         late = LateContext(stored, self.view.put_blind(stored, value, tombstone, deadline_ms))
-        self.view.late.append(late)
+        self.view.late = [*(self.view.late or ()), late]
         return late
 
     def copies(self, key):
@@ -584,6 +605,13 @@ cdef class KeyspaceView:
 cdef uint64_t deadline_of(State state) except? 0:
     """Of a live key, as TTL shows it."""
     return key_deadline_ms(state.head) if may_have_summary(state.head) else winner(state).deadline_ms
+
+
+cdef KeyspaceView keyspace_view(View view, local, int database):
+    """`KeyspaceView(view, local)` for callers that know the number of the database."""
+    cdef KeyspaceView keyspace = KeyspaceView.__new__(KeyspaceView)
+    keyspace.view, keyspace.local, keyspace.database = view, local, database
+    return keyspace
 
 
 cpdef Version version_of(bytes key, State state):

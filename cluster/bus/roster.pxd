@@ -20,6 +20,7 @@ cdef class Roster:
     cdef uint64_t[MEMBERS_MAX] retires_ms    # until then it is about to stop, as it has said
     cdef Silence silence
     cdef dict standing                       # partition -> who stands in for replicas that are down
+    cdef int scope_of(self, bytes stored) except -1
     cdef Plan plan_of(self, const char* key)
     cpdef int preferred(self, Plan plan, int level)
     cpdef int responsive(self, Plan plan, int level)

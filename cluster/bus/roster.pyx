@@ -5,6 +5,7 @@ topology document who holds what; silence.pyx knows who owes an answer.
 """
 
 from cluster.bus.wire cimport STRICT
+from cluster.placement.keys cimport SLOTS, unit_of
 from cluster.quorum.plan cimport readable
 from cpython.bytes cimport PyBytes_AS_STRING
 
@@ -147,6 +148,12 @@ cdef class Roster:
         """Of a stored key, which begins with its slot."""
         cdef int slot = (<uint8_t>key[0] << 8) | <uint8_t>key[1]
         return <Plan>self.plans[slot >> self.slot_shift]
+
+    cdef int scope_of(self, bytes stored) except -1:
+        """Return a number that is equal for the stored keys which one entry of a commit log may change: those
+        of a partition, or of a whole database."""
+        cdef int unit = unit_of(stored)
+        return unit if unit >= SLOTS else unit >> self.slot_shift
 
     def plan_for(self, bytes key):
         return self.plan_of(PyBytes_AS_STRING(key))

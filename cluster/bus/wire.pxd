@@ -42,6 +42,9 @@ cpdef enum:                # flags
     TELLS_GAPS = 2         # of a grant: its sender answers GAPS
     AT_ONCE = 1            # of an entry: the leader and this follower are a majority, so apply it
     MAY_HAVE = 1           # of an answer to one: the follower may have logged it, now or earlier
+    SHA_ONLY = 1           # of a command: its sender can give the texts of the scripts that it names
+    IS_FAILURE = 1         # of a reply: the command has failed as a whole (quorum/failure.py)
+    DEFINITE = 2           # of such a reply, or of an outcome: nothing was done
     LOCAL_LOG = 4          # the log of one data centre is meant
 
 cpdef enum:                # status
@@ -95,6 +98,7 @@ cdef str complaint_in(const Frame* frame)
 cdef Py_ssize_t take_part(const char** at, const char* end) except -1
 cdef list versions_in(const char* body, Py_ssize_t size)
 cdef bytes version_frame(Version version, uint32_t since=*)
+cdef bytes bundle_body(list versions)
 cdef void row_in(const Frame* frame, Row* row) noexcept
 
 

@@ -59,27 +59,34 @@ cdef inline Py_ssize_t digits(char* to, size_t number) noexcept nogil:
 cdef bytes make_frame(char kind, const Header* header, const char* key, Py_ssize_t key_bytes,
                       const char* body, Py_ssize_t body_bytes):
     """One whole frame."""
-    cdef char[24] key_line
-    cdef char[24] body_line
-    cdef Py_ssize_t key_digits = digits(key_line, key_bytes)
-    cdef Py_ssize_t body_digits = digits(body_line, body_bytes)
-    cdef Py_ssize_t size = 16 + HEADER_BYTES + 2 + key_digits + key_bytes + 2 \
-        + body_digits + body_bytes + 2
-    cdef bytes frame = PyBytes_FromStringAndSize(NULL, size)
-    cdef char* at = PyBytes_AS_STRING(frame)
+    cdef bytes frame = PyBytes_FromStringAndSize(NULL, frame_bytes(key_bytes, body_bytes))
+    put_frame(PyBytes_AS_STRING(frame), kind, header, key, key_bytes, body, body_bytes)
+    return frame
+
+
+cdef inline Py_ssize_t frame_bytes(Py_ssize_t key_bytes, Py_ssize_t body_bytes) noexcept:
+    cdef Py_ssize_t size = 16 + HEADER_BYTES + 2 + 6 + key_bytes + 6 + body_bytes
+    while key_bytes > 9:
+        size, key_bytes = size + 1, key_bytes // 10
+    while body_bytes > 9:
+        size, body_bytes = size + 1, body_bytes // 10
+    return size
+
+
+cdef inline char* put_frame(char* at, char kind, const Header* header, const char* key, Py_ssize_t key_bytes,
+                            const char* body, Py_ssize_t body_bytes) noexcept:
+    """Write a frame, and return its end."""
     memcpy(at, b"*4\r\n$1\r\n", 8)
     at[8] = kind
     memcpy(at + 9, b"\r\n$62\r\n", 7)
     memcpy(at + 16, header, HEADER_BYTES)
-    at += 16 + HEADER_BYTES
-    at = line_end(at)
-    memcpy(at, key_line, key_digits)
-    memcpy(at + key_digits, key, key_bytes)
-    at = line_end(at + key_digits + key_bytes)
-    memcpy(at, body_line, body_digits)
-    memcpy(at + body_digits, body, body_bytes)
-    line_end(at + body_digits + body_bytes)
-    return frame
+    at = line_end(at + 16 + HEADER_BYTES)
+    at += digits(at, key_bytes)
+    memcpy(at, key, key_bytes)
+    at = line_end(at + key_bytes)
+    at += digits(at, body_bytes)
+    memcpy(at, body, body_bytes)
+    return line_end(at + body_bytes)
 
 
 cdef inline char* line_end(char* at) noexcept nogil:
@@ -293,15 +300,33 @@ def split_frame(bytes text):
 
 cdef bytes version_frame(Version version, uint32_t since=0):
     """A version as a frame that nobody acknowledges: in a bundle, or for a repair."""
+    cdef bytes frame = PyBytes_FromStringAndSize(NULL, frame_bytes(len(version.key), len(version.value)))
+    put_version(PyBytes_AS_STRING(frame), version, since)
+    return frame
+
+
+cdef bytes bundle_body(list versions):
+    """Return the frames of Versions, one behind the other."""
+    cdef Version version
+    cdef Py_ssize_t size = 0
+    for version in versions:
+        size += frame_bytes(len(version.key), len(version.value))
+    cdef bytes body = PyBytes_FromStringAndSize(NULL, size)
+    cdef char* at = PyBytes_AS_STRING(body)
+    for version in versions:
+        at = put_version(at, version, 0)
+    return body
+
+
+cdef char* put_version(char* at, Version version, uint32_t since) except NULL:
     cdef Header header
     zero(&header)
     header.since = since
     header.hlc, header.actor = version.hlc, version.actor
     header.deadline_ms, header.annotation = version.deadline_ms, version.annotation
     header.flags = QUIET | (TOMBSTONE if version.tombstone else 0)
-    return make_frame(
-        WRITE, &header, PyBytes_AS_STRING(version.key), PyBytes_GET_SIZE(version.key),
-        PyBytes_AS_STRING(version.value), PyBytes_GET_SIZE(version.value))
+    return put_frame(at, WRITE, &header, PyBytes_AS_STRING(version.key), PyBytes_GET_SIZE(version.key),
+                     PyBytes_AS_STRING(version.value), PyBytes_GET_SIZE(version.value))
 
 
 def split_versions(bytes body not None):

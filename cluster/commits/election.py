@@ -18,7 +18,6 @@ from cluster.bus.wire import split_versions
 from cluster.commits.votes import MEMBER_BITS, Vote, vote_frame
 from cluster.errors import StoreError
 from cluster.quorum import levels, outcome
-from cluster.versions.hlc import UNAGREED
 
 ASK_AGAIN_MS = 500             # after a request that got no answer
 LOOK_AGAIN_MS = 50             # at most, after a voter said that a lease is in the way
@@ -73,7 +72,7 @@ class Election:
 
     @property
     def plan(self) -> Any:
-        return self.roster.plans[self.log.group >> 1]
+        return self.roster.plans[self.log.partition]
 
     # -- what is asked of it ------------------------------------------------------------------
 
@@ -199,7 +198,7 @@ class Election:
         if now_ms < self.recovery_ms and not self.leader.complete:
             return                         # its last term could not commit the tail
         if not self.env.clock.agreed:
-            self.give_up(UNAGREED)
+            self.give_up(outcome.NO_AGREED_TIME)
             return
         if need is None:
             self.give_up(outcome.MOVED_ON)
@@ -224,7 +223,7 @@ class Election:
 
     def voters_of(self, plan: Any) -> list[int]:
         return [member for position, member in enumerate(plan.replicas)
-                if plan.near >> position & 1 or not self.log.group & 1]
+                if plan.near >> position & 1 or not self.log.is_local]
 
     def has_room(self) -> bool:
         """Return whether this node's store takes writes, and end the campaign if not."""
@@ -249,7 +248,7 @@ class Election:
 
     def ask(self, member: int) -> bool:
         return bool(self.roster.ask(member, vote_frame(
-            "v", self.log.group, len(self.roster.plans), actor=self.term, since=self.since,
+            "v", self.log, len(self.roster.plans), actor=self.term, since=self.since,
             sent_hlc=self.env.clock.last)))
 
     def has_won(self, plan: Any, need: Any, voters: list[int]) -> bool:

@@ -20,7 +20,7 @@ cpdef enum:
 
 
 cdef class Proposer:
-    cdef int decided(self, Outcome result, str error) except -1
+    cdef int decided(self, Outcome result, object error) except -1
 
 
 cdef class Leader:
@@ -35,7 +35,7 @@ cdef class Leader:
     cdef readonly uint64_t term            # 0 while this node does not lead
     cdef readonly uint64_t complete        # all entries up to this index are
     cdef uint64_t lease_ms
-    cdef readonly object queue             # the entries in flight, oldest first
+    cdef readonly list queue               # the entries in flight, oldest first
     cdef Py_ssize_t queued_bytes
     cdef readonly dict staged              # stored key -> its last Version among them
     cdef dict resent                       # position -> the last index that was sent to it again
@@ -63,19 +63,23 @@ cdef class Entry(Course):
     cdef Plan plan
     cdef Need need
     cdef uint64_t term, index, began_ms
-    cdef bytes body, frame                 # the frame is that for followers which apply at once
+    cdef bytes body
+    cdef bytes frame, log_frame            # for followers that apply at once; for the others, or None
     cdef Proposer proposer
     cdef int level                         # that the proposer waits for
-    cdef list readers                      # proposers that have only read what it staged
+    cdef list readers                      # proposers that have only read what it staged, or None
     cdef uint32_t voters                   # positions, as are the next three
     cdef uint32_t logged                   # have logged it
     cdef uint32_t counted                  # of these: may vote
     cdef uint32_t exposed                  # may have logged it
     cdef bint is_sent, is_resent, is_chosen, is_complete, is_over, met_higher_term
+    cdef bint is_applying(self) noexcept
+    cdef int add_reader(self, Proposer proposer) except -1
+    cdef int tell_readers(self, Outcome result) except -1
     cdef bytes encode(self, bint at_once)
     cdef int send(self) except -1
     cdef bint send_to(self, int position) except -1
     cdef int receive_unapplied(self, int position, int status, bint may_have) except -1
     cdef int choose(self) except -1
     cdef int check_level(self) except -1
-    cdef int tell(self, Outcome result, str error) except -1
+    cdef int tell(self, Outcome result, object error) except -1

@@ -21,8 +21,6 @@ Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algori
 Cowling, "Viewstamped Replication Revisited", 2012.
 """
 
-from collections import deque
-
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, AT_ONCE, GAP, HIGHER_TERM, LOCAL_LOG, LOGGED, MAY_HAVE, STRICT, UNCOUNTED,
@@ -40,20 +38,21 @@ from libc.stdint cimport uint8_t
 from cluster.bus.wire import split_versions
 from cluster.errors import StoreError
 from cluster.quorum import levels, outcome
+from cluster.quorum.failure import Failure, as_failure, refusal
 
 cdef int SERIAL = levels.SERIAL
 cdef enum:
     HELD_MS = 392              # of the lease, for a clock that runs slower than the followers' clocks
     WINDOW_BYTES = 3 << 20     # no command begins while more is in flight: a vote carries it in one frame
 
-LEADER_LOST = ("NOQUORUM the leader of this key lost its majority while the command was in flight; the write "
-               "may still take effect")
+LEADER_LOST = Failure("NOQUORUM the leader of this key lost its majority while the command was in flight; "
+                      "the write may still take effect")
 
 
 cdef class Proposer:
     """A command that waits for the log."""
 
-    cdef int decided(self, Outcome result, str error) except -1:
+    cdef int decided(self, Outcome result, object error) except -1:
         """Hear the outcome, once. `error` is None for COMMITTED and DEPOSED."""
         raise NotImplementedError
 
@@ -67,13 +66,13 @@ cdef Sink ENTRY_SINK = EntrySink()
 
 
 cdef class Leader:
-    """This node as the leader of one group, in whichever term. It notes in `notices`, {group: (plan, term,
-    complete index, whether it has resigned)}, what the followers have to be told."""
+    """This node as the leader of one group, in whichever term. It notes in `notices` what the followers
+    have to be told: {group: None for its progress, or (plan, term, complete index) if it has resigned}."""
 
     def __init__(self, Writes writes, ReplicaLog log, int level, dict notices):
         self.writes, self.env, self.roster = writes, writes.env, writes.roster
         self.log, self.level, self.notices = log, level, notices
-        self.queue, self.staged = deque(), {}
+        self.queue, self.staged = [], {}
 
     # -- for the election ---------------------------------------------------------------------
 
@@ -85,7 +84,7 @@ cdef class Leader:
         candidate could otherwise leave a command logged by too few, and its outcome unknown. Raises
         StoreError."""
         self.plan, self.need = plan, plan.need(self.level, True)
-        self.voters = plan.near if self.log.group & 1 else plan.everywhere
+        self.voters = plan.near if self.log.is_local else plan.everywhere
         self.term, self.complete, self.lease_ms, self.resent = term, 0, 0, {}
         self.is_draining, self.is_recovering = False, bool(tail) or not all([
             self.need.met(1 << plan.mine | 1 << position) for position in range(plan.count)
@@ -113,7 +112,7 @@ cdef class Leader:
         self.advance()
 
     def resign(self):
-        self.notices[self.log.group] = self.plan, self.term, self.complete, True
+        self.notices[self.log.group] = self.plan, self.term, self.complete
         self.term = self.lease_ms = 0
 
     # -- for commands -------------------------------------------------------------------------
@@ -155,12 +154,11 @@ cdef class Leader:
         cdef Entry entry
         if not self.holds_lease():
             entry = self.append([], b"", 0)
-            entry.readers.append(proposer)
+            entry.add_reader(proposer)
             return entry.send()
         if not has_read_staged or not self.queue:
             return proposer.decided(COMMITTED, None)
-        (<Entry>self.queue[-1]).readers.append(proposer)
-        return 0
+        return (<Entry>self.queue[-1]).add_reader(proposer)
 
     # -- the entries in flight ----------------------------------------------------------------
 
@@ -175,7 +173,7 @@ cdef class Leader:
         request.hlc, request.tally.need = greatest_hlc(changes), self.need
         request.key = (<Version>changes[0]).key if changes else (
             self.plan.partition << self.roster.slot_shift).to_bytes(2, "big")
-        entry.leader, entry.request, entry.readers, entry.body = self, request, [], body
+        entry.leader, entry.request, entry.body = self, request, body
         entry.plan, entry.need, entry.voters = self.plan, self.need, self.voters
         entry.term, entry.index = self.term, self.complete + len(self.queue) + 1
         entry.began_ms, entry.frame = self.env.steady_ms(), entry.encode(True)
@@ -200,16 +198,14 @@ cdef class Leader:
             if (<Entry>self.queue[0]).request.result != SUCCESS:
                 self.fail()
                 break
-            entry = self.queue.popleft()
+            entry = self.queue.pop(0)
             self.complete, self.is_recovering = entry.index, False
             self.unstage(entry)
             self.log.trim(self.term, self.complete)
             if not self.queue:
-                self.notices[self.log.group] = self.plan, self.term, self.complete, False
+                self.notices[self.log.group] = None
             entry.check_level()
-            for reader in entry.readers:
-                (<Proposer>reader).decided(COMMITTED, None)
-            entry.readers = None
+            entry.tell_readers(COMMITTED)
         if self.is_draining and self.term and not self.queue:
             self.resign()
         if self.is_awaited:
@@ -225,7 +221,7 @@ cdef class Leader:
                 del self.staged[change.key]
             if everywhere.get(change.key) is change:
                 del everywhere[change.key]
-        entry.is_complete, entry.body, entry.frame = True, None, None
+        entry.is_complete, entry.body, entry.frame, entry.log_frame = True, None, None, None
         return 0
 
     cdef int fail(self) except -1:
@@ -233,14 +229,14 @@ cdef class Leader:
         cdef Entry entry, first = self.queue[0]
         cdef list entries = list(self.queue)
         cdef Outcome result = UNKNOWN
-        cdef str error = first.request.text
+        error = as_failure(first.request.text)
         if not first.exposed and not first.is_chosen and not self.is_recovering:
             try:
                 self.log.retract(self.term, first.index)
                 result = DEPOSED if first.met_higher_term else REFUSED
             except StoreError:
                 error = LEADER_LOST
-        elif not outcome.is_open(error):
+        elif not error.is_open:
             error = LEADER_LOST
         self.queue.clear()
         self.resign()
@@ -248,9 +244,7 @@ cdef class Leader:
             self.unstage(entry)
         for entry in entries:
             entry.tell(result, None if result == DEPOSED else error)
-            for reader in entry.readers:
-                (<Proposer>reader).decided(DEPOSED, None)
-            entry.readers = None
+            entry.tell_readers(DEPOSED)
         return 0
 
     cdef int resend(self, int position, uint64_t index) except -1:
@@ -260,7 +254,7 @@ cdef class Leader:
             return 0
         for entry in self.queue:
             if entry.is_sent and not entry.logged >> position & 1:
-                entry.is_resent, entry.frame = True, entry.encode(True)
+                entry.is_resent, entry.frame, entry.log_frame = True, entry.encode(True), None
                 self.resent[position] = entry.index
                 if entry.send_to(position) and not entry.is_chosen and not entry.is_over:
                     entry.request.tally.ask(1 << position)
@@ -270,6 +264,24 @@ cdef class Leader:
 cdef class Entry(Course):
     """One entry on its way. Its request counts who has applied it, as that of any write does."""
 
+    cdef bint is_applying(self) noexcept:
+        """Return whether it is chosen and has versions, so that its request is a write from here on."""
+        return self.is_chosen and len(self.request.changes) != 0
+
+    cdef int add_reader(self, Proposer proposer) except -1:
+        self.readers = self.readers or []
+        self.readers.append(proposer)
+        return 0
+
+    cdef int tell_readers(self, Outcome result) except -1:
+        cdef Proposer reader
+        cdef list readers = self.readers
+        self.readers = None
+        if readers is not None:
+            for reader in readers:
+                reader.decided(result, None)
+        return 0
+
     cdef bytes encode(self, bint at_once):
         cdef Header header
         cdef Request request = self.request
@@ -277,7 +289,7 @@ cdef class Entry(Course):
         header.request, header.sent_hlc, header.hlc = request.id, self.leader.env.clock.last, request.hlc
         header.actor, header.annotation, header.deadline_ms = self.term, self.index, self.leader.complete
         header.since = self.plan.since
-        header.flags = <uint8_t>(AT_ONCE * at_once | LOCAL_LOG * (self.leader.log.group & 1))
+        header.flags = <uint8_t>(AT_ONCE * at_once | LOCAL_LOG * self.leader.log.is_local)
         return make_frame(APPEND, &header, PyBytes_AS_STRING(request.key), 2,
                           PyBytes_AS_STRING(self.body), PyBytes_GET_SIZE(self.body))
 
@@ -308,8 +320,9 @@ cdef class Entry(Course):
         cdef Roster roster = self.leader.roster
         cdef int member = self.plan.members[position]
         cdef bint at_once = self.need.met(self.counted | 1 << position)
-        if not roster.alive[member] or not roster.env.send(
-                member, self.frame if at_once else self.encode(False)):
+        if not at_once and self.log_frame is None:
+            self.log_frame = self.encode(False)
+        if not roster.alive[member] or not roster.env.send(member, self.frame if at_once else self.log_frame):
             return False
         roster.silence.asked(member, roster.env.monotonic_ms)
         self.exposed |= 1 << position
@@ -349,7 +362,7 @@ cdef class Entry(Course):
         self.met_higher_term |= status == HIGHER_TERM
         if request.tally.open & bit:
             request.tally.lose(bit)
-            if self.is_chosen and request.changes and not request.cold:
+            if self.is_applying() and not request.cold:
                 leader.writes.send_to(request, bit, False)
         self.judge(request)
         if status == HIGHER_TERM and leader.term == self.term:
@@ -361,7 +374,7 @@ cdef class Entry(Course):
         cdef Writes writes = self.leader.writes
         if self.is_over:
             return 0
-        if self.is_chosen and request.changes:
+        if self.is_applying():
             if not request.cold:
                 writes.judge(request)
             return self.check_level()
@@ -370,15 +383,15 @@ cdef class Entry(Course):
         if not self.is_sent:
             if self.is_complete or tally.refused:
                 tally.open = 0
-                return writes.requests.finish(request, NO_QUORUM, f"MISCONF {request.text}; nothing was done")
+                return writes.requests.finish(request, NO_QUORUM, refusal(f"MISCONF {request.text}"))
             return self.send() if tally.acks else 0
         if self.need.met(self.counted) or self.logged == self.voters:
             return self.choose()
         if tally.open:
             return 0
         tally.acks, request.touched = self.logged, self.exposed
-        return writes.requests.finish(request, NO_QUORUM, outcome.no_quorum(request, True) + (
-            "" if self.exposed else "; nothing was done"))
+        failure = outcome.no_quorum(request, True)
+        return writes.requests.finish(request, NO_QUORUM, failure if self.exposed else refusal(failure))
 
     cdef int choose(self) except -1:
         cdef Leader leader = self.leader
@@ -412,7 +425,7 @@ cdef class Entry(Course):
             self.request = None            # the garbage collector does not see a request's reference to it
         return 0
 
-    cdef int tell(self, Outcome result, str error) except -1:
+    cdef int tell(self, Outcome result, object error) except -1:
         cdef Proposer proposer = self.proposer
         self.proposer = None
         self.check_level()
@@ -421,14 +434,14 @@ cdef class Entry(Course):
     cdef int begin_again(self, Request request) except -1:
         return self.leader.writes.begin_again(request)
 
-    cdef str give_up(self, Request request):
+    cdef object give_up(self, Request request):
         if not self.is_chosen:
             request.tally.acks = self.logged
         return outcome.timed_out(request, True)
 
     cdef int ended(self, Request request) except -1:
         self.is_over = True
-        if self.is_chosen and request.changes:
+        if self.is_applying():
             self.leader.writes.ended(request)
         elif request.is_counted:
             self.leader.writes.count(request, -1)

@@ -3,24 +3,35 @@ from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint64_t
 
 
+cdef struct Slot:
+    uint64_t stamp
+    uint64_t index                         # of the entry in it
+    int next                               # the next slot of its log, or of the free ones; -1 for none
+    bint is_stale                          # it is free, and its record still holds an entry
+
+
 cdef class Slots:
     cdef Store store
     cdef Clock clock
-    cdef list stamps, free
-    cdef dict stale                        # free slots whose record still holds an entry
+    cdef Slot* table
+    cdef list frames                       # by slot
+    cdef int capacity, first_free, stale_count
     cdef readonly dict found               # slot -> frame, of the entries that the last process left
+    cdef int add(self, uint64_t stamp, bytes frame) except -1
     cdef int fill(self, bytes frame) except -1
-    cdef int release(self, int slot) except -1
+    cdef void release(self, int slot, bint is_stale) noexcept
     cdef int write(self, int slot, bytes frame) except -1
 
 
 cdef class ReplicaLog:
     cdef Slots slots
-    cdef readonly int group
+    cdef readonly int group, partition
+    cdef readonly bint is_local            # it is the log of this data centre
     cdef readonly uint64_t promised        # no entry of a lower term is accepted
     cdef readonly uint64_t accepted        # the term of `entries`
     cdef readonly uint64_t last            # the last index accepted in that term
-    cdef readonly object entries           # (index, slot, frame) of those that are not known to be complete
+    cdef int oldest, newest                # the slots of the entries that are not known to be complete, or -1
+    cdef bint is_watched                   # CommitLogs looks whether its leader has gone
     cdef readonly bint may_vote            # False after a lost disk, until the replica has settled
     cdef readonly uint64_t settled_since   # the latest epoch under which it has seen an entry complete
     cdef public int leader                 # the member to which it has granted the leader lease, or -1
@@ -30,10 +41,17 @@ cdef class ReplicaLog:
     cdef uint64_t stamp
     cdef dict former                       # member -> (term, last index) accepted from it before
     cdef int append(self, uint64_t term, uint64_t index, uint64_t since, bytes frame) except -1
+    cdef void link(self, int slot, uint64_t index) noexcept
+    cdef void drop_through(self, uint64_t index) noexcept
     cpdef int trim(self, uint64_t term, uint64_t complete) except -1
     cdef int retract(self, uint64_t term, uint64_t index) except -1
     cdef bint may_have(self, uint64_t term, uint64_t index) except -1
     cdef int save(self, uint64_t promised, uint64_t accepted, bint may_vote) except -1
+
+
+cdef inline int group_of(int partition, bint is_local) noexcept:
+    """Return the number of a partition's log over all replicas, or of that for this data centre."""
+    return 2 * partition + is_local
 
 
 cdef inline int member_in(uint64_t term) noexcept:

@@ -20,7 +20,6 @@ A replica that has lost its disk has forgotten its promises. It logs entries but
 them is complete without it, which proves that no higher term had been elected before.
 """
 
-from collections import deque
 from contextlib import suppress
 from struct import Struct
 
@@ -29,8 +28,11 @@ from cluster.errors import StoreError
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
+from libc.stdlib cimport free, realloc
 
 TERMS_PREFIX = b"\x40\x05"
+cdef bytes SLOT_PREFIX = b"\x40\x06"
+cdef uint64_t ALL_ENTRIES = ~<uint64_t>0
 TERMS = Struct("<QQB")
 cdef Py_ssize_t SMALL_BYTES_MAX = 4096         # a store that takes any write has room for this
 
@@ -41,53 +43,71 @@ cdef class Slots:
 
     def __init__(self, Store store, Clock clock):
         self.store, self.clock = store, clock
-        self.stamps, self.free, self.stale, self.found = [], [], {}, {}
+        self.frames, self.found, self.first_free = [], {}, -1
         while True:
-            slot = len(self.stamps)
-            stamp, frame = store.fetch_stamped(b"\x40\x06" + slot.to_bytes(4, "big"))
+            stamp, frame = store.fetch_stamped(SLOT_PREFIX + len(self.frames).to_bytes(4, "big"))
             if frame is None:
                 break
-            self.stamps.append(stamp)
+            slot = self.add(stamp, frame)
             if frame:
                 self.found[slot] = frame
             else:
-                self.free.append(slot)
+                self.release(slot, False)
+
+    def __dealloc__(self):
+        free(self.table)
+
+    cdef int add(self, uint64_t stamp, bytes frame) except -1:
+        """Make one more slot, and return it."""
+        cdef int slot = len(self.frames)
+        cdef void* grown
+        if slot == self.capacity:
+            grown = realloc(self.table, (2 * slot + 16) * sizeof(Slot))
+            if grown == NULL:
+                raise MemoryError
+            self.table, self.capacity = <Slot*>grown, 2 * slot + 16
+        self.frames.append(frame)
+        self.table[slot] = Slot(stamp, 0, -1, False)
+        return slot
 
     cdef int fill(self, bytes frame) except -1:
         """Store an entry and return its slot. A large one is refused unless there is room to apply it, too.
         Raises StoreError."""
         if len(frame) > SMALL_BYTES_MAX:
             self.store.set_aside(1, 2 * len(frame))
-        if not self.free:
-            self.free.append(len(self.stamps))
-            self.stamps.append(0)
-        self.write(self.free[-1], frame)
-        slot = self.free.pop()
-        self.stale.pop(slot, None)
+        if self.first_free < 0:
+            self.release(self.add(0, b""), False)
+        cdef int slot = self.first_free
+        self.write(slot, frame)
+        self.first_free = self.table[slot].next
         return slot
 
-    cdef int release(self, int slot) except -1:
-        self.free.append(slot)
-        self.stale[slot] = None
-        return 0
+    cdef void release(self, int slot, bint is_stale) noexcept:
+        self.table[slot].next, self.table[slot].is_stale = self.first_free, is_stale
+        self.first_free = slot
+        self.stale_count += is_stale
 
     def clear(self):
         """Empty the free slots that no entry has reused, as far as the store takes writes."""
+        cdef int slot = self.first_free
         with suppress(StoreError):
-            for slot in list(self.stale):
-                self.write(slot, b"")
-                del self.stale[slot]
+            while self.stale_count:
+                if self.table[slot].is_stale:
+                    self.write(slot, b"")
+                slot = self.table[slot].next
 
     cdef int write(self, int slot, bytes frame) except -1:
         """The stamp always grows, so a wrong clock cannot hide a later record. It is also later than the
         entry's versions, so a restore to an earlier point in time leaves the entry out."""
-        cdef uint8_t[6] key = [0x40, 6, slot >> 24 & 255, slot >> 16 & 255, slot >> 8 & 255, slot & 255]
+        cdef uint8_t[6] key = [SLOT_PREFIX[0], SLOT_PREFIX[1],
+                               slot >> 24 & 255, slot >> 16 & 255, slot >> 8 & 255, slot & 255]
         cdef Row row
         row.value, row.value_bytes = PyBytes_AS_STRING(frame), <uint32_t>PyBytes_GET_SIZE(frame)
-        row.hlc, row.actor, row.tombstone = max(<uint64_t>self.stamps[slot] + 1, self.clock.last), 0, False
+        row.hlc, row.actor, row.tombstone = max(self.table[slot].stamp + 1, self.clock.last), 0, False
         row.deadline_ms = row.annotation = 0
         self.store.write(<const char*>key, 6, &row)
-        self.stamps[slot] = row.hlc
+        self.stale_count -= self.table[slot].is_stale
+        self.table[slot].stamp, self.table[slot].is_stale, self.frames[slot] = row.hlc, False, frame
         return 0
 
 
@@ -97,19 +117,45 @@ cdef class ReplicaLog:
 
     def __init__(self, Slots slots, int group, list found, bint may_vote):
         self.slots, self.group, self.leader = slots, group, -1
-        self.entries, self.former, self.may_vote = deque(), {}, may_vote
+        self.partition, self.is_local = group >> 1, group & 1
+        self.oldest, self.newest, self.former, self.may_vote = -1, -1, {}, may_vote
         self.stamp, record = slots.store.fetch_stamped(TERMS_PREFIX + group.to_bytes(4, "big"))
         if record is not None:
             self.promised, self.accepted, self.may_vote = TERMS.unpack(record)
-        headers = [(split_frame(frame)[2], slot, frame) for slot, frame in found]
-        complete = max([header["deadline_ms"] for header, _, _ in headers
+        headers = [(split_frame(frame)[2], slot) for slot, frame in found]
+        complete = max([header["deadline_ms"] for header, _ in headers
                         if header["actor"] == self.accepted], default=0)
-        for header, slot, frame in sorted(headers, key=index_in):
+        for header, slot in sorted(headers, key=index_in):
             if header["actor"] == self.accepted and header["annotation"] > complete:
-                self.entries.append((header["annotation"], slot, frame))
+                self.link(slot, header["annotation"])
                 self.last = header["annotation"]
             else:
-                slots.release(slot)
+                slots.release(slot, True)
+
+    @property
+    def entries(self):
+        """(index, slot, frame) of the entries that are not known to be complete, the oldest first."""
+        cdef int slot = self.oldest
+        entries = []
+        while slot >= 0:
+            entries.append((self.slots.table[slot].index, slot, self.slots.frames[slot]))
+            slot = self.slots.table[slot].next
+        return entries
+
+    cdef void link(self, int slot, uint64_t index) noexcept:
+        """Make the entry in a slot the newest."""
+        self.slots.table[slot].index, self.slots.table[slot].next = index, -1
+        if self.oldest < 0:
+            self.oldest = slot
+        else:
+            self.slots.table[self.newest].next = slot
+        self.newest = slot
+
+    cdef void drop_through(self, uint64_t index) noexcept:
+        cdef int slot
+        while self.oldest >= 0 and self.slots.table[self.oldest].index <= index:
+            slot, self.oldest = self.oldest, self.slots.table[self.oldest].next
+            self.slots.release(slot, True)
 
     def promise(self, uint64_t term):
         """Refuse all lower terms from now on. Raises StoreError."""
@@ -127,13 +173,12 @@ cdef class ReplicaLog:
                 self.save(term, term, self.may_vote)
             except StoreError:
                 if slot >= 0:
-                    self.slots.release(slot)
+                    self.slots.release(slot, True)
                 raise
             self.former[member_in(before[0])], self.first = before, 0
-            while self.entries:
-                self.slots.release(self.entries.pop()[1])
+            self.drop_through(ALL_ENTRIES)
         if slot >= 0:
-            self.entries.append((index, slot, frame))
+            self.link(slot, index)
         self.last, self.first, self.since = index, self.first or index, since
         return 0
 
@@ -141,8 +186,7 @@ cdef class ReplicaLog:
         """Drop the entries of a term up to the index `complete`."""
         if term != self.accepted:
             return 0
-        while self.entries and <uint64_t>(<tuple>self.entries[0])[0] <= complete:
-            self.slots.release((<tuple>self.entries.popleft())[1])
+        self.drop_through(complete)
         if 0 < self.first <= complete and self.settled_since < self.since:
             with suppress(StoreError):
                 if not self.may_vote:
@@ -155,9 +199,15 @@ cdef class ReplicaLog:
         StoreError."""
         if term != self.accepted:
             return 0
-        while self.entries and self.entries[-1][0] >= index:
-            self.slots.write(self.entries[-1][1], b"")
-            self.slots.free.append(self.entries.pop()[1])
+        entries = self.entries
+        while entries and entries[-1][0] >= index:
+            self.slots.write(entries[-1][1], b"")
+            self.slots.release(entries.pop()[1], False)
+            if entries:
+                self.newest = entries[-1][1]
+                self.slots.table[self.newest].next = -1
+            else:
+                self.oldest = -1
         self.last = index - 1
         return 0
 
@@ -173,9 +223,10 @@ cdef class ReplicaLog:
 
     def oldest_hlc(self):
         """Return the oldest timestamp that the entries may still bring to the data, or 0."""
-        if not self.entries:
+        if self.oldest < 0:
             return 0
-        return min([version.newest_hlc for version in split_versions(split_frame(self.entries[0][2])[4])])
+        body = split_frame(self.slots.frames[self.oldest])[4]
+        return min([version.newest_hlc for version in split_versions(body)])
 
     cdef int save(self, uint64_t promised, uint64_t accepted, bint may_vote) except -1:
         self.slots.store.keep(TERMS_PREFIX + self.group.to_bytes(4, "big"), self.stamp + 1,

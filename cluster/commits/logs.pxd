@@ -22,6 +22,7 @@ cdef class CommitLogs(FrameHandler):
     cpdef Leader leader_for(self, Plan plan, int level, bint may_merge=*)
     cpdef bint has_majority(self, Plan plan, int level) except -1
     cdef Leader leader_of(self, int group)
-    cdef int receive_entry(self, int member, object link, const Frame* frame) except -1
+    cdef int receive_entry(self, int member, object link, const Frame* frame, Plan plan,
+                           Leader leader) except -1
     cdef int answer(self, object link, const Frame* frame, uint8_t status, ReplicaLog log,
                     str text) except -1

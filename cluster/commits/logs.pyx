@@ -19,7 +19,7 @@ from cluster.bus.wire cimport (
     VOTE, Header, make_frame, versions_in, zero,
 )
 from cluster.commits.leader cimport LEADER_LEASE_MS
-from cluster.commits.log cimport member_in
+from cluster.commits.log cimport group_of, member_in
 from cluster.requests.answers cimport newest_of
 from cluster.storage.replica cimport COLD, TAKEN
 from libc.stdint cimport uint32_t
@@ -55,7 +55,7 @@ cdef class CommitLogs(FrameHandler):
             self.slots, self.found = Slots(self.coordinator.env.store, self.coordinator.clock), {}
             for slot, frame in self.slots.found.items():
                 _, _, header, key, _ = split_frame(frame)
-                group = group_of(self.roster.plan_for(key), header["flags"])
+                group = group_of(self.roster.plan_for(key).partition, header["flags"] & LOCAL_LOG != 0)
                 self.found.setdefault(group, []).append((slot, frame))
             self.slots.found.clear()
         for plan in plans:
@@ -77,9 +77,9 @@ cdef class CommitLogs(FrameHandler):
         if plan.mine < 0:
             return None
         if level == LOCAL_QUORUM:
-            leader = self.leader_of(2 * plan.partition + (plan.near != plan.everywhere))
+            leader = self.leader_of(group_of(plan.partition, plan.near != plan.everywhere))
         elif level == QUORUM or levels.is_majority(level, max(plan.set_sizes())):
-            leader = self.leader_of(2 * plan.partition)
+            leader = self.leader_of(group_of(plan.partition, False))
         else:
             return None
         if may_merge and self.roster.is_sloppy(level, 0) and not self.has_majority(plan, leader.level):
@@ -98,7 +98,7 @@ cdef class CommitLogs(FrameHandler):
             log = ReplicaLog(self.slots, group, self.found.pop(group, []),
                              not self.has_lost_disk or self.roster.me in plan.newcomers)
             leader = self.leaders[group] = Leader(
-                self.coordinator.writes, log, LOCAL_QUORUM if group & 1 else QUORUM, self.notices)
+                self.coordinator.writes, log, LOCAL_QUORUM if log.is_local else QUORUM, self.notices)
             leader.election = Election(self, leader)
             if log.entries:
                 self.watched[group] = None
@@ -108,7 +108,8 @@ cdef class CommitLogs(FrameHandler):
 
     def oldest_hlc(self, int partition):
         """Return the oldest timestamp that an entry of a partition may still bring to the data, or 0."""
-        leaders = [self.leaders.get(group) for group in (2 * partition, 2 * partition + 1)]
+        leaders = [self.leaders.get(group)
+                   for group in (group_of(partition, False), group_of(partition, True))]
         return min(filter(None, [leader.log.oldest_hlc() for leader in leaders if leader]), default=0)
 
     def settle(self, Plan plan, dead):
@@ -141,11 +142,14 @@ cdef class CommitLogs(FrameHandler):
         """Tell followers how far the logs are complete that have gone quiet, and who has resigned."""
         cdef Plan plan
         cdef dict bodies = {}
-        for group, (plan, term, complete, has_resigned) in self.notices.items():
+        cdef Leader leader
+        for group, resigned in self.notices.items():
+            leader, has_resigned = self.leaders[group], resigned is not None
+            plan, term, complete = resigned or (leader.plan, leader.term, leader.complete)
             if has_resigned:               # entries may have stayed behind
                 self.watched.setdefault(group, None)
             for member in plan.replicas:
-                if member != self.roster.me and (plan.is_near(member) or not group & 1):
+                if member != self.roster.me and (plan.is_near(member) or not leader.log.is_local):
                     bodies.setdefault(member, []).append(NOTICE.pack(group, term, complete, has_resigned))
         self.notices.clear()
         for member, parts in bodies.items():
@@ -162,11 +166,12 @@ cdef class CommitLogs(FrameHandler):
         cdef Leader leader
         for group, seen in list(self.watched.items()):
             leader = self.leaders[group]
-            log, plan = leader.log, self.roster.plans[group >> 1]
+            log, plan = leader.log, self.roster.plans[leader.log.partition]
             if plan.mine < 0 or group not in groups_of(plan):
                 log.trim(log.accepted, log.last)       # the move has settled the log without this node
-            if plan.mine < 0 or (log.may_vote and not log.entries):
+            if plan.mine < 0 or (log.may_vote and leader.log.oldest < 0):
                 del self.watched[group]
+                leader.log.is_watched = False
             elif seen is None or seen[0] != (log.accepted, log.last):
                 due_ms = now_ms + ABANDONED_MS * (1 + self.coordinator.env.random.random()) * log.may_vote
                 self.watched[group] = (log.accepted, log.last), due_ms
@@ -194,9 +199,9 @@ cdef class CommitLogs(FrameHandler):
             raise BadFrame("a term of another member")
         if frame.header.since > plan.since:
             return self.coordinator.answers.refuse_plan(member, link, frame)
+        leader = self.leader_of(group_of(plan.partition, frame.header.flags & LOCAL_LOG != 0))
         if frame.kind == APPEND:
-            return self.receive_entry(member, link, frame)
-        leader = self.leader_of(group_of(plan, frame.header.flags))
+            return self.receive_entry(member, link, frame, plan, leader)
         if frame.kind == VOTE:
             Voter(leader.election, member, link, frame.header.actor, frame.header.since).answer()
         else:
@@ -215,11 +220,10 @@ cdef class CommitLogs(FrameHandler):
                     leader.log.leader = -1
         return 0
 
-    cdef int receive_entry(self, int member, object link, const Frame* frame) except -1:
+    cdef int receive_entry(self, int member, object link, const Frame* frame, Plan plan,
+                           Leader leader) except -1:
         """Log an entry, and apply it if that makes it chosen. Terms keep former leaders out, so an entry of
         an older plan is logged, too; only its application needs the current plan."""
-        cdef Plan plan = self.roster.plan_of(frame.key)
-        cdef Leader leader = self.leader_of(group_of(plan, frame.header.flags))
         cdef ReplicaLog log = leader.log
         cdef uint64_t term = frame.header.actor, index = frame.header.annotation
         cdef uint64_t complete = frame.header.deadline_ms, last = log.last if term == log.accepted else 0
@@ -237,8 +241,9 @@ cdef class CommitLogs(FrameHandler):
                     APPEND, &frame.header, frame.key, frame.key_bytes, frame.body, frame.body_bytes))
             except StoreError as error:
                 return self.answer(link, frame, UNABLE, log, str(error))
-            if log.group not in self.watched:
-                self.watched[log.group] = None
+            if not log.is_watched:
+                log.is_watched = True
+                self.watched.setdefault(log.group, None)
         log.leader, log.lease_ms = member, self.coordinator.env.steady_ms() + LEADER_LEASE_MS
         log.trim(term, complete)
         if leader.term:
@@ -262,13 +267,9 @@ cdef class CommitLogs(FrameHandler):
         return self.coordinator.env.answer(link, make_frame(APPENDED, &header, b"", 0, body, len(body)))
 
 
-cdef inline int group_of(Plan plan, uint8_t flags) noexcept:
-    return 2 * plan.partition + (flags & LOCAL_LOG != 0)
-
-
 cdef list groups_of(Plan plan):
     """Return the groups of a partition that a replica at this node belongs to."""
-    return [2 * plan.partition] + ([] if plan.near == plan.everywhere else [2 * plan.partition + 1])
+    return [group_of(plan.partition, is_local) for is_local in range(1 + (plan.near != plan.everywhere))]
 
 
 cdef bint is_possible(Plan plan, int level, uint32_t positions) except -1:

@@ -61,5 +61,5 @@ class Voter:
 
     def send(self, status: Vote, body: bytes = b"", **fields: int) -> None:
         self.coordinator.env.answer_to(self.link, vote_frame(
-            "w", self.log.group, len(self.roster.plans), body, status=status, actor=self.term,
+            "w", self.log, len(self.roster.plans), body, status=status, actor=self.term,
             since=self.since, sent_hlc=self.coordinator.clock.last, **fields))

@@ -12,10 +12,11 @@
 """
 
 from enum import IntEnum
+from typing import Any
 
 from cluster.bus.wire import LOCAL_LOG, frame_of
+from cluster.placement.keys import SLOTS
 
-SLOTS = 16_384
 MEMBER_BITS = 16
 
 
@@ -28,8 +29,8 @@ class Vote(IntEnum):
     UNABLE = 5
 
 
-def vote_frame(kind: str, group: int, partitions: int, body: bytes = b"", **fields: int) -> bytes:
-    """Return a frame of kind "v" or "w" about the log of a group."""
-    slot = (group >> 1) * (SLOTS // partitions)
-    frame: bytes = frame_of(kind, slot.to_bytes(2, "big"), body, flags=LOCAL_LOG * (group & 1), **fields)
+def vote_frame(kind: str, log: Any, partitions: int, body: bytes = b"", **fields: int) -> bytes:
+    """Return a frame of kind "v" or "w" about a ReplicaLog."""
+    slot = log.partition * (SLOTS // partitions)
+    frame: bytes = frame_of(kind, slot.to_bytes(2, "big"), body, flags=LOCAL_LOG * log.is_local, **fields)
     return frame

@@ -136,7 +136,7 @@ class Reaper(Sink):
             timeout_ms = self.coordinator.defaults.write_timeout_ms
             yield self.coordinator.write_to(part.plan, versions, timeout_ms, self)
             if not (self.request.succeeded or self.request.was_overtaken):
-                raise StoreError(self.request.text)
+                raise StoreError(str(self.request.text))
 
     def check_here(self, part):
         """A replica that is not whole may have leaves and still lack their head."""

@@ -23,7 +23,7 @@ repeated (remote.pyx): its client is told that the outcome is unknown.
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
 from cluster.bus.wire cimport (
-    FORWARD, OUTCOME, STRICT, TOMBSTONE, Header, complaint_in, make_frame, row_in, zero,
+    DEFINITE, FORWARD, OUTCOME, STRICT, TOMBSTONE, Header, complaint_in, make_frame, row_in, zero,
 )
 from cluster.errors import StoreError
 from cluster.requests.successors cimport end_with_successor, note_successor
@@ -34,7 +34,7 @@ from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.quorum import levels, outcome
-from cluster.versions.hlc import UNAGREED
+from cluster.quorum.failure import Failure
 from cluster.versions.state import DamagedState
 
 cdef int SERIAL = levels.SERIAL
@@ -54,6 +54,7 @@ cdef class RemoteSink(Sink):
         header.request, header.sent_hlc = self.request_id, self.env.clock.last
         header.status, header.hlc, header.actor = request.result, request.hlc, request.actor
         header.annotation = request.newest_hlc
+        header.flags = DEFINITE if request.text and request.text.definite else 0
         self.env.answer(self.link, make_frame(
             OUTCOME, &header, b"", 0, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
         return 0
@@ -79,7 +80,7 @@ cdef class BlindWrites(Course):
         request.deadline_ms, request.tombstone, request.flags = deadline_ms, tombstone, flags
         note_successor(self.requests, request)
         if not self.clock.agreed:
-            return self.requests.finish(request, NO_QUORUM, UNAGREED)
+            return self.requests.finish(request, NO_QUORUM, outcome.NO_AGREED_TIME)
         self.writes.stamp(request)
         if member >= 0 and member != self.roster.me:
             return self.forward(request, member)
@@ -118,7 +119,7 @@ cdef class BlindWrites(Course):
         self.requests.hedges += 1
         return self.take_over(request)
 
-    cdef str give_up(self, Request request):
+    cdef object give_up(self, Request request):
         return outcome.unknown_fate(self.roster.name_of(request.target))
 
     cdef int receive(self, Request request, int position, const Frame* frame) except -1:
@@ -135,7 +136,8 @@ cdef class BlindWrites(Course):
             return self.take_over(request)
         if request.far and status == SUCCESS:
             self.requests.learn_usual(request)     # where nobody reads across, writes tell how far it is
-        return self.requests.finish(request, status, complaint_in(frame) if frame.body_bytes else None)
+        return self.requests.finish(request, status, Failure(
+            complaint_in(frame), frame.header.flags & DEFINITE != 0) if frame.body_bytes else None)
 
     cdef int overtaken(self, Request request, uint64_t newest_hlc) except -1:
         """The coordinator has something newer: stamp past it and send it again."""
@@ -226,7 +228,7 @@ cdef class BlindWrites(Course):
         request.tombstone = frame.header.flags & TOMBSTONE != 0
         request.flags = frame.header.flags & STRICT
         if not self.clock.agreed:
-            return self.requests.finish(request, NO_QUORUM, UNAGREED)
+            return self.requests.finish(request, NO_QUORUM, outcome.NO_AGREED_TIME)
         if not self.clock.believes(request.hlc):
             return self.requests.finish(request, FAILED, "ERR " + self.clock.doubt(request.hlc))
         if request.level == SERIAL:

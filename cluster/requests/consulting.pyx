@@ -204,7 +204,7 @@ cdef class Consulting(Course):
     cdef int target_lost(self, Request request) except -1:
         return self.let_go(request)
 
-    cdef str give_up(self, Request request):
+    cdef object give_up(self, Request request):
         self.let_go(request)
         return None
 

@@ -15,7 +15,8 @@ from contextlib import suppress
 from cluster.bus.results cimport OPEN
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED, EXECUTE, FORWARD, GAPS,
-    GAPS_ARE, GRANTED, LEASE, OUTCOME, READ, REPLY, VERSION, VOTE, VOTED, WRITE, check_frame, take_frame,
+    GAPS_ARE, GRANTED, LEASE, NOT_BEGUN, OUTCOME, READ, REPLY, VERSION, VOTE, VOTED, WRITE, check_frame,
+    take_frame,
 )
 from cluster.leases.gaps cimport Gaps
 from cluster.placement.keys cimport PREFIX_BYTES, SLOTS
@@ -113,11 +114,9 @@ cdef class Coordinator:
         return self.remote.execute(member, key, body, level, timeout_ms, flags, sink, number,
                                    self.roster.me, 0)
 
-    cpdef int executed(self, link, uint64_t request_id, bytes reply, bint begun=True,
-                       bint moved=False) except -1:
-        """The end of a command that another node had us run. If it was not `begun`, others may run it; if its
-        key has `moved`, another one does."""
-        return self.remote.executed(link, request_id, reply, begun, moved)
+    def decline(self, link, uint64_t request_id, error):
+        """Refuse a command of another node without a look at it, so that another replica may run it."""
+        self.remote.reply(link, request_id, NOT_BEGUN, None, error)
 
     def note_overruled(self, siblings):
         """[(stored key, Sibling), ...] that a command has replaced without building on them."""

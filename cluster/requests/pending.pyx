@@ -18,6 +18,7 @@ from cpython.bytes cimport PyBytes_AS_STRING
 from cpython.list cimport PyList_GET_ITEM
 
 from cluster.quorum import levels
+from cluster.quorum.failure import as_failure
 
 FAR_MS = 100.0                 # for an answer from another data centre, until it is known better
 LATE_AT_ONCE = 100
@@ -102,11 +103,12 @@ cdef class Requests:
         self.await_expiry(request, timeout_ms)
         return request
 
-    cdef int finish(self, Request request, int result, str text) except -1:
-        """Tell the sink, once."""
+    cdef int finish(self, Request request, int result, object text) except -1:
+        """Tell the sink, once. `text` is the error, or None."""
         if request.result != OPEN:
             return 0
-        request.result, request.text, request.successor = result, text, None
+        request.result, request.successor = result, None
+        request.text = None if text is None else as_failure(text)
         if result == NO_QUORUM:
             self.no_quorums += 1
         elif result == TIMED_OUT:
@@ -298,7 +300,7 @@ cdef class Requests:
             self.await_expiry(request, least_ms - self.env.monotonic_ms)
             request.timeout_ms = least_ms - request.began_ms
             return
-        cdef str text = request.course.give_up(request) if request.result == OPEN else None
+        text = request.course.give_up(request) if request.result == OPEN else None
         if request.tally.open and self.env.monotonic_ms < request.heard_until_ms:
             request.queue.remove(request)
             self.await_expiry(request, request.heard_until_ms - request.began_ms - request.timeout_ms)

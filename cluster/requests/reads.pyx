@@ -436,7 +436,7 @@ cdef class Reads(Course):
             self.ask(request, others & (~others + 1))
         return 0
 
-    cdef str give_up(self, Request request):
+    cdef object give_up(self, Request request):
         if request.tally.enough():             # who did not answer was only waited for to be sure
             request.tally.open, request.cold, request.cold_hints = 0, False, 0
             self.judge(request)

@@ -20,7 +20,21 @@ cdef class RemoteCommands(Course):
                       uint8_t flags, Sink sink, uint64_t number, int origin, int hops) except -1
     cpdef int choose(self, Plan plan, int level) except -2
     cdef int probe(self, int member) except -1
-    cdef int executed(self, link, uint64_t request_id, bytes reply, bint begun, bint moved) except -1
+    cdef int reply(self, link, uint64_t request_id, uint8_t status, bytes reply, error) except -1
 
 
-cpdef bytes error_line(text)
+cdef class IncomingCommand(Sink):
+    cdef RemoteCommands remote
+    cdef object link
+    cdef uint64_t request_id, due_ms
+    cdef int hops
+    cdef readonly bytes key, body
+    cdef readonly int level, origin
+    cdef readonly uint32_t timeout_ms
+    cdef readonly uint8_t flags
+    cdef readonly uint64_t number
+    cpdef bint is_wanted(self) except -1
+    cpdef int answer(self, bytes reply, error) except -1
+    cpdef int decline(self, error) except -1
+    cpdef int tell_moved(self) except -1
+    cpdef int relay(self, int member) except -1

@@ -11,38 +11,66 @@ which it answers at once. A node that leaves the probe unanswered gets no more c
 
 from functools import partial
 
-from cluster.bus.results cimport DECLINED, MOVED, NO_QUORUM, SUCCESS, TIMED_OUT
+from cluster.bus.results cimport DECLINED, FAILED, MOVED, NO_QUORUM, SUCCESS, TIMED_OUT
 from cluster.bus.transfer cimport transfer_ms
-from cluster.bus.wire cimport APPLIED, EXECUTE, NOT_BEGUN, REPLY, STALE, Header, make_frame, zero
+from cluster.bus.wire cimport (
+    APPLIED, DEFINITE, EXECUTE, IS_FAILURE, NOT_BEGUN, REPLY, STALE, Header, make_frame, zero,
+)
 from cluster.placement.keys cimport stored_key
-from cluster.requests.request cimport Sink
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
+from cluster.bus.wire import REPLY_BYTES_MAX
 from cluster.quorum import outcome
-from cluster.versions.hlc import UNAGREED
+from cluster.quorum.failure import Cause, Failure, as_failure
 
 HOPS_MAX = 3
 cdef bytes PROBE_KEY = stored_key(0, b"")
 
 
-cdef class RelaySink(Sink):
-    """Passes the reply to a relayed command back."""
+cdef class IncomingCommand(Sink):
+    """A command that another node has sent. Exactly one of `answer`, `decline`, `tell_moved` and `relay` ends
+    it. `origin` is the node of its client, and `number` is for the executor."""
 
-    cdef RemoteCommands remote
-    cdef object link
-    cdef uint64_t request_id
+    cpdef bint is_wanted(self) except -1:
+        """Return whether the sender still waits. It gives up when the time is over, or the link breaks."""
+        return self.remote.env.steady_ms() <= self.due_ms and self.remote.env.stands(self.link)
+
+    cpdef int answer(self, bytes reply, error) except -1:
+        """Send the encoded reply, or the error if there is one."""
+        if error is None and len(reply) > REPLY_BYTES_MAX:
+            error = (f"ERR on a cluster the reply of one command, or of a transaction, has at most "
+                     f"{REPLY_BYTES_MAX >> 20} MB; what it writes was done")
+        return self.remote.reply(self.link, self.request_id, APPLIED, reply, error)
+
+    cpdef int decline(self, error) except -1:
+        """Say that nothing was done, and that another replica may do better."""
+        return self.remote.reply(self.link, self.request_id, NOT_BEGUN, None, error)
+
+    cpdef int tell_moved(self) except -1:
+        """Say that nothing was done, because the key has other replicas now."""
+        return self.remote.reply(self.link, self.request_id, STALE, None, outcome.MOVED_ON)
+
+    cpdef int relay(self, int member) except -1:
+        """Pass the command on to a member, and its reply back."""
+        cdef uint64_t now_ms = self.remote.env.steady_ms()
+        if now_ms >= self.due_ms:          # its client has been told that the time is over
+            return 0
+        if self.hops >= HOPS_MAX or not self.remote.execute(
+                member, self.key, self.body, self.level, self.due_ms - now_ms, self.flags, self, self.number,
+                self.origin, self.hops + 1):
+            self.decline(outcome.MOVED_ON)
+        return 0
 
     cdef int done(self, Request request) except -1:
-        if request.result == SUCCESS or request.result == DECLINED:
-            return self.remote.executed(self.link, self.request_id, request.value, request.result == SUCCESS,
-                                        False)
-        return self.remote.executed(self.link, self.request_id, error_line(request.text or outcome.MOVED_ON),
-                                    True, request.result == MOVED)
+        if request.result == MOVED:
+            return self.tell_moved()
+        if request.result == DECLINED:
+            return self.decline(request.text)
+        return self.answer(request.value, request.text)
 
 
 cdef class RemoteCommands(Course):
-    """`executor.execute(member, link, request_id, header, key, body)` runs commands of other nodes; `member`
-    is the node of the client."""
+    """`executor.execute(IncomingCommand)` runs the commands of other nodes."""
 
     def __init__(self, Requests requests):
         self.requests, self.roster = requests, requests.roster
@@ -75,7 +103,7 @@ cdef class RemoteCommands(Course):
         header.member, header.status = origin, hops
         request.target, request.key, request.hedgeable = member, key, True
         if not self.clock.agreed:
-            self.requests.finish(request, NO_QUORUM, UNAGREED)
+            self.requests.finish(request, NO_QUORUM, outcome.NO_AGREED_TIME)
             return True
         if self.env.send(member, make_frame(
                 EXECUTE, &header, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key),
@@ -92,8 +120,11 @@ cdef class RemoteCommands(Course):
             self.requests.behind.ask(request.target)
             request.tally.fenced, request.target = 1, -1
             return self.requests.outrun(request)
+        if frame.header.flags & IS_FAILURE or status == NOT_BEGUN:
+            return self.requests.finish(
+                request, DECLINED if status == NOT_BEGUN else FAILED, failure_in(frame))
         request.value = frame.body[:frame.body_bytes]
-        return self.requests.finish(request, DECLINED if status == NOT_BEGUN else SUCCESS, None)
+        return self.requests.finish(request, SUCCESS, None)
 
     cdef int hedge(self, Request request) except -1:
         cdef int member = request.target
@@ -137,7 +168,7 @@ cdef class RemoteCommands(Course):
     cdef int target_lost(self, Request request) except -1:
         return self.requests.finish(request, TIMED_OUT, self.unknown_fate(request))
 
-    cdef str give_up(self, Request request):
+    cdef object give_up(self, Request request):
         return outcome.outrun(request) if request.tally.fenced else self.unknown_fate(request)
 
     def unknown_fate(self, Request request):
@@ -147,38 +178,42 @@ cdef class RemoteCommands(Course):
 
     cdef int receive_command(self, int member, object link, const Frame* frame) except -1:
         """One without a body is a probe."""
+        cdef IncomingCommand command
         if not self.clock.agreed:
-            self.executed(link, frame.header.request, f"-{UNAGREED}\r\n".encode(), True, False)
-        elif frame.body_bytes == 0:
-            self.executed(link, frame.header.request, b"+OK\r\n", True, False)
-        elif frame.header.deadline_ms + self.clock.drift_ms_max >= self.clock.now_ms:
-            header = {"level": frame.header.level, "timeout_ms": frame.header.timeout_ms,
-                      "flags": frame.header.flags, "annotation": frame.header.annotation,
-                      "origin": frame.header.member, "hops": frame.header.status}
-            self.executor.execute(frame.header.member if frame.header.status else member, link,
-                                  frame.header.request, header, frame.key[:frame.key_bytes],
-                                  frame.body[:frame.body_bytes])
+            return self.reply(link, frame.header.request, APPLIED, None, outcome.NO_AGREED_TIME)
+        if frame.body_bytes == 0:
+            return self.reply(link, frame.header.request, APPLIED, b"+OK\r\n", None)
+        if frame.header.deadline_ms + self.clock.drift_ms_max < self.clock.now_ms:
+            return 0
+        command = IncomingCommand.__new__(IncomingCommand)
+        command.remote, command.link, command.request_id = self, link, frame.header.request
+        command.key, command.body = frame.key[:frame.key_bytes], frame.body[:frame.body_bytes]
+        command.level, command.timeout_ms = frame.header.level, frame.header.timeout_ms
+        command.flags, command.number = frame.header.flags, frame.header.annotation
+        command.hops, command.origin = frame.header.status, member
+        if command.hops:
+            command.origin = frame.header.member
+        command.due_ms = self.env.steady_ms() + command.timeout_ms
+        self.executor.execute(command)
         return 0
 
-    def relay(self, int member, link, uint64_t request_id, dict header, bytes key, bytes body):
-        """Pass a command that `executor.execute` was given on to a member, and its reply back."""
-        cdef RelaySink sink = RelaySink.__new__(RelaySink)
-        sink.remote, sink.link, sink.request_id = self, link, request_id
-        if header["hops"] >= HOPS_MAX or not self.execute(
-                member, key, body, header["level"], header["timeout_ms"], header["flags"], sink,
-                header["annotation"], header["origin"], header["hops"] + 1):
-            self.executed(link, request_id, error_line(outcome.MOVED_ON), False, False)
-
-    cdef int executed(self, link, uint64_t request_id, bytes reply, bint begun, bint moved) except -1:
-        """The end of one: not `begun`, so that others may run it, or `moved`, so that another one does."""
+    cdef int reply(self, link, uint64_t request_id, uint8_t status, bytes reply, error) except -1:
+        """Send a REPLY frame. With an error its `level` is the Cause, and its `annotation` the position."""
         cdef Header header
         zero(&header)
-        header.status = STALE if moved else APPLIED if begun else NOT_BEGUN
-        header.request, header.sent_hlc = request_id, self.clock.last
+        header.request, header.sent_hlc, header.status = request_id, self.clock.last, status
+        if error is not None:
+            failure = as_failure(error)
+            header.flags = IS_FAILURE | (DEFINITE if failure.definite else 0)
+            header.level, header.annotation = failure.cause, failure.position
+            reply = b"-%b\r\n" % failure.replace("\r", " ").replace("\n", " ").encode(errors="replace")
         return self.env.answer(link, make_frame(
             REPLY, &header, b"", 0, PyBytes_AS_STRING(reply), PyBytes_GET_SIZE(reply)))
 
 
-cpdef bytes error_line(text):
-    """Return an error as a RESP reply."""
-    return b"-" + text.replace("\r", " ").replace("\n", " ").encode(errors="replace") + b"\r\n"
+cdef object failure_in(const Frame* frame):
+    """Return the Failure that a REPLY frame carries."""
+    text = frame.body[:frame.body_bytes].decode(errors="replace").removeprefix("-").partition("\r")[0]
+    cause = Cause(frame.header.level) if frame.header.level < len(Cause) else Cause.OTHER
+    return Failure(text.partition("\n")[0], frame.header.flags & DEFINITE != 0, cause,
+                   frame.header.annotation, True)

@@ -24,7 +24,7 @@ cdef class Course:
     cdef int begin_again(self, Request request) except -1
     cdef int hedge(self, Request request) except -1
     cdef int target_lost(self, Request request) except -1
-    cdef str give_up(self, Request request)
+    cdef object give_up(self, Request request)
     cdef int ended(self, Request request) except -1
 
 
@@ -68,7 +68,7 @@ cdef class Request:
     cdef readonly uint64_t newest_hlc
     cdef readonly int rounds, result
     cdef readonly int target               # the member that does it for this node, -1: this node itself
-    cdef readonly str text
+    cdef readonly object text              # its Failure; while it is open, a replica's complaint
     cdef readonly uint16_t level
     cdef readonly uint8_t flags
     cdef readonly uint32_t timeout_ms

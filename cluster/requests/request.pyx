@@ -57,7 +57,7 @@ cdef class Course:
         """The member that was to do it will not answer."""
         return 0
 
-    cdef str give_up(self, Request request):
+    cdef object give_up(self, Request request):
         """Its time is over: the error for its client, or None if that can be told something better."""
         raise NotImplementedError
 

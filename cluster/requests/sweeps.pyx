@@ -24,7 +24,7 @@ from cpython.bytes cimport PyBytes_AS_STRING
 from libc.stdint cimport uint32_t
 
 from cluster.quorum import levels, outcome
-from cluster.versions.hlc import UNAGREED
+from cluster.quorum.failure import refusal
 
 cdef enum:
     PATIENCE_MS = 50
@@ -44,15 +44,15 @@ cdef class Sweeps(Course):
         if self.clock.agreed:
             self.begin(request)
         else:
-            self.requests.finish(request, NO_QUORUM, UNAGREED)
+            self.requests.finish(request, NO_QUORUM, outcome.NO_AGREED_TIME)
 
     cdef int begin(self, Request request) except -1:
         request.tally.need = self.need_of_all(request.plan)
         if not request.tally.need.possible(0, self.roster.living(request.plan)):
+            text = ("NOQUORUM deleting a whole database needs a majority of "
+                    f"the replicas of every key, and {self.missing()} cannot be reached")
             return self.requests.finish(
-                request, NO_QUORUM, "NOQUORUM deleting a whole database needs a majority of "
-                f"the replicas of every key, and {self.missing()} cannot be reached; " + (
-                    "it may still take effect" if request.touched else "nothing was done"))
+                request, NO_QUORUM, f"{text}; it may still take effect" if request.touched else refusal(text))
         if request.hlc == 0:
             self.stamp(request)
         return self.send_round(request)
@@ -157,7 +157,7 @@ cdef class Sweeps(Course):
         if request.result == OPEN:
             self.judge(request)
 
-    cdef str give_up(self, Request request):
+    cdef object give_up(self, Request request):
         return outcome.timed_out(request, True)
 
     # -- who has something --------------------------------------------------------------------

@@ -19,7 +19,7 @@ from functools import partial
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, BESIDE, BUNDLE, HINT, HINTED, INSISTS, OUTCOME, SOLE, STRICT, SUPERSEDED, TOMBSTONE,
-    WRITE, Frame, Header, complaint_in, make_frame, version_frame, zero,
+    WRITE, Frame, Header, bundle_body, complaint_in, make_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.leases cimport ANYBODY
@@ -33,7 +33,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 
 from cluster.quorum import outcome
-from cluster.versions.hlc import UNAGREED
+from cluster.quorum.failure import Failure
 from cluster.versions.state import DamagedState
 
 cdef enum:
@@ -70,7 +70,7 @@ cdef class Writes(Course):
         if self.clock.agreed:
             self.coordinate(request)
         else:
-            self.requests.finish(request, NO_QUORUM, UNAGREED)
+            self.requests.finish(request, NO_QUORUM, outcome.NO_AGREED_TIME)
         return request
 
     def write_to(self, Plan plan, list versions, uint32_t timeout_ms, Sink sink, int level):
@@ -193,7 +193,8 @@ cdef class Writes(Course):
                 request.newest_hlc = self.replica.newest_hlc       # however far ahead: who stamps shall know
                 return self.requests.finish(request, OVERTAKEN, None)
             if answer == REFUSED_HERE and must_be_stored(request):
-                return self.requests.finish(request, FAILED, request.text)
+                return self.requests.finish(request, FAILED, Failure(
+                    request.text, not request.touched and not request.forwarded))
             if answer == TAKEN and tally.acks and self.requests.under_way >= BUSY_REQUESTS:
                 self.unbind(request)
                 is_spare = not tally.bound
@@ -284,7 +285,7 @@ cdef class Writes(Course):
             return make_frame(
                 WRITE, &header, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
                 PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))
-        body = b"".join([version_frame(change) for change in request.changes])
+        body = bundle_body(request.changes)
         return make_frame(BUNDLE, &header, PyBytes_AS_STRING(request.key), SLOT_BYTES,
                           PyBytes_AS_STRING(body), PyBytes_GET_SIZE(body))
 
@@ -377,7 +378,7 @@ cdef class Writes(Course):
             return self.requests.finish(request, NO_QUORUM, outcome.not_alone(request))
         return self.requests.finish(request, NO_QUORUM, outcome.no_quorum(request, True))
 
-    cdef str give_up(self, Request request):
+    cdef object give_up(self, Request request):
         return outcome.timed_out(request, True)
 
     # -- who answers reads alone, and has to hear of it (leases.pyx) --------------------------
@@ -482,7 +483,7 @@ cdef class Writes(Course):
             zero(&header)
             header.request, header.sent_hlc, header.member = request.id, self.clock.last, target
             header.hlc, header.since = request.hlc, request.plan.since
-            body = b"".join([version_frame(version) for version in versions])
+            body = bundle_body(versions)
             frame = make_frame(HINT, &header, b"", 0, PyBytes_AS_STRING(body),
                                PyBytes_GET_SIZE(body))
             if self.env.send(member, frame):

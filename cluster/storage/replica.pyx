@@ -217,6 +217,10 @@ cdef class Replica:
         cdef int answer = TAKEN, applied
         cdef uint64_t newest_hlc = 0
         cdef Py_ssize_t size = 0
+        if len(changes) == 1:
+            change, self.beside = changes[0], False
+            change.lend(&row)
+            return self.apply(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), &row)
         for change in changes:
             size += PyBytes_GET_SIZE(change.key) + PyBytes_GET_SIZE(change.value) + RECORD_BYTES
             if self.look(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), change.hlc,
@@ -224,7 +228,7 @@ cdef class Replica:
                 answer = COLD
         if answer == COLD:
             return COLD
-        if len(changes) > 1 and size > SMALL_BYTES_MAX:
+        if size > SMALL_BYTES_MAX:
             self.store.set_aside(len(changes), size)       # a full disk takes all of them or none
         self.beside = False
         for change in changes:

@@ -8,6 +8,19 @@ cdef enum Plain:
     PLAIN_GET = 1
     PLAIN_SET = 2
 
+cpdef enum Route:          # on a cluster: see routes.py
+    NO_KEYS, ONE_KEY, KEYS, SCATTER, SCRIPT, SORT, BLOCKING, VERSIONED, TWO_DATABASES, MIGRATE, MULTI, WATCH,
+    EXEC, SCAN, LISTENERS, FLUSH
+
+cpdef enum Trait:
+    BLIND = 1              # replaces whatever is there, so any replica may coordinate it
+    DECIDES = 2            # its effect depends on what is there, so two sides of a split cannot both run it
+    CONDITIONAL = 4        # its options say which of these two holds
+    QUICK = 8              # takes little time whatever its keys hold
+    KEY_BY_KEY = 16        # reads each of its keys by itself
+    KEYLESS = 32           # names no key, and may stand in a transaction that another node runs
+    BY_SHA = 64            # names a script by its digest
+
 ctypedef int (*FastHandler)(object connection) except -1
 
 
@@ -15,7 +28,7 @@ cdef class Command:
     cdef public str name, group, since, complexity, summary, deprecated_since, replaced_by, parent
     cdef public object handler, arguments, flags, acl_categories, tips, history, subcommands, doc_flags
     cdef public object demand, key_specs, accesses, channels
-    cdef public int number, need
+    cdef public int number, need, route, traits
     cdef public int arity, first_key, last_key, key_step
     cdef public bint is_write, is_generator, no_auth, no_multi, no_script, movable_keys, is_container
     cdef public bint at_coordinator, blocks

@@ -17,6 +17,7 @@ cdef class Command:
     keys    (first, last, step) positions of keys, last negative from the end; (0, 0, 0): none
     number  of this row among all, for the rights of users
     key_specs, accesses, channels, need     what it does with keys and channels: see key_access.py
+    route, traits   where it runs on a cluster: see routes.py
     nsec    wall nanoseconds spent in the handler, summed over `calls`
     demand  args -> Demand (versions/version_words.py): levels and a time-out in the words of one
             command; None: it has those of its connection

@@ -10,7 +10,7 @@ of replies (routing/pipeline/reply_queue.pyx), and the next command may run if i
 
     owed by       may run meanwhile
     the disk      compiled reads; so a client always sees its own writes in its own order
-    replicas      commands with keys, unless theirs are under way (routing/pipeline/pipeline.pyx); whole transactions
+    replicas      commands with keys, unless theirs are under way (pipeline.pyx); whole transactions
 
 A command that cannot finish now leaves the connection waiting: its bytes stay unread, and `resume` runs it
 again from the start. That is safe because handlers read before they write (commands/table.py).
@@ -46,6 +46,7 @@ from resp_kv.node.traffic cimport (
     ALL_PAUSED, BUSY, RUNNING, WRITES_OBSERVED, WRITES_PAUSED, Traffic, monotonic_ns,
 )
 from resp_kv.routing.execute.command_keys cimport names_one_key
+from resp_kv.routing.pipeline.pipeline cimport BEGUN, HELD_BACK
 from resp_kv.routing.pipeline.reply_queue cimport ReplyQueue
 from resp_kv.resp.parser cimport INCOMPLETE, Parser
 from resp_kv.resp.unread cimport Unread
@@ -161,9 +162,6 @@ cdef class Connection(Session):
                 return at
             self.fail(None, "ERR " + str(error))
             self.closing = True
-        finally:
-            if self.pipeline is not None and self.pipeline.gathering:
-                self.pipeline.launch()
         return count if self.closing else at
 
     cdef bint reads_ahead(self) noexcept:
@@ -267,13 +265,13 @@ cdef class Connection(Session):
         cdef Arg* v = self.argv
         cdef Arg* value
         cdef int64_t deadline_ms
-        cdef int drawn
+        cdef int outcome
         if not row.plain or self.pipeline is None or self.pipeline.is_serial(row.plain == PLAIN_GET):
             return USE_HANDLER
         if row.plain == PLAIN_GET:
             if self.argc != 2 or v[1].size > KEY_BYTES_MAX:
                 return USE_HANDLER
-            drawn = self.pipeline.get(self.keyspace, v[1].text, v[1].size, 1 if self.readonly else 0, self.reply)
+            outcome = self.pipeline.get(self.keyspace, v[1].text, v[1].size, self.readonly, self.reply)
         else:
             value = plain_value(v, self.argc, <int64_t>self.keyspace.shared.clock.now_ms, &deadline_ms)
             if value == NULL:
@@ -281,11 +279,12 @@ cdef class Connection(Session):
             if not self.traffic.has_room(self.keyspace.shared.store):
                 self.wait(WAIT_ROOM)
                 return MUST_WAIT
-            drawn = self.pipeline.set(self.keyspace.database, v[1].text, v[1].size,
-                                  value.text, value.size, <uint64_t>deadline_ms)
-        if drawn == 0:
+            outcome = self.pipeline.set(self.keyspace.database, v[1].text, v[1].size,
+                                        value.text, value.size, <uint64_t>deadline_ms)
+        if outcome == HELD_BACK:
             self.wait(WAIT_REPLICAS)
-        return DONE if drawn == 1 else USE_HANDLER if drawn else MUST_WAIT
+            return MUST_WAIT
+        return DONE if outcome == BEGUN else USE_HANDLER
 
     def use_pipeline(self, Pipeline pipeline):
         """This node has become part of a cluster."""

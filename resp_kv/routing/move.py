@@ -8,9 +8,8 @@ The key is in both databases for a moment, and stays there if the node of its cl
 never in none. COPY to such a database is the second step alone.
 """
 
-from cluster.atomic.execution import Execution
-from cluster.atomic.view import KeyspaceView
 from resp_kv.commands.table import row_of
+from resp_kv.routing.execute.job import Job
 
 TRIES_MAX = 10
 CHANGED = frozenset((b"*-1\r\n", b"_\r\n"))
@@ -62,13 +61,19 @@ class CrossDatabaseMove:
         self.router.run(job, then)
 
 
-def read_dot(router, job, key, then):
-    """What WATCH would note of a key in the database of a job: `then(dot, error)`."""
-    def dot_in(view):
-        return KeyspaceView(view, router.node.keyspaces[job.db]).dot(key)
+class DotRead(Job):
+    """Reads what WATCH would note of a key, from a quorum: `dot`."""
 
-    Execution(router.coordinator, router.locks, (), dot_in, job.levels, then,
-              pair_bytes_max=0, siblings_max=router.siblings_max).start()
+    dot = None
+
+    def run_for(self, context, view):
+        self.dot = context.keyspace.dot(self.args[1])
+
+
+def read_dot(router, job, key, then):
+    """Read the dot of a key in the database of a job: `then(dot, error)`."""
+    read = DotRead(row_of([b"watch"]), [b"WATCH", key], job.db, job.resp, job.home, job.levels)
+    router.run_unlocked(read, lambda _, error: then(read.dot, error))
 
 
 def transaction(job, *commands):

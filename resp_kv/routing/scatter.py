@@ -1,10 +1,9 @@
 """Replies of several parts of one command, as one."""
 
+from cluster.quorum.failure import Failure, as_failure
 from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import OK
-
-SUMMED = frozenset(("del", "unlink", "exists", "touch"))
 
 
 class ScatterGather:
@@ -18,13 +17,13 @@ class ScatterGather:
     def slot(self, number):
         def take(reply, error):
             if error is None and reply is not None and reply[:1] == b"-":
-                error = reply[1:-2].decode(errors="replace")
+                error = Failure(reply[1:-2].decode(errors="replace"), definite=True)
             if self.bytes_max is not None and reply is not None:
                 self.bytes += len(reply)
                 if self.bytes > self.bytes_max:
                     reply, error = None, ReplyTooLarge(self.bytes_max).text
             self.replies[number] = reply
-            self.error = self.error or error
+            self.error = self.error or (error and as_failure(error))
             self.missing -= 1
             if self.missing == 0:
                 self.then(self.replies, self.error)
@@ -48,7 +47,7 @@ def joined(job, parts, replies, bytes_max):
     """The reply to the whole command, from those to its parts. Raises ReplyTooLarge."""
     if job.row.name == "mset":
         return encoded_reply(OK, False)
-    if job.row.name in SUMMED:
+    if job.row.name != "mget":
         return encoded_reply(sum([int(reply[1:-2]) for reply in replies]), False)
     of_key = {}
     for part, reply in zip(parts, replies, strict=True):

@@ -13,7 +13,7 @@ import errno
 import random
 from collections import deque
 
-from cluster.atomic.execution import Execution, Levels
+from cluster.atomic.execution import Levels
 from cluster.environment import Environment
 from cluster.errors import NeedsDisk
 from cluster.node import ClusterNode, Options
@@ -26,6 +26,7 @@ from engine import Engine
 from engine import Options as EngineOptions
 from engine.files.disk_faulty import FaultyDisk
 from resp_kv.shell.storage.store import EngineStore
+from tests.cluster.tasks import execution_of
 from tests.cluster.topology import document_of, member_of
 
 START_MS = 1_700_000_000_000
@@ -104,15 +105,14 @@ class Node(Environment):
     def keep(self, name, content, then):
         then()
 
-    def execute(self, member, link, request_id, header, key, body):
+    def execute(self, command):
         """Commands of other nodes: those that a test has given a name."""
-        self.start(self.commands[body], (key,), lambda reply, error: self.coordinator.executed(
-            link, request_id, b"-" + error.encode() if error else reply))
+        self.start(self.commands[command.body], (command.key,), command.answer)
 
     def start(self, run, keys, done, levels=None):
-        Execution(self.coordinator, self.locks, keys, run,
-                  levels or Levels(QUORUM, QUORUM, 5000, 2000), done, pair_bytes_max=10_000,
-                  siblings_max=100).start()
+        execution_of(self.coordinator, self.locks, keys, run,
+                     levels or Levels(QUORUM, QUORUM, 5000, 2000), done, pair_bytes_max=10_000,
+                     siblings_max=100).start()
 
     def end_turn(self):
         if self.cold:

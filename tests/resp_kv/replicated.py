@@ -12,7 +12,6 @@ from cluster.bus.wire import split_frame
 from resp_kv.dispatch.connection import Connection
 from resp_kv.node.host import Timer
 from resp_kv.routing.blocking.waiters import BlockedClients
-from resp_kv.routing.pipeline.batches import depart
 from resp_kv.routing.router import Router
 from tests.cluster import nodes as plain
 from tests.resp_kv.rig import ReplyError, Rig, encode
@@ -138,13 +137,12 @@ class Replicated(plain.Nodes):
 
     def depart(self):
         """What clients have gathered leaves, as at the end of the driver's rounds; whether it was any."""
-        gathered = [(node, node.rig.node.traffic.departing) for node in self.nodes]
+        gathered = [node for node in self.nodes if node.rig.node.traffic.departing]
         for node in self.nodes:
             node.coordinator.depart()
-        for node, batches in gathered:
-            node.rig.node.traffic.departing = []
-            depart(batches, node.rig.node.traffic.observed != 0)
-        return any(batches for _, batches in gathered)
+        for node in gathered:
+            node.router.depart()
+        return bool(gathered)
 
     def tell(self):
         """Let those go on whose wait for keys is over, as the driver does; whether there were any."""

@@ -30,8 +30,8 @@ from cluster.errors import StoreError
 from resp_kv.errors import CommandError
 from resp_kv.routing.blocking.arguments import UNDOING, rewriting_scores, score_query, undo_of
 from resp_kv.routing.blocking.pop_log import PopLog
-from resp_kv.routing.execute.executor import check_keys
-from resp_kv.routing.execute.job import Job, decoded_job, known_row
+from resp_kv.routing.execute.executor import check_keys, decoded_job, known_row
+from resp_kv.routing.execute.job import Job
 from resp_kv.routing.scatter import ScatterGather
 
 HELD, DELIVERED, RETURNED = 0, 1, 2
@@ -136,10 +136,9 @@ class PendingPops:
 
     def decode_undo(self, header: dict[str, int], key: bytes, body: bytes) -> Any:
         try:
-            undo = decoded_job(self.node, body, header)
+            undo = decoded_job(self.node, body, header["flags"], header["level"], header["timeout_ms"])
         except CommandError as error:
             raise BadFrame(f"a pop that nothing undoes: {error.text}") from None
-        undo.prepare(self.node)
         check_keys(undo.stored, key)
         self.roster.plan_for(key).need_of(undo.levels.write, True)
         if undo.queued is not None or undo.row.name not in UNDOING:

@@ -20,7 +20,6 @@ from functools import cached_property, partial
 from typing import Any
 
 from cluster.placement.keys import PREFIX_BYTES, stored_key, unit_of
-from cluster.quorum.outcome import is_open, may_pass
 from resp_kv.commands.streams import ids
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
@@ -110,14 +109,14 @@ class BlockedClient:
         self.is_busy, router = True, self.blocked.router
         dry_run = DryRun(router.job_of(self.client, self.command, self.args),
                          self.blocked.waiting.memo(self.client))
-        router.look(dry_run, ScatterGather(1, lambda _, error: self.peeked(dry_run, error)).slot(0))
+        router.run_unlocked(dry_run, ScatterGather(1, lambda _, error: self.peeked(dry_run, error)).slot(0))
 
     def peeked(self, dry_run: "DryRun", error: Any) -> None:
         self.is_busy = False
         if self.is_gone:
             return
         if error is not None:
-            self.failed(error, may_pass(error))
+            self.failed(error, error.is_transient)
         elif dry_run.is_large and self.command.name in READING:
             self.read_at_coordinators(dry_run.memo)
         elif dry_run.reply is BLOCKED:
@@ -190,16 +189,16 @@ class BlockedClient:
             self.finish(Encoded(found[0] if len(found) == 1 else joined(found)))
             return
         if pops(self.command) and (found or error is not None):
-            status = RETURNED if found or is_open(error) else DELIVERED
+            status = RETURNED if found or (error and error.is_open) else DELIVERED
             self.blocked.pending_pops.settle(pop_id, keys[0], status)
         if self.is_gone:
             return
         if error is None:
             self.wait({key: hlc for key, hlc in self.notified.items() if key in keys})
-        elif is_open(error) and pops(self.command):
+        elif error.is_open and pops(self.command):
             self.retry_later()
         else:
-            self.failed(error, may_pass(error) and not (is_open(error) and self.command.is_write))
+            self.failed(error, error.is_transient and not (error.is_open and self.command.is_write))
 
     # -- errors -------------------------------------------------------------------------------
 
@@ -278,7 +277,7 @@ class DryRunContext(CommandContext):  # type: ignore[misc]
 class DryRun(Job):  # type: ignore[misc]
     """A job that finds out what a command would do now, and writes nothing."""
 
-    guest_class, gathers = DryRunContext, True
+    context_class, gathers = DryRunContext, True
 
     def __init__(self, job: Any, memo: Any) -> None:
         super().__init__(job.row, job.args, job.db, job.resp, job.home, job.levels)

@@ -10,5 +10,4 @@ cpdef list named_by(keyspaces, db, Command row, list args)
 cpdef bint are_together(stored) except -1
 cpdef bint is_crossing(Command row, list stored) except -1
 cpdef list locked_by(Command row, list stored)
-cpdef bint reads_together(Command row, list stored) except -1
 cpdef bint is_in_whole(bytes stored) except -1

@@ -9,19 +9,16 @@ What changes as one is a slot, or a whole database (cluster/placement/keys.pyx).
 
 from cluster.placement.databases import is_whole
 from cluster.placement.keys cimport WHOLE, stored_key, unit_of
-from resp_kv.messages.observers import SCRIPTS, places_in
-
-SORTS = frozenset(("sort", "sort_ro"))
-WALKS = frozenset(("scan", "keys", "randomkey", "dbsize"))
-TWO_DATABASES = frozenset(("copy", "move"))
+from resp_kv.commands.row cimport ONE_KEY, SCAN, SCRIPT, TWO_DATABASES
+from resp_kv.messages.observers import places_in
 
 
 cpdef list named_by(keyspaces, db, Command row, list args):
     """The stored keys that a command names. Raises ValueError where one is too long."""
-    if names_one_key(row) and row.name != "move":
+    if row.route == ONE_KEY:
         return [stored_key(keyspaces[db].database, args[1])]
     places = places_in(db, row, args, len(keyspaces))
-    if not places and is_whole(keyspaces[db].database) and (row.name in SCRIPTS or row.name in WALKS):
+    if not places and is_whole(keyspaces[db].database) and (row.route == SCRIPT or row.route == SCAN):
         places = [(db, b"")]
     return [stored_key(keyspaces[index].database, key) for index, key in places]
 
@@ -33,17 +30,12 @@ cpdef bint are_together(stored) except -1:
 
 cpdef bint is_crossing(Command row, list stored) except -1:
     """Whether it goes from one database to another that lies elsewhere, one of them whole: move.py."""
-    return not are_together(stored) and row.name in TWO_DATABASES and any(map(is_in_whole, stored))
+    return row.route == TWO_DATABASES and not are_together(stored) and any(map(is_in_whole, stored))
 
 
 cpdef list locked_by(Command row, list stored):
     """Those that others must not use meanwhile, where it runs; of two databases, that is with the new key."""
     return stored[-1:] if is_crossing(row, stored) else stored
-
-
-cpdef bint reads_together(Command row, list stored) except -1:
-    """Whether what it reads is to be of one instant."""
-    return row.name in SCRIPTS or len(stored) > 1
 
 
 cpdef bint is_in_whole(bytes stored) except -1:

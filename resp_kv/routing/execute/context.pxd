@@ -1,3 +1,4 @@
+from cluster.atomic.view cimport View
 from resp_kv.commands.row cimport Command
 from resp_kv.node.traffic cimport Traffic
 
@@ -5,6 +6,7 @@ from resp_kv.node.traffic cimport Traffic
 cdef class FixedTimeAndSeed:
     cdef object node, time_ns, number
     cdef long long timeout_ms
+    cdef long long draws               # seeds that this run has asked for
     cdef bint is_given_up
 
 
@@ -16,5 +18,6 @@ cdef class CommandContext:
     cdef readonly FixedTimeAndSeed instant
     cdef public object waits_with, filled_key
     cdef public bint may_wait          # not inside a transaction, where nothing does
+    cdef int prepare(self, node, View view, int db, int resp, home, user) except -1
     cdef object run(self, Command row, list args)
     cpdef object call(self, Command row, list args)

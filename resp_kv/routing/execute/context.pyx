@@ -7,6 +7,8 @@ database and protocol version. Handlers that want more than that do not run away
 
 import secrets
 
+from cluster.atomic.view cimport keyspace_view
+
 from cluster.atomic.view import KeyspaceView
 from cluster.errors import StoreError
 from resp_kv.commands.portions import run_to_end
@@ -15,9 +17,6 @@ from resp_kv.errors import CommandError
 
 cdef class FixedTimeAndSeed:
     """When a command runs, and by what chance: the same however often it is run until it is done."""
-
-    def __init__(self, node, timeout_ms):
-        self.node, self.timeout_ms = node, timeout_ms
 
     def gives_up(self, running_ms):
         """Whether a script that has run for so long has to end. Then nothing of its command is written."""
@@ -30,9 +29,11 @@ cdef class FixedTimeAndSeed:
         return self.time_ns
 
     def seed(self):
+        """Return the next seed. Each script of a batch gets another one."""
         if self.number is None:
             self.number = secrets.randbits(31)
-        return self.number
+        self.draws += 1
+        return (self.number + self.draws) % (1 << 31)
 
 
 cdef class Databases:
@@ -78,9 +79,14 @@ cdef class CommandContext:
     listening = tracked = False
 
     def __init__(self, node, view, db, resp, home=None, user=None):
+        self.prepare(node, view, db, resp, home, user)
+
+    cdef int prepare(self, node, View view, int db, int resp, home, user) except -1:
+        local = node.keyspaces[db]
         self.real, self.view, self.traffic = node, view, node.traffic
         self.db, self.resp, self.home, self.sent_user = db, resp, home, user
-        self.keyspace, self.may_wait = KeyspaceView(view, node.keyspaces[db]), True
+        self.keyspace, self.may_wait = keyspace_view(view, local, local.database), True
+        return 0
 
     @property
     def node(self):

@@ -1,58 +1,65 @@
-"""A job on its way: to the coordinator of its keys, through its execution there, and back as a reply.
+"""A job on its way to the leader of its keys, through its Execution there, and back as a reply.
 
-    RoutedJob        of a client of this node; it runs here, or is sent
+    RoutedJob      of a client of this node; it runs here, or is sent
     IncomingJob    that another node has sent
 
 A job is sent again only where it is certain that nothing of it was done: the frame has not left, or the other
 node says that it has not begun.
 """
 
-from functools import partial
-
-from cluster.atomic.execution cimport Levels
+from cluster.atomic.execution cimport (
+    RETRY_AT_LEADER, RETRY_ELSEWHERE, RETRY_LOCKED, RETRY_MOVED, RETRY_UNLOGGED, Levels,
+)
+from cluster.atomic.view cimport View
 from cluster.bus.results cimport DECLINED, MOVED, SUCCESS
 from cluster.bus.roster cimport Roster
-from cluster.bus.wire import REPLY_BYTES_MAX
+from cluster.bus.wire cimport SHA_ONLY
 from cluster.commits.logs cimport CommitLogs
-from cluster.quorum.levels import LOCAL
-from cluster.quorum.outcome import MOVED_ON, NOT_MERGEABLE
-from cluster.requests.remote cimport error_line
-from cluster.requests.request cimport Request
+from cluster.requests.request cimport Request, Sink
 from cluster.storage.shared cimport Shared
-from resp_kv.routing.execute.job import NOBODY
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
 
+from cluster.quorum.failure import Cause, Failure, refusal
+from cluster.quorum.levels import LOCAL
+from cluster.quorum.outcome import MOVED_ON, NOT_MERGEABLE
+from resp_kv.routing.execute.job import NOBODY
+
 JOB_BYTES_MAX = 60 << 20           # between nodes, whose frames have an end
-JOB_TOO_LONG = (f"ERR on a cluster one command, or a transaction, has at most {JOB_BYTES_MAX >> 20} MB; "
-                "nothing was done")
-CHASED_MS_MIN = 2000               # however short the time-out is
+JOB_TOO_LONG = refusal(
+    f"ERR on a cluster one command, or a transaction, has at most {JOB_BYTES_MAX >> 20} MB")
+RETRIED_MS_MIN = 2000              # however short the time-out is
 
 
-cdef class RoutedJob(Sink):
-    """`then(encoded reply, error text)` is called once; one of the two is None."""
+cdef int route_job(router, Job job, then) except -1:
+    """Run a job wherever that has to be. `then(encoded reply, Failure)` is called once, with one None."""
+    cdef RoutedJob routed = RoutedJob.__new__(RoutedJob)
+    routed.prepare(router, job, then)
+    return routed.start()
 
-    def __init__(self, router, Job job, then):
+
+cdef class RoutedJob(Task):
+    cdef int prepare(self, router, Job job, then) except -1:
         self.router, self.job, self.then = router, job, then
         self.node, self.coordinator = router.node, router.coordinator
         self.began_ms = self.coordinator.env.monotonic_ms
+        return 0
 
     cdef int start(self) except -1:
-        """Run it wherever that has to be. Its keys are of one unit."""
         cdef Job job = self.job
         job.prepare(self.node)
-        if not job.needs_coordinator():
-            return self.run_here(())
+        if not job.needs_leader():
+            return self.run_here([])
         self.plan, self.was_declined = self.coordinator.roster.plan_of(<bytes>job.stored[0]), False
         self.member = self.choose()
         if self.member < 0:
             where = f" in data centre {self.plan.here}" if job.level() in LOCAL else ""
-            return self.answer(None, f"CLUSTERDOWN no replica of this key is alive{where}")
-        if not self.hand_over():
+            return self.answer(None, Failure(f"CLUSTERDOWN no replica of this key is alive{where}", True))
+        if not self.send_or_run():
             self.coordinator.set_alive(self.member, False)
             self.start()
         return 0
 
-    cpdef int answer(self, reply, error) except -1:
+    cdef int answer(self, bytes reply, error) except -1:
         self.then(reply, error)
         return 0
 
@@ -65,35 +72,39 @@ cdef class RoutedJob(Sink):
         cdef int member = self.coordinator.remote.choose(self.plan, job.level()), answering
         if job.anywhere and self.plan.is_read_here and not job.is_serial():
             return roster.me
-        if member >= 0 and job.is_blind() and roster.is_silent(member):
+        if member >= 0 and roster.silence.is_silent(member, roster.env.monotonic_ms) and job.is_blind():
             answering = roster.next_answering(self.plan, job.levels.write)
             return answering if answering >= 0 else member
         return member
 
-    cdef bint hand_over(self) except -1:
+    cdef bint send_or_run(self) except -1:
         """False: that member cannot be reached, and certainly has not got it."""
         cdef Job job = self.job
         if self.member == self.coordinator.roster.me:
             self.run_here(job.stored)
             return True
-        cdef bytes body = job.encoded()
+        cdef bytes body = job.encoded(self.router.scripts, self.sends_texts)
         if len(body) > JOB_BYTES_MAX:
             self.answer(None, JOB_TOO_LONG)
             return True
-        return self.coordinator.execute(self.member, job.stored[0], body, job.levels.write,
-                                        job.levels.write_timeout_ms, job.flags(), self, job.taker[1])
+        return self.coordinator.execute(
+            self.member, job.stored[0], body, job.levels.write, job.levels.write_timeout_ms,
+            job.flags() | (0 if self.sends_texts else SHA_ONLY), self, job.taker[1])
 
     cdef int done(self, Request request) except -1:
         if request.result == MOVED:
-            return self.chase()
+            return self.retry_moved()
         if request.result == DECLINED and not self.was_declined and self.try_next():
             return 0
+        if request.text is not None and request.text.cause == Cause.UNKNOWN_SCRIPT and not self.sends_texts:
+            self.sends_texts = True
+            return self.start()
         return pass_on(request, self.then)
 
-    cdef int chase(self) except -1:
+    cdef int retry_moved(self) except -1:
         """Its key has moved. Each try has a time-out of its own, so together they need an end."""
-        patience_ms = max(self.job.levels.write_timeout_ms, CHASED_MS_MIN)
-        if self.coordinator.env.monotonic_ms - self.began_ms > patience_ms:
+        timeout_ms = max(self.job.levels.write_timeout_ms, RETRIED_MS_MIN)
+        if self.coordinator.env.monotonic_ms - self.began_ms > timeout_ms:
             return self.answer(None, MOVED_ON)
         return self.start()
 
@@ -107,25 +118,25 @@ cdef class RoutedJob(Sink):
             self.member = self.plan.members[at]
             if self.coordinator.roster.alive[self.member] and (
                     self.job.level() not in LOCAL or self.plan.near >> at & 1):
-                return self.hand_over()
+                return self.send_or_run()
         return False
 
     # -- at this node --------------------------------------------------------------------------
 
-    cdef int run_here(self, locked, is_wanted=None) except -1:
+    cdef int run_here(self, list locked) except -1:
         cdef Job job = self.job
-        router = self.router
-        keep = None if job.taker is NOBODY else partial(router.blocked.pending_pops.record, job)
-        cdef Leader leader = self.leader_of_job() if locked else None
         cdef Levels levels = job.levels
-        if leader is not None and levels.read != leader.level and job.is_blind():     # it reads only to stamp
-            levels = Levels(leader.level, levels.write, levels.read_timeout_ms, levels.write_timeout_ms,
-                            levels.flags)
-        cdef Execution execution = Execution(
-            self.coordinator, router.locks, locked, self.run, levels, self.ended,
-            (<Shared?>router.shared).pair_bytes_max, router.siblings_max, is_wanted, keep,
-            job.gathers, job.reads(leader is not None), not job.of_many, leader)
-        self.execution = execution
+        cdef Execution execution = Execution.__new__(Execution)
+        self.leader = self.leader_of_job() if locked else None
+        if self.leader is not None and levels.read != self.leader.level and job.is_blind():
+            levels = Levels(self.leader.level, levels.write, levels.read_timeout_ms, levels.write_timeout_ms,
+                            levels.flags)      # it reads only to stamp its writes
+        self.levels, self.keys, self.reads = levels, locked, job.reads(self.leader is not None)
+        self.gathers = type(job) is not Job and job.gathers
+        self.is_impatient, self.is_noted = job.of_many, job.taker is not NOBODY
+        self.pair_bytes_max = (<Shared?>self.router.shared).pair_bytes_max
+        self.siblings_max = self.router.siblings_max
+        execution.prepare(self.coordinator, self.router.locks, self)
         execution.start()
         return 0
 
@@ -142,23 +153,24 @@ cdef class RoutedJob(Sink):
             return logs.leader_for(plan, job.level(), job.may_merge())
         return None if len(job.stored) == 1 and not leader.holds_lease() and job.is_blind() else leader
 
-    def run(self, view):
+    cpdef run(self, View view):
         return self.job.run(self.node, view)
 
-    def ended(self, reply, error):
-        cdef Execution execution = self.execution
-        self.execution = None
+    cpdef before_write(self, reply):
+        self.router.blocked.pending_pops.record(self.job, reply)
+
+    cpdef ended(self, Execution execution, reply, error):
         if error is None:
             for send in self.job.messages:
                 send()
             self.answer(encoded_reply(reply, self.job.resp == 3), None)
-        elif execution.leader_member >= 0:
+        elif execution.retry == RETRY_AT_LEADER:
             self.redirect(execution.leader_member)
-        elif execution.is_disk_full and not execution.leader.log.entries and not any(
+        elif execution.retry == RETRY_UNLOGGED and not self.leader.log.entries and not any(
                 [row.is_write for row, _ in self.job.commands()]):
             self.is_unlogged = True
             self.run_here(self.job.stored)
-        elif execution.not_begun and execution.leader is not None and self.fallbacks_would_serve():
+        elif execution.retry == RETRY_ELSEWHERE and self.leader is not None and self.fallbacks_would_serve():
             self.failed(execution, NOT_MERGEABLE)
         else:
             self.failed(execution, error)
@@ -172,51 +184,37 @@ cdef class RoutedJob(Sink):
     cdef int redirect(self, int member) except -1:
         """Send it to a member that leads the commit log, or reaches the leader."""
         self.member = member
-        return 0 if self.hand_over() else self.chase()
+        return 0 if self.send_or_run() else self.retry_moved()
 
     cdef int failed(self, Execution execution, error) except -1:
-        if execution.must_lock and not execution.keys:
+        if execution.retry == RETRY_LOCKED:
             self.job.must_lock = True
             return self.start()
-        return self.chase() if execution.moved else self.answer(None, error)
+        return self.retry_moved() if execution.retry == RETRY_MOVED else self.answer(None, error)
 
 
 cdef class IncomingJob(RoutedJob):
-    """Its reply goes back over `link`. Its `job` is set once that has been decoded."""
+    """The job of an IncomingCommand, which takes its outcome back."""
 
-    def __init__(self, router, link, uint64_t request_id, dict header, bytes key, bytes body):
-        self.router, self.node, self.coordinator = router, router.node, router.coordinator
-        self.link, self.request_id = link, request_id
-        self.header, self.key, self.body = header, key, body
-        self.due_ms = self.coordinator.env.steady_ms() + <uint64_t>header["timeout_ms"]
+    cpdef bint is_wanted(self) except -1:
+        return self.command.is_wanted()
 
-    def is_wanted(self):
-        """The node that asked gives up when the time is over, or when it loses this one."""
-        return self.coordinator.env.steady_ms() <= self.due_ms and self.coordinator.env.stands(self.link)
-
-    cpdef int answer(self, reply, error) except -1:
-        if error is None and len(reply) > REPLY_BYTES_MAX:
-            error = (f"ERR on a cluster the reply of one command, or of a transaction, has at most "
-                     f"{REPLY_BYTES_MAX >> 20} MB; what it writes was done")
-        return self.coordinator.executed(
-            self.link, self.request_id, reply if error is None else error_line(error))
+    cdef int answer(self, bytes reply, error) except -1:
+        return self.command.answer(reply, error)
 
     cdef int redirect(self, int member) except -1:
-        cdef uint64_t now_ms = self.coordinator.env.steady_ms()
-        if now_ms < self.due_ms:           # otherwise its client has been told that the time is over
-            header = self.header | {"timeout_ms": self.due_ms - now_ms}
-            self.coordinator.remote.relay(member, self.link, self.request_id, header, self.key, self.body)
-        return 0
+        return self.command.relay(member)
 
     cdef int failed(self, Execution execution, error) except -1:
-        if execution.moved:
-            return self.coordinator.executed(self.link, self.request_id, error_line(MOVED_ON), True, True)
-        return self.coordinator.executed(
-            self.link, self.request_id, error_line(error), not execution.not_begun)
+        if execution.retry == RETRY_MOVED:
+            return self.command.tell_moved()
+        if execution.retry == RETRY_ELSEWHERE:
+            return self.command.decline(error)
+        return self.command.answer(None, error)
 
 
 cdef class ReplySink(Sink):
-    """Another node's reply (None: to a sweep) for whoever has asked: `then(bytes, error text)`."""
+    """Another node's reply (None: to a sweep) for whoever has asked: `then(bytes, Failure)`."""
 
     cdef object then
 
@@ -230,10 +228,10 @@ cdef class ReplySink(Sink):
 cdef int pass_on(Request request, then) except -1:
     if request.result == MOVED:
         then(None, MOVED_ON)
-    elif request.result != SUCCESS and request.result != DECLINED:
+    elif request.result != SUCCESS:
         then(None, request.text)
     elif request.value is not None and not is_reply(request.value):
-        then(None, "ERR internal error: the coordinator of this key answered what is no reply")
+        then(None, Failure("ERR internal error: the coordinator of this key answered what is no reply"))
     else:
         then(request.value, None)
     return 0

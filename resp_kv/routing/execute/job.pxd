@@ -1,40 +1,51 @@
 from cluster.atomic.execution cimport Levels
+from cluster.atomic.view cimport View
 from resp_kv.commands.row cimport Command
 from resp_kv.routing.execute.context cimport CommandContext, FixedTimeAndSeed
 
+cdef enum:                             # the numbers in the first line of an encoded job
+    DB, READ_LEVEL, READ_TIMEOUT_MS, TRANSACTION, WATCHED, NUMBERS
+
+cdef enum:
+    OF_MANY = 2                        # in place of 1 for TRANSACTION: the commands are of several clients
+    BATCH = 64                         # among the flags of its frame
+
 
 cdef class Job:
-    cdef public Command row
-    cdef public object home
+    cdef public Command row            # with `args`, the command, unless there are `queued` ones
     cdef public list args
+    cdef public list queued            # (row, args) of a transaction or a batch; else None
+    cdef public object home            # its client; None at another node, or if there are several
     cdef public int db, resp
     cdef public Levels levels
-    cdef public list queued, stored
-    cdef public dict watched
-    cdef public list messages          # what it publishes, if it is done
-    cdef public tuple taker            # for which client that waits it pops: pending_pops.py
-    cdef public object user            # of a script that came from another node, if it has not all rights
-    cdef public FixedTimeAndSeed instant        # from its first run on
-    cdef public bint anywhere          # any replica may be the coordinator
-    cdef public bint of_many           # clients: it does not wait for keys (batches.pyx)
-    cdef bint is_batch                 # of commands that go one by one if their replies are large
-    cdef public bint replaces          # of several: whether all are blind
-    cdef public bint is_transaction    # or holds one
+    cdef public list stored            # the stored keys that it locks
+    cdef public dict watched           # (database, key) -> the dot that WATCH saw
+    cdef public list messages          # callbacks that publish its messages, once it is done
+    cdef public tuple taker            # the blocked client that it pops for (pending_pops.py)
+    cdef public object user            # of a script from another node, unless that user may do everything
+    cdef public FixedTimeAndSeed instant
+    cdef public bint anywhere          # any replica may coordinate it
+    cdef public bint is_transaction    # it is one, or holds one
     cdef public bint must_lock         # it reads a large collection
+    cdef bint is_batch                 # its commands could also run one by one
+    cdef bint of_many                  # they are of several clients, so it waits for no key
+    cdef bint is_all_blind             # of a batch
+    cdef Py_ssize_t position           # of the command of a batch that runs
     cpdef prepare(self, node)
-    cdef bint needs_coordinator(self) except -1
-    cdef bint is_walk(self) except -1
+    cpdef list commands(self)
+    cdef bint needs_leader(self) except -1
     cdef bint is_blind(self) except -1
     cdef bint is_serial(self) except -1
     cdef bint may_merge(self) except -1
     cdef int level(self) except -1
     cdef list reads(self, bint is_logged)
-    cpdef list commands(self)
     cpdef int flags(self) except -1
-    cdef object run(self, node, view)
-    cpdef object run_for(self, CommandContext guest, view)
-    cpdef bytes encoded(self)
-    cdef bytes user_to_send(self)
+    cdef object run(self, node, View view)
+    cpdef object run_for(self, CommandContext context, view)
+    cdef list run_batch(self, CommandContext context)
+    cpdef bytes encoded(self, scripts=*, bint with_texts=*)
 
 
-cpdef Job decoded_job(node, bytes body, dict header)
+cdef Job make_job(Command row, list args, int db, int resp, home, Levels job_levels)
+cdef Job batch_job(list jobs, home)
+cdef int database_after(Command row, args, int db, keyspaces) except -1

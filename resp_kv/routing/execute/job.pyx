@@ -1,63 +1,60 @@
-"""One command or transaction with all that its coordinator has to know, in memory and between nodes."""
+"""A command, a transaction or a batch of them, with all that the leader of its keys has to know to run it."""
 
 import logging
 
-from cluster.atomic.execution cimport Levels
-from cluster.bus.wire import BadFrame
 from cluster.bus.wire cimport RESP3, STRICT
-from cluster.errors import NeedsDisk, StoreError
-from cluster.placement.keys import slot_of
 from cluster.placement.keys cimport PREFIX_BYTES, stored_key
-from cluster.quorum import levels
 from libc.stdint cimport int64_t
-from resp_kv.commands.connections.transactions import selected
-from resp_kv.commands.reply_limit import check_reply, run_within_limit
-from resp_kv.commands.scripts.eval import scripts_of
-from resp_kv.commands.table import row_of
-from resp_kv.errors import CommandError
-from resp_kv.routing.execute.command_keys import SORTS, WALKS
-from resp_kv.routing.execute.command_keys cimport locked_by, named_by, reads_together
-from resp_kv.routing.execute.executor cimport (
-    DB, NUMBERS, OF_MANY, READ_LEVEL, READ_TIMEOUT_MS, TRANSACTION, WATCHED, check_row, decoded_lines)
+from posix.strings cimport strcasecmp
+from resp_kv.commands.row cimport BLIND, BY_SHA, CONDITIONAL, DECIDES, SCRIPT, SORT, WATCH
 from resp_kv.resp.encoding cimport text_bytes_in, write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.writer cimport ReplyBuffer
+from resp_kv.routing.execute.command_keys cimport locked_by, named_by
+
+from cluster.errors import NeedsDisk, StoreError
+from cluster.placement.keys import slot_of
+from cluster.quorum import levels
+from cluster.quorum.failure import Cause, refusal
+from resp_kv.commands.connections.transactions import selected
+from resp_kv.commands.reply_limit import check_reply, run_within_limit
+from resp_kv.errors import CommandError
 from resp_kv.resp.sizes import is_short
 from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK
 
 cdef int SERIAL = levels.SERIAL
-log = logging.getLogger("resp_kv.routing.execute.job")
+log = logging.getLogger(__name__)
 
 cdef enum:
-    BATCH = 64                           # among the flags of its frame: see Job.is_batch
     BATCH_REPLY_BYTES_MAX = 8 << 20
 
 NOBODY = -1, 0
-BATCH_TOO_LARGE = "ERR the replies of these commands are too large to go together; nothing was done"
-TOO_LONG = ("ERR on a cluster a script is ended when it has run for longer than both busy-reply-threshold "
-            "and write-request-timeout; nothing was done")
-BLIND = frozenset(("del", "unlink", "mset", "setex", "psetex"))
-# What these do depends on what is there, so two sides of a split cannot both run them.
-DECIDING = frozenset(("setnx", "msetnx", "hsetnx", "renamenx", "delex", "delifeq", "watch"))
-SET_CONDITIONS = frozenset((b"NX", b"XX", b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE"))
 FIELD_CONDITIONS = frozenset((b"FNX", b"FXX"))
-CONDITIONS = SET_CONDITIONS | {b"GET", b"KEEPTTL"}
+cdef dict NOTHING_WATCHED = {}
+BATCH_TOO_LARGE = refusal("ERR the replies of these commands are too large to go together")
+TOO_LONG = ("ERR on a cluster a script is ended when it has run for longer than both busy-reply-threshold "
+            "and write-request-timeout")
 
 
 cdef class Job:
-    """One command or transaction with all that its coordinator has to know."""
+    """A subclass may run in another `context_class`, and may put large collections together without their
+    lock if it `gathers`."""
 
-    guest_class = CommandContext
-    gathers = False                      # whether it does with large collections as they can be put together
+    context_class = CommandContext
+    gathers = False
 
     def __init__(self, row, args, db, resp, home, job_levels):
         self.row, self.args, self.db, self.resp, self.home = row, args, db, resp, home
-        self.levels = job_levels
-        self.watched, self.messages, self.taker = {}, [], NOBODY
+        self.levels, self.watched, self.taker = job_levels, NOTHING_WATCHED, NOBODY
 
     def like(self, args):
-        """Another command of the same client."""
+        """Return the Job for another command of the same client."""
         return Job(self.home.node.commands[args[0].lower()], args, self.db, self.resp, self.home, self.levels)
+
+    cpdef list commands(self):
+        return [(self.row, self.args)] if self.queued is None else self.queued
+
+    # -- its keys -----------------------------------------------------------------------------
 
     cpdef prepare(self, node):
         """Find the stored keys that it locks."""
@@ -68,14 +65,6 @@ cdef class Job:
         else:
             self.stored = self.named(node.keyspaces)[0]
 
-    cdef bint needs_coordinator(self) except -1:
-        """Whether it writes, or has to see all of a transaction or nothing. WATCH goes there, too: a version
-        that only some replicas have applied could be newer than what the client reads next."""
-        if self.queued is not None:
-            return True
-        return (self.row.is_write or self.row.at_coordinator or self.must_lock or self.is_serial()
-                or self.row.name == "watch" or reads_together(self.row, self.stored))
-
     def named(self, keyspaces):
         """(its stored keys, the database behind it, [those of each command, ...]). Raises ValueError."""
         db, named = self.db, []
@@ -85,126 +74,12 @@ cdef class Job:
         watched = [stored_key(keyspaces[index].database, key) for index, key in self.watched]
         return [*watched, *[key for own in named for key in own]], db, named
 
-    cdef bint is_walk(self) except -1:
-        return self.queued is None and self.row.name in WALKS
-
-    cdef bint is_blind(self) except -1:
-        """Whether it replaces whatever is there, like a plain SET: then any replica may coordinate it, since
-        it may meet others of its kind anyway. (How many keys a DEL finds is not exact then.)"""
-        if self.row is None or self.queued is not None or self.is_serial():
-            return self.replaces
-        if self.row.name != "set":
-            return self.row.name in BLIND
-        return len(self.args) == 3 or CONDITIONS.isdisjoint([word.upper() for word in self.args[3:]])
-
     cdef list reads(self, bint is_logged):
-        """The keys that it will certainly ask for. (An empty one stands for a whole database: command_keys.pyx)"""
-        if self.stored is None or (not is_logged and self.is_blind()):
+        """Return the keys that it will certainly ask for. The empty key stands for a whole database."""
+        cdef bytes key
+        if self.stored is None or (not is_logged and self.queued is None and self.is_blind()):
             return []
         return [key for key in self.stored if len(key) > PREFIX_BYTES]
-
-    cdef bint is_serial(self) except -1:
-        """Whether it goes through the commit log even if it is a plain read or write."""
-        return self.levels.read == SERIAL or self.levels.write == SERIAL
-
-    cdef bint may_merge(self) except -1:
-        """Return whether fallbacks may serve it, since its effects merge with those of another side."""
-        cdef Command row
-        if self.is_transaction or self.watched or self.levels.flags & STRICT or self.is_serial():
-            return False
-        for row, args in self.commands():
-            if row.name in DECIDING or row.group == "scripting" or (row.name == "set" and len(args) > 3 and (
-                    not SET_CONDITIONS.isdisjoint([word.upper() for word in args[3:]]))):
-                return False
-            if row.name == "hsetex" and not FIELD_CONDITIONS.isdisjoint([word.upper() for word in args[2:]]):
-                return False
-        return True
-
-    cdef int level(self) except -1:
-        """Return the level that decides where it runs, and through which commit log."""
-        if self.is_serial():
-            return SERIAL
-        if self.queued is not None or self.row.is_write or self.row.name == "watch":
-            return self.levels.write
-        return self.levels.read
-
-    cpdef list commands(self):
-        return [(self.row, self.args)] if self.queued is None else self.queued
-
-    cpdef int flags(self) except -1:
-        """What its coordinator has to know: the protocol's version, and sloppy or not."""
-        return ((RESP3 if self.resp == 3 else 0) | (BATCH if self.is_batch else 0)
-                | (STRICT if self.is_transaction else 0) | self.levels.flags)
-
-    cdef object run(self, node, view):
-        """The reply value. Raises NeedsDisk while something has to be read."""
-        if self.instant is not None and self.instant.is_given_up:
-            raise StoreError(TOO_LONG)
-        cdef CommandContext guest = self.guest_class(node, view, self.db, self.resp, self.home, self.user)
-        if self.instant is None:
-            self.instant = FixedTimeAndSeed(node, self.levels.write_timeout_ms)
-        guest.instant, channels = self.instant, node.channels
-        channels.held = self.messages = []
-        try:
-            return self.run_for(guest, view)
-        except (NeedsDisk, StoreError):
-            raise
-        except CommandError as error:
-            if self.queued is not None or self.row.group != "scripting":      # Redis undoes no script
-                self.messages = []
-                view.begin()
-            return error.with_traceback(None)
-        except Exception:
-            # A bug ends this command and nothing else: its keys must be let go.
-            name = "exec" if self.row is None or self.queued is not None else self.row.name
-            log.exception("command %s failed", name)
-            self.messages = []
-            view.begin()
-            return CommandError(f"ERR internal error while running '{name}', see the log of its coordinator; "
-                                "nothing was done")
-        finally:
-            channels.held = None
-            if self.instant.is_given_up:
-                raise StoreError(TOO_LONG)
-
-    cpdef object run_for(self, CommandContext guest, view):
-        if self.queued is not None:
-            return self.run_transaction(guest)
-        if self.row.name == "watch":       # the node of its client notes the dots
-            guest.keyspace.need(self.args[1:])
-            return [b" ".join(dot_words(guest.keyspace.dot(key))) for key in self.args[1:]]
-        reply = guest.run(self.row, self.args)
-        return reply if is_short(reply) else check_reply(guest, self.row, reply)
-
-    def run_transaction(self, CommandContext guest):
-        keyspaces = guest.node.keyspaces
-        for db, key in self.watched:
-            keyspaces[db].need([key])
-        if any([keyspaces[db].dot(key) != dot for (db, key), dot in self.watched.items()]):
-            return NULL_ARRAY
-        need_all(self, keyspaces)
-        if self.is_batch:
-            replies = self.run_batch(guest)
-        else:
-            replies = run_within_limit(guest, self.queued, lambda row, args: guest.call(row, args))
-        return [OK if reply is NO_REPLY else reply for reply in replies]
-
-    def run_batch(self, CommandContext guest):
-        """The commands of a pipeline. Each has max-reply-bytes to itself."""
-        cdef list replies = []
-        cdef Py_ssize_t reply_bytes = 0
-        for row, args in self.queued:
-            reply = guest.call(row, args)
-            try:
-                replies.append(reply if is_short(reply) else check_reply(guest, row, reply))
-            except CommandError as refusal:
-                replies.append(refusal.with_traceback(None))
-            reply_bytes += text_bytes_in(replies[-1])
-            if reply_bytes > BATCH_REPLY_BYTES_MAX:
-                raise StoreError(BATCH_TOO_LARGE)
-        return replies
-
-    # -- in parts -----------------------------------------------------------------------------
 
     def by_slot(self):
         """A Job for each slot. MGET asks once for a key that it names several times."""
@@ -222,17 +97,129 @@ cdef class Job:
         for key, value in zip(self.args[1::2], self.args[2::2], strict=True):
             self.home.keyspace.check_size(len(key), len(value))
 
-    # -- on the wire: see docs/wire-format.md -------------------------------------------------
+    # -- where it may run ---------------------------------------------------------------------
 
-    cpdef bytes encoded(self):
-        """A line of numbers, then the watched dots, then the commands."""
+    cdef bint needs_leader(self) except -1:
+        """Return whether it writes, or has to see all of a transaction or nothing. WATCH needs the leader,
+        too: a version that only some replicas have applied could be newer than what the client reads next."""
+        return (self.queued is not None or self.row.is_write or self.row.at_coordinator or self.must_lock
+                or self.row.route == WATCH or self.row.route == SCRIPT or len(self.stored) > 1
+                or self.is_serial())
+
+    cdef bint is_blind(self) except -1:
+        """Return whether it replaces whatever is there, like a plain SET, so that any replica may coordinate
+        it. The number of keys that a DEL finds is not exact then."""
+        if self.queued is not None or self.is_serial():
+            return self.is_all_blind
+        return traits_of(self.row, self.args) & BLIND
+
+    cdef bint is_serial(self) except -1:
+        """Return whether it goes through the commit log even if it is a plain read or write."""
+        return self.levels.read == SERIAL or self.levels.write == SERIAL
+
+    cdef bint may_merge(self) except -1:
+        """Return whether fallbacks may serve it, since its effects merge with those of another side."""
+        if self.is_transaction or self.watched or self.levels.flags & STRICT or self.is_serial():
+            return False
+        return not any([traits_of(row, args) & DECIDES for row, args in self.commands()])
+
+    cdef int level(self) except -1:
+        """Return the level that decides where it runs, and through which commit log."""
+        if self.is_serial():
+            return SERIAL
+        if self.queued is not None or self.row.is_write or self.row.route == WATCH:
+            return self.levels.write
+        return self.levels.read
+
+    # -- running ------------------------------------------------------------------------------
+
+    cdef object run(self, node, View view):
+        """Return the reply value. Raises NeedsDisk while something has to be read, and StoreError."""
+        cdef CommandContext context = (CommandContext.__new__(CommandContext) if type(self) is Job
+                                       else self.context_class.__new__(self.context_class))
+        if self.instant is None:
+            self.instant = FixedTimeAndSeed.__new__(FixedTimeAndSeed)
+            self.instant.node, self.instant.timeout_ms = node, self.levels.write_timeout_ms
+        context.prepare(node, view, self.db, self.resp, self.home, self.user)
+        context.instant, self.instant.draws, channels = self.instant, 0, node.channels
+        channels.held = self.messages = []
+        try:
+            return None if self.instant.is_given_up else self.run_for(context, view)
+        except (NeedsDisk, StoreError):
+            raise
+        except CommandError as error:
+            if self.queued is not None or self.row.route != SCRIPT:        # Redis undoes no script
+                self.messages = []
+                view.begin()
+            return error.with_traceback(None)
+        except Exception:
+            # A bug ends this command and nothing else: its keys must be let go.
+            name = "exec" if self.queued is not None else self.row.name
+            log.exception("command %s failed", name)
+            raise StoreError(refusal(
+                f"ERR internal error while running '{name}', see the log of its coordinator")) from None
+        finally:
+            channels.held = None
+            if self.instant.is_given_up:
+                raise StoreError(refusal(TOO_LONG, Cause.SCRIPT_TIMEOUT, self.position))
+
+    cpdef object run_for(self, CommandContext context, view):
+        if self.is_batch:
+            return self.run_batch(context)
+        if self.queued is not None:
+            return self.run_transaction(context)
+        if self.row.route == WATCH:        # the node of its client notes the dots
+            context.keyspace.need(self.args[1:])
+            return [b" ".join(dot_words(context.keyspace.dot(key))) for key in self.args[1:]]
+        reply = context.run(self.row, self.args)
+        return reply if self.row.is_write or is_short(reply) else check_reply(context, self.row, reply)
+
+    def run_transaction(self, CommandContext context):
+        keyspaces = context.node.keyspaces
+        if any([keyspaces[db].dot(key) != dot for (db, key), dot in self.watched.items()]):
+            return NULL_ARRAY
+        replies = run_within_limit(context, self.queued, lambda row, args: context.call(row, args))
+        return [OK if reply is NO_REPLY else reply for reply in replies]
+
+    cdef list run_batch(self, CommandContext context):
+        """Return the replies of its commands. Each has max-reply-bytes to itself."""
+        cdef list replies = [], args
+        cdef Py_ssize_t reply_bytes = 0
+        cdef Command row
+        for row, args in self.queued:
+            self.position = len(replies)
+            reply = context.call(row, args)
+            if self.instant.is_given_up:
+                break
+            if not row.is_write and not is_short(reply):
+                try:
+                    check_reply(context, row, reply)
+                except CommandError as error:
+                    reply = error.with_traceback(None)
+            replies.append(OK if reply is NO_REPLY else reply)
+            reply_bytes += text_bytes_in(reply)
+            if reply_bytes > BATCH_REPLY_BYTES_MAX:
+                raise StoreError(BATCH_TOO_LARGE)
+        return replies
+
+    # -- on the wire: see docs/wire-format.md, and executor.pyx for the way back --------------
+
+    cpdef int flags(self) except -1:
+        """Return the flags of its frame."""
+        return ((RESP3 if self.resp == 3 else 0) | (BATCH if self.is_batch else 0)
+                | (STRICT if self.is_transaction else 0) | self.levels.flags)
+
+    cpdef bytes encoded(self, scripts=None, bint with_texts=False):
+        """Return a line of numbers, then the watched dots, then the commands. The node's `scripts` learn the
+        text of each EVAL; `with_texts`, they also turn each EVALSHA into an EVAL."""
         cdef ReplyBuffer out = ReplyBuffer.__new__(ReplyBuffer)
         cdef Command row
         cdef int64_t[NUMBERS] numbers = [self.db, self.levels.read, self.levels.read_timeout_ms,
                                          (self.queued is not None) + self.of_many, len(self.watched)]
         cdef char[24] digits
         cdef int64_t number
-        cdef bytes user = self.user_to_send()
+        cdef list commands = self.commands()
+        cdef bytes user = user_to_send(self.home, commands)
         out.header(b"*", NUMBERS + (user is not None))
         for number in numbers:
             out.bulk(digits, write_number(digits, number))
@@ -240,34 +227,73 @@ cdef class Job:
             out.bulk(user, len(user))
         for (db, key), dot in self.watched.items():
             write_command(out, [b"%d" % db, key, *dot_words(dot)])
-        for row, args in self.commands():
-            is_script = row.group == "scripting" and self.home is not None
-            write_command(out, scripts_of(self.home.node).spelled_out(args) if is_script else args)
+        for row, args in commands:
+            if row.route == SCRIPT and scripts is not None and (with_texts or not row.traits & BY_SHA):
+                args = scripts().spelled_out(args)
+            write_command(out, args)
         return out.start[:out.size]
 
-    cdef bytes user_to_send(self):
-        """None where its coordinator need not know."""
-        if self.home is not None and self.home.restricted and any(
-                [acts_for_a_user(row) for row, _ in self.commands()]):
-            return self.home.user.to_send
-        return None
 
-
-def acts_for_a_user(row):
-    """Whether it may touch keys that it does not name: their coordinator has to know whose command it is."""
-    return row.group == "scripting" or row.name in SORTS
-
-
-def together(jobs, home):
-    """One for the commands of several jobs of one unit, those of transactions as well: they run one after the
-    other, and its reply is an array of theirs. `home`: their client, None if there are more."""
-    cdef Job one, first = jobs[0]
-    job = Job(None, None, first.db, first.resp, home, first.levels)
-    job.queued = [command for one in jobs for command in one.commands()]
-    job.is_transaction = any([one.is_transaction for one in jobs])
-    job.is_batch, job.replaces = True, all([one.is_blind() for one in jobs])
-    job.stored = list(dict.fromkeys([key for one in jobs for key in one.stored]))
+cdef Job make_job(Command row, list args, int db, int resp, home, Levels job_levels):
+    """`Job(...)` without the cost of a Python call."""
+    cdef Job job = Job.__new__(Job)
+    job.row, job.args, job.db, job.resp, job.home = row, args, db, resp, home
+    job.levels, job.watched, job.taker = job_levels, NOTHING_WATCHED, NOBODY
     return job
+
+
+cdef Job batch_job(list jobs, home):
+    """Return one Job for the commands of several, those of transactions included. They run one after the
+    other, and its reply is the array of theirs. `home` is their client, or None if there are more."""
+    cdef Job one, first = jobs[0], job = make_job(None, None, first.db, first.resp, home, first.levels)
+    cdef dict keys = {}
+    job.queued, job.is_batch, job.is_all_blind, job.of_many = [], True, True, home is None
+    for one in jobs:
+        if one.queued is None:
+            job.queued.append((one.row, one.args))
+        else:
+            job.queued += one.queued
+        job.is_transaction |= one.is_transaction
+        job.is_all_blind = job.is_all_blind and one.is_blind()
+        for key in one.stored:
+            keys[key] = None
+    job.stored = list(keys)
+    return job
+
+
+cdef int traits_of(Command row, list args) except -1:
+    """Return the traits of a command. An option of SET that is not known here counts as a condition."""
+    cdef int traits = BLIND
+    cdef Py_ssize_t at = 3
+    cdef bytes word
+    if not row.traits & CONDITIONAL:
+        return row.traits
+    if not row.traits & BLIND:
+        return 0 if FIELD_CONDITIONS.isdisjoint([word.upper() for word in args[2:]]) else DECIDES
+    while at < len(args):
+        word = args[at]
+        if not (strcasecmp(word, b"get") and strcasecmp(word, b"keepttl")):
+            traits, at = 0, at + 1
+        elif not (strcasecmp(word, b"ex") and strcasecmp(word, b"px") and strcasecmp(word, b"exat")
+                  and strcasecmp(word, b"pxat")):
+            at += 2
+        else:
+            return DECIDES
+    return traits
+
+
+cdef bytes user_to_send(home, list commands):
+    """Return the rights of a restricted client whose commands may touch keys that they do not name."""
+    cdef Command row
+    if home is not None and home.restricted:
+        for row, _ in commands:
+            if row.route == SCRIPT or row.route == SORT:
+                return home.user.to_send
+    return None
+
+
+cdef int database_after(Command row, args, int db, keyspaces) except -1:
+    return db if row.first_key or row.movable_keys else selected(row, args, db, len(keyspaces))
 
 
 def dot_words(dot):
@@ -279,61 +305,3 @@ def dot_of(words):
         return None
     hlc, actor, annotation, expired = map(int, words)
     return hlc, actor, annotation, bool(expired)
-
-
-cpdef Job decoded_job(node, bytes body, dict header):
-    """What `Job.encoded` made. Raises CommandError for commands that this version does not have or run for
-    others, BadFrame for what no node sends."""
-    cdef int64_t[NUMBERS] numbers
-    cdef list lines = decoded_lines(body, numbers), commands = []
-    cdef int flags = header["flags"], transaction = numbers[TRANSACTION], watched = numbers[WATCHED]
-    cdef int now = numbers[DB]
-    keyspaces = node.keyspaces
-    if now >= len(keyspaces):
-        raise CommandError("ERR the coordinator of this key has fewer databases (directive databases)")
-    for words in lines[1 + watched:]:
-        row = known_row(words)
-        now = database_after(row, words, now, keyspaces)
-        check_row(row, words, transaction, keyspaces[now])
-        commands.append((row, words))
-    row, args = (None, None) if transaction else commands[0]
-    job = Job(row, args, numbers[DB], 3 if flags & RESP3 else 2, None, Levels(
-        numbers[READ_LEVEL], header["level"], numbers[READ_TIMEOUT_MS], header["timeout_ms"], flags & STRICT))
-    if len(lines[0]) > NUMBERS:
-        job.user = node.users.sent(lines[0][NUMBERS])
-    if transaction:
-        job.queued, job.of_many, job.is_batch = commands, transaction == OF_MANY, flags & BATCH != 0
-        try:
-            job.watched = {(int(words[0]), words[1]): dot_of(words[2:]) for words in lines[1:1 + watched]}
-        except (ValueError, IndexError):
-            raise BadFrame("a damaged command") from None
-        if not all([0 <= db < len(keyspaces) for db, _ in job.watched]):
-            raise BadFrame("a damaged command")
-    return job
-
-
-cpdef Command known_row(words):
-    """Raises CommandError."""
-    cdef Command row = row_of(words)
-    if row is None:
-        raise CommandError("ERR the coordinator of this key runs a version that does not know "
-                           f"'{words[0].decode(errors='replace')}'; nothing was done")
-    return row
-
-
-cdef int database_after(Command row, args, int db, keyspaces) except -1:
-    return db if row.first_key else selected(row, args, db, len(keyspaces))
-
-
-def need_all(Job job, keyspaces):
-    """Ask for every key of a transaction at once."""
-    cdef Command row
-    db, missing = job.db, False
-    for row, args in job.queued:
-        db = database_after(row, args, db, keyspaces)
-        try:
-            keyspaces[db].need(row.keys_of(args))
-        except NeedsDisk:
-            missing = True
-    if missing:
-        raise NeedsDisk

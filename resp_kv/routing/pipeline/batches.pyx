@@ -1,251 +1,220 @@
-"""What a client sends in a row goes to its replicas in one piece, and so does what several send at once.
+"""The commands of one turn go to their leader in batches, one for each partition or whole database.
 
-    INCR a  HSET h f 1  MULTI .. EXEC  ->  a Batch for each slot, or whole database  ->  its coordinator
+    client 1: INCR a  HSET h f 1  \\
+    client 2: MULTI .. EXEC        >  one job  ->  the leader runs them in order  ->  one entry of the log
+    client 3: EVALSHA ..          /
 
-There they run one after the other, as in a transaction, and their writes leave as one bundle: a pipeline
-costs a round between the nodes for BATCH_COMMANDS_MAX commands and not for each. Batches leave when all
-clients that are ready were served (`depart`). Small ones of several clients go in one piece as well: many
-clients that each wait for their reply cost little more than a pipeline.
+A batch leaves when all clients that are ready were served, so many clients that each wait for their reply
+cost little more than one pipeline. A connection has at most one open batch for a partition, which keeps its
+commands in order.
 
-Commands of one batch see each other in their order, whatever they touch. A script, and SORT with patterns,
-may touch keys that they do not name: while one is under way nothing else of this client is, but what stands
-in the same batch. In a database that is spread this holds for its slot only.
+Clients that share a batch must not harm each other. A shared batch waits for no key, and if it fails as a
+whole without having done anything, each client's commands go again by themselves, and then one by one.
 """
 
 import logging
 
-from cluster.placement.keys cimport unit_of
-from cluster.quorum.outcome import NOT_MERGEABLE, may_pass
+from resp_kv.commands.row cimport KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, TWO_DATABASES, Command
+from resp_kv.node.traffic cimport Traffic
+from resp_kv.routing.execute.job cimport batch_job
+from resp_kv.routing.pipeline.pipeline cimport PendingReply
+
+from cluster.quorum.failure import Cause, as_failure
 from resp_kv.errors import CommandError
-from resp_kv.messages.observers import SCRIPTS
-from resp_kv.routing.execute.job import TOO_LONG, together
-from resp_kv.routing.pipeline.pipeline cimport KeyReservation, PendingReply
-from resp_kv.routing.execute.command_keys import SORTS
-from resp_kv.routing.execute.command_keys cimport is_in_whole
 from resp_kv.resp.encoding import elements_of
 
-log = logging.getLogger("resp_kv.routing.pipeline.batches")
+log = logging.getLogger(__name__)
 
-BATCH_COMMANDS_MAX, BATCH_SLOW_MAX, BATCH_BYTES_MAX = 64, 16, 256 << 10
-SHARED_BYTES_MAX = 16 << 10          # of a batch that goes with others
-QUICK = frozenset(("del", "mset", "setex", "psetex"))          # beside those that Redis calls fast
-BY_THEMSELVES = SORTS | {"watch"}
+# A batch takes other clients up to half of the first two limits, so that a pipeline is seldom cut in two.
+cpdef enum:
+    BATCH_COMMANDS_MAX = 128
+    BATCH_SLOW_MAX = 32            # commands that are not QUICK
+    BATCH_BYTES_MAX = 256 << 10
+    SHARED_BYTES_MAX = 64 << 10
 
 
-cdef class Batch(KeyReservation):
-    """Commands of one client that have not left yet, all of one `unit` (keys.unit_of)."""
+cdef class Batch:
+    """Commands with the same database, protocol and levels. `pipelines` are those of their connections."""
 
-    cdef Pipeline line
-    cdef object run, unit
-    cdef list jobs
-    cdef Py_ssize_t commands, bytes, slow
-    cdef list apart                    # [(reply, error), ...] where they have to go one by one
-    cdef bint has_ended, is_endless
+    cdef object router, scope
+    cdef list jobs, replies, pipelines
+    cdef list outcomes                 # (reply, error) of the jobs that went one by one
+    cdef object timeout                # the Failure of a script that had to be ended, or None
+    cdef Py_ssize_t commands, slow, bytes
+    cdef bint is_blind, is_private
 
-    def __init__(self, line, run, unit):
-        self.line, self.run, self.unit = line, run, unit
-        self.jobs, self.tickets, self.keys = [], [], {}
-
-    cdef bint takes(self, Job job) except -1:
-        """Whether there is room for one more."""
+    cdef bint has_room(self, Job job, int share, Py_ssize_t bytes_max) except -1:
         cdef Job first = self.jobs[0]
-        return (self.commands < BATCH_COMMANDS_MAX and self.bytes < BATCH_BYTES_MAX
-                and self.slow < BATCH_SLOW_MAX and job.db == first.db and job.resp == first.resp
-                and job.levels.same(first.levels))
+        return (self.commands * share < BATCH_COMMANDS_MAX and self.slow * share < BATCH_SLOW_MAX
+                and self.bytes < bytes_max and job.db == first.db and job.resp == first.resp
+                and (job.levels is first.levels or job.levels.same(first.levels)))
 
-    cdef int add(self, Job job, ticket) except -1:
-        cdef Command row
-        cdef list args
+    cdef int add(self, Job job, PendingReply pending) except -1:
         self.jobs.append(job)
-        self.tickets.append(ticket)
-        for row, args in job.commands():
-            self.commands += 1
-            self.slow += "fast" not in row.flags and row.name not in QUICK
-            for word in args:
-                self.bytes += len(word)
+        self.replies.append(pending)
+        if job.queued is None:
+            return self.count(job.row, job.args)
+        for row, args in job.queued:
+            self.count(row, args)
         return 0
 
-    cdef tuple way(self):
-        """Equal for batches that may go in one piece; None: alone."""
-        cdef Job job, first = self.jobs[0]
-        if self.everything or self.slow or self.bytes > SHARED_BYTES_MAX:
-            return None
-        return (self.unit, first.db, first.resp, first.levels.read, first.levels.write, first.levels.flags,
-                first.levels.read_timeout_ms, first.levels.write_timeout_ms,
-                all([job.is_blind() for job in self.jobs]))
+    cdef int count(self, Command row, list args) except -1:
+        self.commands += 1
+        self.slow += not row.traits & QUICK
+        for word in args:
+            self.bytes += len(<bytes>word)
+        return 0
 
     cdef int launch(self) except -1:
-        job = self.jobs[0] if len(self.jobs) == 1 else together(self.jobs, self.jobs[0].home)
-        return send(self.run, job, self.end)
+        cdef Job first = self.jobs[0]
+        if len(self.jobs) == 1:
+            return send(self.router, first, self.ended)
+        return send(self.router, batch_job(self.jobs, first.home if len(self.pipelines) == 1 else None),
+                    self.ended)
 
-    def end(self, reply, error=None):
-        """The encoded reply, or what went wrong with all of them."""
-        if len(self.jobs) > 1 and concerns_one(reply, error):
-            self.apart, self.is_endless = [], TOO_LONG in (error or reply.decode(errors="replace"))
-            self.send_next()
-        elif error is None and len(self.jobs) > 1 and reply.startswith(b"*"):
+    def ended(self, bytes reply, error):
+        cdef PendingReply pending
+        if len(self.jobs) > 1 and error is not None and may_concern_one(error := as_failure(error)):
+            self.split(error)
+        elif len(self.jobs) > 1 and error is None and reply.startswith(b"*"):
             self.answer(elements_of(reply))
         else:
-            self.settle([(reply, error)] * len(self.tickets))
-
-    def send_next(self):
-        """By itself. No script goes again after one had to be ended: it would stop its node once more."""
-        job = self.jobs[len(self.apart)]
-        if self.is_endless and any([row.name in SCRIPTS for row, _ in job.commands()]):
-            self.one_done(None, TOO_LONG)
-        else:
-            send(self.run, job, self.one_done)
-
-    def one_done(self, reply, error=None):
-        self.apart.append((reply, error))
-        if len(self.apart) < len(self.jobs):
-            self.send_next()
-        else:
-            self.settle(self.apart)
+            for pending in self.replies:
+                pending.resolve(reply, error)
 
     cdef int answer(self, list elements) except -1:
-        """The encoded reply of each command; those of a transaction are one."""
+        """Hand out the encoded replies of the commands. Those of a transaction are one array."""
         cdef Job job
-        cdef list outcomes = []
-        cdef Py_ssize_t at = 0, count
+        cdef Py_ssize_t at = 0, count, i
         if len(elements) != self.commands:
-            return self.settle([(None, "ERR internal error: a node has answered other commands")]
-                               * len(self.tickets))
-        for job in self.jobs:
-            count = 1 if job.queued is None else len(job.queued)
-            outcomes.append((elements[at] if job.queued is None else
-                             b"*%d\r\n" % count + b"".join(elements[at:at + count]), None))
-            at += count
-        return self.settle(outcomes)
-
-    cdef int settle(self, list outcomes) except -1:
-        """(reply, error) of each command; one of them is None."""
-        cdef Py_ssize_t i
-        if self.has_ended:
+            self.ended(None, "ERR internal error: a node has answered other commands")
             return 0
-        self.has_ended = True
-        self.line.let_go(self)
-        for i in range(len(self.tickets)):
-            reply, error = outcomes[i]
-            (<PendingReply>self.tickets[i]).resolve(reply, error)
+        for i in range(len(self.jobs)):
+            job = self.jobs[i]
+            count = 1 if job.queued is None else len(job.queued)
+            (<PendingReply>self.replies[i]).resolve(elements[at] if job.queued is None else
+                                                    b"*%d\r\n" % count + b"".join(elements[at:at + count]))
+            at += count
         return 0
 
+    # -- after a failure that may concern only one of its commands ----------------------------
 
-cdef class MergedBatch:
-    """Batches of several clients that go in one piece. Where that cannot be, nothing is done and each goes by
-    itself: nobody waits for keys of others, or is refused for what they do."""
+    def split(self, error):
+        """Send the commands of each client by themselves, or those of a single client one by one."""
+        cdef PendingReply pending
+        cdef Batch part
+        cdef dict parts = {pipeline: new_batch(self.router, self.scope) for pipeline in self.pipelines}
+        cdef Py_ssize_t position = 0
+        for job, pending in zip(self.jobs, self.replies):
+            part = parts[pending.pipeline]
+            part.pipelines = [pending.pipeline]
+            part.add(job, pending)
+            first, position = position, position + len(job.commands())
+            if error.cause == Cause.SCRIPT_TIMEOUT and first <= error.position < position:
+                part.timeout = error
+        for part in parts.values():
+            if part.timeout is None and len(parts) > 1:
+                part.launch()
+            else:
+                part.outcomes = []
+                part.send_next()
 
-    cdef list batches
-
-    def __init__(self, list batches):
-        self.batches = batches
-
-    def launch(self):
-        cdef Batch batch = self.batches[0]
-        if len(self.batches) == 1:
-            batch.launch()
+    def send_next(self):
+        """A client's scripts do not run again after one had to be ended, since that stops their node."""
+        cdef Job job = self.jobs[len(self.outcomes)]
+        if self.timeout is not None and has_script(job):
+            self.one_ended(None, self.timeout)
         else:
-            job = together([job for batch in self.batches for job in batch.jobs], None)
-            job.of_many = True
-            send(batch.run, job, self.end)
+            send(self.router, job, self.one_ended)
 
-    def end(self, reply, error=None):
-        cdef Batch batch
-        cdef list elements
-        cdef Py_ssize_t at = 0
-        if concerns_one(reply, error):
-            for batch in self.batches:
-                batch.launch()
+    def one_ended(self, reply, error):
+        self.outcomes.append((reply, error))
+        if len(self.outcomes) < len(self.jobs):
+            self.send_next()
             return
-        if error is not None or not reply.startswith(b"*"):
-            for batch in self.batches:
-                batch.end(reply, error)
-            return
-        elements = elements_of(reply)
-        for batch in self.batches:
-            batch.answer(elements[at:at + batch.commands])
-            at += batch.commands
+        for pending, outcome in zip(self.replies, self.outcomes):
+            pending.resolve(*outcome)
 
 
-cdef bint concerns_one(reply, error) except -1:
-    """Whether nothing was done since one of the commands could not be: the others are to go without it.
-    (What another node says of them all is a reply.)"""
-    if error is None:
-        if not reply.startswith(b"-"):
+cdef bint may_join(Job job) except -1:
+    """Return whether a command may run in a batch."""
+    cdef int route = job.row.route
+    return (route == ONE_KEY or route == SCRIPT or route == SCATTER or route == TWO_DATABASES
+            or (route == KEYS and not job.row.is_generator)) and not job.is_serial()
+
+
+cdef bint enqueue(router, Pipeline pipeline, Job job, bint touches_others, bint silent) except -1:
+    """Put a job into the batch that leaves next for its keys. Return False if it has to wait.
+
+    Blind commands have batches of their own, because those go on without the leader. A batch is private if
+    its leader has to know whose commands these are."""
+    scope = pipeline.coordinator.roster.scope_of(job.stored[0])
+    cdef bint is_blind = job.is_blind()
+    cdef bint is_private = pipeline.traffic.observed or (
+        (touches_others or job.queued is not None) and job.home.restricted)
+    cdef Batch batch = pipeline.gathering.get(scope)
+    cdef bint is_member = batch is not None
+    cdef dict shared
+    if is_member:
+        if not batch.has_room(job, 1, BATCH_BYTES_MAX) or (
+                len(batch.pipelines) > 1 and (is_private or batch.is_blind > is_blind)):
             return False
-        error = reply.decode(errors="replace").rstrip()
-        error = error[1:]
-    return error.endswith(("nothing was done", "nothing was stored")) and (
-        error == NOT_MERGEABLE or not may_pass(error))
+    else:
+        shared = router.open_batches[is_blind]
+        batch = None if is_private else shared.get(scope)
+        if batch is None or batch.is_private or batch.is_blind != is_blind or not batch.has_room(
+                job, 2, SHARED_BYTES_MAX):
+            batch = new_batch(router, scope)
+    cdef PendingReply pending = pipeline.join(batch, job.stored, touches_others, silent)
+    if pending is None:
+        return False
+    if not batch.jobs:
+        batch.is_blind, shared[scope] = is_blind, batch
+        pipeline.traffic.departing.append(batch)
+    if not is_member:
+        batch.pipelines.append(pipeline)
+        pipeline.gathering[scope] = batch
+    batch.is_blind, batch.is_private = batch.is_blind and is_blind, batch.is_private or is_private
+    batch.add(job, pending)
+    return True
 
 
-cdef int send(run, job, then) except -1:
+cdef int flush_batches(router) except -1:
+    """Send all open batches to their leaders."""
+    cdef Traffic traffic = router.node.traffic
+    cdef list batches = traffic.departing
+    cdef Batch batch
+    cdef Pipeline pipeline
+    traffic.departing, router.open_batches = [], ({}, {})
+    for batch in batches:
+        for pipeline in batch.pipelines:
+            del pipeline.gathering[batch.scope]
+    for batch in batches:
+        batch.launch()
+    return 0
+
+
+cdef Batch new_batch(router, scope):
+    cdef Batch batch = Batch.__new__(Batch)
+    batch.router, batch.scope, batch.jobs, batch.replies, batch.pipelines = router, scope, [], [], []
+    return batch
+
+
+cdef bint may_concern_one(error) except -1:
+    """Return whether nothing of a batch was done, for a reason that some of its commands may not share."""
+    return error.definite and (error.cause == Cause.NOT_MERGEABLE or not error.is_transient)
+
+
+cdef bint has_script(Job job) except -1:
+    return any([row.route == SCRIPT for row, _ in job.commands()])
+
+
+cdef int send(router, Job job, then) except -1:
     try:
-        run(job, then)
+        router.run(job, then)
     except CommandError as error:
         then(None, error.text)
     except Exception:
         log.exception("commands of a client could not be sent to their replicas")
         then(None, "ERR internal error, see the server's log")
     return 0
-
-
-def depart(list batches, bint apart):
-    """Send them all to their coordinators; each client's `apart` if somebody wants to know who did what."""
-    cdef Batch batch
-    cdef dict ways = {}, shared = {}           # unit -> whether several batches are of it
-    cdef list found
-    cdef Py_ssize_t commands
-    if len(batches) == 1 or apart:
-        for batch in batches:
-            batch.launch()
-        return
-    for batch in batches:
-        shared[batch.unit] = batch.unit in shared
-    for batch in batches:
-        if shared[batch.unit]:
-            ways.setdefault(batch.way(), []).append(batch)
-        else:
-            batch.launch()
-    for way, some in ways.items():
-        found, commands = [], 0
-        for batch in some:
-            if found and (way is None or commands + batch.commands > BATCH_COMMANDS_MAX):
-                MergedBatch(found).launch()
-                found, commands = [], 0
-            found.append(batch)
-            commands += batch.commands
-        MergedBatch(found).launch()
-
-
-cdef bint may_join(Job job) except -1:
-    """Whether a command may run behind others of its client, in one piece with them."""
-    row = job.row
-    return not (row.blocks or row.is_generator or row.demand is not None or row.name in BY_THEMSELVES
-                or row.name.startswith("kv.") or job.is_serial())
-
-
-cdef bint touches_others(Command row, list args, list stored) except -1:
-    """Whether it may touch keys that it does not name."""
-    return row.name in SCRIPTS or (
-        row.name in SORTS and is_in_whole(stored[0]) and any([b"*" in word for word in args[2:]]))
-
-
-cdef bint gather(Pipeline line, Job job, run, bint everything, bint silent) except -1:
-    """A place for the job among those of its line that leave next, in a new Batch for `run(job, then)` if
-    there is none; False: it has to wait. `everything`: it may touch keys that it does not name."""
-    cdef object unit = unit_of(job.stored[0])
-    cdef Batch batch = line.gathering.get(unit)
-    if batch is not None and not batch.takes(job):
-        return False
-    if batch is None:
-        batch = Batch(line, run, unit)
-    if everything and not is_in_whole(job.stored[0]):
-        ticket = line.join_with_slot(batch, job.stored, silent)
-    else:
-        ticket = line.join(batch, job.stored, everything, silent)
-    if ticket is None:
-        return False
-    batch.add(job, ticket)
-    line.gathering[unit] = batch
-    return True

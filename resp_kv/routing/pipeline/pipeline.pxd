@@ -1,3 +1,4 @@
+from cluster.atomic.execution cimport Levels
 from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.request cimport Request
 from cluster.storage.keyspace cimport Keyspace
@@ -18,43 +19,44 @@ cdef enum Form:
     AS_OK = 1                      # of SET
     AS_BYTES = 2                   # a reply that is encoded already
 
+cdef enum PlainOutcome:            # what became of a plain GET or SET
+    HELD_BACK = 0                  # until commands in flight have ended
+    BEGUN = 1                      # it has its reply, or a PendingReply
+    MUST_JOIN = 2                  # it belongs behind commands of a batch that has not left yet
+
 cdef enum Use:
     READ_USE = 2                   # added per read under way; reads may overlap
     WRITE_USE = 1 << 20            # added per blind write; blind writes may overlap
     SOLE_USE = 1 << 30             # a command that reads and writes: nothing else of this client
     ALONE_USE = 1                  # a command on whole databases: nothing else of this client at all
-    JOINED_USE = 0                 # its batch holds what it uses
+    JOINED_USE = 0                 # a command of a batch, which stands for its keys in `busy`
 
 
 cdef class PendingReply(Reply):
-    cdef Pipeline line
+    cdef Pipeline pipeline
     cdef int form
     cdef readonly bint silent
     cdef public bint explains              # its errors are told in any case
-    cdef object keys                       # stored key, or a tuple of them
+    cdef object keys                       # stored key, or several
     cdef uint64_t use
     cdef bytes value
-    cdef readonly str error
+    cdef object batch                      # of JOINED_USE
+    cdef readonly object error
     cdef bint found
     cdef Series series                     # where it is counted when it ends; None without metrics
     cdef uint64_t began_ns
     cdef int measure(self) except -1
-    cpdef resolve(self, bytes reply, str error=*)
+    cpdef resolve(self, bytes reply, error=*)
     cdef int settle(self) except -1
     cdef int take_winner(self, Request request) except -1
 
 
-cdef class KeyReservation:
-    cdef dict keys
-    cdef object slot
-    cdef bint everything
-    cdef list tickets
-
-
 cdef class Pipeline:
     cdef ReplyQueue replies                   # of its connection: the tickets stand there
-    cdef dict busy                         # stored key -> uses
-    cdef set slots                         # of which a KeyReservation uses all keys
+    cdef dict busy                         # stored key -> uses, or a Batch
+    cdef dict slots                        # slot -> the Batch with a script that may use all its keys
+    cdef object exclusive                  # the Batch with a command that may use any key, or None
+    cdef Levels usual                      # of its last job
     cdef readonly Coordinator coordinator
     cdef Traffic traffic
     cdef object owner, note_error
@@ -70,7 +72,7 @@ cdef class Pipeline:
     cdef Py_ssize_t window, blind_window   # tickets that may be under way; the same for a GET of unknown size
     cdef int writing                       # commands under way that are no plain reads
     cdef readonly bint alone               # something is under way that may touch any key
-    cdef readonly dict gathering           # unit -> Batch that has not left yet (batches.pyx)
+    cdef readonly dict gathering           # Roster.scope_of -> the Batch that has not left yet
     cdef int expect(self, Py_ssize_t value_bytes) noexcept
     cdef bint may_read(self, bytes stored) except -1
     # What it has written since a WAITAOF last found it on all disks: see durability.py
@@ -89,13 +91,15 @@ cdef class Pipeline:
     cdef int set(self, int database, const char* key, Py_ssize_t key_bytes, const char* value,
                  Py_ssize_t value_bytes, uint64_t deadline_ms) except -1
     cdef bint is_here(self, Keyspace keyspace, bytes key, int level) except -1
-    cdef PendingReply join(self, KeyReservation batch, list keys, bint everything, bint silent)
-    cdef PendingReply join_with_slot(self, KeyReservation batch, list keys, bint silent)
-    cdef let_go(self, KeyReservation batch)
-    cdef int take(self, PendingReply ticket, object key) except -1
-    cdef bint is_gathered(self, bytes stored) except -1
-    cdef int launch(self) except -1
-    cdef int give_back(self, PendingReply ticket) except -1
+    cdef Levels levels(self, bint readonly)
+    cpdef PendingReply reserve(self, keys, bint silent=*)
+    cpdef PendingReply reserve_exclusive(self, bint silent=*)
+    cdef PendingReply join(self, batch, list keys, bint touches_others, bint silent)
+    cdef bint may_join(self, batch, list keys, bint touches_others) except -1
+    cdef bint is_all_in(self, batch) except -1
+    cdef int take(self, PendingReply pending, object key) except -1
+    cdef PlainOutcome hold_back(self, bytes stored) except *
+    cdef int release(self, PendingReply pending) except -1
     cdef int measure(self, Meter meter, Command row, uint64_t nsec, str error, bint readonly) except -1
     cdef int wake(self) except -1
-    cdef int cut(self, str error) except -1
+    cdef int cut(self, error) except -1

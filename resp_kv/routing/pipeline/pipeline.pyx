@@ -5,11 +5,11 @@ Many commands of a pipeline are under way at once; each has a PendingReply in th
 plain writes with plain writes (they go the same way and keep their order), everything else only comes
 when what is under way has ended. So a client sees its own commands as if they ran one by one.
 
-Values may have megabytes, so the number of tickets follows their size: it shrinks at once to what makes
-WINDOW_BYTES, and grows by one with each reply. A GET goes by the size of this node's own version; where that
-is not at hand, a connection starts with few.
+Values may have megabytes, so the number of commands in flight follows their size: it shrinks at once to what
+makes WINDOW_BYTES, and grows by one with each reply. A GET goes by the size of this node's own version; where
+that is not at hand, a connection starts with few.
 
-Nobody here knows a socket: when the ticket at the head of the line is done its owner goes into
+Nobody here knows a socket: when the reply at the head of the queue is done its owner goes into
 `traffic.woken`, and the driver lets that connection go on.
 """
 
@@ -17,7 +17,7 @@ import logging
 
 cimport cython
 from cluster.bus.results cimport SUCCESS
-from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, encode_key, unit_of
+from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, SLOTS, encode_key, unit_of
 from cluster.requests.request cimport OTHER_TYPE, lend
 from cluster.storage.keyspace cimport Keyspace
 from cluster.storage.limits cimport check_pair
@@ -32,19 +32,19 @@ from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
 from resp_kv.node.traffic cimport monotonic_ns
 
 from cluster.errors import StoreError, WrongType
-from cluster.quorum import levels
-from cluster.quorum.outcome import is_lost
+from cluster.quorum import levels as level_codes
+from cluster.quorum.failure import as_failure
 
 log = logging.getLogger(__name__)
 
-cdef int SERIAL = levels.SERIAL
+cdef int SERIAL = level_codes.SERIAL
 cdef enum:
     WINDOW_BYTES = 32 << 20
     FIRST_BLIND_WINDOW = 16
     UNCHECKED_READS = 2            # of a pipeline, so that a lone GET pays for no look at sizes
 
 
-@cython.no_gc              # the line lets go of its tickets when they are answered or it is closed
+@cython.no_gc              # the queue lets go of its replies when they are answered or it is closed
 cdef class PendingReply(Reply):
     """The reply that replicas owe. `resolve` ends it from Python."""
 
@@ -60,7 +60,7 @@ cdef class PendingReply(Reply):
     cdef int take_winner(self, Request request) except -1:
         """What plain GET shows of the version that was read."""
         cdef Row row
-        cdef uint64_t now_ms = self.line.coordinator.clock.now_ms
+        cdef uint64_t now_ms = self.pipeline.coordinator.clock.now_ms
         if request.found:
             lend(request, &row)
             if is_head(&row):
@@ -69,47 +69,48 @@ cdef class PendingReply(Reply):
             elif take_shown(&row, now_ms):
                 self.found = True
                 self.value = row.value[:row.value_bytes] if request.actor & 1 else request.value
-        return self.line.count_read(self.found)
+        return self.pipeline.count_read(self.found)
 
     cdef int consulted(self, const char* value, Py_ssize_t size) except -1:
         if value != NULL:
             self.found, self.value = True, value[:size]
         elif size == OTHER_TYPE:
             self.error = WrongType().text
-        self.line.count_read(self.found)
+        self.pipeline.count_read(self.found)
         return self.settle()
 
     cdef int not_consulted(self) except -1:
-        cdef Pipeline line = self.line
+        cdef Pipeline pipeline = self.pipeline
         try:
-            line.coordinator.read(self.keys, line.read_level, line.read_timeout_ms, self, line.flags)
-        except levels.BadLevel as error:           # its replicas have become others
+            pipeline.coordinator.read(self.keys, pipeline.read_level, pipeline.read_timeout_ms, self,
+                                      pipeline.flags)
+        except level_codes.BadLevel as error:      # its replicas have become others
             self.resolve(None, f"ERR {error}")
         return 0
 
-    cpdef resolve(self, bytes reply, str error=None):
+    cpdef resolve(self, bytes reply, error=None):
         """The encoded reply, or an error line."""
         self.value, self.error = reply, error
         self.settle()
 
     cdef int settle(self) except -1:
-        cdef Pipeline line = self.line
+        cdef Pipeline pipeline = self.pipeline
         if self.done_with:
             return 0
         self.done_with = True
-        line.give_back(self)
-        line.window = min(line.window + 1, TICKETS_MAX)
-        line.blind_window = min(line.blind_window + 1, TICKETS_MAX)
+        pipeline.release(self)
+        pipeline.window = min(pipeline.window + 1, TICKETS_MAX)
+        pipeline.blind_window = min(pipeline.blind_window + 1, TICKETS_MAX)
         if self.value is not None:
-            line.expect(PyBytes_GET_SIZE(self.value))
+            pipeline.expect(PyBytes_GET_SIZE(self.value))
         if self.error is not None:
-            line.note_error(self.error)
+            pipeline.note_error(self.error)
         if self.series is not None:
             self.measure()
-        return line.wake()
+        return pipeline.wake()
 
     cdef int measure(self) except -1:
-        cdef str error = self.error
+        cdef str error = None if self.error is None else str(self.error)
         if error is None and self.form == AS_BYTES and self.value and self.value.startswith(b"-"):
             error = self.value[1:].decode("latin-1")
         return self.series.note(monotonic_ns() - self.began_ns, error)
@@ -118,8 +119,9 @@ cdef class PendingReply(Reply):
         if self.silent:
             return 0
         if self.error is not None:
-            if self.line.cuts and not (self.explains or self.line.chosen) and is_lost(self.error):
-                return self.line.cut(self.error)
+            if self.pipeline.cuts and not (self.explains or self.pipeline.chosen) and (
+                    as_failure(self.error).is_lost):
+                return self.pipeline.cut(self.error)
             return out.error(self.error)
         if self.form == AS_OK:
             return out.ok()
@@ -130,10 +132,6 @@ cdef class PendingReply(Reply):
         return out.null()
 
 
-cdef class KeyReservation:
-    """What commands use that leave together: these `keys`, all of a `slot`, or `everything`."""
-
-
 cdef class Pipeline:
     """`owner` is the connection and `replies` its line of them; `shared` is what all databases share;
     `note_error(text)` counts errors."""
@@ -142,7 +140,7 @@ cdef class Pipeline:
                  note_error):
         self.coordinator, self.traffic, self.owner = coordinator, traffic, owner
         self.shared, self.note_error = shared, note_error
-        self.replies, self.busy, self.slots, self.gathering = replies, {}, set(), {}
+        self.replies, self.busy, self.slots, self.gathering = replies, {}, {}, {}
         self.window, self.blind_window = TICKETS_MAX, FIRST_BLIND_WINDOW
         self.follow_defaults()
 
@@ -159,7 +157,7 @@ cdef class Pipeline:
         self.closed = True
         self.owner = None
 
-    cdef int cut(self, str error) except -1:
+    cdef int cut(self, error) except -1:
         log.info("client %d at %s is disconnected: %s", self.owner.id, self.owner.addr, error)
         self.replies.cut = True
         self.owner.close_after_reply()
@@ -213,44 +211,41 @@ cdef class Pipeline:
 
     cdef int get(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
                  ReplyBuffer out) except -1:
-        """1: a ticket was drawn, or `out` has the reply already; 0: wait until what is under way has ended;
-        -2: it belongs behind commands that leave next. Raises CommandError MOVED, WrongType.
+        """Begin a GET, and return its PlainOutcome. Raises CommandError MOVED, WrongType.
 
         `level` 0: that of the connection; 1 where it is READONLY, so that any node will do."""
-        cdef PendingReply ticket
+        cdef PendingReply pending
         cdef bytes stored
         if self.answer(keyspace, key, key_bytes, level, out):
-            return 1
+            return BEGUN
         stored = stored_bytes(keyspace.database, key, key_bytes)
-        if self.moved is not None and not level and keyspace.database == 0:       # see places.is_on_the_map
+        if self.moved is not None and not level and keyspace.database == 0:       # see is_on_the_map
             self.moved(stored)
-        ticket = PendingReply.__new__(PendingReply)
-        ticket.line, ticket.form, ticket.use = self, AS_VALUE, READ_USE
-        if not self.may_read(stored) or not self.take(ticket, stored):
-            return -2 if self.is_gathered(stored) else 0
+        pending = pending_reply(self, AS_VALUE, READ_USE, False)
+        if not self.may_read(stored) or not self.take(pending, stored):
+            return self.hold_back(stored)
         if level or not self.coordinator.consulting.ask(
-                stored, self.read_level, self.read_timeout_ms, self.flags, ticket):
-            self.coordinator.read(stored, level or self.read_level, self.read_timeout_ms, ticket, self.flags)
-        return 1
+                stored, self.read_level, self.read_timeout_ms, self.flags, pending):
+            self.coordinator.read(stored, level or self.read_level, self.read_timeout_ms, pending, self.flags)
+        return BEGUN
 
     cdef int set(self, int database, const char* key, Py_ssize_t key_bytes, const char* value,
                  Py_ssize_t value_bytes, uint64_t deadline_ms) except -1:
-        """The same for a blind write. Raises PairTooLarge, CommandError MOVED."""
+        """Begin a blind write, and return its PlainOutcome. Raises PairTooLarge, CommandError MOVED."""
         cdef bytes stored
-        cdef PendingReply ticket
+        cdef PendingReply pending
         check_pair(key_bytes, value_bytes, self.shared.pair_bytes_max)
         self.expect(value_bytes)
         stored = stored_bytes(database, key, key_bytes)
         if self.moved is not None and database == 0:
             self.moved(stored)
-        ticket = PendingReply.__new__(PendingReply)
-        ticket.line, ticket.form, ticket.use = self, AS_OK, WRITE_USE
-        if not self.take(ticket, stored):
-            return -2 if self.is_gathered(stored) else 0
+        pending = pending_reply(self, AS_OK, WRITE_USE, False)
+        if not self.take(pending, stored):
+            return self.hold_back(stored)
         self.note_write(stored, self.write_level)
         self.coordinator.write(stored, PyBytes_FromStringAndSize(value, value_bytes), deadline_ms,
-                               False, self.write_level, self.write_timeout_ms, self.flags, ticket)
-        return 1
+                               False, self.write_level, self.write_timeout_ms, self.flags, pending)
+        return BEGUN
 
     cdef void note_write(self, bytes stored, int level) noexcept:
         if not self.written_slots:
@@ -258,24 +253,77 @@ cdef class Pipeline:
         self.written_slots |= <uint64_t>1 << <unsigned char>PyBytes_AS_STRING(stored)[0]
         self.written_levels |= <uint64_t>1 << (level & 63)
 
-    def draw_alone(self, silent=False):
-        """A ticket for a command that concerns every key: only while nothing is under way, and nothing
-        starts before it has ended."""
-        cdef PendingReply ticket = PendingReply.__new__(PendingReply)
+    # -- all other commands -------------------------------------------------------------------
+
+    cdef Levels levels(self, bint readonly):
+        """Return the Levels of a command that names none. READONLY lets any one replica answer."""
+        cdef Levels usual = self.usual
+        cdef int read_level = 1 if readonly else self.read_level
+        if usual is None or not (
+                usual.read == read_level and usual.write == self.write_level and usual.flags == self.flags
+                and usual.read_timeout_ms == self.read_timeout_ms
+                and usual.write_timeout_ms == self.write_timeout_ms):
+            self.usual = Levels(read_level, self.write_level, self.read_timeout_ms, self.write_timeout_ms,
+                                self.flags)
+        return self.usual
+
+    cpdef PendingReply reserve(self, keys, bint silent=False):
+        """Return the PendingReply for a command that reads and writes these stored keys, or None if it has to
+        wait."""
+        cdef PendingReply pending = pending_reply(self, AS_BYTES, SOLE_USE, silent)
+        return pending if self.take(pending, tuple(dict.fromkeys(keys))) else None
+
+    cpdef PendingReply reserve_exclusive(self, bint silent=False):
+        """Return the PendingReply for a command that may use any key, or None while others are in flight.
+        Nothing starts before it has ended."""
         if self.replies.count:
             return None
-        ticket.line, ticket.form, ticket.use, ticket.keys = self, AS_BYTES, ALONE_USE, ()
-        ticket.silent = silent
+        cdef PendingReply pending = pending_reply(self, AS_BYTES, ALONE_USE, silent)
         self.alone = True
-        self.replies.add(ticket)
-        return ticket
+        self.replies.add(pending)
+        return pending
 
-    def draw(self, keys, silent=False):
-        """A ticket for a command that reads and writes these stored keys; None: wait."""
-        cdef PendingReply ticket = PendingReply.__new__(PendingReply)
-        ticket.line, ticket.form, ticket.use = self, AS_BYTES, SOLE_USE
-        ticket.silent = silent
-        return ticket if self.take(ticket, tuple(dict.fromkeys(keys))) else None
+    cdef PendingReply join(self, batch, list keys, bint touches_others, bint silent):
+        """Return the PendingReply for a command that runs behind those of a Batch, or None if it has to wait.
+        One that `touches_others` reserves the slot of its keys, or everything in a whole database."""
+        if not self.may_join(batch, keys, touches_others):
+            return None
+        cdef PendingReply pending = pending_reply(self, AS_BYTES, JOINED_USE, silent)
+        pending.batch, pending.keys = batch, keys
+        for key in keys:
+            self.busy[key] = batch
+        if touches_others and unit_of(keys[0]) < SLOTS:
+            self.slots[unit_of(keys[0])] = batch
+        elif touches_others:
+            self.exclusive, self.alone = batch, True
+        self.writing += 1
+        self.replies.add(pending)
+        return pending
+
+    cdef bint may_join(self, batch, list keys, bint touches_others) except -1:
+        cdef int unit = unit_of(keys[0])
+        if self.replies.count >= self.window or (self.alone and self.exclusive is not batch):
+            return False
+        if self.slots and self.slots.get(unit, batch) is not batch:
+            return False
+        for key in keys:
+            if self.busy.get(key, batch) is not batch:
+                return False
+        if not touches_others or self.alone:
+            return True
+        if unit >= SLOTS:
+            return self.is_all_in(batch)
+        for key, holder in self.busy.items():
+            if holder is not batch and unit_of(key) == unit:
+                return False
+        return True
+
+    cdef bint is_all_in(self, batch) except -1:
+        """Return whether every reply that the connection owes belongs to a Batch."""
+        cdef Reply reply = self.replies.first
+        while type(reply) is PendingReply and (<PendingReply>reply).batch is batch:
+            reply = reply.later
+        return reply is None
 
     # -- bytes under way ----------------------------------------------------------------------
 
@@ -301,109 +349,64 @@ cdef class Pipeline:
             self.expect(row.value_bytes)
         return found != PENDING or self.replies.count < self.blind_window
 
-    # -- commands that leave together: batches.pyx ---------------------------------------------
-
-    cdef PendingReply join(self, KeyReservation batch, list keys, bint everything, bint silent):
-        """A ticket for a command that runs behind those of a Batch, and uses these stored keys, or
-        `everything`; None: wait."""
-        cdef PendingReply ticket
-        cdef dict held = batch.keys
-        if self.replies.count >= self.window or (self.alone and not batch.everything) or (
-                everything and not batch.everything and self.replies.count != len(batch.tickets)):
-            return None
-        if batch.slot is None and is_claimed(self, keys[0]):
-            return None
-        for key in keys:
-            if key in self.busy and key not in held:
-                return None
-        self.writing += not batch.tickets
-        if everything:
-            batch.everything = self.alone = True
-        for key in keys:
-            self.busy[key] = held[key] = SOLE_USE
-        ticket = PendingReply.__new__(PendingReply)
-        ticket.line, ticket.form, ticket.use, ticket.silent = self, AS_BYTES, JOINED_USE, silent
-        self.replies.add(ticket)
-        return ticket
-
-    cdef PendingReply join_with_slot(self, KeyReservation batch, list keys, bint silent):
-        """The same for one that may use any key of their slot."""
-        cdef int slot = unit_of(keys[0])
-        if batch.slot is None:
-            for key in self.busy:
-                if unit_of(key) == slot and key not in batch.keys:
-                    return None
-        ticket = self.join(batch, keys, False, silent)
-        if ticket is not None:
-            batch.slot = slot
-            self.slots.add(slot)
-        return ticket
-
-    cdef let_go(self, KeyReservation batch):
-        """It has ended."""
-        self.slots.discard(batch.slot)
-        for key in batch.keys:
-            self.busy.pop(key, None)
-        self.writing -= 1
-        if batch.everything:
-            self.alone = False
-
-    cdef bint is_gathered(self, bytes stored) except -1:
-        """Whether it is a command that has not left yet which is in the way of this key."""
-        return len(self.gathering) != 0 and unit_of(stored) in self.gathering
-
-    cdef int launch(self) except -1:
-        """The client's input was read."""
-        self.traffic.departing += self.gathering.values()
-        self.gathering = {}
-        return 0
-
     # -- keys under way -----------------------------------------------------------------------
 
-    cdef int take(self, PendingReply ticket, object key) except -1:
+    cdef PlainOutcome hold_back(self, bytes stored) except *:
+        """Say what a plain command does whose key is in use."""
+        is_gathering = self.gathering and self.coordinator.roster.scope_of(stored) in self.gathering
+        return MUST_JOIN if is_gathering else HELD_BACK
+
+    cdef int take(self, PendingReply pending, object key) except -1:
         """Stand in the line, if nothing under way is in the way."""
         if self.alone or self.replies.count >= self.window:
             return 0
-        if ticket.use == SOLE_USE:
+        if pending.use == SOLE_USE:
             for one in key:
-                if one in self.busy or is_claimed(self, one):
+                if one in self.busy or is_reserved(self, one):
                     return 0
             for one in key:
                 self.busy[one] = SOLE_USE
-        elif is_claimed(self, key):
+        elif is_reserved(self, key):
             return 0
         else:
             uses = self.busy.get(key)
             if uses is None:
-                self.busy[key] = ticket.use
-            elif ticket.use == READ_USE and uses < WRITE_USE:
+                self.busy[key] = pending.use
+            elif type(uses) is not int:
+                return 0
+            elif pending.use == READ_USE and uses < WRITE_USE:
                 self.busy[key] = uses + READ_USE
-            elif ticket.use == WRITE_USE and WRITE_USE <= uses < SOLE_USE:
+            elif pending.use == WRITE_USE and WRITE_USE <= uses < SOLE_USE:
                 self.busy[key] = uses + WRITE_USE
-                ticket.follows_id = last_write_of(self.replies, key)
+                pending.follows_id = last_write_of(self.replies, key)
             else:
                 return 0
-        ticket.keys = key
-        self.writing += ticket.use != READ_USE
-        self.replies.add(ticket)
+        pending.keys = key
+        self.writing += pending.use != READ_USE
+        self.replies.add(pending)
         return 1
 
-    cdef int give_back(self, PendingReply ticket) except -1:
-        if ticket.use == JOINED_USE:
-            return 0
-        if ticket.use == ALONE_USE:
+    cdef int release(self, PendingReply pending) except -1:
+        """Free what a command has reserved. Those of one batch and connection end together."""
+        if pending.use == ALONE_USE:
             self.alone = False
             return 0
-        self.writing -= ticket.use != READ_USE
-        if ticket.use == SOLE_USE:
-            for key in ticket.keys:
+        self.writing -= pending.use != READ_USE
+        if pending.use == JOINED_USE:
+            if self.exclusive is pending.batch:
+                self.exclusive, self.alone = None, False
+            if self.slots and self.slots.get(unit_of(pending.keys[0])) is pending.batch:
+                del self.slots[unit_of(pending.keys[0])]
+            pending.batch = None
+        if pending.use == SOLE_USE or pending.use == JOINED_USE:
+            for key in pending.keys:
                 self.busy.pop(key, None)
             return 0
-        uses = self.busy.get(ticket.keys, 0) - ticket.use
+        uses = self.busy.get(pending.keys, 0) - pending.use
         if uses > 0:
-            self.busy[ticket.keys] = uses
+            self.busy[pending.keys] = uses
         else:
-            self.busy.pop(ticket.keys, None)
+            self.busy.pop(pending.keys, None)
         return 0
 
     # -- replies ------------------------------------------------------------------------------
@@ -417,17 +420,17 @@ cdef class Pipeline:
         return 0
 
     cdef int measure(self, Meter meter, Command row, uint64_t nsec, str error, bint readonly) except -1:
-        """Count the command that has just run for `nsec`: now, or when the ticket that it drew ends."""
+        """Count the command that has just run for `nsec`: now, or when its PendingReply ends."""
         cdef CommandMeter command = meter.of(row, row.number)
         cdef Reply last = self.replies.last
-        cdef PendingReply ticket = <PendingReply>last if type(last) is PendingReply and (<PendingReply>last).series is None else None
+        cdef PendingReply pending = <PendingReply>last if type(last) is PendingReply else None
         cdef int level = self.write_level if command.writes else 1 if readonly else self.read_level
         if self.named_level:
             level, self.named_level = self.named_level, NO_LEVEL
-        if ticket is None:
+        if pending is None or pending.series is not None:
             return command.at(level if row.first_key or row.movable_keys else NO_LEVEL).note(nsec, error)
-        ticket.series, ticket.began_ns = command.at(level), self.traffic.turn_ns - nsec
-        return ticket.measure() if ticket.done_with else 0
+        pending.series, pending.began_ns = command.at(level), self.traffic.turn_ns - nsec
+        return pending.measure() if pending.done_with else 0
 
     cdef int count_read(self, bint found) except -1:
         if found:
@@ -435,6 +438,12 @@ cdef class Pipeline:
         else:
             self.shared.misses += 1
         return 0
+
+
+cdef inline PendingReply pending_reply(Pipeline pipeline, int form, uint64_t use, bint silent):
+    cdef PendingReply pending = PendingReply.__new__(PendingReply)
+    pending.pipeline, pending.form, pending.use, pending.silent = pipeline, form, use, silent
+    return pending
 
 
 cdef inline bytes stored_bytes(int database, const char* key, Py_ssize_t key_bytes):
@@ -449,12 +458,13 @@ cdef uint64_t last_write_of(ReplyQueue replies, bytes stored) except? 0:
     """The number of its request."""
     cdef Reply reply = replies.last
     while reply is not None:
-        if type(reply) is PendingReply and (<PendingReply>reply).use == WRITE_USE and (<PendingReply>reply).keys == stored:
+        if type(reply) is PendingReply and (<PendingReply>reply).use == WRITE_USE and (
+                (<PendingReply>reply).keys == stored):
             return (<PendingReply>reply).write_id
         reply = None if reply.earlier == NULL else <Reply>reply.earlier
     return 0
 
 
-cdef inline bint is_claimed(Pipeline line, bytes stored) except -1:
+cdef inline bint is_reserved(Pipeline pipeline, bytes stored) except -1:
     """Whether a script under way may use this key without having named it."""
-    return len(line.slots) != 0 and unit_of(stored) in line.slots
+    return len(pipeline.slots) != 0 and unit_of(stored) in pipeline.slots

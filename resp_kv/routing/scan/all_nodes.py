@@ -24,18 +24,16 @@ from cluster.quorum.outcome import MOVED_ON
 from cluster.storage.keyspace import Keyspace
 from resp_kv.commands.keys.scanning import BUCKETS, CLUSTER_CURSOR
 from resp_kv.commands.reply_limit import ReplyTooLarge
+from resp_kv.commands.routes import Route
 from resp_kv.commands.scan_words import ScanOptions, scan_cursor
 from resp_kv.commands.table import row_of
 from resp_kv.errors import ProtocolError
 from resp_kv.resp.encoding import decoded_commands, elements_of, encoded_commands, encoded_reply
-from resp_kv.routing.execute.command_keys import WALKS
 from resp_kv.routing.execute.forwarding import ReplySink
 from resp_kv.routing.scan.client_kind import ClientDetector, origin_of
 from resp_kv.routing.scan.whole_database import ASKED_MAX, SCAN_MS_MAX, LocalScan
 from resp_kv.routing.scatter import ScatterGather
 
-LISTENER_COUNTS = frozenset(
-    f"pubsub|{name}" for name in ("channels", "numsub", "numpat", "shardchannels", "shardnumsub"))
 SCAN_REQUEST = b"?"
 ANY_KEY = stored_key(0, b"")           # every `X` frame has one
 YES, NO = b":1\r\n", b":0\r\n"
@@ -103,7 +101,7 @@ class ClusterScans:
             self.recognise(origin_of(client), client.pipeline.read_timeout_ms, decided)
 
     def count_listeners(self, client, row, args, then):
-        """Answer one of LISTENER_COUNTS."""
+        """Answer a PUBSUB subcommand that counts subscribers."""
         def decided(only_here):
             then(encoded_reply(row.handler(client, args, only_here), client.resp == 3), None)
 
@@ -116,15 +114,14 @@ class ClusterScans:
 
     def recognise(self, origin, timeout_ms, decided):
         """`decided(whether a node of this data centre knows a cluster client there)`. One that does not
-        answer counts as no. One whose version does not understand counts as yes: it could not be surveyed."""
+        answer counts as no."""
         roster, is_known = self.roster, self.detector.has_origin(origin)
         others = [member for member, dc in enumerate(roster.dcs)
                   if member != roster.me and dc == roster.dcs[roster.me] and roster.is_alive(member)]
         if is_known or not others:
             decided(is_known)
             return
-        answers = ScatterGather(len(others), lambda replies, _: decided(
-            any(reply.startswith((YES, b"-ERR")) for reply in replies if reply)))
+        answers = ScatterGather(len(others), lambda replies, _: decided(YES in replies))
         for number, member in enumerate(others):
             self.ask(member, [[b"KNOWS", origin]], timeout_ms, answers.slot(number))
 
@@ -271,7 +268,7 @@ def decoded_walk(numbers, args, databases):
     """(Order, ranges). Raises ValueError."""
     db, resp, *slots = map(int, numbers)
     row, bounds = row_of(args), [0, *slots, SLOTS - 1]
-    is_walk = row is not None and row.name in WALKS and row.arity_fits(len(args))
+    is_walk = row is not None and row.route == Route.SCAN and row.arity_fits(len(args))
     if not (is_walk and 0 <= db < databases and len(slots) <= 2 * SLOTS and bounds == sorted(bounds)):
         raise BadFrame("a damaged question")
     return Order(row, args, db, resp), list(zip(slots[::2], slots[1::2], strict=True))

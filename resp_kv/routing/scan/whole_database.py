@@ -6,6 +6,7 @@ be missing until repair has made the replicas equal.
 """
 
 from cluster.errors import BeingCounted, NeedsDisk, StoreError
+from cluster.quorum.failure import as_failure
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import encoded_reply
 
@@ -30,7 +31,7 @@ class RemoteScan:
             self.ask(member, self.answered)
 
     def answered(self, reply, error):
-        if error is not None and self.asked < ASKED_MAX:
+        if error is not None and as_failure(error).is_transient and self.asked < ASKED_MAX:
             self.start()
         else:
             self.then(reply, error)

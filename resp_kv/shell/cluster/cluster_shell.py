@@ -28,12 +28,12 @@ from cluster.topology.format import decode_answer
 from cluster.topology.news import news
 from cluster.topology.redundancy import redundancy_of
 from cluster.topology.voter import FILE as VOTES_FILE
+from resp_kv.commands.routes import ROUTES, Route
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.config.addresses import bus_port, is_optional, plain_address
 from resp_kv.errors import CommandError
 from resp_kv.node.cluster_view import LiveView
 from resp_kv.routing.blocking.waiters import BlockedClients
-from resp_kv.routing.execute.command_keys import WALKS
 from resp_kv.routing.pipeline.reply_queue import LOCAL
 from resp_kv.routing.router import Router
 from resp_kv.shell.cluster.announcing import announced_ip, seeds_of
@@ -61,7 +61,7 @@ REST_TICK_S, REST_SKIPPED_TICKS = 0.1, 4
 PEERS_MS = 100                 # between two looks at connections
 RETIRE_S, RETIRE_LOOK_S, RETIRE_S_MAX = 0.2, 0.01, 1.0
 # Commands without keys that an empty founder would answer as if the cluster had no data.
-NEED_DATA = frozenset({*WALKS, "exec", "function|list", "function|dump"})
+NEED_DATA = frozenset({*ROUTES[Route.SCAN].split(), "exec", "function|list", "function|dump"})
 
 
 class ClusterShell(Events):

@@ -16,9 +16,10 @@ from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
 
 from cluster.bus.wire import REPLY_BYTES_MAX, BadFrame
+from cluster.quorum.failure import refusal
 
 cdef Py_ssize_t STASH_BYTES_MAX = REPLY_BYTES_MAX + FRAME_BYTES_MAX
-cdef bytes NOT_READY = b"-CLUSTERDOWN the coordinator of this key is still starting; nothing was done\r\n"
+NOT_READY = refusal("CLUSTERDOWN the coordinator of this key is still starting")
 
 
 cdef class Link:
@@ -82,7 +83,7 @@ cdef class Link:
             coordinator.receive(self.member, self, frame)
         elif coordinator is not None and frame.kind == EXECUTE and not self.peers.has_left(self):
             # Others take a node with an empty disk for alive before it has confirmed the topology.
-            coordinator.executed(self, frame.header.request, NOT_READY, False)
+            coordinator.decline(self, frame.header.request, NOT_READY)
         return 0
 
     cdef int keep(self, const char* text, Py_ssize_t count) except -1:

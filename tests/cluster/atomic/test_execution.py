@@ -8,7 +8,6 @@ from cluster.atomic.execution import (
     APART,
     GIVEN_UP,
     LEASE_MS,
-    Execution,
     Levels,
 )
 from cluster.atomic.known import Known
@@ -22,6 +21,7 @@ from cluster.versions.state import winner
 from cluster.versions.version import Version
 from engine.entries.record import Record
 from tests.cluster.nodes import START_MS, Nodes, annotate, increment, never
+from tests.cluster.tasks import execution_of
 
 KEY = stored_key(0, b"a")
 A, B = stored_key(0, b"{t}a"), stored_key(0, b"{t}b")
@@ -382,10 +382,8 @@ def test_what_lies_elsewhere_is_read_and_not_written(nodes):
 
 
 class Waiter:
-    waits = True
-
     def __init__(self, *keys):
-        self.keys, self.started = keys, 0
+        self.keys, self.started = dict.fromkeys(keys), 0
 
     def start(self):
         self.started += 1
@@ -396,9 +394,9 @@ def test_nothing_is_written_for_somebody_who_has_given_up(nodes):
     levels = Levels(QUORUM, QUORUM, 5000, 2000)
     for wanted, expected in ((True, (b"1", None)), (False, (None, GIVEN_UP))):
         ended = []
-        Execution(nodes[0].coordinator, nodes[0].locks, [KEY], increment(b"a"), levels,
-                  lambda *end, ended=ended: ended.append(end), pair_bytes_max=100, siblings_max=100,
-                  is_wanted=lambda wanted=wanted: wanted).start()
+        execution_of(nodes[0].coordinator, nodes[0].locks, [KEY], increment(b"a"), levels,
+                     lambda *end, ended=ended: ended.append(end), pair_bytes_max=100, siblings_max=100,
+                     is_wanted=lambda wanted=wanted: wanted).start()
         nodes.run()
         assert ended == [expected]
     assert nodes.values(b"a") == [b"1"] * 3
@@ -411,31 +409,31 @@ def new_locks():
 
 def test_locks_are_had_together_or_not_at_all():
     locks, one, two, three = new_locks(), Waiter("a", "b"), Waiter("b", "c"), Waiter("c")
-    assert locks.acquire(one) and not locks.acquire(two) and locks.acquire(three)
+    assert locks.acquire(one.keys) and not locks.acquire(two.keys) and locks.acquire(three.keys)
+    assert locks.wait(two)
     locks.release(three.keys)
     assert two.started == 0
     locks.release(one.keys)
-    assert two.started == 1 and locks.acquire(two)
+    assert two.started == 1 and locks.acquire(two.keys)
 
 
 def test_who_waits_goes_in_order():
     locks, first = new_locks(), Waiter("a")
     order = []
-    locks.acquire(first)
+    locks.acquire(first.keys)
     for number in range(5):
         waiter = Waiter("a")
         waiter.start = lambda number=number: order.append(number)
-        assert not locks.acquire(waiter)
+        assert locks.wait(waiter)
     locks.release(first.keys)
     assert order == [0, 1, 2, 3, 4]
 
 
 def test_so_many_may_wait():
     locks = new_locks()
-    locks.acquire(Waiter("a"))
+    locks.acquire({"a": None})
     for _ in range(WAITERS_MAX):
-        assert not locks.acquire(Waiter("a"))
-    with pytest.raises(StoreError, match="BUSY too many commands wait"):
-        locks.acquire(Waiter("a"))
-    locks.release(["a"])
+        assert locks.wait(Waiter("a"))
+    assert not locks.wait(Waiter("a"))
+    locks.release({"a": None})
     assert locks.waiting == 0

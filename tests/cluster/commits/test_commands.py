@@ -2,11 +2,12 @@
 
 import pytest
 
-from cluster.atomic.execution import Execution, Levels
+from cluster.atomic.execution import Levels
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import QUORUM
 from cluster.versions.state import winner
 from tests.cluster.nodes import Nodes
+from tests.cluster.tasks import execution_of
 from tests.resp_kv.faulty import FaultyNodes
 
 A, B = stored_key(0, b"{t}a"), stored_key(0, b"{t}b")
@@ -19,9 +20,9 @@ def leader_at(node, key):
 def start(node, keys, run, timeout_ms=2000):
     """[(reply, error)], empty while the command runs."""
     ended = []
-    Execution(node.coordinator, node.locks, keys, run, Levels(QUORUM, QUORUM, 5000, timeout_ms),
-              lambda reply, error: ended.append((reply, error)), 10_000, 100, reads=keys,
-              leader=leader_at(node, keys[0])).start()
+    execution_of(node.coordinator, node.locks, keys, run, Levels(QUORUM, QUORUM, 5000, timeout_ms),
+                 lambda reply, error: ended.append((reply, error)), 10_000, 100, reads=keys,
+                 leader=leader_at(node, keys[0])).start()
     return ended
 
 

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from cluster.atomic.execution import Execution, Levels
+from cluster.atomic.execution import Levels
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import (
     EACH_QUORUM,
@@ -17,6 +17,7 @@ from cluster.quorum.levels import (
 from cluster.versions.version import Version
 from tests.cluster.nodes import Nodes, increment
 from tests.cluster.requests.test_coordinator import sweep
+from tests.cluster.tasks import execution_of
 
 LEASE_MS = 400
 
@@ -244,9 +245,9 @@ def at_serial(nodes, number, key, value):
         view.put_blind(stored, value)
         return b"OK"
 
-    Execution(node.coordinator, node.locks, [stored], run, Levels(SERIAL, SERIAL, 5000, 2000),
-              lambda reply, error: ended.append((reply, error)), pair_bytes_max=10_000, siblings_max=100,
-              leader=node.logs.leader_for(node.coordinator.roster.plan_for(stored), SERIAL)).start()
+    execution_of(node.coordinator, node.locks, [stored], run, Levels(SERIAL, SERIAL, 5000, 2000),
+                 lambda reply, error: ended.append((reply, error)), pair_bytes_max=10_000, siblings_max=100,
+                 leader=node.logs.leader_for(node.coordinator.roster.plan_for(stored), SERIAL)).start()
     nodes.run()
     return ended
 

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.atomic.execution import Execution, Levels
+from cluster.atomic.execution import Levels
 from cluster.atomic.locks import Locks
 from cluster.atomic.view import KeyspaceView
 from cluster.placement.keys import stored_key
@@ -15,6 +15,7 @@ from cluster.versions.state import State, blind, put, to_record
 from cluster.versions.told import context_of
 from cluster.versions.version import Version
 from tests.cluster.nodes import START_MS, Nodes
+from tests.cluster.tasks import execution_of
 
 LATE = (START_MS + 9) << 16
 KEY = stored_key(0, b"k")
@@ -66,9 +67,9 @@ def coordinator(tmp_path):
 def start(coordinator, handler, keys=(KEY,)):
     """The list that (reply, error) will be appended to."""
     ended = []
-    Execution(coordinator, Locks(coordinator), keys, lambda view: handler(KeyspaceView(view, LOCAL)),
-              Levels(1, 1, 100, 100), lambda *end: ended.append(end),
-              pair_bytes_max=1000, siblings_max=100).start()
+    execution_of(coordinator, Locks(coordinator), keys, lambda view: handler(KeyspaceView(view, LOCAL)),
+                 Levels(1, 1, 100, 100), lambda *end: ended.append(end),
+                 pair_bytes_max=1000, siblings_max=100).start()
     coordinator.commits.committed(0, 0)
     return ended
 
@@ -143,8 +144,8 @@ def test_what_this_node_had_itself_is_locked_while_the_rest_is_read(coordinator)
     first, second = stored_key(0, b"{k}1"), stored_key(0, b"{k}2")
     coordinator.alone = lambda key, level, building: State() if key != second else None
     locks = Locks(coordinator)
-    Execution(coordinator, locks, (stored_key(0, b"{k}"),),
-              lambda view: [view.state(first), view.state(second)],
-              Levels(2, 2, 100, 100), lambda reply, error: None, pair_bytes_max=1000,
-              siblings_max=100).start()
+    execution_of(coordinator, locks, (stored_key(0, b"{k}"),),
+                 lambda view: [view.state(first), view.state(second)],
+                 Levels(2, 2, 100, 100), lambda reply, error: None, pair_bytes_max=1000,
+                 siblings_max=100).start()
     assert {first, second} <= set(locks.held) and len(coordinator.asked) == 1

@@ -2,7 +2,6 @@
 
 import pytest
 
-from cluster.bus.wire import BadFrame
 from cluster.placement.keys import slot_of
 from cluster.placement.partitions import slots_of
 from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
@@ -141,14 +140,6 @@ def test_another_replica_walks_for_a_node_that_dies(nodes, mode):
     assert str(client.run("KEYS", "*")).startswith("CLUSTERDOWN")
 
 
-def test_beside_an_older_version_nodes_show_their_shares(nodes):
-    def not_understood(*_):
-        raise BadFrame("a damaged command")
-
-    nodes[3].router.scans.answer = not_understood
-    assert 0 < nodes.clients[0].run("DBSIZE") < 60
-
-
 @pytest.mark.parametrize("question", [
     "KNOWS", "WALK 0 2 4096 4097;FLUSHALL", "WALK 0 2 4096 4097;KEYS", "WALK 99 2 4096 4097;DBSIZE",
     "WALK 0 2 4096;DBSIZE", "WALK 0 2 4096 16384;DBSIZE", "WALK x;DBSIZE",
@@ -156,9 +147,9 @@ def test_beside_an_older_version_nodes_show_their_shares(nodes):
 def test_questions_that_are_refused(nodes, question, caplog):
     replies = []
     nodes[0].router.scans.ask(1, [line.split() for line in question.encode().split(b";")], 1000,
-                                    lambda reply, error: replies.append(reply))
+                                    lambda reply, error: replies.append((reply, bool(error))))
     nodes.run()
-    assert [reply[:1] for reply in replies] == [b"-"] and not caplog.text
+    assert replies == [(None, True)] and not caplog.text
 
 
 def test_a_long_count_is_made_once_and_for_its_own_slots(nodes, monkeypatch):

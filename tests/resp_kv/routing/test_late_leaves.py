@@ -42,11 +42,11 @@ def test_the_leaf_shows_when_it_is_repaired(nodes, client):
 
 def test_the_leaf_is_repaired_while_a_command_has_the_copy(nodes, client):
     locks = nodes[0].locks
-    assert locks.acquire_more([STORED])
+    assert locks.acquire({STORED: None})
     large = locks.known.take(STORED)
     repair_leaves(nodes)
     locks.known.give_back(STORED, large)
-    locks.release([STORED])
+    locks.release({STORED: None})
     nodes[0].coordinator.replica.tick()
     assert client.run("SCARD", "s") == 101
 

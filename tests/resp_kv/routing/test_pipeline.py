@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.bus.wire import STALE, frame_of
 from cluster.placement.assignment import FILLED, FILLING, Assignment
 from resp_kv.routing.pipeline.pipeline import TICKETS_MAX
 from tests.cluster.topology import changed
@@ -235,5 +236,7 @@ def test_a_command_follows_a_moving_key_but_not_for_ever(nodes):
         where = Assignment(nodes.document.epoch + 1, stage, (0, 1, 2), (0, 2, 1))
         nodes.document = changed(nodes.document, assignments=(where,))
         nodes.pass_ms(1500)[1].whole.use_document(nodes.document)
-        nodes[0].coordinator.executed(1, sent, b"-moved\r\n", True, True)
+        nodes[1].coordinator.receive_bytes(
+            0, 0, frame_of("Y", body=b"-moved\r\n", request=sent, status=STALE))
+        nodes.run()
     assert nodes.clients[1].output().startswith(b"-CLUSTERDOWN another node runs")

@@ -11,7 +11,8 @@ from cluster.placement.keys import slot_of, stored_key
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_commands, encoded_reply
-from resp_kv.routing.execute.job import decoded_job, dot_of, dot_words
+from resp_kv.routing.execute.executor import decoded_job
+from resp_kv.routing.execute.job import dot_of, dot_words
 from resp_kv.routing.redirects import MOVED_MAX
 from resp_kv.routing.scatter import ScatterGather, joined
 from tests.resp_kv.replicated import Replicated, nodes, parsed
@@ -180,7 +181,7 @@ def test_a_node_that_holds_no_replica_refuses_to_coordinate(five):
 def Told(ended):
     from resp_kv.routing.execute.forwarding import ReplySink
 
-    return ReplySink(lambda reply, error: ended.append(reply or error))
+    return ReplySink(lambda reply, error: ended.append(reply or b"-%b\r\n" % error.encode()))
 
 
 def row_and(nodes, *words):
@@ -383,8 +384,7 @@ def test_a_cluster_of_one_takes_who_asks_at_his_word(nodes):
 def test_a_job_comes_back(nodes):
     connection, node = nodes.clients[0].connection, nodes[0].rig.node
     job = nodes[0].router.job_of(connection, *row_and(nodes, "SET", "a", "1"))
-    header = {"flags": 16, "level": 101, "timeout_ms": 77}
-    came = decoded_job(node, job.encoded(), header)
+    came = decoded_job(node, job.encoded(), 16, 101, 77)
     assert (came.row.name, came.args, came.db, came.resp) == ("set", [b"SET", b"a", b"1"], 0, 3)
     assert (came.levels.read, came.levels.write, came.levels.write_timeout_ms) == (100, 101, 77)
     assert came.queued is None and came.home is None
@@ -395,7 +395,7 @@ def test_a_transaction_comes_back(nodes):
     job = nodes[0].router.job_of(connection, None, None)
     job.queued = [row_and(nodes, "SET", "a", "1"), row_and(nodes, "PING")]
     job.watched = {(0, b"a"): None, (3, b"b\r\n"): (5, 6, 7, True)}
-    came = decoded_job(node, job.encoded(), {"flags": 0, "level": 2, "timeout_ms": 1})
+    came = decoded_job(node, job.encoded(), 0, 2, 1)
     assert [args for _, args in came.queued] == [[b"SET", b"a", b"1"], [b"PING"]]
     assert came.watched == job.watched
 
@@ -409,7 +409,7 @@ def test_a_command_that_the_coordinator_does_not_know(nodes):
     job = nodes[0].router.job_of(nodes.clients[0].connection, *row_and(nodes, "SET", "a", "1"))
     text = job.encoded().replace(b"SET", b"NEW")
     with pytest.raises(CommandError, match="runs a version that does not know 'NEW'"):
-        decoded_job(nodes[0].rig.node, text, {"flags": 0, "level": 2, "timeout_ms": 1})
+        decoded_job(nodes[0].rig.node, text, 0, 2, 1)
 
 
 KEY = stored_key(0, b"a")
@@ -473,10 +473,8 @@ def test_the_number_of_words_is_looked_at(nodes, words):
 
 def test_what_is_no_reply_goes_to_no_client(nodes, monkeypatch):
     """One more or one less would give this client the replies to its other commands in the wrong order."""
-    coordinator = nodes[0].coordinator
     for wrong in (b"+OK\r\n+OK\r\n", b"*2\r\n+OK\r\n", b"$5\r\nabc\r\n", b"x"):
-        nodes[0].router.execute = lambda member, link, number, *_, wrong=wrong: coordinator.executed(
-            link, number, wrong)
+        nodes[0].router.execute = lambda command, wrong=wrong: command.answer(wrong, None)
         assert nodes.clients[1].pipeline("INCR a", "PING")[1] == b"PONG"
         assert "no reply" in str(nodes.clients[1].run("INCR", "a"))
 

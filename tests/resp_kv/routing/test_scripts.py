@@ -71,7 +71,7 @@ def test_made_up_keys_keep_the_order_of_a_pipeline(nodes, number, form):  # noqa
 def test_those_of_different_slots_leave_together(nodes):  # noqa: F811
     client = nodes.clients[1]
     client.raw(b"EVAL return 1 {a}\r\nEVAL return 1 {b}\r\n", go=False)
-    assert len(nodes[1].rig.node.traffic.departing) == 2
+    assert client.connection.replies.count == 2 and len(nodes[1].rig.node.traffic.departing) == 1
 
 
 def test_a_read_only_one_reads_a_large_collection(nodes):  # noqa: F811

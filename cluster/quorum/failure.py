@@ -1,0 +1,66 @@
+"""An error together with what it means for the command: whether anything was done, and why it failed.
+
+Callers decide by these fields whether to retry, to disconnect a client or to undo a pop. Only the first word
+of the text, the error code that clients also go by, has a meaning for them. Between nodes the fields travel
+in the header of the reply frame (requests/remote.pyx).
+"""
+
+from enum import IntEnum
+
+TRANSIENT_CODES = frozenset(("TIMEOUT", "NOQUORUM", "CLUSTERDOWN", "REFILLING", "BUSY"))
+
+
+class Cause(IntEnum):
+    """The reasons for which a sender does something other than to pass the error on."""
+
+    OTHER = 0
+    NOT_MERGEABLE = 1      # fallbacks would serve the commands of a batch whose effects merge
+    SCRIPT_TIMEOUT = 2     # a script ran for too long; `position` says which command of the batch it was
+    UNKNOWN_SCRIPT = 3     # the leader needs the text of a script
+
+
+class Failure(str):
+    """The line of an error reply. It is `definite` if nothing was done, and `relayed` if another node has
+    answered with it."""
+
+    definite: bool
+    cause: Cause
+    position: int
+    relayed: bool
+
+    def __new__(cls, text: str, definite: bool = False, cause: Cause = Cause.OTHER, position: int = 0,
+                relayed: bool = False) -> "Failure":
+        failure = super().__new__(cls, text)
+        failure.definite, failure.cause, failure.position = definite, cause, position
+        failure.relayed = relayed
+        return failure
+
+    @property
+    def code(self) -> str:
+        return self.partition(" ")[0]
+
+    @property
+    def is_transient(self) -> bool:
+        """Whether the error concerns the nodes, which may do better in a while, and not the command."""
+        return self.code in TRANSIENT_CODES
+
+    @property
+    def is_open(self) -> bool:
+        """Whether replicas may have taken the command, or may still take it."""
+        return not self.definite and self.code in ("TIMEOUT", "NOQUORUM")
+
+    @property
+    def is_lost(self) -> bool:
+        """Whether this node has waited for an answer in vain. A single Redis would have broken the
+        connection."""
+        return self.code == "TIMEOUT" and not self.definite and not self.relayed
+
+
+def refusal(text: str, cause: Cause = Cause.OTHER, position: int = 0) -> Failure:
+    """Return the definite Failure whose text gives the reason and then says that nothing was done."""
+    return Failure(f"{text}; nothing was done", True, cause, position)
+
+
+def as_failure(error: str) -> Failure:
+    """Return an error as a Failure. A plain text promises nothing about what was done."""
+    return error if isinstance(error, Failure) else Failure(error)

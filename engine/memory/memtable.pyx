@@ -52,6 +52,7 @@ cdef enum:
     RUN_ROOM_MAX = 16
     RECENT_RUNS = 4            # searched for a node that is to move
 cdef uint64_t EVERYTHING = ~<uint64_t>0
+MOVABLE_RUNS = RECENT_RUNS
 
 
 cdef class Memtable:

@@ -1,0 +1,79 @@
+"""Reads of a few hundred neighbouring records, cheap enough for the event loop.
+
+Unlike a page (reading/paging.pyx), such a read sorts no whole memtable bucket, opens only the tables that overlap the
+range, and returns the whole range or nothing.
+"""
+
+from engine.engine cimport Engine
+from engine.entries.entry cimport NEEDS_DISK, PUT, Entry
+from engine.memory.nodes cimport compare_keys
+from engine.reading.level_cursor cimport LevelCursor
+from engine.reading.merge cimport MergeCursor
+from engine.tables.cursor cimport FILL, TableCursor
+from engine.tables.loads cimport Loads
+
+from bisect import bisect_left
+
+from engine.errors import NeedsDisk
+from engine.memory.bucket_order import MemtableOrder
+from engine.reading.level_cursor import greatest_key
+
+READAHEAD_BYTES = 64 << 10
+
+
+cdef class RangeReader:
+    """Belongs to the engine's thread."""
+
+    cdef Engine engine
+    cdef list orders               # a MemtableOrder for each memtable of the view
+
+    def __init__(self, Engine engine):
+        self.engine, self.orders = engine, []
+
+    def read(self, bytes start, bytes end, Py_ssize_t skip, bint wait):
+        """Return [key, value, ...] of the records with start <= key < end, each key without its first `skip`
+        bytes. Both bounds must begin with the same two bytes. Raises NeedsDisk unless it may `wait`."""
+        self.engine.check_open()
+        cdef MergeCursor cursor = self.cursor(start, end, self.engine.loads)
+        cdef list found = records_in(cursor, start, end, skip)
+        if found is not None:
+            return found
+        if wait:
+            return records_in(self.cursor(start, end, None), start, end, skip)
+        cursor.hold(self.engine.loads)
+        raise NeedsDisk("a range of records")
+
+    cdef MergeCursor cursor(self, bytes start, bytes end, Loads loads):
+        cdef int cached = 0 if loads is not None else FILL
+        view = self.engine.view
+        cursors = [order.cursor(self.engine.sequence, start, end) for order in self.current_orders()]
+        cursors = [cursor for cursor in cursors if cursor is not None]
+        levels = view.version.levels
+        for table in levels[0]:
+            if table.properties.least_key < end and table.properties.greatest_key >= start:
+                cursors.append(TableCursor(table, loads, READAHEAD_BYTES, cached))
+        for level in levels[1:]:
+            place = bisect_left(level, start, key=greatest_key) if level else 0
+            if place < len(level) and level[place].properties.least_key < end:
+                cursors.append(LevelCursor(level, loads, READAHEAD_BYTES, cached))
+        return MergeCursor(cursors, view.range_deletes, shows_covered=True)
+
+    cdef list current_orders(self):
+        memtables = [one for one in (self.engine.view.active, self.engine.view.sealed) if one is not None]
+        if memtables != [order.memtable for order in self.orders]:
+            known = {order.memtable: order for order in self.orders}
+            self.orders = [known.get(memtable) or MemtableOrder(memtable) for memtable in memtables]
+        return self.orders
+
+
+cdef list records_in(MergeCursor cursor, bytes start, bytes end, Py_ssize_t skip):
+    """None if a block is missing."""
+    cdef Entry* entry = &cursor.entry
+    cdef list found = []
+    cdef int step = cursor.seek(start, len(start))
+    while cursor.valid and compare_keys(entry.key, entry.key_bytes, end, len(end)) < 0:
+        if entry.kind == PUT:
+            found.append(entry.key[skip:entry.key_bytes])
+            found.append(entry.value[:entry.value_bytes])
+        step = cursor.advance()
+    return None if step == NEEDS_DISK else found

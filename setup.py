@@ -46,8 +46,7 @@ LEAN = ["-O1", "-finline-small-functions", "-finline-functions", "-fpartial-inli
 NONE_CHECKS = {"nonecheck": True}
 WITHOUT_NONE_CHECKS = (
     "engine.", "cluster.repair.merkle", "cluster.storage.ahead", "cluster.storage.due_hashes",
-    "cluster.storage.parts", "cluster.storage.residents", "cluster.storage.sweeper",
-    "resp_kv.shell.sockets.driver")
+    "cluster.storage.sweeper", "resp_kv.shell.sockets.driver")
 
 
 def extension(module, source):

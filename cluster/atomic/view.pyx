@@ -465,7 +465,7 @@ cdef class KeyspaceView:
         head = self.view.state(self.stored(key)).head
         return head is not None and has_fields_ended(head, self.view.clock.now_ms)
 
-    def collection(self, key, kind, names=None, removing=False):
+    def collection(self, key, kind, names=None):
         stored = self.stored(key)
         state = self.view.state(stored)
         if live(state, self.view.clock.now_ms) is None:
@@ -480,11 +480,11 @@ cdef class KeyspaceView:
             return self.view.leaves.value(stored, state.head, kind)
         return kind.load(self._items(stored, state.head))
 
-    def length(self, key, kind):
-        return len(self.collection(key, kind))
-
-    def scan(self, key, kind, cursor, count):
-        return self.collection(key, kind).scan(cursor, count)
+    def stored_bytes(self, key):
+        cdef Seen record = self.record(key)
+        if record is None or record.head is None or not record.head.spread:
+            return None if record is None else len(record.value)
+        return self.view.leaves.of(self.stored(key)).bytes
 
     def keep(self, key, Collection value):
         """A value whose changes are refused still has them noted: see leaves.Large.take_back_refused."""

@@ -5,8 +5,8 @@ its items have changed, and which of these are numbers that were `added` to: a c
 of a cut have done (versions/count.pyx). It may be dropped at any time: what `changes` has not given out is
 lost then.
 
-Of a large collection a value may hold just the items that a command has named: it has a `part` then
-(cluster/storage/parts.pyx), and what it says of all others counts for nothing.
+A large collection on a single node is the same value over paged trees (cluster/paging/), which `attach`
+gives it. Any of its methods may raise NeedsDisk then.
 """
 
 
@@ -19,10 +19,6 @@ cdef class Collection:
     def __cinit__(self):
         self.changed = {}
 
-    def __bool__(self):
-        """Whether it has any items."""
-        return self.part is not None or len(self) > 0
-
     @classmethod
     def load(cls, items):
         """One from [(subkey, bytes), ...], as `changes` gave them."""
@@ -32,6 +28,11 @@ cdef class Collection:
 
     def take(self, items):
         """More stored items; they count as unchanged. For a large one that comes in portions."""
+        raise NotImplementedError
+
+    def attach(self, list trees):
+        """Keep the items in these Trees from now on, in place of those that it has. A sorted set takes two:
+        by member and by score."""
         raise NotImplementedError
 
     def prepare(self, count):

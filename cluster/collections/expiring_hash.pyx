@@ -204,7 +204,7 @@ cdef class ExpiringHash(Hash):
         if not missing:
             return 0
         found = self.database.collection(self.key, self.kind, missing)
-        if found.part is None:
+        if found.resident is None:
             self.whole = found
         else:
             for name in missing:
@@ -266,7 +266,7 @@ cdef class ExpiringHash(Hash):
         return self.undrawn.pop()
 
     def scan(self, cursor, count):
-        cursor, items = self.database.scan(self.key, self.kind, cursor, 2 * min(count, 1 << 40))
+        cursor, items = self.database.collection(self.key, self.kind).scan(cursor, 2 * min(count, 1 << 40))
         self.stored.update(items)
         self.read_fields([name for name, value in items if not is_deadline(name, value)])
         return cursor, [(name, value) for name, value in items if self.get(name) is not None]
@@ -304,7 +304,7 @@ cdef class ExpiringHash(Hash):
         cdef list deadlines = []
         if summary is None:
             summary = Summary()
-            summary.fields = self.database.length(self.key, Hash)
+            summary.fields = len(self.database.collection(self.key, Hash))
         for field, (was_stored, old_ms) in self.before.items():
             value, deadline_ms = self.entry(field)
             summary.fields += (value is not None) - was_stored
@@ -405,7 +405,7 @@ cdef class ExpiringHash(Hash):
         if cursor is None:
             entries = index.due(self.now_ms, PURGE_ITEMS)
         else:
-            cursor, items = self.database.scan(self.key, self.kind, cursor, PURGE_ITEMS)
+            cursor, items = self.database.collection(self.key, self.kind).scan(cursor, PURGE_ITEMS)
             entries = entries_in(items)
         fields = self.verified(entries)
         for deadline_ms, name in entries:

@@ -11,17 +11,19 @@ cdef enum Part:                # what `items` lists
     VALUES = 1
     PAIRS = 2
 
-cdef uint64_t text_hash(const char* at, Py_ssize_t size) noexcept nogil
 
 
 cdef class Fields:
     cdef dict few                  # None when there are many
     cdef Tree many
+    cdef bint is_paged
+    cdef dict arrival              # of a paged one that has few short names: these, in their order; else None
+    cdef int attach(self, Tree tree) except -1
     cdef Py_ssize_t size(self) noexcept
     cdef object get(self, bytes name)
     cdef bint has(self, bytes name) except -1
     cdef bint put(self, bytes name, object value) except -1
     cdef bint remove(self, bytes name) except -1
     cdef int take(self, items) except -1
-    cdef tuple scan_few(self, uint64_t cursor, Py_ssize_t count)
+    cdef tuple scan_few(self, list pairs, uint64_t cursor, Py_ssize_t count)
     cdef list items(self, int part)

@@ -5,7 +5,7 @@ are a tree in the order of their hashes. So a cursor of HSCAN, SSCAN or ZSCAN is
 stays good whatever is added and removed meanwhile, and what is there all the time is shown exactly once.
 """
 
-from cluster.collections.tree cimport Item, Place, item_at, step
+from cluster.collections.tree cimport Place, item_at, reach, step
 from cluster.versions.fields cimport fold
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.string cimport memcpy
@@ -32,16 +32,17 @@ cdef class Fields:
     def __cinit__(self):
         self.few = {}
 
+    cdef int attach(self, Tree tree) except -1:
+        """Keep the names in a paged tree. Few of them still show in their order, until this is dropped."""
+        self.few, self.many, self.is_paged, self.arrival = None, tree, True, None if tree.size else {}
+        return 0
+
     cdef Py_ssize_t size(self) noexcept:
         return self.many.size if self.few is None else len(self.few)
 
     cdef object get(self, bytes name):
         """What belongs to a name, None if it is not there."""
-        cdef Item* item
-        if self.few is not None:
-            return self.few.get(name)
-        item = self.many.find(name_hash(name), name)
-        return None if item == NULL else <object>item.value
+        return self.many.get(name_hash(name), name) if self.few is None else self.few.get(name)
 
     cdef bint has(self, bytes name) except -1:
         return self.get(name) is not None
@@ -49,6 +50,10 @@ cdef class Fields:
     cdef bint put(self, bytes name, object value) except -1:
         """Whether the name is new."""
         cdef Py_ssize_t before
+        if self.arrival is not None:
+            self.arrival[name] = None
+            if len(self.arrival) > FEW or len(name) > SHORT_BYTES:
+                self.arrival = None
         if self.few is None:
             return self.many.put(name_hash(name), name, value)
         before = len(self.few)
@@ -75,23 +80,25 @@ cdef class Fields:
 
     cdef bint remove(self, bytes name) except -1:
         """Whether it was there."""
+        if self.arrival is not None:
+            self.arrival.pop(name, None)
         if self.few is None:
             return self.many.remove(name_hash(name), name)
         return self.few.pop(name, None) is not None
 
     cdef list items(self, int part):
         """All NAMES, all VALUES, or PAIRS of both."""
-        cdef Place place
-        cdef Item* item
+        cdef Place place = Place(NULL, 0)
         cdef list found = []
-        if self.few is not None:
-            return list(self.few) if part == NAMES else \
-                list(self.few.values()) if part == VALUES else list(self.few.items())
-        place = self.many.at(0)
-        while place.leaf != NULL:
-            item = item_at(place)
-            found.append(<object>item.text if part == NAMES else <object>item.value if part == VALUES else
-                         (<object>item.text, <object>item.value))
+        cdef dict few = self.few
+        if self.arrival is not None:
+            few = {name: self.get(name) for name in self.arrival}
+        if few is not None:
+            return list(few) if part == NAMES else list(few.values()) if part == VALUES else list(few.items())
+        self.many.expect(self.many.size)
+        while reach(self.many, &place, len(found)):
+            name, value = <object>item_at(place).text, <object>item_at(place).value
+            found.append(name if part == NAMES else value if part == VALUES else (name, value))
             step(&place)
         return found
 
@@ -103,8 +110,8 @@ cdef class Fields:
         place = self.many.at(index)
         return <object>item_at(place).text, <object>item_at(place).value
 
-    cdef tuple scan_few(self, uint64_t cursor, Py_ssize_t count):
-        cdef list found = [(name_hash(name), name, value) for name, value in self.few.items()]
+    cdef tuple scan_few(self, list pairs, uint64_t cursor, Py_ssize_t count):
+        cdef list found = [(name_hash(name), name, value) for name, value in pairs]
         cdef bint short = True
         cdef Py_ssize_t end = 0
         for _, name, value in found:
@@ -123,13 +130,14 @@ cdef class Fields:
     def scan(self, uint64_t cursor, Py_ssize_t count):
         """(next cursor, [(name, value), ...]): about `count` from a cursor on; 0 starts and ends. A few that
         are all short come at once, as they do from Redis."""
-        cdef Place place
+        cdef Place place = Place(NULL, 0)
         cdef list found = []
         cdef uint64_t last = 0
-        if self.few is not None:
-            return self.scan_few(cursor, count)
-        place = self.many.at(self.many.rank(cursor, None, False))
-        while place.leaf != NULL:
+        if self.few is not None or (self.is_paged and self.many.size <= FEW):
+            return self.scan_few(self.items(PAIRS), cursor, count)
+        cdef Py_ssize_t first = self.many.rank(cursor, None, False)
+        self.many.expect(count)
+        while reach(self.many, &place, first + len(found)):
             if len(found) >= count and item_at(place).number != last:
                 return item_at(place).number, found
             last = item_at(place).number

@@ -1,6 +1,6 @@
 """Things in the order of 16-byte ids: entries of a stream, and what a group has not acknowledged yet."""
 
-from cluster.collections.tree cimport Item, Place, Tree, item_at, step, step_back
+from cluster.collections.tree cimport Place, Tree, item_at, reach, step, step_back
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint64_t
 
@@ -28,19 +28,21 @@ cdef class Ids:
     def __cinit__(self):
         self.tree = Tree()
 
+    def attach(self, Tree tree):
+        self.tree = tree
+
     def __len__(self):
         return self.tree.size
 
     def __contains__(self, bytes id):
-        return self.tree.find(number_in(id), id) != NULL
+        return self.tree.get(number_in(id), id) is not None
 
     def put(self, bytes id, value):
         """Whether the id is new."""
         return self.tree.put(number_in(id), id, value) == 1
 
     def get(self, bytes id):
-        cdef Item* item = self.tree.find(number_in(id), id)
-        return None if item == NULL else <object>item.value
+        return self.tree.get(number_in(id), id)
 
     def remove(self, bytes id):
         """Whether it was there."""
@@ -59,14 +61,16 @@ cdef class Ids:
 
     def slice(self, Py_ssize_t rank, Py_ssize_t count, bint backwards=False):
         """[(id, value), ...]: `count` of them from a rank on, upwards or back towards 0."""
-        cdef Place place = self.tree.at(rank)
+        cdef Place place = Place(NULL, 0)
         cdef list found = []
-        while place.leaf != NULL and len(found) < count:
+        self.tree.expect(count)
+        while len(found) < count and reach(self.tree, &place, rank):
             found.append((<object>item_at(place).text, <object>item_at(place).value))
             if backwards:
                 step_back(&place)
             else:
                 step(&place)
+            rank += -1 if backwards else 1
         return found
 
     def between(self, bytes first, bytes last, count=-1, bint backwards=False):

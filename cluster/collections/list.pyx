@@ -8,7 +8,7 @@ shortest text that lies between its neighbours, and behind it a position as abov
     `stamp`   gives (timestamp, actor), another one each time
 """
 
-from cluster.collections.tree cimport Item, Place, item_at, step, step_back
+from cluster.collections.tree cimport Item, Place, item_at, reach, step, step_back
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 
 cdef enum:
@@ -67,6 +67,9 @@ cdef class List(Collection):
                 raise ValueError("a position has at least sixteen bytes")
             self.tree.put(number_in(PyBytes_AS_STRING(position)), position, value)
 
+    def attach(self, list trees):
+        self.tree = trees[0]
+
     def __len__(self):
         return self.tree.size
 
@@ -104,12 +107,13 @@ cdef class List(Collection):
         cdef uint64_t number = number_in(PyBytes_AS_STRING(subkey))
         if old is not None:
             self.tree.put(number, subkey, old)
-        elif self.tree.find(number, subkey) != NULL:
+        else:
             self.tree.remove(number, subkey)
         return 0
 
     def cut(self, start, end):
         """Remove the values from `start` up to, but not, `end`."""
+        self.tree.expect(end - start)
         for _ in range(start, end):
             self.remove(start)
 
@@ -119,9 +123,10 @@ cdef class List(Collection):
 
     def slice(self, Py_ssize_t start, Py_ssize_t end):
         """The values from `start` up to, but not, `end`."""
-        cdef Place place = self.tree.at(start)
+        cdef Place place = Place(NULL, 0)
         cdef list found = []
-        while place.leaf != NULL and start < end:
+        self.tree.expect(end - start)
+        while start < end and reach(self.tree, &place, start):
             found.append(<object>item_at(place).value)
             step(&place)
             start += 1
@@ -159,9 +164,9 @@ cdef class List(Collection):
         """Indexes of equal values, from one end on: `wanted` of them behind the first `skipped`, among the
         first `looked_at` values. 0: no limit."""
         cdef Py_ssize_t index = self.tree.size - 1 if backwards else 0, left = looked_at or self.tree.size
-        cdef Place place = self.tree.at(index)
+        cdef Place place = Place(NULL, 0)
         cdef list found = []
-        while place.leaf != NULL and left > 0 and (wanted == 0 or len(found) < wanted):
+        while left > 0 and (wanted == 0 or len(found) < wanted) and reach(self.tree, &place, index):
             if <bytes>item_at(place).value == value:
                 if skipped:
                     skipped -= 1

@@ -12,6 +12,9 @@ cdef class Named(Collection):
     def take(self, items):
         self.fields.take(items)
 
+    def attach(self, list trees):
+        self.fields.attach(trees[0])
+
     def __len__(self):
         return self.fields.size()
 

@@ -5,7 +5,7 @@ when a small one is first asked for its order: ZADD and ZSCORE do without.
 """
 
 from cluster.collections.fields cimport FEW, PAIRS
-from cluster.collections.tree cimport Place, item_at, step, step_back
+from cluster.collections.tree cimport Place, item_at, reach, step, step_back
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint64_t
 from libc.string cimport memcpy
@@ -47,6 +47,10 @@ cdef class SortedSet(Named):
         cdef bytes member, text
         for member, text in items:
             self.place(member, stored_score(text))
+
+    def attach(self, list trees):
+        self.fields.attach(trees[0])
+        self.order = trees[1]
 
     cdef bint place(self, bytes member, object score) except -1:
         cdef bint added = self.fields.put(member, score)
@@ -116,9 +120,8 @@ cdef class SortedSet(Named):
     def before(self, bytes member, bint inclusive):
         """How many stand before these bytes, where all have one score. Where they have not, the search goes
         by the members all the same, as Redis's does."""
-        cdef Py_ssize_t low = 0, high = self.fields.size(), middle
+        cdef Py_ssize_t low = 0, high = self.ordered().size, middle
         cdef bytes text
-        self.ordered()
         while low < high:
             middle = (low + high) >> 1
             text = <bytes>item_at(self.order.at(middle)).text
@@ -135,14 +138,16 @@ cdef class SortedSet(Named):
 
     def slice(self, Py_ssize_t rank, Py_ssize_t count, bint backwards=False):
         """[(member, score), ...]: `count` of them from a rank on, upwards or back towards 0."""
-        cdef Place place = self.ordered().at(rank)
+        cdef Place place = Place(NULL, 0)
         cdef list found = []
-        while place.leaf != NULL and len(found) < count:
+        self.ordered().expect(count)
+        while len(found) < count and reach(self.order, &place, rank):
             found.append((<object>item_at(place).text, <object>item_at(place).value))
             if backwards:
                 step_back(&place)
             else:
                 step(&place)
+            rank += -1 if backwards else 1
         return found
 
     def shed(self, Py_ssize_t count):

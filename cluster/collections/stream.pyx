@@ -130,6 +130,14 @@ cdef class Stream(Collection):
     def __len__(self):
         return len(self.entries)
 
+    def attach(self, list trees):
+        """Only the entries are paged."""
+        self.entries.attach(trees[0])
+
+    def count_loose(self):
+        """Return the number of its items that are not entries."""
+        return 1 + sum([1 + len(group.consumers) + len(group.pending) for group in self.groups.values()])
+
     def shed(self, count):
         return self.entries.shed(count)
 

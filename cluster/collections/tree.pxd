@@ -28,14 +28,23 @@ cdef class Tree:
     cdef readonly Py_ssize_t size
     cdef int put(self, uint64_t number, bytes text, object value) except -1
     cdef int remove(self, uint64_t number, bytes text) except -1
-    cdef Item* find(self, uint64_t number, bytes text) noexcept
-    cdef Py_ssize_t rank(self, uint64_t number, object text, bint inclusive) noexcept
-    cdef Place at(self, Py_ssize_t rank) noexcept
+    cdef object get(self, uint64_t number, bytes text)
+    cdef Py_ssize_t rank(self, uint64_t number, object text, bint inclusive) except -1
+    cdef Place at(self, Py_ssize_t rank) except *
+    cdef int expect(self, Py_ssize_t count) except -1
     cdef bint shed(self, Py_ssize_t count)
 
 
 cdef inline Item* item_at(Place place) noexcept:
     return &place.leaf.items[place.index]
+
+
+cdef inline bint reach(Tree tree, Place* place, Py_ssize_t rank) except -1:
+    """Whether there is an item at `rank`, to which `place` has stepped. In a paged tree a step ends with the
+    segment, and the next one is looked up here. A walk may also begin with a place whose leaf is NULL."""
+    if place.leaf == NULL:
+        place[0] = tree.at(rank)
+    return place.leaf != NULL
 
 
 cdef inline void step(Place* place) noexcept:

@@ -63,18 +63,18 @@ cdef class Tree:
             self.root = new_node(True)
         return 1
 
-    cdef Item* find(self, uint64_t number, bytes text) noexcept:
-        """The item, or NULL."""
+    cdef object get(self, uint64_t number, bytes text):
+        """The value of an item, or None."""
         cdef Node* node = self.root
         cdef int index
         while not node.is_leaf:
             node = node.children[child_for(node, number, <PyObject*>text)]
         index = count_below(node, number, <PyObject*>text, False)
         if index < node.count and compare(&node.items[index], number, <PyObject*>text) == 0:
-            return &node.items[index]
-        return NULL
+            return <object>node.items[index].value
+        return None
 
-    cdef Py_ssize_t rank(self, uint64_t number, object text, bint inclusive) noexcept:
+    cdef Py_ssize_t rank(self, uint64_t number, object text, bint inclusive) except -1:
         """How many items stand before this key, itself included if wanted."""
         cdef PyObject* sought = NULL if text is None else <PyObject*>text
         cdef Node* node = self.root
@@ -87,7 +87,7 @@ cdef class Tree:
             node = node.children[index]
         return before + count_below(node, number, sought, inclusive)
 
-    cdef Place at(self, Py_ssize_t rank) noexcept:
+    cdef Place at(self, Py_ssize_t rank) except *:
         """Where the item of this rank (from 0) is."""
         cdef Node* node = self.root
         cdef Place place
@@ -103,6 +103,10 @@ cdef class Tree:
             node = node.children[index]
         place.leaf, place.index = node, <int>rank
         return place
+
+    cdef int expect(self, Py_ssize_t count) except -1:
+        """Called before so many items are collected. A paged tree raises StoreError if they do not fit."""
+        return 0
 
     cdef bint shed(self, Py_ssize_t count):
         """Free about `count` items from the end of a tree that nobody uses again: False once it is empty."""

@@ -74,17 +74,14 @@ class Database(Protocol):
 
     # -- collections: values of cluster/collections -------------------------------------------
 
-    def collection(self, key, kind, names=None, removing=False):
+    def collection(self, key, kind, names=None):
         """The value of a key: an instance of `kind`, empty where the key is absent. Raises WrongType.
 
-        Whoever is about single fields or members gives their `names`, and whether it may remove some: then
-        the value need not know any others, and a large one need not come into memory for it."""
+        Whoever is about single fields or members gives their `names`, so that they are read together. The
+        methods of a large value may raise NeedsDisk as well, until changes of it have been kept."""
 
-    def length(self, key, kind):
-        """len(collection(key, kind)), for which a large one need not come into memory."""
-
-    def scan(self, key, kind, cursor, count):
-        """collection(key, kind).scan(cursor, count), likewise."""
+    def stored_bytes(self, key):
+        """About how many bytes the value of a key takes, of any type and size; None for an absent key."""
 
     def keep(self, key, value):
         """Write what has changed in a value since `collection` gave it. An empty one is deleted, unless it

@@ -8,7 +8,6 @@ from libc.stdint cimport uint8_t, uint64_t
 cdef class Record:
     cdef readonly bytes value
     cdef readonly str type
-    cdef bytes stored                      # of a collection: its stored key
     cdef readonly uint64_t deadline_ms, hlc, actor, annotation
 
 
@@ -28,16 +27,10 @@ cdef class Keyspace:
     cdef int find_of_any_type(self, const char* key, Py_ssize_t key_bytes, Row* row,
                               bint* collection) except -1
     cdef int locate(self, bytes key, Row* row, bint* collection) except -1
-    cpdef object collection(self, bytes key, kind, names=*, bint removing=*)
+    cpdef object collection(self, bytes key, kind, names=*)
     cpdef int keep(self, bytes key, Collection value) except -1
-    cdef bytes found_prefix(self, bytes key, const Row* row)
-    cdef object large_value(self, bytes prefix, const Row* row, kind, names, bint removing)
-    cdef int keep_part(self, bytes key, Collection value, dict changes) except -1
-    cdef object items_of(self, Record record, Head head)
     cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes) except -1
     cdef int write_items(self, bytes key, Head head, value, dict changes, uint64_t deadline_ms) except -1
-    cdef int write_apart(self, bytes key, Head head, value, dict changes, Py_ssize_t items_bytes) except -1
-    cdef uint64_t write_records(self, bytes prefix, dict changes) except 0
     cdef bint fits(self, Head head)
     cdef int store_head(self, bytes key, Head head) except -1
     cdef int store_text(self, bytes key, bytes value, uint64_t hlc, uint64_t actor, uint64_t deadline_ms,

@@ -26,10 +26,10 @@ from cluster.versions.state import blind as blind_state
 from cluster.placement.keys import run_of, stored_key
 from cluster.storage import key_pages
 from cluster.storage.limits import LENGTH_MAX
-from cluster.storage.residents import items_prefix
-from cluster.storage cimport limits, long_names
+from cluster.storage.residents import location_of, point_to
+from cluster.storage cimport limits
 from cluster.storage.residents cimport Resident, Residents
-from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
+from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, encode_key
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.versions.head cimport Head, head_record, is_head, is_spread, live_items, read_head
 from cluster.versions.packed cimport (
@@ -38,7 +38,6 @@ from cluster.versions.state cimport take_shown
 from cluster.versions.summary cimport is_summarized
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
-from libc.string cimport memcpy
 
 TYPES = {b"h": "hash", b"s": "set", b"z": "zset", b"l": "list", b"x": "stream"}
 
@@ -52,6 +51,8 @@ cdef class Keyspace:
 
     def __init__(self, Shared shared, int database):
         self.shared, self.database = shared, database
+        if shared.residents is None:
+            shared.residents = Residents(shared)
 
     @property
     def synchronous(self):
@@ -166,7 +167,7 @@ cdef class Keyspace:
         cdef Record record = Record.__new__(Record)
         record.type = "string"
         if collection:
-            record.type, record.stored = TYPES[row.value[2:3]], stored_key(self.database, key)
+            record.type = TYPES[row.value[2:3]]
         record.value = PyBytes_FromStringAndSize(row.value, row.value_bytes)
         record.deadline_ms, record.annotation = deadline_of(&row), row.annotation
         record.hlc, record.actor = row.hlc, row.actor
@@ -202,9 +203,8 @@ cdef class Keyspace:
         expired = row.deadline_ms != 0 and row.deadline_ms <= self.shared.clock.now_ms
         due = is_head(&row) and is_summarized(&row) and is_field_due(
             read_head(&row), self.shared.clock.now_ms)
-        if is_head(&row) and read_head(&row).spread:
-            return (row.hlc, row.actor, due + self.shared.residents.last_change(
-                items_prefix(stored_key(self.database, key), row.value[2:3])), expired)
+        if is_head(&row) and is_spread(&row) and not expired and not read_head(&row).adds:
+            return row.hlc, row.actor, due + (<Residents>self.shared.residents).of(&row).changed_hlc, expired
         return (row.hlc, row.actor, due + row.annotation, expired)
 
     def need(self, keys):
@@ -271,7 +271,7 @@ cdef class Keyspace:
                             exempt=len(record.value) > self.shared.pair_bytes_max)
         cdef Head head = head_of(record)
         if head.spread:
-            self.replace(key, self.items_of(record, head), record.deadline_ms)
+            copy_large(self, key, self.shared.residents.at(location_of(head)), record.deadline_ms)
         else:
             self.store_head(key, restamp_alone(head, self.shared.clock.now_ms, self.shared.clock.tick(),
                                                self.shared.actor))
@@ -292,21 +292,15 @@ cdef class Keyspace:
             return False
         return has_fields_ended(read_head(&row), self.shared.clock.now_ms)
 
-    cdef object items_of(self, Record record, Head head):
-        """All items of a large collection, once."""
-        prefix = items_prefix(record.stored, bytes([head.tag]))
-        return self.settled(self.shared.residents.copy_of, prefix, head)
-
     # -- collections --------------------------------------------------------------------------
 
-    cpdef object collection(self, bytes key, kind, names=None, bint removing=False):
-        """The value of a key, or what it says of some items: see database.Database."""
+    cpdef object collection(self, bytes key, kind, names=None):
+        """The value of a key: see database.Database."""
         cdef Shared shared = self.shared
         cdef Row row
         cdef Packed packed
         cdef bint collection
         cdef Resident resident
-        cdef bytes prefix
         cdef list items = None
         if self.locate(key, &row, &collection) == ABSENT:
             return kind()
@@ -314,63 +308,32 @@ cdef class Keyspace:
             if kind is Hash:
                 return ExpiringHash(self, key, summary_of(read_head(&row)), names)
             kind = Hash if kind is StoredHash else kind
-        if collection and is_spread(&row):
-            prefix = self.found_prefix(key, &row)
-            resident = shared.residents.at_hand(prefix, &row)
-            if resident is not None and type(resident.value) is kind:
-                shared.opened, shared.opened_at = resident, shared.writes
-                if names is None:
-                    resident.whole_ms = shared.clock.now_ms
-                return resident.value
-        if not collection or row.value[2:3] != kind.tag:
+        if not collection or row.value[2] != (<bytes>kind.tag)[0]:
             raise WrongType
         if is_spread(&row):
-            return self.large_value(prefix, &row, kind, names, removing)
+            shared.last_list = key if row.value[2] == c"l" else shared.last_list
+            resident = (<Residents>shared.residents).of(&row)
+            value = resident.current()
+            if names is not None and len(names) > 1:
+                resident.prefetch(names)
+            return value
         if open_packed(&row, &packed):
             items = packed_items(&packed)
         if items is None:
             items = list(live_items(read_head(&row), shared.clock.now_ms).items())
         return kind.load(items)
 
-    def length(self, bytes key, kind):
-        value = self.collection(key, kind, ())
-        if value.part is None:
-            return len(value)
-        return self.settled(self.shared.residents.parts.length, value.part)
-
-    def scan(self, bytes key, kind, cursor, count):
-        value = self.collection(key, kind, ())
-        if value.part is None:
-            return value.scan(cursor, count)
-        return self.settled(self.shared.residents.parts.scan, value.part, kind, cursor, count,
-                            self.shared.synchronous)
-
-    cdef bytes found_prefix(self, bytes key, const Row* row):
-        """What the records of the items begin with, of a key whose head was `locate`d just now."""
-        cdef Py_ssize_t size = PREFIX_BYTES + PyBytes_GET_SIZE(key)
-        cdef bytes prefix = PyBytes_FromStringAndSize(NULL, size + 1)
-        cdef char* text = PyBytes_AS_STRING(prefix)
-        memcpy(text, self.shared.stored, size)
-        text[0] |= 0x80
-        text[size] = row.value[2]
-        return prefix
-
-    cdef object large_value(self, bytes prefix, const Row* row, kind, names, bint removing):
-        cdef Residents residents = self.shared.residents
-        cdef bytes record = row.value[:row.value_bytes]
-        cdef Head head = read_head(row)
-        if names is not None and not residents.has(prefix, head):
-            return self.settled(residents.parts.read, prefix, head, kind, names, removing,
-                                self.shared.synchronous)
-        value = self.settled(residents.get, prefix, head, kind)
-        residents.recognize(prefix, record, self.shared.clock.now_ms)
-        return value
+    def stored_bytes(self, bytes key):
+        """About how many bytes the value of a key takes, or None."""
+        cdef Record record = self.record(key)
+        if record is None:
+            return None
+        prefix = None if record.type == "string" else location_of(head_of(record))
+        return len(record.value) + (0 if prefix is None else self.shared.residents.at(prefix).bytes)
 
     cpdef int keep(self, bytes key, Collection value) except -1:
         """Write what has changed in a value since `collection` gave it. An empty one is deleted, unless it
         is a stream. Raises PairTooLarge, WriteRefused; then nothing was stored."""
-        cdef Shared shared = self.shared
-        cdef Resident resident = shared.opened
         cdef Row row
         cdef bint collection, found
         cdef dict changes = value.changed
@@ -379,21 +342,12 @@ cdef class Keyspace:
                 value.commit()
             return 0
         value.changed, value.added = {}, None
-        if value.part is not None:
-            return self.keep_part(key, value, changes)
-        try:
-            if resident is not None and resident.value is value and shared.opened_at == shared.writes and (
-                    len(value)):           # nothing was written since `collection` has looked
-                limits.check_items(PyBytes_GET_SIZE(key), changes, self.shared.pair_bytes_max)
-                return shared.residents.note(resident, self.write_records(resident.prefix, changes))
-            found = self.locate(key, &row, &collection) == FOUND
-            if len(value) == 0 or not self.keep_packed(
-                    key, value.tag[0], &row if found else NULL, changes):
-                self.write_items(key, read_head(&row) if found else None, value, changes, 0)
-        except StoreError:
-            value.changed = changes            # or its length would be remembered as that of the store
-            shared.residents.drop(value)
-            raise
+        if value.resident is not None:
+            return keep_large(self, key, value, changes)
+        found = self.locate(key, &row, &collection) == FOUND
+        if len(value) == 0 or not self.keep_packed(key, value.tag[0], &row if found else NULL, changes):
+            self.write_items(key, read_head(&row) if found else None, value, changes, 0)
+        return 0
 
     cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes) except -1:
         """Write changes of a collection that is small, and stays so; False for any other."""
@@ -410,14 +364,6 @@ cdef class Keyspace:
         self.store_text(key, text, hlc, actor, 0 if before == NULL else before.deadline_ms)
         return True
 
-    cdef int keep_part(self, bytes key, Collection value, dict changes) except -1:
-        """Write items of a large collection that is not in memory; the last one takes the key with it."""
-        cdef Residents residents = self.shared.residents
-        limits.check_items(PyBytes_GET_SIZE(key), changes, self.shared.pair_bytes_max)
-        if residents.parts.removes_all(value.part, changes):
-            return self.bury(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
-        return residents.wrote_part(value, changes, self.write_records(value.part.prefix, changes))
-
     def replace(self, bytes key, value, uint64_t deadline_ms=0):
         """Write a new value, one that no `collection` gave, in place of whatever is there."""
         if len(value) == 0 and value.tag != b"x":
@@ -432,27 +378,26 @@ cdef class Keyspace:
         return None
 
     cdef int write_items(self, bytes key, Head head, value, dict changes, uint64_t deadline_ms) except -1:
-        cdef uint64_t hlc = self.shared.clock.tick(), actor = self.shared.actor
-        cdef Py_ssize_t items_bytes = limits.check_items(
-            PyBytes_GET_SIZE(key), changes, self.shared.pair_bytes_max)
+        """Write changes of a value that is new or packed in `head`. It may become a large one."""
+        cdef Resident resident
+        limits.check_items(PyBytes_GET_SIZE(key), changes, self.shared.pair_bytes_max)
         if len(value) == 0 and value.tag != b"x":
             if head is not None:
                 self.delete(key)
             return 0
-        if head is not None and head.spread:
-            return self.write_apart(key, head, value, changes, items_bytes)
         if head is None:
-            head = create_alone(value.tag, hlc, actor)
-        if deadline_ms:
-            expire_alone(head, deadline_ms, hlc, actor)
-        change_alone(head, changes.items(), hlc, actor)
+            head = new_head(self, value.tag, deadline_ms)
+        change_alone(head, changes.items(), self.shared.clock.tick(), self.shared.actor)
         if self.fits(head):
             return self.store_head(key, head)
-        changes = dict(spread_alone(head))
-        items_bytes = limits.check_items(PyBytes_GET_SIZE(key), changes, LENGTH_MAX)    # all were let in
-        self.shared.set_aside_items(PyBytes_GET_SIZE(key), changes, True)
-        self.store_head(key, head)
-        return self.write_apart(key, head, value, changes, items_bytes)
+        resident = self.shared.residents.create(stored_key(self.database, key), value.tag)
+        try:
+            resident.fill(value, dict(spread_alone(head)))
+            store_large_head(self, key, head, resident)
+        except StoreError:
+            resident.close()
+            raise
+        return 0
 
     cdef bint fits(self, Head head):
         """Whether a collection may stay in its head."""
@@ -460,34 +405,6 @@ cdef class Keyspace:
         cdef dict items = head.parts[head.tag]
         return len(items) <= 1 or (
             len(items) <= shared.packed_items_max and packed_bytes(head) <= shared.packed_bytes_max)
-
-    cdef int write_apart(self, bytes key, Head head, value, dict changes, Py_ssize_t items_bytes) except -1:
-        """Write items that have records of their own, and keep the value in memory."""
-        cdef bytes prefix = items_prefix(stored_key(self.database, key), bytes([head.tag]))
-        cdef uint64_t hlc = self.write_records(prefix, changes)
-        return self.shared.residents.wrote(prefix, head, value, len(changes), items_bytes, hlc)
-
-    cdef uint64_t write_records(self, bytes prefix, dict changes) except 0:
-        """A record for each item, all of which `check_items` has let pass; the last timestamp."""
-        cdef Shared shared = self.shared
-        cdef Row row
-        cdef bytes subkey, text
-        cdef Py_ssize_t prefix_bytes = PyBytes_GET_SIZE(prefix)
-        if len(changes) > 1:
-            shared.set_aside_items(prefix_bytes - PREFIX_BYTES - 1, changes)
-        row.hlc, row.actor, row.deadline_ms, row.annotation = 0, shared.actor, 0, 0
-        memcpy(shared.stored, PyBytes_AS_STRING(prefix), prefix_bytes)
-        for subkey, text in changes.items():
-            subkey, text = long_names.stored_item(prefix_bytes, subkey, text)
-            memcpy(shared.stored + prefix_bytes, PyBytes_AS_STRING(subkey), len(subkey))
-            row.hlc, row.tombstone, row.value, row.value_bytes = shared.clock.tick(), text is None, NULL, 0
-            if text is not None:
-                row.value, row.value_bytes = PyBytes_AS_STRING(text), <uint32_t>PyBytes_GET_SIZE(text)
-            shared.store.write(<char*>shared.stored, <uint32_t>(prefix_bytes + len(subkey)), &row)
-            if row.value_bytes + len(subkey) > limits.LARGE_ITEM_BYTES:
-                shared.residents.note_large_item(prefix, row.value_bytes + len(subkey))
-        shared.writes += 1
-        return row.hlc
 
     cdef int store_head(self, bytes key, Head head) except -1:
         hlc, actor, deadline_ms, tombstone, value = head_record(head)
@@ -583,6 +500,53 @@ cdef class Keyspace:
     def flush(self):
         """Delete every key of this database, in constant time."""
         self.shared.store.flush(self.database, self.shared.clock.tick(), self.shared.actor)
+
+
+def write_large(Keyspace keyspace, bytes key, bytes tag, items, uint64_t deadline_ms):
+    """Write (subkey, value) pairs as a new large collection, and yield after each portion. It replaces what
+    is there by one write of the head, at the end."""
+    limits.check_items(len(key), {}, 0)
+    cdef Head head = new_head(keyspace, tag, deadline_ms)
+    cdef Resident resident = keyspace.shared.residents.create(stored_key(keyspace.database, key), tag)
+    try:
+        yield from resident.fill_in_portions(items)
+        store_large_head(keyspace, key, head, resident)
+    except StoreError:
+        resident.close()
+        raise
+
+
+cdef int copy_large(Keyspace keyspace, bytes key, Resident source, uint64_t deadline_ms) except -1:
+    """The copy waits in the memtable until the turn ends, so it has to fit in memory."""
+    source.check_fits()
+    for _ in write_large(keyspace, key, source.kind.tag, source.items(), deadline_ms):
+        pass
+    return 0
+
+
+cdef Head new_head(Keyspace keyspace, bytes tag, uint64_t deadline_ms):
+    hlc, actor = keyspace.stamp()
+    head = create_alone(tag, hlc, actor)
+    return expire_alone(head, deadline_ms, hlc, actor) if deadline_ms else head
+
+
+cdef int store_large_head(Keyspace keyspace, bytes key, Head head, Resident resident) except -1:
+    head.hlc = keyspace.shared.clock.tick()
+    return keyspace.store_head(key, point_to(head, resident.prefix))
+
+
+cdef int keep_large(Keyspace keyspace, bytes key, Collection value, dict changes) except -1:
+    cdef Resident resident = value.resident
+    try:
+        limits.check_items(PyBytes_GET_SIZE(key), changes, keyspace.shared.pair_bytes_max)
+        if len(value) or value.tag == b"x":
+            return resident.write_changes(changes)
+        keyspace.bury(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
+    except StoreError:
+        resident.roll_back()
+        raise
+    resident.close()
+    return 0
 
 
 cdef Head head_of(Record record):

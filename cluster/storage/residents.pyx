@@ -1,395 +1,380 @@
-"""Large collections: a record for each item on disk, and the whole value in memory while it is in use.
+"""The large collections of a single node that are in use, and when their records are written.
 
-    item record   key = stored key with the top bit set | tag | subkey      a blind record of its own
-                  (a very long subkey stands in the value: long_names.pyx)
+A *resident* is an ordinary value (collections/) over paged trees (paging/), whose items are the records of
+item_records.pyx. Opening one reads a single record, the root, whatever its size:
 
-The top bit takes the items of all collections out of the way of walks over keys: SCAN, DBSIZE and hash
-trees see the heads alone, however large a collection is. What is older than the birth in its head is of an
-earlier collection, and dead (sweeper.pyx takes it away).
+    root := changed:u64 last page id:number (the children of each tree's top branch)*
 
-A *resident* is the value that commands work on: ranks, indexes and random members cost no disk. It is built
-in a reader thread when a command asks for it, kept while there is room, and dropped at any time: it is
-never the truth. It belongs to one birth, so DEL, SET, expiry and FLUSHALL need not tell it. Commands that
-name the items they are about do without (parts.pyx).
-
-A single one may need more than there is room for. It is loaded all the same, and does not count: what was
-written can be read. There is one such value at a time; that of a hash, set or sorted set, which can do
-without, goes when for a minute nobody has asked for all of it.
+A command writes only its items. The directory is written once at the end of the turn, into the same frame of
+the log, so a pipeline pays for it once. To be safe even if that is refused, or the frame ends early, the
+first change of a turn deletes the root. Without a root the directory is rebuilt from the items.
 """
 
-from collections import deque
-
-from cluster.errors import StoreError
-from cluster.storage.long_names cimport StoredItem, item_in
-from cluster.storage.parts cimport range_below
-from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from cpython.ref cimport Py_REFCNT
-from libc.stdlib cimport free, realloc
-from libc.string cimport memcmp, memcpy
+from cluster.collections.big_endian cimport number_at
+from cluster.collections.hash import Hash
+from cluster.collections.list import List
+from cluster.collections.set import Set
+from cluster.collections.sorted_set import SortedSet
+from cluster.collections.stream import Stream
+from cluster.errors import DamagedStore, NeedsDisk, StoreError
+from cluster.paging cimport directory
+from cluster.paging.page cimport decode_children, encode_children
+from cluster.paging.paged_tree cimport Change, PagedTree
+from cluster.storage.item_records cimport ID_BYTES
+from cluster.storage.item_records import items_prefix
+from cluster.storage.shared cimport Shared
+from cluster.versions.fields cimport Input, put_number, put_u64, take_number, take_u64
+from cluster.versions.head cimport LEVEL_AT, LEVELS_MAX, Head, items_in, read_head
+from cluster.versions.head import Item
+from cluster.versions.summary cimport is_summarized
+from cpython.bytes cimport PyBytes_AS_STRING
+from libc.stdint cimport uint8_t
 
 cdef enum:
-    PORTION_ITEMS = 512        # made into objects at once: others get the interpreter in between
-    PORTION_BYTES = 1 << 20
-    ITEM_OVERHEAD_BYTES = 150
-    SHED_MIN = 10_000          # items; fewer are given back at once
-    WHOLE_MS = 60_000          # so long a value that is too large is kept after it was last needed
+    PAGED = 2                      # Head.spread of these collections; the earlier format has 1
+    RESIDENT_BYTES = 4000          # in memory, without pages and items
+    CHILD_BYTES = 250
+    LOOSE_ITEM_BYTES = 300
+    KEY_EXTRA_BYTES = 48           # that a record takes beyond prefix, text and value
+    FEW_LOOSE_ITEMS = 1000         # a stream with more is slow to open, and stays while it is in use
+    IDLE_MS = 60_000
 
-BYTES_MAX = 256 << 20
-WHOLE_BYTES_MAX = 1 << 40
-LARGE_TAGS = b"hsz"            # whose items can be had one by one
+BYTES_MAX, WHOLE_BYTES_MAX = 256 << 20, 1 << 40
+ITEMS_PER_PORTION, BYTES_PER_PORTION = 2000, 4 << 20
+FORMAT_KEY = b"\xc0paged"          # exists once no collection of the earlier format is left
+LOCATION = b""                     # the subkey under which a head holds the prefix of its records
+KINDS = {kind.tag[0]: kind for kind in (Hash, List, Set, SortedSet, Stream)}
 
 
-def items_prefix(bytes stored, bytes tag):
-    """What the records of the items of a stored key begin with."""
-    return bytes([stored[0] | 0x80]) + stored[1:] + tag
+cdef bint is_paged(const Row* head) noexcept:
+    """Whether the spread head of a single node names its records. Unless it has a summary of field deadlines,
+    its value then ends in their id."""
+    return head.value[1] >> LEVEL_AT & LEVELS_MAX - 1 == PAGED - 1
 
 
-cdef class ItemsWalk(Walk):
-    """Fills a value from the records below a prefix."""
+def location_of(Head head):
+    """Return the prefix of a large collection's records, or None if it is not of this format."""
+    return items_in(head)[LOCATION].value if head.spread == PAGED and not head.adds else None
 
-    def __init__(self, store, bytes prefix, Head head, value, uint64_t bytes_max):
-        self.ranges, self.gentle = range_below(prefix), False
-        self.value, self.birth_hlc = value, head.birth_hlc
-        self.prefix_bytes, self.bytes_max = <uint32_t>len(prefix), bytes_max
-        self.missed = {}
-        self.work = store.walk(self)
 
-    def __dealloc__(self):
-        free(self.chunk)
+def point_to(Head head, bytes prefix):
+    """Make a single node's head that of the records below `prefix`, and return it."""
+    head.spread, head.parts[head.tag] = PAGED, {LOCATION: Item(head.birth_hlc, head.birth_actor, 0, prefix)}
+    return head
 
-    cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil:
-        if row.tombstone or row.hlc < self.birth_hlc:
-            return 1
-        cdef StoredItem item = item_in(key + self.prefix_bytes, key_bytes - self.prefix_bytes, row)
-        self.keep_item(item.name, item.name_bytes)
-        self.keep_item(item.value, item.value_bytes)
-        self.held += 1
-        if self.held == PORTION_ITEMS or self.used >= PORTION_BYTES:
-            with gil:
-                self.hand_over()
-        return 1
 
-    cdef int keep_item(self, const char* text, uint32_t text_bytes) except -1 nogil:
-        cdef size_t needed = self.used + sizeof(uint32_t) + text_bytes
-        cdef char* larger
-        if needed > self.room:
-            larger = <char*>realloc(self.chunk, needed * 2)
-            if larger == NULL:
-                with gil:
-                    raise MemoryError
-            self.chunk, self.room = larger, needed * 2
-        memcpy(self.chunk + self.used, &text_bytes, sizeof(uint32_t))
-        memcpy(self.chunk + self.used + sizeof(uint32_t), text, text_bytes)
-        self.used = needed
-        self.total_bytes += text_bytes
-        return 0
+cdef class Resident(ItemRecords):
+    """One large collection. `has_root` says whether the store holds a root that is true."""
 
-    cdef int hand_over(self) except -1:
-        """Put what is held into the value, unless that would become too large."""
-        cdef list items = []
-        cdef char* at = self.chunk
-        cdef uint32_t _i
-        cdef bytes subkey
-        for _i in range(self.held):
-            subkey = take_text(&at)
-            items.append((subkey, take_text(&at)))
-        self.value.take(items)
-        self.count += self.held
-        self.held = self.used = 0
-        if self.value_bytes() > self.bytes_max:
-            self.aborted = self.too_large = True
-        return 0
+    def __init__(self, Residents residents, bytes prefix):
+        ItemRecords.__init__(self, residents.shared, prefix)
+        self.residents, self.cache, self.freed = residents, residents.cache, []
+        self.id, self.kind = number_at(prefix[-ID_BYTES:], ID_BYTES), KINDS[prefix[-ID_BYTES - 1]]
+        self.trees = [PagedTree(self, b"i", self.kind is SortedSet, False)]
+        if self.kind is SortedSet:
+            self.trees.append(PagedTree(self, b"o", True, True))
 
-    cdef uint64_t value_bytes(self) noexcept:
-        return self.total_bytes + self.count * ITEM_OVERHEAD_BYTES
+    def open(self):
+        """Read the root. Raises NeedsDisk."""
+        cdef bytes root = self.read_page(0)
+        cdef PagedTree tree
+        cdef Input source
+        if root is None:
+            return self.rebuild()
+        source.at = <const uint8_t*>PyBytes_AS_STRING(root)
+        source.end = source.at + len(root)
+        self.changed_hlc = self.saved_hlc = take_u64(&source)
+        self.last_page_id, self.has_root = take_number(&source), True
+        for tree in self.trees:
+            tree.top.adopt(decode_children(self.cache, &source))
+            tree.top.add_up()
+            tree.size = tree.top.count
 
-    def finish(self):
-        """The value, once the walk has ended."""
-        self.hand_over()
-        if self.missed:
-            write_into(self.value, self.missed)
-            self.missed = {}
+    def rebuild(self):
+        cdef PagedTree tree
+        for tree in self.trees:
+            directory.rebuild(tree, self.all_items(bytes([tree.section])))
+        self.changed_hlc, self.is_damaged = (<Shared>self.shared).clock.tick(), False
+
+    cdef Collection current(self):
+        """The value for a command that begins now. Raises NeedsDisk."""
+        cdef Collection value
+        self.is_used, self.used_ms, self.must_not_wait = True, (<Shared>self.shared).clock.now_ms, False
+        if self.changes or (self.value is not None and self.value.changed):
+            self.roll_back()
+        if self.value is None:
+            value = self.kind()
+            value.attach(self.trees)
+            if self.kind is Stream:
+                loose = [item[1:] for item in self.read_range(c"g", (0, b""), None)]
+                value.take(loose)
+                self.loose_count, self.loose_bytes = len(loose), sum([len(a) + len(b) for a, b in loose])
+            value.resident, self.value = self, value
+            self.weigh()
         return self.value
 
+    def prefetch(self, names):
+        """Ask for all these items of a hash, set or sorted set at once. Raises NeedsDisk."""
+        cdef bint is_pending = False
+        for name in names:
+            try:
+                name in self.value
+            except NeedsDisk:
+                is_pending = True
+        if is_pending:
+            raise NeedsDisk
 
-cdef bytes take_text(char** at):
-    cdef uint32_t size
-    memcpy(&size, at[0], sizeof(uint32_t))
-    at[0] += sizeof(uint32_t) + size
-    return PyBytes_FromStringAndSize(at[0] - size, size)
+    def items(self):
+        """Yield all (subkey, value) as `Collection.take` wants them. Waits for the disk."""
+        marker = b"x" if self.kind is Stream else b""
+        for _, text, value in self.all_items(b"i"):
+            yield marker + text, value
+        for _, text, value in self.all_items(b"g"):
+            yield text, value
 
+    @property
+    def count(self):
+        return (<PagedTree>self.trees[0]).size
 
-class Items(Collection):
-    """The items of a collection of any type, to be written elsewhere."""
+    @property
+    def bytes(self):
+        """About what its records take before compression."""
+        cdef PagedTree tree
+        return self.loose_bytes + sum([tree.top.bytes + tree.size * ID_BYTES for tree in self.trees])
 
-    def __init__(self):
-        self.items = []
+    def check_fits(self):
+        """Raise StoreError if all items together do not fit in memory."""
+        (<PagedTree>self.trees[0]).expect(self.count)
 
-    def take(self, items):
-        self.items += items
+    # -- writing ------------------------------------------------------------------------------
 
-    def __len__(self):
-        return len(self.items)
+    def fill(self, Collection value, dict items):
+        """Make `value`, which holds just these items, the value of this new collection, and write them."""
+        value.attach(self.trees)
+        value.take([item for item in items.items() if self.kind is not Stream or item[0][:1] == b"x"])
+        value.resident, self.value = self, value
+        self.write_changes(items)
 
-    def changes(self):
-        return self.items
+    def fill_in_portions(self, items):
+        """Write (subkey, value) pairs to this new collection, and yield after each portion."""
+        cdef dict portion = {}
+        cdef Py_ssize_t size = 0
+        for subkey, value in items:
+            portion[subkey] = value
+            size += len(subkey) + len(value)
+            if len(portion) == ITEMS_PER_PORTION or size > BYTES_PER_PORTION:
+                self.write_portion(portion)
+                portion, size = {}, 0
+                yield
+        self.write_portion(portion)
 
-    def shed(self, count):
-        del self.items[-count:]
-        return len(self.items) > 0
+    def write_portion(self, dict portion):
+        self.must_not_wait, self.used_ms = True, (<Shared>self.shared).clock.now_ms
+        self.fill(self.kind(), portion)
+        self.value = None
+        self.save()
 
+    cdef int write_changes(self, dict changed) except -1:
+        """Write what the trees have collected, and what else of a stream is `changed`: all of it, or, raising
+        WriteRefused, nothing."""
+        cdef Change change
+        cdef bytes subkey, text
+        cdef bint is_stream = self.kind is Stream
+        cdef Py_ssize_t count = 1 + len(self.changes), size = 0
+        for change in self.changes:
+            size += len(change.text) + (0 if change.stored is None else len(change.stored))
+        if is_stream:
+            count += len(changed)
+            for subkey, text in changed.items():
+                size += len(subkey) + (0 if text is None else len(text))
+        if count > 2:
+            self.store.set_aside(count, 2 * size + count * (len(self.prefix) + KEY_EXTRA_BYTES))
+        if self.has_root and self.is_dirty():
+            self.write_page(0, None)
+            self.has_root = False
+        for change in self.changes:
+            self.changed_hlc = self.write_item(change.tree.section, change.number, change.text, change.stored)
+            change.segment.is_pinned, change.segment.overlay = False, None
+        if is_stream:
+            for subkey, text in changed.items():
+                if subkey[0] != c"x":
+                    self.changed_hlc = self.write_item(c"g", 0, subkey, text)
+            self.activate()
+        del self.changes[:]
+        self.must_not_wait = True          # running the command again would repeat this
+        (<Shared>self.shared).writes += 1
+        return 0
 
-cdef int write_into(Collection value, dict changes) except -1:
-    """Changes that are in the store already."""
-    for subkey, text in changes.items():
-        value.remove(subkey)
-        if text is not None:
-            value.take([(subkey, text)])
-    value.changed = {}
-    return 0
+    cdef int roll_back(self) except -1:
+        """Forget the changes of a command that has failed, or will run again."""
+        cdef Change change
+        for change in self.changes:
+            change.tree.undo(change)
+        self.changes, self.value = [], None
+        return 0
 
+    cdef int activate(self) except -1:
+        if not self.is_active:
+            self.is_active = True
+            self.residents.active.append(self)
+            self.residents.call_back()
+        return 0
 
-cdef class Resident:
-    """One value in memory."""
+    cdef bint is_dirty(self) except -1:
+        return (<PagedTree>self.trees[0]).top.is_dirty or (<PagedTree>self.trees[-1]).top.is_dirty
+
+    cdef int save(self) except -1:
+        """Write the directory, between commands. After a StoreError it can be tried again."""
+        cdef PagedTree tree
+        if self.changes:
+            self.roll_back()
+        if self.kind is Stream and self.value is not None:
+            self.loose_count = self.value.count_loose()
+        if self.is_dirty() and not self.is_damaged:
+            for tree in self.trees:
+                directory.rebalance(tree, self.freed)
+            if self.has_root:
+                self.write_page(0, None)
+                self.has_root = False
+            for tree in self.trees:
+                directory.write_branches(tree)
+            while self.freed:
+                self.write_page(self.freed[-1], None)
+                self.freed.pop()
+            self.write_root()
+        return self.weigh()
+
+    cdef int write_root(self) except -1:
+        cdef char[20] start
+        cdef PagedTree tree
+        cdef char* end = put_number(put_u64(start, self.changed_hlc), self.last_page_id)
+        cdef bytes root = start[:end - <char*>start]
+        for tree in self.trees:
+            root += encode_children(tree.top)
+        self.write_page(0, root)
+        self.has_root, self.saved_hlc = True, self.changed_hlc
+        for tree in self.trees:
+            tree.top.is_dirty = False
+        return 0
+
+    cdef object mismatch(self):
+        self.is_damaged = True
+        return DamagedStore("IOERR items of this collection are missing; the next command counts them again")
+
+    # -- memory -------------------------------------------------------------------------------
+
+    cdef int weigh(self) except -1:
+        cdef PagedTree tree
+        cdef int64_t weight = RESIDENT_BYTES + len(self.prefix) + self.loose_count * LOOSE_ITEM_BYTES
+        for tree in self.trees:
+            weight += CHILD_BYTES * len(tree.top.children)
+        return self.cache.charge(self, weight)
+
+    cdef bint evict(self, bint between_commands) except -1:
+        """The root keeps the time of the last change, which WATCH compares."""
+        cdef PagedTree tree
+        if not between_commands or self.is_active or self.is_damaged or self.is_dirty():
+            return False
+        if self.loose_count > FEW_LOOSE_ITEMS and (<Shared>self.shared).clock.now_ms < self.used_ms + IDLE_MS:
+            return False
+        for tree in self.trees:
+            if tree.top.has_loaded_children():
+                return False
+        if self.changed_hlc != self.saved_hlc:
+            try:
+                self.write_root()
+            except StoreError:
+                return False
+        self.close()
+        return True
+
+    def close(self):
+        """Release its memory without writing anything."""
+        for tree in self.trees:
+            directory.unload_all(tree)
+        self.cache.release(self)
+        self.residents.held.pop(self.id, None)
+        self.trees = self.value = None
+        self.changes = []
 
 
 cdef class Residents:
-    """Those of one node. `bytes_max` is an estimate's limit for all of them (directive
-    collection-cache-bytes), `whole_bytes_max` for a single one: what the machine has."""
+    """Those of one node. `is_marked`: FORMAT_KEY need not be written any more."""
 
-    def __init__(self, Store store):
-        self.store, self.held, self.coming, self.fallen, self.order = store, {}, {}, [], deque()
-        self.parts, self.whole_bytes_max = Parts(store, 0), WHOLE_BYTES_MAX
-        self.bytes_max = BYTES_MAX
-
-    @property
-    def bytes_max(self):
-        return self.limit_bytes
-
-    @bytes_max.setter
-    def bytes_max(self, uint64_t limit_bytes):
-        self.limit_bytes, self.parts.page_bytes_max = limit_bytes, limit_bytes // 8
+    def __init__(self, shared):
+        self.shared, self.held, self.active = shared, {}, []
+        self.cache = PageCache(BYTES_MAX, WHOLE_BYTES_MAX)
 
     def __len__(self):
         return len(self.held)
 
-    cdef Resident at_hand(self, bytes prefix, const Row* row):
-        """The one of the head that `row` holds, None if `get` has to look for it. The head of a large
-        collection stays as it is while its items change, so the same bytes need not be decoded again."""
-        cdef Resident resident = self.held.get(prefix)
-        if resident is None or resident.record is None or resident.value.changed \
-                or PyBytes_GET_SIZE(resident.record) != row.value_bytes \
-                or memcmp(PyBytes_AS_STRING(resident.record), row.value, row.value_bytes) != 0:
-            return None
-        resident.used = True
+    @property
+    def bytes(self):
+        return self.cache.bytes
+
+    cdef Resident of(self, const Row* head):
+        """The resident of a spread head. Raises NeedsDisk; the row is not valid afterwards."""
+        if not is_paged(head):
+            raise DamagedStore("IOERR an earlier release has written this collection after the upgrade")
+        cdef Resident resident = None if is_summarized(head) else self.held.get(
+            number_at(head.value + head.value_bytes - ID_BYTES, ID_BYTES))
+        if resident is None or resident.is_damaged:
+            return self.at(location_of(read_head(head)))
         return resident
 
-    cdef int recognize(self, bytes prefix, bytes record, uint64_t now_ms) except -1:
-        """`get` has just given the value that belongs to these bytes of a head."""
-        cdef Resident resident = self.held.get(prefix)
-        if resident is not None:
-            resident.record, resident.whole_ms = record, now_ms
+    def at(self, bytes prefix):
+        """Return the resident whose records begin with `prefix`. Raises NeedsDisk."""
+        cdef Resident resident = self.held.get(number_at(prefix[-ID_BYTES:], ID_BYTES))
+        cdef bint is_damaged = resident is not None and resident.is_damaged
+        if is_damaged:
+            resident.close()
+        elif resident is not None:
+            return resident
+        resident = Resident(self, prefix)
+        if is_damaged:
+            resident.rebuild()
+            resident.has_root = True       # so that it is deleted before anything else is written
+        else:
+            resident.open()
+        return self.hold(resident)
+
+    def create(self, bytes stored, bytes tag):
+        """Return a new, empty resident for a stored key. It counts once a head points to its prefix."""
+        cdef Shared shared = self.shared
+        hlc = shared.clock.tick()
+        if not self.is_marked:
+            shared.store.keep(FORMAT_KEY, hlc, b"")
+            self.is_marked = True
+        cdef Resident resident = Resident(self, items_prefix(stored, tag) + hlc.to_bytes(ID_BYTES, "big"))
+        for tree in resident.trees:
+            directory.clear(tree)
+        return self.hold(resident)
+
+    def hold(self, Resident resident):
+        self.held[resident.id] = resident
+        resident.weigh()
+        resident.activate()
+        return resident
+
+    cdef int call_back(self) except -1:
+        if not self.is_called:
+            self.is_called = True
+            (<Shared>self.shared).store.before_commit(self.end_turn)
         return 0
 
-    cdef bint has(self, bytes prefix, Head head) except -1:
-        """Whether the value of this collection is in memory."""
-        cdef Resident resident = self.held.get(prefix)
-        if resident is None:
-            return False
-        if resident.birth_hlc == head.birth_hlc and resident.birth_actor == head.birth_actor \
-                and not resident.value.changed:
-            return True
-        self.forget(prefix)            # of another collection, or a command has failed half-way
-        return False
-
-    def get(self, bytes prefix, Head head, kind):
-        """The value of a large collection. Raises NeedsDisk until it is there."""
-        cdef ItemsWalk walk
-        cdef Collection value
-        if self.has(prefix, head):
-            return (<Resident>self.held[prefix]).value
-        walk = self.walked(prefix, head, kind, prefix)
-        value = walk.finish()
-        self.hold(prefix, head, value, walk.total_bytes / (walk.count or 1))
-        return value
-
-    def copy_of(self, bytes prefix, Head head):
-        """All items of a large collection as if they had just been added. Raises NeedsDisk."""
-        value = self.walked(
-            prefix, head, Items, (prefix, self.parts.forgotten_hlc, self.last_change(prefix))).finish()
-        value.tag = bytes([head.tag])
-        return value
-
-    cdef ItemsWalk walked(self, bytes prefix, Head head, kind, name):
-        """A walk that has ended. `name` tells who waits for the same one."""
-        cdef ItemsWalk walk = self.coming.get(name)
-        if walk is None or walk.birth_hlc != head.birth_hlc:
-            self.give_up()
-            if walk is not None:
-                self.discard(walk.value)
-            walk = self.coming[name] = ItemsWalk(self.store, prefix, head, kind(), self.whole_bytes_max)
-        if walk.work.ended:
-            del self.coming[name]
-        self.parts.await_walk(walk, walk.work)
-        if not walk.too_large:
-            walk.finish()
-        if walk.too_large:
-            self.discard(walk.value)
-            raise StoreError(f"ERR this collection does not fit in memory as a whole: more than "
-                             f"{self.whole_bytes_max} bytes are needed. Items of hashes, sets and sorted "
-                             "sets can be read by name, and all of them with HSCAN, SSCAN and ZSCAN")
-        return walk
-
-    @property
-    def coming_bytes(self):
-        """What the values take that have been asked for and not fetched yet."""
-        cdef ItemsWalk walk
-        return sum([walk.value_bytes() for walk in self.coming.values()])
-
-    def give_up(self):
-        """Drop values that were not fetched, the oldest first, until the others fit: who wanted them may be
-        gone, or wants a later state. Whoever does come back asks again."""
-        cdef ItemsWalk walk
-        left = self.coming_bytes
-        for name, walk in list(self.coming.items()):
-            if left <= self.limit_bytes:
-                break
-            if walk.work.ended:
-                left -= walk.value_bytes()
-                self.discard(walk.value)
-                del self.coming[name]
-
-    # -- room ---------------------------------------------------------------------------------
-
-    cdef int hold(self, bytes prefix, Head head, Collection value, double item_bytes) except -1:
-        cdef Resident resident = Resident.__new__(Resident)
-        resident.value, resident.item_bytes = value, item_bytes + ITEM_OVERHEAD_BYTES
-        resident.prefix, resident.birth_hlc, resident.birth_actor = prefix, head.birth_hlc, head.birth_actor
-        resident.changed_hlc, resident.used = self.last_change(prefix), True
-        self.forget(prefix)
-        self.parts.drop(prefix)
-        if self.fallen:                # it may be one that was dropped while a command was at it
-            self.fallen = [other for other in self.fallen if other is not value]
-        self.held[prefix] = resident
-        self.order.append(resident)
-        self.weigh(resident)
-        return 0
-
-    cdef int weigh(self, Resident resident) except -1:
-        """Its size may have changed: see to it that all fit."""
-        cdef uint64_t size = <uint64_t>(resident.item_bytes * len(resident.value))
-        self.bytes += size - resident.bytes
-        resident.bytes = size
-        if size > self.limit_bytes and self.large is not resident:
-            if self.large is not None and self.large.value is not None:
-                self.forget(self.large.prefix)
-            self.large = resident
-        if self.bytes > self.limit_bytes:
-            self.make_room(resident)
-        return 0
-
-    def make_room(self, Resident wanted=None):
-        """Drop values until the others fit, first those that were not used since this was last done; never
-        the one that is `wanted` just now."""
+    def end_turn(self):
+        """Write the directories that have changed, and evict. Return whether another call would evict more.
+        No command may be under way."""
         cdef Resident resident
-        cdef Py_ssize_t _i
-        cdef uint64_t allowed
-        for _i in range(2 * len(self.order)):
-            allowed = self.limit_bytes
-            if self.large is not None and self.large.bytes > self.limit_bytes:
-                allowed += self.large.bytes
-            if self.bytes <= allowed:
-                break
-            resident = self.order.popleft()
-            if resident.value is None:
+        cdef list active = self.active
+        self.active = []
+        for resident in active:
+            if resident.trees is None:
                 continue
-            if resident.used or resident is wanted or resident is self.large:
-                resident.used = False
-                self.order.append(resident)
-            else:
-                self.forget(resident.prefix)
-
-    cdef int forget(self, bytes prefix) except -1:
-        """Drop a value, if it is there."""
-        cdef Resident resident = self.held.pop(prefix, None)
-        cdef Collection value
-        if resident is None:
-            return 0
-        value, resident.value = resident.value, None
-        self.bytes -= resident.bytes
-        resident.bytes = 0
-        self.large = None if self.large is resident else self.large
-        self.parts.know(prefix, resident.birth_hlc, -1 if value.changed or value.tag == b"x" else len(value),
-                        resident.changed_hlc)
-        if len(self.order) > 100 + 2 * len(self.held):
-            self.order = deque([resident for resident in self.order if resident.value is not None])
-        return self.discard(value)
-
-    cdef int discard(self, Collection value) except -1:
-        """Nobody will ask for this value again."""
-        if len(value) > SHED_MIN:
-            self.fallen.append(value)
-        return 0
-
-    def shed(self, Py_ssize_t count):
-        """Give back the memory of about `count` items of dropped values; whether there is more to do."""
-        cdef Collection value
-        if not self.fallen:
-            return False
-        value = self.fallen.pop(0)
-        if Py_REFCNT(value) > 1 or value.shed(count):        # (a command may still be at it)
-            self.fallen.append(value)
-        return len(self.fallen) > 0
-
-    # -- writes -------------------------------------------------------------------------------
-
-    cdef int wrote(self, bytes prefix, Head head, value, Py_ssize_t count, Py_ssize_t items_bytes,
-                   uint64_t hlc) except -1:
-        """`count` items of a value were written, the last at `hlc`."""
-        cdef Resident resident = self.held.get(prefix)
-        if isinstance(value, Items):
-            return self.forget(prefix)
-        if resident is None or resident.value is not value:
-            self.hold(prefix, head, value, items_bytes / <double>count)
-            resident = self.held[prefix]
-            resident.whole_ms = hlc >> 16
-        return self.note(resident, hlc)
-
-    cdef int note(self, Resident resident, uint64_t hlc) except -1:
-        """Some of its items were written, the last at `hlc`."""
-        resident.changed_hlc = hlc
-        if resident is self.large and resident.bytes > self.limit_bytes and resident.value.tag in LARGE_TAGS \
-                and hlc >> 16 > resident.whole_ms + WHOLE_MS:
-            return self.forget(resident.prefix)
-        return self.weigh(resident)
-
-    def note_large_item(self, bytes prefix, Py_ssize_t item_bytes):
-        """Raise the average size of a collection's items, which its earlier items may have set far lower."""
-        cdef Resident resident = self.held.get(prefix)
-        if resident is not None and item_bytes > resident.item_bytes:
-            resident.item_bytes += (item_bytes - resident.item_bytes) / max(1, len(resident.value))
-
-    cdef int wrote_part(self, Collection value, dict changes, uint64_t hlc) except -1:
-        """Items of a value that has a part of a large collection were written, the last at `hlc`."""
-        cdef bytes prefix = value.part.prefix
-        cdef Resident resident = self.held.get(prefix)
-        cdef ItemsWalk walk = self.coming.get(prefix)
-        self.parts.wrote(value.part, changes, hlc)
-        if resident is not None:
-            write_into(resident.value, changes)
-            resident.changed_hlc = hlc
-        if walk is not None:
-            walk.missed.update(changes)
-        return 0
-
-    cdef uint64_t last_change(self, bytes prefix):
-        """Another number after each change, for WATCH; maybe also without one."""
-        cdef Resident resident = self.held.get(prefix)
-        return self.parts.last_change(prefix) if resident is None else resident.changed_hlc
-
-    def drop(self, value):
-        """What it holds was not written."""
-        cdef Resident resident
-        for prefix, resident in list(self.held.items()):
-            if resident.value is value:
-                self.forget(prefix)
+            try:
+                resident.save()
+                resident.is_active = False
+            except StoreError:             # the disk is full; its root is deleted, so nothing is wrong
+                self.active.append(resident)
+        self.is_called = False
+        return self.cache.trim()

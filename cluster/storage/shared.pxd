@@ -1,4 +1,3 @@
-from cluster.storage.residents cimport Resident, Residents
 from cluster.storage.store cimport Store
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport int64_t, uint8_t, uint64_t
@@ -11,10 +10,9 @@ cdef class Shared:
     cdef public int64_t pair_bytes_max
     cdef public int siblings_max, clock_entries_max
     cdef public int packed_items_max, packed_bytes_max
-    cdef public Residents residents
     cdef readonly object field_schedule
-    cdef Resident opened                   # the value that a command has got last, and `writes` then
-    cdef uint64_t opened_at
+    cdef public object residents           # the Residents
+    cdef object last_list                  # the key of the large list that a command has opened last, or None
     cdef public bint synchronous           # the command that runs now waits for the disk itself
     cdef public tuple shown
     cdef public uint64_t hits, misses, expired, writes

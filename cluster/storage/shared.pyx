@@ -2,7 +2,6 @@
 
 from cluster.collections.deadline_index import FieldSchedule
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, SLOTS
-from cluster.storage.residents cimport Residents
 from libc.stdlib cimport free, malloc
 
 
@@ -28,20 +27,12 @@ cdef class Shared:
         self.shown = ((0, SLOTS - 1),)
         self.siblings_max, self.clock_entries_max = 100, 10
         self.packed_items_max, self.packed_bytes_max = 64, 1024
-        self.residents, self.field_schedule = Residents(store), FieldSchedule()
+        self.field_schedule = FieldSchedule()
 
     def set_aside(self, Py_ssize_t records, Py_ssize_t text_bytes):
         """Space for records with so many bytes of clients' keys and values, so that a full disk refuses all
         of them or none. Raises WriteRefused."""
         self.store.set_aside(records, records * (PREFIX_BYTES + 1) + text_bytes)
-
-    def set_aside_items(self, Py_ssize_t key_bytes, dict changes, bint with_head=False):
-        """The same for items of a collection. `with_head`: and for the tombstone of a key that is renamed."""
-        cdef Py_ssize_t total = 3 * KEY_BYTES_MAX if with_head else 0
-        cdef bytes subkey, value
-        for subkey, value in changes.items():
-            total += key_bytes + len(subkey) + (0 if value is None else len(value))
-        self.set_aside(len(changes), total)
 
     def on_the_spot(self, run, *arguments):
         """run(*arguments), of which no read raises NeedsDisk: it waits for the disk, and all wait for it."""

@@ -50,6 +50,19 @@ cdef class Store:
         about `limit`. Raises NeedsDisk."""
         raise NotImplementedError
 
+    def read_range(self, bytes start, bytes end, skip, wait):
+        """Return [key, value, ...] of the few live records with start <= key < end, which share their first
+        two bytes. Keys lack their first `skip` bytes. Raises NeedsDisk unless it may `wait`."""
+        raise NotImplementedError
+
+    def scan(self, bytes start, bytes end):
+        """Yield (key, value) of any number of live records with start <= key < end. Waits for the disk."""
+        raise NotImplementedError
+
+    def before_commit(self, callback):
+        """Call `callback()` once at the end of this turn, so that its writes are logged with the turn's."""
+        raise NotImplementedError
+
     def count(self, database, now_ms, ranges):
         """Number of live records of a physical database in ranges of slots, (first, last) each.
 

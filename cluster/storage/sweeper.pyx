@@ -8,7 +8,6 @@ makes few, for those with the most items.
 """
 
 from cluster.placement.keys cimport PREFIX_BYTES
-from cluster.storage.parts cimport range_below
 from cluster.storage.store cimport FOUND, PENDING, Store, Walk
 from cluster.versions.head cimport Head, is_head, read_head
 from cluster.versions.row cimport Row
@@ -70,8 +69,8 @@ cdef class Sweeper:
         for _, least_hlc, prefix in sorted(found.groups, reverse=True):
             born_hlc = self.born(prefix)
             if least_hlc < born_hlc and swept < RANGES_PER_ROUND:
-                [(first, end)] = range_below(prefix)
-                self.store.delete_range(first, end, prefix[3], born_hlc, 0)
+                end = prefix[:-1] + bytes([prefix[-1] + 1])
+                self.store.delete_range(prefix, end, prefix[3], born_hlc, 0)
                 swept += 1
         return swept
 

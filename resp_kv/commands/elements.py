@@ -18,10 +18,11 @@ TOO_MANY_DRAWS = f"ERR value is out of range: at most {DRAWS_MAX} elements are d
 def scan(client, args, kind):
     """(next cursor, [element, ...]) of HSCAN, SSCAN and ZSCAN: elements as the collection gives them."""
     cursor = scan_cursor(args[2])
-    if not client.keyspace.collection(args[1], kind, ()):
+    collection = client.keyspace.collection(args[1], kind)
+    if not collection:
         return b"0", []
     options = ScanOptions(args[3:], of_keys=False)
-    cursor, found = client.keyspace.scan(args[1], kind, cursor, options.count)
+    cursor, found = collection.scan(cursor, options.count)
     return b"%d" % cursor, options.chosen(found, lambda element: element
                                           if isinstance(element, bytes) else element[0])
 

@@ -197,9 +197,8 @@ durability("save", SavePoints(), "",
 memory = _group("Memory")
 memory("memtable-bytes", Memory(MIB, ENGINE_BYTES_MAX), "512mb",
        "Memory for new writes before they become tables.", ours=True)
-memory("collection-cache-bytes", Memory(MIB), "256mb",
-       "Large hashes, sets, sorted sets, lists and streams that are in use are held in memory as a whole, "
-       "all together up to here. One that needs more by itself is held beside them.",
+memory("collection-cache-bytes", Memory(0), "256mb",
+       "Memory for the parts of large hashes, sets, sorted sets, lists and streams that are in use.",
        mutable=True, ours=True)
 memory("block-cache-bytes", Memory(MIB, ENGINE_BYTES_MAX), "256mb",
        "Memory for blocks of tables that were read, and for records that were read lately.", ours=True)

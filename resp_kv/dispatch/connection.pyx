@@ -208,11 +208,10 @@ cdef class Connection(Session):
                         return self.wait(WAIT_ROOM)
                     self.wrote = True
                 outcome = row.fast(self)
-        except (CommandError, StoreError) as error:
-            self.fail(row, error.text)
-            outcome = DONE
-        except BadLevel as error:
-            self.fail(row, f"ERR {error}")
+        except NeedsDisk:
+            outcome = MUST_WAIT
+        except (CommandError, StoreError, BadLevel) as error:
+            self.fail(row, f"ERR {error}" if isinstance(error, BadLevel) else error.text)
             outcome = DONE
         if outcome == USE_HANDLER:
             return self.general(row)

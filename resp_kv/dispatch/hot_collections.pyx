@@ -1,16 +1,17 @@
 """The most frequent commands on collections, compiled: see hot.pyx. Each takes the plain form of its command
-and leaves all others to the general handler."""
+and leaves all others to the general handler. A large collection may raise NeedsDisk at any point before its
+changes are kept; the command is then run again."""
 
 from random import random
 
-from cluster.errors import NeedsDisk
+from cluster.errors import NeedsDisk, StoreError
 from cluster.collections.fields cimport Fields
 from cluster.collections.hash cimport Hash
 from cluster.collections.list cimport List
 from cluster.collections.set cimport Set
 from cluster.collections.sorted_set cimport SortedSet
 from cluster.collections.stream import Stream
-from cluster.collections.tree cimport Place, item_at, step
+from cluster.collections.tree cimport Place, item_at, reach, step
 from cluster.storage.list_ends cimport pop_again, push_again
 from cluster.storage.store cimport ABSENT
 from cluster.versions.packed cimport Packed, find_item
@@ -29,14 +30,6 @@ from resp_kv.errors import NotAFloat
 from resp_kv.resp import sizes
 
 cdef Py_ssize_t SHORT_BYTES = sizes.SHORT_BYTES
-
-
-cdef object opened(Connection c, bytes key, kind, names=None):
-    """The collection, or what it says of some items; None where it has to be waited for."""
-    try:
-        return c.keyspace.collection(key, kind, names)
-    except NeedsDisk:
-        return None
 
 
 cdef bint is_missing(Connection c) except -1:
@@ -69,11 +62,10 @@ cdef int fast_hget(object connection) except -1:
     if there < 2:
         c.reply.bulk(item.value, item.value_bytes) if there else c.reply.null()
         return DONE
-    cdef bytes field = word(c, 2)
-    cdef Hash found = opened(c, word(c, 1), Hash, (field,))
-    if found is None:
+    try:
+        reply_text(c, (<Hash>c.keyspace.collection(word(c, 1), Hash)).get(word(c, 2)))
+    except NeedsDisk:          # later commands may go on meanwhile
         return MUST_WAIT
-    reply_text(c, found.get(field))
     return DONE
 
 
@@ -87,9 +79,8 @@ cdef int fast_hset(object connection) except -1:
     cdef int outcome = small.set_fields(c)
     if outcome != small.OTHER:
         return outcome
-    cdef Hash found = opened(c, key, Hash, [word(c, i) for i in range(2, c.argc, 2)])
-    if found is None:
-        return MUST_WAIT
+    names = [word(c, i) for i in range(2, c.argc, 2)] if c.argc > 4 else None
+    cdef Hash found = c.keyspace.collection(key, Hash, names)
     if type(found) is not Hash:            # it has field deadlines, and may read while it is written
         return USE_HANDLER
     for i in range(2, c.argc, 2):
@@ -154,9 +145,7 @@ cdef int fast_sadd(object connection) except -1:
         return outcome
     if c.argc != 3:
         return USE_HANDLER
-    cdef Set found = opened(c, key, Set, (member,))
-    if found is None:
-        return MUST_WAIT
+    cdef Set found = c.keyspace.collection(key, Set)
     c.keyspace.check_pair(c.argv[1].size, c.argv[2].size)
     added = found.add(member)
     if added:
@@ -173,9 +162,7 @@ cdef int fast_spop(object connection) except -1:
     if is_missing(c):
         c.reply.null()
         return DONE
-    cdef Set found = opened(c, key, Set)
-    if found is None:
-        return MUST_WAIT
+    cdef Set found = c.keyspace.collection(key, Set)
     if found.fields.size():
         member = (<Fields>found.fields).at(<Py_ssize_t>(<double>random() * found.fields.size()))[0]
         found.remove(member)
@@ -198,9 +185,7 @@ cdef int fast_zadd(object connection) except -1:
     cdef int outcome = small.put_score(c, score)
     if outcome != small.OTHER:
         return outcome
-    cdef SortedSet found = opened(c, key, SortedSet, (member,))
-    if found is None:
-        return MUST_WAIT
+    cdef SortedSet found = c.keyspace.collection(key, SortedSet)
     c.keyspace.check_pair(c.argv[1].size, c.argv[3].size)
     added = found.put(member, score)
     c.keyspace.keep(key, found)
@@ -216,9 +201,7 @@ cdef int fast_zpopmin(object connection) except -1:
     if is_missing(c):
         c.reply.header(b"*", 0)
         return DONE
-    cdef SortedSet found = opened(c, key, SortedSet)
-    if found is None:
-        return MUST_WAIT
+    cdef SortedSet found = c.keyspace.collection(key, SortedSet)
     lowest = found.slice(0, 1)
     if lowest:
         found.remove(lowest[0][0])
@@ -238,10 +221,8 @@ cdef int push(Connection c, bint left) except -1:
     if outcome != small.OTHER:
         return outcome
     cdef bytes key = word(c, 1)
-    cdef List found = opened(c, key, List)
+    cdef List found = c.keyspace.collection(key, List)
     cdef Py_ssize_t i
-    if found is None:
-        return MUST_WAIT
     for i in range(2, c.argc):
         c.keyspace.check_pair(c.argv[1].size, c.argv[i].size)
     for i in range(2, c.argc):
@@ -270,9 +251,7 @@ cdef int pop(Connection c, bint left) except -1:
     if outcome != small.OTHER:
         return outcome
     cdef bytes key = word(c, 1)
-    cdef List found = opened(c, key, List)
-    if found is None:
-        return MUST_WAIT
+    cdef List found = c.keyspace.collection(key, List)
     if found.tree.size:
         value = found.pop(left)
         c.keyspace.keep(key, found)
@@ -292,26 +271,26 @@ cdef int fast_lrange(object connection) except -1:
     cdef Connection c = <Connection>connection
     cdef int64_t start, stop, size
     cdef Py_ssize_t before = c.reply.size
-    cdef Place place
+    cdef Place place = Place(NULL, 0)
     if not parse_integer(c.argv[2].text, c.argv[2].size, &start) \
             or not parse_integer(c.argv[3].text, c.argv[3].size, &stop):
         return USE_HANDLER
-    cdef List found = opened(c, word(c, 1), List)
-    if found is None:
-        return MUST_WAIT
+    cdef List found = c.keyspace.collection(word(c, 1), List)
     size = found.tree.size
     start = max(start + size if start < 0 else start, 0)
     stop = min(stop + size if stop < 0 else stop, size - 1)
     c.reply.header(b'*', stop - start + 1 if start <= stop else 0)       # (their difference may be no int64)
-    if start <= stop:
-        place = found.tree.at(start)
-        while start <= stop:
+    try:
+        while start <= stop and reach(found.tree, &place, start):
             reply_text(c, <bytes>item_at(place).value)
             if c.reply.size - before > SHORT_BYTES:        # the general path measures it
                 c.reply.truncate(before)
                 return USE_HANDLER
             step(&place)
             start += 1
+    except (NeedsDisk, StoreError):
+        c.reply.truncate(before)
+        raise
     return DONE
 
 
@@ -322,9 +301,7 @@ cdef int fast_xadd(object connection) except -1:
     cdef char[48] text
     if c.argc % 2 == 0 or c.argv[2].size != 1 or c.argv[2].text[0] != c"*":
         return USE_HANDLER
-    found = opened(c, key, Stream)
-    if found is None:
-        return MUST_WAIT
+    found = c.keyspace.collection(key, Stream)
     for i in range(3, c.argc):
         size += 4 + c.argv[i].size
     c.keyspace.check_pair(c.argv[1].size, size)

@@ -50,6 +50,7 @@ from resp_kv.shell.storage.census import Census
 from resp_kv.shell.storage.copies import Copies
 from resp_kv.shell.storage.databases import databases_at_start
 from resp_kv.shell.storage.field_purger import FieldPurger
+from resp_kv.shell.storage.item_migration import migrate_items
 from resp_kv.shell.storage.keeping_disk import KeepingDisk
 from resp_kv.shell.storage.options import engine_options
 from resp_kv.shell.storage.store import EngineStore
@@ -61,7 +62,7 @@ SYNC_PERIOD_S = 1.0
 READY_LOOK_S, READY_S_MAX = 0.05, 10.0
 KNOWN_LOOK_S, KNOWN_S_MAX = 0.01, 1.0
 SWEEP_PERIOD_S = 60.0
-SHED_PERIOD_S, SHED_ITEMS = 0.01, 10_000
+SHED_PERIOD_S = 0.01
 IDLE_PERIOD_S = 0.5            # between two looks for background work where there was none
 # Requests come and go by the thousand and leave no cycles behind: looking for some after every 700
 # new objects, as Python does by itself, was 5 to 10 % of a busy node's time.
@@ -105,7 +106,7 @@ class Server:
         signals.follow_early()
         try:
             self.open()
-        except (DocumentError, EngineError, IdentityError, OSError) as error:
+        except (DocumentError, EngineError, IdentityError, OSError, StoreError) as error:
             raise CannotStart(f"cannot open the data in {self.directory}: {error}") from None
         self.listen()
         if self.cluster is not None:
@@ -152,6 +153,7 @@ class Server:
         self.identity = Identity(self.directory, databases_at_start(
             self.engine, self.directory, self.config.get("cluster-whole-databases"),
             self.config.get("cluster-partitions")))
+        migrate_items(self.engine, self.identity.actor)
         now_ms = int(time.time() * 1000)
         alone = not self.config.get("cluster-enabled")
         self.clock = Clock(now_ms, drift_ms_max=self.config.get("max-clock-drift"), agreed=alone)
@@ -214,8 +216,8 @@ class Server:
             shared.packed_bytes_max = bytes_max
 
         def set_residents(bytes_max):
-            shared.residents.bytes_max = bytes_max
-            shared.residents.whole_bytes_max = max(bytes_max, memory_limit() * 3 // 4)
+            shared.residents.cache.bytes_max = bytes_max
+            shared.residents.cache.whole_bytes_max = max(bytes_max, memory_limit() * 3 // 4)
 
         for name, apply in (("appendfsync", set_sync), ("collection-packed-items", set_packed_items),
                             ("collection-packed-bytes", set_packed_bytes),
@@ -403,9 +405,9 @@ class Server:
                 self.background.sync_soon()
 
     async def shed_forever(self, residents):
-        """Free the memory of large collections that are not in use any more, a little at a time."""
+        """Bring the cache of large collections down to a lowered budget, also where no command comes."""
         while True:
-            has_more = residents.shed(SHED_ITEMS)
+            has_more = residents.end_turn()
             await asyncio.sleep(SHED_PERIOD_S if has_more else until_next(self.loop, IDLE_PERIOD_S))
 
     async def sweep_forever(self, store):

@@ -44,12 +44,13 @@ def test_random_commands(links):
 
 
 def test_values_on_disk(tmp_path_factory):
-    """With almost no memory: reads are cold, commands wait and run again."""
+    """Reads are cold, so commands wait and run again. No collection is packed or cached."""
     commands = CollectionCommands(
         SEED + 1, (*NOT_ALIKE, "FLUSHDB", "FLUSHALL", "DBSIZE", "KEYS", "RANDOMKEY"))
     with redis_server(tmp_path_factory.mktemp("real")) as real, resp_kv_server(
             tmp_path_factory.mktemp("cold"), "--memtable-bytes", "1mb",
-            "--block-cache-bytes", "1mb") as ours:
+            "--block-cache-bytes", "1mb", "--collection-packed-items", "1",
+            "--collection-cache-bytes", "0") as ours:
         pair = [Link(real), Link(ours)]
         for number in range(COUNT // 200):
             pair[1].ask_all([[b"SET", b"filler:%d" % (i % 2000), b"%07d" % i * 500]

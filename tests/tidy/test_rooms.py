@@ -9,12 +9,12 @@ from tests.tidy.test_arrows import ROOT, imports_of, sources
 
 FLOORS = {
     "cluster": (
-        "errors", "versions", "placement quorum collections", "storage", "environment", "members", "topology",
-        "bus", "leases", "requests", "commits", "atomic", "repair", "node",
+        "errors", "versions", "placement quorum collections", "paging", "storage", "environment", "members",
+        "topology", "bus", "leases", "requests", "commits", "atomic", "repair", "node",
     ),
     "engine": (
         "errors options", "coding", "entries", "files", "log memory", "tables", "reading",
-        "workplace", "steps", "replay", "recovery", "engine", "rescue batch disk record snapshot",
+        "workplace", "steps", "replay", "recovery", "engine", "rescue short_ranges batch disk record snapshot",
     ),
     "resp_kv": (
         "errors pattern printable shadowing", "config", "resp", "messages scripting", "users", "node",

@@ -157,7 +157,7 @@ def hpersist(client: Any, args: list[bytes]) -> list[int]:
                summary="Gives the values of fields and removes the fields.")
 def hgetdel(client: Any, args: list[bytes]) -> list[bytes | None]:
     fields = parsed(client, args, partial(trailing_fields, args))
-    hash_, values = client.keyspace.collection(args[1], Hash, fields, True), []
+    hash_, values = client.keyspace.collection(args[1], Hash, fields), []
     for field in fields:
         values.append(hash_.get(field))
         hash_.remove(field)

@@ -16,9 +16,9 @@ PAIRS = arg("data", "block", flags=["multiple"], args=[FIELD, VALUE])
 UNORDERED = ("nondeterministic_output_order",)
 
 
-def read(client, args, fields=None, removing=False):
+def read(client, args, fields=None):
     """The hash. Who is about some fields alone names them."""
-    return client.keyspace.collection(args[1], Hash, fields, removing)
+    return client.keyspace.collection(args[1], Hash, fields)
 
 
 def _set_pairs(client, args, name):
@@ -81,7 +81,7 @@ def hmget(client, args):
               history=(("2.4.0", "several fields"),),
               summary="Removes fields and tells how many there were.")
 def hdel(client, args):
-    hash_ = read(client, args, args[2:], True)
+    hash_ = read(client, args, args[2:])
     removed = sum([hash_.remove(field) for field in args[2:]])
     if removed:
         client.keyspace.keep(args[1], hash_)
@@ -91,7 +91,7 @@ def hdel(client, args):
 @hash_command("hlen", arity=2, flags="readonly fast", args=[KEY],
               summary="Counts the fields of a hash.")
 def hlen(client, args):
-    return client.keyspace.length(args[1], Hash)
+    return len(read(client, args))
 
 
 @hash_command("hexists", arity=3, flags="readonly fast", args=[KEY, FIELD],

@@ -81,7 +81,7 @@ _pop("rpop", "Takes values from the right end of a list.", left=False)
 @list_command("llen", arity=2, flags="readonly fast", args=[KEY],
               summary="Counts the values of a list.")
 def llen(client, args):
-    return client.keyspace.length(args[1], List)
+    return len(read(client, args))
 
 
 @list_command("lindex", arity=3, flags="readonly", args=[KEY, arg("index", "integer")],

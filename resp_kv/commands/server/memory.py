@@ -28,14 +28,12 @@ RECORD_OVERHEAD_BYTES = 64      # entry header, dot, order in the memtable
 )
 def usage(client, args):
     check_samples(args[3:])
-    record = client.keyspace.record(args[2])
-    if record is None:
-        return None
-    return len(args[2]) + len(record.value) + RECORD_OVERHEAD_BYTES
+    size = client.keyspace.stored_bytes(args[2])
+    return None if size is None else len(args[2]) + size + RECORD_OVERHEAD_BYTES
 
 
 def check_samples(words):
-    """SAMPLES n is accepted; a string needs no sampling."""
+    """SAMPLES n is accepted; sizes are known without sampling."""
     for at in range(0, len(words), 2):
         if words[at].upper() != b"SAMPLES" or at + 1 == len(words):
             raise SyntaxFault()

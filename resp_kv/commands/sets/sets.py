@@ -14,9 +14,9 @@ MEMBERS = arg("member", "string", flags=["multiple"])
 PER_MEMBER = "O(N), N the number of members"
 
 
-def read(client, args, members=None, removing=False):
+def read(client, args, members=None):
     """The set. Who is about some members alone names them."""
-    return client.keyspace.collection(args[1], Set, members, removing)
+    return client.keyspace.collection(args[1], Set, members)
 
 
 @set_command("sadd", arity=-3, flags="write denyoom fast", args=[KEY, MEMBERS],
@@ -36,7 +36,7 @@ def sadd(client, args):
              complexity=PER_MEMBER, history=(("2.4.0", "several members"),),
              summary="Removes members from a set and tells how many there were.")
 def srem(client, args):
-    set_ = read(client, args, args[2:], True)
+    set_ = read(client, args, args[2:])
     removed = sum([set_.remove(member) for member in args[2:]])
     if removed:
         client.keyspace.keep(args[1], set_)
@@ -59,7 +59,7 @@ def smismember(client, args):
 @set_command("scard", arity=2, flags="readonly fast", args=[KEY],
              summary="Counts the members of a set.")
 def scard(client, args):
-    return client.keyspace.length(args[1], Set)
+    return len(read(client, args))
 
 
 @set_command("smembers", arity=2, flags="readonly", args=[KEY], complexity=PER_MEMBER,
@@ -114,7 +114,7 @@ def srandmember(client, args):
 def smove(client, args):
     source, target, member = args[1:]
     client.keyspace.need([source, target])
-    giving = client.keyspace.collection(source, Set, [member], True)
+    giving = client.keyspace.collection(source, Set, [member])
     if not giving:
         return 0
     taking = client.keyspace.collection(target, Set, [member])

@@ -23,9 +23,9 @@ PER_MEMBER = "O(N*log(M)), N the number of members named, M the size of the sort
 FLAGS = (b"NX", b"XX", b"GT", b"LT", b"CH", b"INCR")
 
 
-def read(client, args, members=None, removing=False):
+def read(client, args, members=None):
     """The sorted set. Who is about some members alone names them."""
-    return client.keyspace.collection(args[1], SortedSet, members, removing)
+    return client.keyspace.collection(args[1], SortedSet, members)
 
 
 def flags_of(words):
@@ -119,7 +119,7 @@ def zincrby(client, args):
                     history=(("2.4.0", "several members"),),
                     summary="Removes members and tells how many there were.")
 def zrem(client, args):
-    zset = read(client, args, args[2:], True)
+    zset = read(client, args, args[2:])
     removed = sum([zset.remove(member) for member in args[2:]])
     if removed:
         client.keyspace.keep(args[1], zset)
@@ -129,7 +129,7 @@ def zrem(client, args):
 @sorted_set_command("zcard", arity=2, flags="readonly fast", args=[KEY],
                     summary="Counts the members of a sorted set.")
 def zcard(client, args):
-    return client.keyspace.length(args[1], SortedSet)
+    return len(read(client, args))
 
 
 @sorted_set_command("zscore", arity=3, flags="readonly fast", args=[KEY, MEMBER],

@@ -1,6 +1,6 @@
 """A node that was alone becomes one of a cluster, and its large collections get leaves.
 
-Alone, each item of a large collection is a record outside of all partitions (storage/residents.pyx),
+Alone, each item of a large collection is a record outside of all partitions (storage/item_records.pyxx),
 where other nodes would never see it. On a cluster the items lie in leaves (cluster/atomic/leaves.pyx). So
 before such a node serves anybody, all collections that have such records are written anew. Items keep their
 dots. A head gets the next timestamp, or the store could take the old one for just as new.
@@ -14,7 +14,7 @@ import logging
 from cluster.atomic.leaves import MARK, by_leaves, bytes_in, level_for
 from cluster.placement.keys import leaf_key, stored_key
 from cluster.repair.origin import mark_as_member
-from cluster.storage.residents import items_prefix
+from cluster.storage.residents import location_of
 from cluster.storage.sweeper import END_OF_ITEMS, FIRST_ITEM
 from cluster.versions.head import change_alone, create_alone, decode_head, head_record
 from engine.entries.record import DELETE, PUT, Record
@@ -61,7 +61,7 @@ def convert(engine, keyspace):
                 if head.spread and not head.adds:
                     write_anew(engine, keyspace, stored_key(keyspace.database, key), head)
                     count += 1
-                    engine.commit()
+                    keyspace.shared.store.commit()
                     yield
         yield
         if cursor == 0:
@@ -70,8 +70,7 @@ def convert(engine, keyspace):
 
 def write_anew(engine, keyspace, stored, head):
     shared, birth = keyspace.shared, (head.birth_hlc, head.birth_actor)
-    prefix = items_prefix(stored, bytes([head.tag]))
-    items = shared.on_the_spot(keyspace.settled, shared.residents.copy_of, prefix, head).changes()
+    items = list(shared.on_the_spot(shared.residents.at, location_of(head)).items())
     level = level_for(len(items), bytes_in(dict(items)))
     for number, some in by_leaves(items, level, head.tag).items():
         leaf = create_alone(bytes([head.tag]), *birth)
@@ -79,7 +78,7 @@ def write_anew(engine, keyspace, stored, head):
         put(engine, leaf_key(stored, number), leaf)
     hlc, actor = birth
     engine.put_record(Record(leaf_key(stored, MARK), b"*" * level, hlc, actor & ~1))
-    head.adds, head.spread = {actor >> 32: hlc}, level
+    head.adds, head.spread, head.parts[head.tag] = {actor >> 32: hlc}, level, {}
     head.hlc += 1
     put(engine, stored, head)
 

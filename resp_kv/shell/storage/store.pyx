@@ -18,6 +18,7 @@ from cluster.errors import BeingCounted, DamagedStore, NeedsDisk, WriteRefused
 from cluster.versions.version import Version
 from engine import errors as engine_errors
 from engine.entries.range_deletes import DROP
+from engine.short_ranges import RangeReader
 
 DATABASE_OFFSET = 3           # where a stored key has its database number (cluster/placement/keys.pyx)
 COUNTED_AT_ONCE = 20_000      # records that may be counted on the loop
@@ -28,7 +29,7 @@ cdef enum:
     WALKED_AT_ONCE = 8192     # records between two looks at whether a walk should pause or end
 
 cdef bytes END_OF_SLOTS = bytes([SLOTS >> 8, SLOTS & 255])
-# The items of large collections: their stored keys with the top bit set (cluster/storage/residents.pyx).
+# The items of large collections: their stored keys with the top bit set (cluster/storage/item_records.pyx).
 cdef bytes FIRST_ITEM = b"\x80"
 cdef bytes END_OF_ITEMS = bytes([0x80 | SLOTS >> 8, SLOTS & 255])
 
@@ -149,7 +150,7 @@ cdef inline bint is_below(const Entry* entry, const char* bound, uint32_t bound_
 cdef class EngineStore(Store):
     def __init__(self, Engine engine):
         self.engine = engine
-        self.counts = {}
+        self.counts, self.ranges, self.callbacks = {}, RangeReader(engine), []
         self.counting, self.walking = [], []
 
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1:
@@ -219,7 +220,16 @@ cdef class EngineStore(Store):
 
     def commit(self):
         """Write what is pending to the log, without fsync. Raises engine errors."""
+        self.end_turn()
         self.engine.commit()
+
+    def before_commit(self, callback):
+        self.callbacks.append(callback)
+
+    cdef int end_turn(self) except -1:
+        while self.callbacks:
+            self.callbacks.pop()()
+        return 0
 
     def load(self):
         work = self.take_work()
@@ -275,6 +285,21 @@ cdef class EngineStore(Store):
             raise DamagedStore(f"IOERR {error}") from None
         return [Version(r.key, r.hlc, r.actor, r.deadline_ms, r.annotation, r.deleted, r.value)
                 for r in records], following
+
+    def read_range(self, bytes start, bytes end, skip, wait):
+        try:
+            return self.ranges.read(start, end, skip, wait)
+        except engine_errors.NeedsDisk:
+            raise NeedsDisk from None
+        except (engine_errors.EngineError, OSError) as error:
+            raise DamagedStore(f"IOERR {error}") from None
+
+    def scan(self, bytes start, bytes end):
+        try:
+            for record in self.engine.scan(start, end):
+                yield record.key, record.value
+        except (engine_errors.EngineError, OSError) as error:
+            raise DamagedStore(f"IOERR {error}") from None
 
     def count(self, database, now_ms, ranges):
         counted = self.counts.get((database, tuple(ranges)))

@@ -3,11 +3,8 @@
 import pytest
 
 from cluster.collections.hash import Hash
-from cluster.collections.list import List
 from cluster.collections.set import Set
-from cluster.collections.sorted_set import SortedSet
-from cluster.collections.stream import Stream
-from cluster.errors import NeedsDisk, PairTooLarge, StoreError, WrongType
+from cluster.errors import NeedsDisk, PairTooLarge, WrongType
 from cluster.storage.residents import Residents
 from tests.resp_kv.rig import START_MS
 
@@ -155,7 +152,8 @@ def asked(rig, keys, ask):
 
 def reloaded(rig, keys):
     """Nothing is in memory any more."""
-    keys.shared.residents = Residents(rig.store)
+    rig.store.commit()
+    keys.shared.residents = Residents(keys.shared)
 
 
 @pytest.mark.parametrize("flushed", [False, True])
@@ -167,8 +165,6 @@ def test_a_large_one_is_loaded_again(rig, keys, flushed):
     reloaded(rig, keys)
     expected = {**MANY, b"new": b"1"}
     del expected[b"7"]
-    with pytest.raises(NeedsDisk):
-        keys.collection(b"h", Hash)
     assert asked(rig, keys, lambda: fields(keys, b"h")) == expected
     assert (rig.run("DBSIZE"), rig.run("SCAN", "0")) == (1, [b"0", [b"h"]])
 
@@ -218,93 +214,6 @@ def test_what_was_refused_is_not_there(rig, keys):
     with pytest.raises(PairTooLarge):
         keys.keep(b"h", value)
     assert asked(rig, keys, lambda: fields(keys, b"h")) == MANY
-
-
-def test_memory_is_bounded(rig, keys):
-    residents = keys.shared.residents
-    residents.bytes_max = 2_000_000
-    for i in range(10):
-        write_many(keys, b"h%d" % i)
-    residents.make_room()
-    assert 1_000_000 < residents.bytes <= 2_000_000
-
-
-def test_one_that_is_larger_than_all_of_the_room_is_loaded_all_the_same(rig, keys):
-    """One at a time, and the others have their room beside it."""
-    for i in range(4):
-        write_many(keys, b"h%d" % i)
-        write_many(keys, b"small%d" % i, 200)
-    reloaded(rig, keys)
-    residents = keys.shared.residents
-    residents.bytes_max = 100_000
-    for i in range(4):
-        assert asked(rig, keys, lambda i=i: fields(keys, b"h%d" % i)) == MANY
-        assert len(asked(rig, keys, lambda i=i: fields(keys, b"small%d" % i))) == 200
-        assert len(residents) <= 4 and residents.bytes < 600_000
-    write(keys, b"h3", a=b"1")
-    rig.advance(61_000)
-    write(keys, b"small3", a=b"1")
-    assert asked(rig, keys, lambda: len(keys.collection(b"h3", Hash, (b"b",)))) == 3001
-    value = keys.collection(b"h3", Hash, (b"b",))
-    value.set(b"b", b"2")
-    keys.keep(b"h3", value)
-    assert residents.bytes < 100_000
-    assert asked(rig, keys, lambda: keys.length(b"h3", Hash)) == 3002
-
-
-def test_one_that_the_machine_has_no_room_for_can_be_read_bit_by_bit(rig, keys):
-    write_many(keys, b"h")
-    reloaded(rig, keys)
-    keys.shared.residents.whole_bytes_max = 100_000
-    with pytest.raises(StoreError) as refused:
-        asked(rig, keys, lambda: fields(keys, b"h"))
-    assert "does not fit in memory" in refused.value.text
-    cursor, found = asked(rig, keys, lambda: keys.scan(b"h", Hash, 0, 5000))
-    assert (cursor, dict(found)) == (0, MANY)
-    assert asked(rig, keys, lambda: keys.collection(b"h", Hash, (b"7",)).get(b"7")) == b"v7"
-
-
-ADD = {
-    Hash: lambda value, i: value.set(b"%d" % i, b"x"),
-    Set: lambda value, i: value.add(b"%d" % i),
-    SortedSet: lambda value, i: value.put(b"%d" % i, i),
-    List: lambda value, i: value.push([b"x"], False, lambda: (i, 2)),
-    Stream: lambda value, i: value.add(i.to_bytes(16, "big"), [b"a", b"b"]),
-}
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("kind", ADD)
-def test_dropped_values_give_their_memory_back_bit_by_bit(keys, kind):
-    residents = keys.shared.residents
-    residents.bytes_max = 1000
-    values = [kind(), kind()]
-    for value in values:
-        for i in range(11_000):
-            ADD[kind](value, i)
-    keys.replace(b"1", values[0])
-    keys.replace(b"2", values[1])
-    assert len(residents) == 1
-    assert residents.shed(1000) and len(values[0]) == 11_000, "somebody uses it still"
-    del values, value
-    rounds = 1
-    while residents.shed(1000):
-        rounds += 1
-    assert 10 <= rounds <= 25
-
-
-def test_values_that_nobody_comes_back_for_take_no_more_memory_than_others(rig, keys):
-    write_many(keys, b"h")
-    residents = keys.shared.residents
-    residents.bytes_max = 2_000_000
-    for i in range(20):
-        with pytest.raises(NeedsDisk):
-            keys.put_copy(b"copy", keys.record(b"h"))
-        rig.store.load()
-        write(keys, b"h", a=b"%d" % i)
-    assert 0 < residents.coming_bytes <= residents.bytes_max + 500_000         # and the one asked for last
-    assert asked(rig, keys, lambda: keys.put_copy(b"copy", keys.record(b"h"))) is None
-    assert asked(rig, keys, lambda: fields(keys, b"copy")) == {**MANY, b"a": b"19"}
 
 
 def test_a_watched_large_one_changes(rig, keys):

@@ -81,7 +81,7 @@ def test_long_names_keep_their_values_and_scores(node):
 
 def test_a_member_that_looks_like_the_stored_name_of_a_long_one(node):
     node.run("SADD", "s", *LONG)
-    names = [record.key[-48:] for record in node.rig.engine.scan(b"\x80", b"\xc0")]
+    names = [record.key[-432:] for record in node.rig.engine.scan(b"\x80", b"\xc0") if len(record.key) > 432]
     assert node.run("SADD", "s", *names) == 3
     node.restart()
     assert set(node.run("SMEMBERS", "s")) == {*LONG, *names}
@@ -92,11 +92,11 @@ def test_a_member_that_looks_like_the_stored_name_of_a_long_one(node):
 def test_large_items_count_against_the_collection_cache(node, add):
     """The collections begin with small items, from which their size would be guessed."""
     residents = node.rig.node.keyspaces[0].shared.residents
-    residents.bytes_max = 3 * MB
+    residents.cache.bytes_max = 3 * MB
     for key in range(6):
         for number in range(110):
             node.run(*add(key, number, "small" if number < 100 else bytes(100_000)))
-    assert len(residents) <= 3
+    assert MB < residents.bytes <= 3 * MB
 
 
 def test_a_pipeline_of_cold_reads_is_answered_as_fast_as_it_is_read(node):

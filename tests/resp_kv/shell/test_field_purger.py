@@ -27,7 +27,7 @@ def stored_items(server):
 
 def count_in(keyspace):
     is_plain = type(keyspace.collection(b"h", Hash, ())) is Hash
-    return keyspace.length(b"h", Hash if is_plain else StoredHash)
+    return len(keyspace.collection(b"h", Hash if is_plain else StoredHash))
 
 
 def listen(server):

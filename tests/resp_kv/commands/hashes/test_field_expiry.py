@@ -303,7 +303,7 @@ def test_the_same_with_cold_reads_and_no_cache(tmp_path):
 
     def forget():
         one.rig.flush_to_tables()
-        shared.residents = Residents(shared.store)
+        shared.residents = Residents(shared)
 
     run_model(one, 1, 400, 30, forget)
     one.close()

@@ -1,0 +1,213 @@
+"""Upkeep of a paged tree's directory (page.pyx) between commands: splitting, dropping and writing pages.
+
+It follows only the dirty pages, and runs once for all commands of a turn. As in a Tree, a page is dropped
+when it is empty and never merged before. Splitting a segment moves no record: it only adds a bound.
+"""
+
+from cluster.collections.tree cimport Item, Place, Tree, item_at, step
+from cluster.errors import NeedsDisk
+from cluster.paging.page cimport BOUND_BYTES_MAX, Page, encode_children, new_page
+from cluster.paging.paged_tree cimport item_bytes
+from libc.stdint cimport int64_t, uint64_t
+
+cdef enum:
+    OVERDUE_PARTS = 4              # a segment of so many proper ones is split even if that waits for the disk
+
+# A page is split when it has twice as much. Tests lower them.
+SEGMENT_ITEMS, SEGMENT_BYTES, BRANCH_CHILDREN = 128, 64 << 10, 16
+
+
+cdef int clear(PagedTree tree) except -1:
+    """Give a tree without items its one empty segment."""
+    cdef Page segment = new_page(tree.top.cache, False)
+    segment.items = Tree()
+    segment.weigh()
+    tree.top.is_dirty = True
+    return tree.top.adopt([segment])
+
+
+cdef int rebalance(PagedTree tree, list freed) except -1:
+    """Bring the dirty pages to their proper sizes. The ids of dropped branches are added to `freed`."""
+    cdef Page top = tree.top, only
+    if not top.is_dirty:
+        return 0
+    rebalance_children(tree, top, freed)
+    if not top.children:
+        return clear(tree)
+    while len(top.children) > 2 * BRANCH_CHILDREN:
+        top.adopt(branches_for(tree, top.children))
+    while len(top.children) == 1 and (<Page>top.children[0]).children is not None:
+        only = top.children[0]
+        top.adopt(only.children)
+        drop(only, freed)
+    return 0
+
+
+cdef int rebalance_children(PagedTree tree, Page branch, list freed) except -1:
+    cdef Page child
+    cdef Py_ssize_t index
+    cdef list pieces
+    for index in range(len(branch.children) - 1, -1, -1):
+        child = <Page>branch.children[index]
+        if child.is_dirty:
+            pieces = (rebalanced_branch(tree, child, freed) if child.is_branch
+                      else rebalanced_segment(tree, child))
+            if pieces is not None:
+                drop(child, freed)
+                branch.children[index:index + 1] = pieces
+                branch.adopt(branch.children)
+    return 0
+
+
+cdef list rebalanced_branch(PagedTree tree, Page branch, list freed):
+    """The pages that take its place, or None if it stays."""
+    rebalance_children(tree, branch, freed)
+    if 0 < len(branch.children) <= 2 * BRANCH_CHILDREN:
+        return None
+    return with_bound_of(branch, branches_for(tree, branch.children))
+
+
+cdef list rebalanced_segment(PagedTree tree, Page segment):
+    """The pages that take its place, or None if it stays."""
+    cdef bint was_loaded = segment.items is not None
+    if segment.count == 0:
+        return []
+    cdef int64_t parts = max(segment.count // SEGMENT_ITEMS, segment.bytes // SEGMENT_BYTES)
+    parts = min(parts, segment.count)
+    if parts < 2:
+        if was_loaded:
+            segment.least = item_at(segment.items.at(0)).number
+            segment.most = item_at(segment.items.at(segment.count - 1)).number
+        return None
+    if not was_loaded:
+        tree.records.must_not_wait = parts >= OVERDUE_PARTS
+        try:
+            tree.load_segment(segment)
+        except NeedsDisk:          # its next change tries again
+            return None
+    cdef Cutter cutter = Cutter(tree, -(-segment.count // parts), was_loaded)
+    cdef Place place = segment.items.at(0)
+    cdef Item* item
+    while place.leaf != NULL:
+        item = item_at(place)
+        cutter.add(item.number, <bytes>item.text, <object>item.value)
+        step(&place)
+    return with_bound_of(segment, cutter.finish())
+
+
+cdef list with_bound_of(Page page, list pieces):
+    cdef Page first
+    if pieces:
+        first = pieces[0]
+        first.low_number, first.low_text = page.low_number, page.low_text
+    return pieces
+
+
+cdef int drop(Page page, list freed) except -1:
+    if page.is_branch:
+        freed.append(page.id)
+    return page.unload()
+
+
+cdef list branches_for(PagedTree tree, list children):
+    """New branches that share these pages evenly."""
+    cdef Py_ssize_t count = len(children), parts = count // BRANCH_CHILDREN, part
+    cdef list branches = []
+    cdef Page branch
+    for part in range(parts):
+        some = children[part * count // parts:(part + 1) * count // parts]
+        tree.records.last_page_id += 1
+        branch = new_page(tree.top.cache, True)
+        branch.id, branch.is_dirty, branch.is_used = tree.records.last_page_id, True, True
+        branch.adopt(some)
+        branch.add_up()
+        branches += with_bound_of(some[0], [branch])
+    return branches
+
+
+cdef class Cutter:
+    """Cuts items, which come in their order, into segments."""
+
+    cdef PagedTree tree
+    cdef int64_t items_max, bytes_max
+    cdef bint keeps_items
+    cdef list segments
+    cdef Page last
+    cdef bytes last_text
+
+    def __init__(self, PagedTree tree, int64_t items_max, bint keeps_items):
+        self.tree, self.items_max, self.bytes_max = tree, items_max, SEGMENT_BYTES * 3 // 2
+        self.keeps_items, self.segments = keeps_items, []
+
+    cdef int add(self, uint64_t number, bytes text, object value) except -1:
+        cdef int64_t size = item_bytes(text, value)
+        if self.last is None:
+            self.begin(0, b"")
+        elif self.last.count >= self.items_max or self.last.bytes + size > self.bytes_max:
+            bound = b"" if number != self.last.most else shortest_bound(self.last_text, text)
+            if bound is not None:
+                self.begin(number, bound)
+        self.last.count += 1
+        self.last.bytes += size
+        self.last.least, self.last.most, self.last_text = min(self.last.least, number), number, text
+        return self.last.items.put(number, text, value) if self.keeps_items else 0
+
+    cdef int begin(self, uint64_t number, bytes text) except -1:
+        self.last = new_page(self.tree.top.cache, False)
+        self.last.low_number, self.last.low_text = number, text
+        self.last.items = Tree() if self.keeps_items else None
+        self.segments.append(self.last)
+        return 0
+
+    cdef list finish(self):
+        cdef Page segment
+        for segment in self.segments if self.keeps_items else ():
+            segment.weigh()
+        return self.segments
+
+
+cdef bytes shortest_bound(bytes low, bytes high):
+    """The shortest beginning of `high` that is above `low`. None if it is too long to be a bound: records are
+    in the order of their texts only that far."""
+    cdef Py_ssize_t size
+    for size in range(min(len(high), <Py_ssize_t>BOUND_BYTES_MAX)):
+        if size == len(low) or low[size] != high[size]:
+            return high[:size + 1]
+    return None
+
+
+cdef int write_branches(PagedTree tree) except -1:
+    """Write the dirty branches below the root. After a refusal the rest is still dirty."""
+    return write_below(tree, tree.top) if tree.top.is_dirty else 0
+
+
+cdef int write_below(PagedTree tree, Page branch) except -1:
+    cdef Page child
+    for child in branch.children:
+        if child.is_dirty and child.is_branch:
+            write_below(tree, child)
+            tree.records.write_page(child.id, encode_children(child))
+        child.is_dirty = False
+    return 0
+
+
+cdef int rebuild(PagedTree tree, items) except -1:
+    """Make the directory anew from all (number, text, stored value) of the tree, in their order."""
+    cdef Cutter cutter = Cutter(tree, SEGMENT_ITEMS, False)
+    for number, text, stored in items:
+        cutter.add(number, text, stored)
+    tree.top.adopt(cutter.finish())
+    tree.top.add_up()
+    tree.size, tree.top.is_dirty = tree.top.count, True
+    return rebalance(tree, [])
+
+
+cdef int unload_all(PagedTree tree) except -1:
+    """Release all pages of a tree that is not used again."""
+    return unload_below(tree.top)
+
+
+cdef int unload_below(Page page) except -1:
+    for child in page.children or ():
+        unload_below(child)
+    return page.unload()

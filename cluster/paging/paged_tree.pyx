@@ -1,0 +1,291 @@
+"""A Tree (collections/tree.pyx) whose items are records, and of which only the parts in use are in memory.
+
+The five types keep their items in Trees, so with this one they work at any size without knowing it.
+
+    by key       a point read, unless the item's segment is loaded; a write never loads the segment
+    by rank      down the directory (page.pyx), then one range read for the segment
+    the length   is in the root
+
+Any read may raise NeedsDisk. Changes are only collected in `Records.changes`; the owner then writes them or
+takes them back. The shape of the directory changes between commands (directory.pyx), never in one.
+"""
+
+cimport cython
+from cluster.errors import StoreError
+from cluster.paging.page cimport ITEM_OVERHEAD_BYTES, decode_children, new_page
+from cluster.versions.fields cimport Input
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from libc.stdint cimport UINT64_MAX, uint8_t
+from libc.string cimport memcpy
+
+cdef enum:
+    SCORE_BYTES = 8
+
+TOO_LARGE = ("ERR this command needs more than {} bytes of a collection at once, which does not fit in "
+             "memory; read it in ranges, or with HSCAN, SSCAN or ZSCAN")
+
+
+cdef class Records(Cached):
+    """The storage of one collection's trees. Each tree has a `section`. Reads may raise NeedsDisk."""
+
+    cdef int activate(self) except -1:
+        """Called when a page is loaded or a command makes its first change: there is work after it."""
+        raise NotImplementedError
+
+    cdef bytes read_item(self, char section, uint64_t number, bytes text):
+        """Return the stored value, or None."""
+        raise NotImplementedError
+
+    cdef list read_range(self, char section, tuple start, tuple end):
+        """Return [(number, text, stored value), ...] from one (number, text) up to just below another.
+        An `end` of None is behind all."""
+        raise NotImplementedError
+
+    cdef bytes read_page(self, uint64_t id):
+        """Return the record of a branch, or None."""
+        raise NotImplementedError
+
+    cdef int write_page(self, uint64_t id, bytes text) except -1:
+        """Store a branch, or delete it with None."""
+        raise NotImplementedError
+
+    cdef object mismatch(self):
+        """Note that directory and items disagree, and return the error to raise."""
+        raise NotImplementedError
+
+
+@cython.freelist(16)
+cdef class Change:
+    """One item that was put or removed."""
+
+
+cdef class PagedTree(Tree):
+    """Values are bytes, or floats if it `has_scores`. In one that `is_index` nobody puts a key that is there
+    or removes one that is not, so its writes read nothing."""
+
+    def __init__(self, Records records, bytes section, bint has_scores, bint is_index):
+        self.records, self.section, self.has_scores, self.is_index = records, section[0], has_scores, is_index
+        self.top = new_page(records.cache, True)
+
+    # -- by key -------------------------------------------------------------------------------
+
+    cdef object get(self, uint64_t number, bytes text):
+        return self.look_up(self.segment_for(number, text, NULL), number, text)
+
+    cdef int put(self, uint64_t number, bytes text, object value) except -1:
+        cdef Page segment = self.segment_for(number, text, NULL)
+        old = None if self.is_index else self.look_up(segment, number, text)
+        cdef int64_t gained_bytes = item_bytes(text, value) - item_bytes(text, old)
+        self.change(segment, number, text, value, old is None, gained_bytes)
+        return old is None
+
+    cdef int remove(self, uint64_t number, bytes text) except -1:
+        cdef Page segment = self.segment_for(number, text, NULL)
+        old = 0.0 if self.is_index else self.look_up(segment, number, text)
+        if old is not None:
+            self.change(segment, number, text, None, -1, -item_bytes(text, old))
+        return old is not None
+
+    cdef Page segment_for(self, uint64_t number, object text, Py_ssize_t* before):
+        """The segment of a key. The number of items in earlier segments is added to `before`, if given."""
+        cdef Page page = self.top
+        cdef Py_ssize_t low, high, middle
+        while page.is_branch:
+            if page.children is None:
+                self.load_branch(page)
+            low, high = 1, len(page.children)
+            while low < high:
+                middle = (low + high) >> 1
+                if is_below(number, text, <Page>page.children[middle]):
+                    high = middle
+                else:
+                    low = middle + 1
+            if before != NULL:
+                for middle in range(low - 1):
+                    before[0] += (<Page>page.children[middle]).count
+            page = <Page>page.children[low - 1]
+            page.is_used = True
+        return page
+
+    cdef object look_up(self, Page segment, uint64_t number, bytes text):
+        if not segment.least <= number <= segment.most:
+            return None
+        if segment.items is not None:
+            return segment.items.get(number, text)
+        if segment.overlay is not None and (number, text) in segment.overlay:
+            return segment.overlay[number, text]
+        return self.decoded(self.records.read_item(self.section, number, text))
+
+    # -- by rank ------------------------------------------------------------------------------
+
+    cdef Py_ssize_t rank(self, uint64_t number, object text, bint inclusive) except -1:
+        cdef Py_ssize_t before = 0
+        cdef Page segment = self.segment_for(number, text, &before)
+        if number < segment.least:
+            return before
+        if number > segment.most:
+            return before + segment.count
+        if segment.items is None:
+            self.load_segment(segment)
+        return before + segment.items.rank(number, text, inclusive)
+
+    cdef Place at(self, Py_ssize_t rank) except *:
+        """The place is good until this or another paged tree is used again."""
+        cdef Page page = self.top
+        if not 0 <= rank < self.size:
+            return Place(NULL, 0)
+        while page.is_branch:
+            if page.children is None:
+                self.load_branch(page)
+            page = child_at(page, &rank)
+            page.is_used = True
+        if page.items is None:
+            self.load_segment(page)
+        return page.items.at(rank)
+
+    cdef int expect(self, Py_ssize_t count) except -1:
+        cdef int64_t bytes_max = self.records.cache.whole_bytes_max
+        cdef int64_t each_bytes = self.top.bytes // max(self.size, 1) + ITEM_OVERHEAD_BYTES
+        if max(0, min(count, self.size)) * each_bytes > bytes_max:
+            raise StoreError(TOO_LARGE.format(bytes_max))
+        return 0
+
+    # -- changes ------------------------------------------------------------------------------
+
+    cdef int change(self, Page segment, uint64_t number, bytes text, object value, int64_t count,
+                    int64_t gained_bytes) except -1:
+        cdef Change change = Change.__new__(Change)
+        change.tree, change.segment, change.number, change.text = self, segment, number, text
+        change.stored, change.count, change.bytes = encoded(value), count, gained_bytes
+        if not self.records.changes:
+            self.records.activate()
+        self.records.changes.append(change)
+        segment.is_pinned = True
+        if segment.items is None:
+            segment.overlay = segment.overlay or {}
+            segment.overlay[number, text] = value
+        elif value is None:
+            segment.items.remove(number, text)
+        else:
+            segment.items.put(number, text, value)
+        if count > 0:
+            segment.least, segment.most = min(segment.least, number), max(segment.most, number)
+            if is_below(number, text, segment):
+                segment.low_number, segment.low_text = 0, b""
+        return self.resize(segment, count, gained_bytes) if count or gained_bytes else 0
+
+    cdef int resize(self, Page segment, int64_t count, int64_t gained_bytes) except -1:
+        cdef Page page = segment
+        while page is not None:
+            page.count += count
+            page.bytes += gained_bytes
+            page.is_dirty = True
+            page = page.parent
+        self.size += count
+        return 0 if segment.items is None else segment.weigh()
+
+    cdef int undo(self, Change change) except -1:
+        """Take back a change that was not written. The store still has the segment as it was."""
+        change.segment.unload()
+        return self.resize(change.segment, -change.count, -change.bytes)
+
+    # -- loading ------------------------------------------------------------------------------
+
+    cdef int load_branch(self, Page branch) except -1:
+        cdef bytes text = self.records.read_page(branch.id)
+        cdef Input source
+        cdef Page child
+        if text is None:
+            raise self.records.mismatch()
+        source.at = <const uint8_t*>PyBytes_AS_STRING(text)
+        source.end = source.at + len(text)
+        children = decode_children(branch.cache, &source)
+        if sum([child.count for child in children]) != branch.count:
+            raise self.records.mismatch()
+        self.records.activate()
+        return branch.adopt(children)
+
+    cdef int load_segment(self, Page segment) except -1:
+        cdef Tree items = Tree()
+        cdef tuple item
+        start, end = bounds_of(segment)
+        if segment.least <= segment.most:
+            for item in self.records.read_range(self.section, start, end):
+                items.put(item[0], item[1], self.decoded(item[2]))
+        for (number, text), value in (segment.overlay or {}).items():
+            if value is None:
+                items.remove(number, text)
+            else:
+                items.put(number, text, value)
+        if items.size != segment.count:
+            raise self.records.mismatch()
+        self.records.activate()
+        segment.cache.make_room()
+        segment.items, segment.overlay, segment.is_used = items, None, True
+        return segment.weigh()
+
+    cdef object decoded(self, bytes stored):
+        cdef double score
+        if stored is None or not self.has_scores:
+            return stored
+        if len(stored) != SCORE_BYTES:
+            raise ValueError("a stored score has eight bytes")
+        memcpy(&score, PyBytes_AS_STRING(stored), SCORE_BYTES)
+        return score
+
+
+cdef inline bytes encoded(object value):
+    cdef double score
+    if type(value) is not float:
+        return value
+    score = value
+    return PyBytes_FromStringAndSize(<char*>&score, SCORE_BYTES)
+
+
+cdef int64_t item_bytes(bytes text, object value) noexcept:
+    """0 for the value None."""
+    if value is None:
+        return 0
+    return PyBytes_GET_SIZE(text) + (PyBytes_GET_SIZE(value) if type(value) is bytes else SCORE_BYTES)
+
+
+cdef inline bint is_below(uint64_t number, object text, Page page) except -1:
+    """Whether a key is below the lower bound of a page. A text of None is below all others."""
+    if number != page.low_number:
+        return number < page.low_number
+    return len(page.low_text) > 0 and (text is None or <bytes>text < page.low_text)
+
+
+cdef Page child_at(Page branch, Py_ssize_t* rank):
+    """The child that holds a rank, which becomes the rank within it. Searches from the nearer end."""
+    cdef Page child
+    cdef Py_ssize_t index = len(branch.children), before = branch.count
+    if 2 * rank[0] < branch.count:
+        for child in branch.children:
+            if rank[0] < child.count:
+                return child
+            rank[0] -= child.count
+    while before > rank[0]:
+        index -= 1
+        child = <Page>branch.children[index]
+        before -= child.count
+    rank[0] -= before
+    return child
+
+
+cdef tuple bounds_of(Page segment):
+    """(start, end) for `Records.read_range`: as narrow as the segment and the branches above it allow."""
+    cdef Page page = segment, following
+    cdef Py_ssize_t index
+    start = max((segment.least, b""), (segment.low_number, segment.low_text))
+    end = None if segment.most == UINT64_MAX else (segment.most + 1, b"")
+    while page.parent is not None:
+        index = page.parent.children.index(page)
+        if index:
+            start = max(start, (page.low_number, page.low_text))
+        if index + 1 < len(page.parent.children):
+            following = page.parent.children[index + 1]
+            bound = following.low_number, following.low_text
+            end = bound if end is None else min(end, bound)
+        page = page.parent
+    return start, end

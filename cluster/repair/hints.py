@@ -27,6 +27,8 @@ this is one without being a file.
 Sources: DeCandia et al., "Dynamo", 2007, section 4.6; Cassandra's hints and their window.
 """
 
+from collections import Counter
+
 from cluster.bus.pace import records_in
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys import (
@@ -59,10 +61,11 @@ SOME = -2                         # the partition of a plan for some members and
 class Tally:
     """What is kept for one target; exact for what came since the start, else as counted then."""
 
-    __slots__ = ("count", "bytes", "oldest_hlc", "newest_hlc", "replayed", "dropped")
+    __slots__ = ("count", "bytes", "oldest_hlc", "newest_hlc", "replayed", "dropped", "partitions")
 
     def __init__(self):
         self.count = self.bytes = self.oldest_hlc = self.newest_hlc = self.replayed = self.dropped = 0
+        self.partitions = Counter()        # `count` by partition
 
     def date(self, hlc):
         """Something of that time is kept."""
@@ -116,17 +119,20 @@ class Hints:
         tally.bytes += size
         for version in versions:
             tally.date(version.hlc)
+            tally.partitions[self.partition_of(version.key)] += 1
         if target in self.replays:
             self.replays[target].overtaken = True
         return True
+
+    def partition_of(self, key):
+        return self.coordinator.roster.plan_for(key).partition
 
     def drop(self, target, versions):
         """Anti-entropy has to find these; until then their partitions show that they are not verified."""
         self.tallies[target].dropped += len(versions)
         repairer = self.coordinator.repairer
         if repairer is not None:
-            for partition in sorted({self.coordinator.roster.plan_for(version.key).partition
-                                     for version in versions}):
+            for partition in sorted({self.partition_of(version.key) for version in versions}):
                 repairer.not_told(partition, target)
         return False
 
@@ -169,6 +175,7 @@ class Hints:
                     tally.count += 1
                     tally.bytes += version.size - HINT_PREFIX_BYTES
                     tally.date(version.hlc)
+                    tally.partitions[self.partition_of(version.key[HINT_PREFIX_BYTES:])] += 1
             self.counting = following
 
     def is_empty(self):
@@ -319,6 +326,8 @@ class Replay:
             self.failed = True
         size = sum([version.size - HINT_PREFIX_BYTES for version in versions])
         self.done += len(versions)
+        tally.partitions -= Counter([self.hints.partition_of(version.key[HINT_PREFIX_BYTES:])
+                                     for version in versions])
         tally.count, tally.bytes = max(0, tally.count - len(versions)), max(0, tally.bytes - size)
 
     def finish(self):
@@ -327,6 +336,7 @@ class Replay:
             tally.count = max(1, tally.count)                # the next replay finds them
         elif not self.failed:
             tally.count = tally.bytes = tally.oldest_hlc = 0
+            tally.partitions.clear()
         self.hints.ended(self.target)
 
 

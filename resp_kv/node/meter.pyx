@@ -1,7 +1,7 @@
 """Client requests by command and consistency level: how many, how long, and with which errors.
 
 A command's row counts the time that this node worked on it. The meter also counts the wait for replicas, and
-only at the node that the client talks to. A node has one only with `metrics-port`.
+only at the node that the client talks to. A node has one only with `metrics-port` or `console-port`.
 
 Counting takes two list look-ups and allocates nothing, except for the first request of a series.
 """

@@ -45,7 +45,7 @@ class Node:
         self.client_id_base = 0         # keeps the ids of the members of a cluster apart
         self.traffic = traffic or Traffic()
         self.stats = Stats(self.traffic, keyspaces[0].shared)
-        self.meter = Meter() if config.get("metrics-port") else None
+        self.meter = Meter() if config.get("metrics-port") or config.get("console-port") else None
         self.loop_lag = Series()        # how late each tick was
         self.slowlog = SlowLog(config)
         self.latency = LatencyMonitor(config, self)

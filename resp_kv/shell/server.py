@@ -305,10 +305,13 @@ class Server:
         if not port:
             return
         from resp_kv.shell.console.console import Console  # aiohttp takes a moment to load
+        from resp_kv.shell.console.history import LoadHistory
 
+        history = LoadHistory(self.node)
+        self.start(history.record_forever())
         self.console = Console(lambda sock: self.driver.admit(sock, ""), self.member_addresses,
                                host.may_enter, self.tls.for_client_ports,
-                               [self.config.get("cluster-announce-hostname")])
+                               [self.config.get("cluster-announce-hostname")], history)
         for address in self.config.get("console-bind"):
             sock = bound(address, port, "console-port")
             if sock is not None:

@@ -2,6 +2,7 @@
 
 import base64
 import json
+import re
 import shutil
 import socket
 import urllib.error
@@ -71,6 +72,7 @@ def test_who_has_to_log_in(make_page):
     known = Page(node_port(page), "default:secret")
     assert known.ask(["SET", "public:a", "1"]) == (200, [{"value": "OK"}])
     reader = Page(node_port(page), "reader:word")
+    assert (page.send("load")[0], reader.send("load")[0], known.send("load")[0]) == (401, 403, 200)
     status, answers = reader.ask(["GET", "public:a"], ["GET", "b"], ["FLUSHALL"])
     assert answers[0] == {"value": "1"} and all("NOPERM" in answer["error"] for answer in answers[1:])
 
@@ -160,8 +162,19 @@ def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path):
         page.get_by_role("textbox").fill("cart")
         page.keyboard.press("Enter")
         page.get_by_text("a hash").first.wait_for()
+        assert page.locator("#copies").inner_text().endswith(": 3")
+        assert "−5 min" in page.locator("#times").text_content()
+        page.locator("#times path.second[d^=M]").wait_for(state="attached")
+        [led] = [node for node in cluster.nodes if b"yes" in [
+            log[b"leads"] for log in node.client(protocol=3).execute_command("KV.LEADERS")[1][b"logs"]]]
+        page.locator("#databases tr", has_text="is up to date").get_by_text(
+            f"127.0.0.1:{led.port}", exact=True).wait_for()
         cluster.kill(2)
         page.get_by_text(f"127.0.0.1:{cluster[2].port} is down").wait_for(timeout=60_000)
+        for _ in range(3):
+            ask("INCR", "missed")
+        page.locator("#databases tr", has=page.get_by_text(re.compile("^1$"))).get_by_text(
+            "does not answer, and is 3 writes behind").wait_for()
         with cluster.newcomer("fourth"):
             page.get_by_text("4 nodes").wait_for(timeout=60_000)
             page.get_by_role("progressbar").wait_for(timeout=60_000)

@@ -1,6 +1,7 @@
-"""`console-port`: the page, and its one question.
+"""`console-port`: the page, and its two questions.
 
     POST /ask {"node": address or "", "commands": [[word, ...], ...]}
+    GET /load     the last five minutes (history.py), for users who may run INFO
 
 The page is a client like any other: the node opens a connection to itself for each question, with the name
 and password that the browser has asked for (HTTP Basic), so users may do and see here what their rules say.
@@ -18,6 +19,7 @@ import ipaddress
 import json
 import logging
 import socket
+import time
 from pathlib import Path
 
 from aiohttp import BasicAuth, web
@@ -42,13 +44,15 @@ LOG_IN = {"WWW-Authenticate": 'Basic realm="resp-kv", charset="UTF-8"'}
 class Console:
     """`admit(sock)` takes a client in; `members()` gives the addresses of other nodes; `may_enter(host)` says
     whether somebody from there may talk to the node at all; `tls()` gives the SSLContext for their ports, or
-    None."""
+    None; `history` is a LoadHistory."""
 
-    def __init__(self, admit, members, may_enter, tls, names=()):
+    def __init__(self, admit, members, may_enter, tls, names=(), history=None):
+        self.history = history
         self.admit, self.members, self.may_enter, self.tls = admit, members, may_enter, tls
         self.names = {"localhost", socket.gethostname(), *filter(None, names)}
         application = web.Application(client_max_size=QUESTION_BYTES_MAX, middlewares=[self.guard])
         application.router.add_post("/ask", self.answer)
+        application.router.add_get("/load", self.load)
         for path in FILES:
             application.router.add_get(path, self.file)
         log.addFilter(is_our_fault)
@@ -84,6 +88,12 @@ class Console:
         await self.asked("", login_of(request), [["PING"]])
         name, kind = FILES[request.path]
         return web.Response(body=(PAGE / name).read_bytes(), content_type=kind, charset="utf-8")
+
+    async def load(self, request):
+        [allowed] = await self.asked("", login_of(request), [["INFO", "cpu"]])
+        if "error" in allowed:
+            raise web.HTTPForbidden(text=printable(allowed["error"]) + "\n")
+        return web.json_response(self.history.report(time.monotonic()))
 
     async def answer(self, request):
         if request.content_type != "application/json":

@@ -41,10 +41,11 @@ def test_a_write_that_a_dead_replica_missed_is_kept_and_handed_over(mesh_of):
     mesh = mesh_of(3)
     mesh.down(2)
     assert mesh.set(0, b"k", b"v1").ok and mesh.set(0, b"k", b"v2").ok
-    assert kept(mesh, 0) == {2: 2}
+    by_partition = mesh.nodes[0].hints.tallies[2].partitions
+    assert kept(mesh, 0) == {2: 2} and list(by_partition.values()) == [2]
     mesh.down()
     assert value_at(mesh, 2, b"k") == b"v2"
-    assert kept(mesh, 0) == {}
+    assert kept(mesh, 0) == {} and not by_partition
 
 
 def test_strict_quorum_refuses_at_once_and_stores_nothing(mesh_of):

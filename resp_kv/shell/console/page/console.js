@@ -2,20 +2,22 @@
 
 const COLOURS = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00", "#f0e442", "#999999"];
 const SECOND = 1000;
-const POINTS = 150;
 const CELLS_MAX = 1024;
 const SVG = "http://www.w3.org/2000/svg";
-const rates = [], times = [];
-let before = null, firstMoves = null;
+let firstMoves = null;
 
 const at = (id) => document.getElementById(id);
 
-async function ask(commands, node = "") {
-  const answer = await fetch("ask", {
-    method: "POST",
-    headers: { "Content-Type": "application/json" },
-    body: JSON.stringify({ node, commands }),
-  }).catch(() => { throw new Error("this node does not answer; the figures on this page are old"); });
+const ask = (commands, node = "") => request("ask", {
+  method: "POST",
+  headers: { "Content-Type": "application/json" },
+  body: JSON.stringify({ node, commands }),
+});
+
+async function request(path, options) {
+  const answer = await fetch(path, options).catch(() => {
+    throw new Error("this node does not answer; the figures on this page are old");
+  });
   if (!answer.ok) throw new Error((await answer.text()).trim());
   return answer.json();
 }
@@ -87,14 +89,13 @@ function fieldsOf(info) {
 
 // -- nodes ---------------------------------------------------------------------------------------
 
-const SECTIONS = ["INFO", "server", "clients", "memory", "stats", "commandstats", "cluster", "engine", "resp_kv"];
+const SECTIONS = ["INFO", "server", "clients", "memory", "stats", "cluster", "engine", "resp_kv"];
 
 async function lookAtNodes() {
   const [info, topology, nodes, state] = await ask([
     SECTIONS, ["KV.TOPOLOGY", "STATUS"], ["KV.NODES"], ["CLUSTER", "INFO"]]);
   if (info.error) throw new Error(info.error);
   const own = fieldsOf(info.value);
-  showLoad(own);
   const isMember = own.cluster_enabled === "1" || own.cluster_standalone === "1";
   if (refusal(topology) && isMember) throw new Error(topology.error);
   if (topology.error) {
@@ -110,10 +111,10 @@ async function lookAtNodes() {
     : ask([SECTIONS], member.address).then(([answer]) => fieldsOf(answer.value), () => null)));
   const suspects = Object.fromEntries(nodes.value.map((node) => [node.id, node["suspected-by"]]));
   const numbers = Object.fromEntries(members.map((member, number) => [member.id, number + 1]));
-  fill(at("nodes"), ["", "node", "data centre", "state", "suspected by", "partitions", "up", "commands/s", "memory", "disk"],
+  fill(at("nodes"), ["", "node", "data centre", "machine", "state", "suspected by", "partitions", "up", "commands/s", "memory", "disk"],
     members.map((member, number) => {
       const info = told[number] ?? {};
-      return [`${number + 1}`, member.address, member.dc, member.state,
+      return [`${number + 1}`, member.address, member.dc, member.server, member.state,
         (suspects[member.id] ?? []).map((id) => numbers[id] ?? id).join(", ") || "nobody", `${member.partitions}`,
         ...(info.run_id ? [age(info.uptime_in_seconds), info.instantaneous_ops_per_sec, size(info.used_memory_rss),
           size(+info.table_bytes + +info.log_bytes)] : ["-", "-", "-", "-"])];
@@ -121,9 +122,18 @@ async function lookAtNodes() {
   drawRing(members);
   showVerdict([
     ...((state.value ?? info.value).includes("cluster_state:ok") ? [] : ["not every key can be read and written"]),
-    ...members.flatMap((member, number) => member.state === "down" ? [`${member.address} is down`]
+    ...(topology.value["shared-machines"].length ? [topology.value.shortage] : []), ...topology.value.misplaced,
+    ...members.flatMap((member, number) => member.refusal && told[number] ? [`${member.address}: ${member.refusal}`]
+      : member.state === "down" ? [`${member.address} is down`]
       : told[number] ? complaints(member.address, told[number]) : [`${member.address} does not answer from here`])]);
+  showCopies(topology.value);
   showMoves(topology.value);
+  await lookAtLeaders(members.map((member, number) => ({ ...member, info: told[number] })));
+}
+
+function showCopies({ copies, "copies-wanted": wanted }) {
+  write(at("copies"), `Copies of each key, on different machines: ${copies}${copies < wanted ? ` of ${wanted}` : ""}`);
+  at("copies").className = copies < wanted ? "bad" : "";
 }
 
 function complaints(address, info) {
@@ -173,36 +183,138 @@ function drawRing(members) {
 
 // -- load ----------------------------------------------------------------------------------------
 
-// What this page asks for would hide the time of all other commands on a quiet node.
-const OWN_COMMANDS = /^cmdstat_(hello|info|client|cluster|slowlog|kv\.(topology|nodes|hints|partitions))/;
+const MARGIN = { left: 52, right: 16, top: 24, bottom: 22 };
+const TICKS = 4;
 
-function showLoad(info) {
-  let calls = 0, spent = 0;
-  for (const [name, text] of Object.entries(info)) {
-    if (!name.startsWith("cmdstat_") || OWN_COMMANDS.test(name)) continue;
-    const [, count, usec] = /^calls=(\d+),usec=(\d+)/.exec(text);
-    calls += +count;
-    spent += +usec;
-  }
-  const now = { at: +info.server_time_usec, commands: +info.total_commands_processed, calls, spent };
-  if (before && now.at > before.at) {
-    const rate = (now.commands - before.commands) * 1e6 / (now.at - before.at);
-    const time = now.calls > before.calls ? (now.spent - before.spent) / (now.calls - before.calls) : 0;
-    write(at("rate"), Math.round(rate).toLocaleString("en"));
-    write(at("time"), `${time.toFixed(1)} µs`);
-    drawLine("rates", rates, rate);
-    drawLine("times", times, time);
-  }
-  before = now;
+const figure = (value) => value.toLocaleString("en", { maximumSignificantDigits: 3 });
+const compact = (value) => value.toLocaleString("en", { notation: "compact", maximumSignificantDigits: 3 });
+const timeUnit = (usec) => usec >= 1e6 ? ["s", 1e6] : usec >= 1e3 ? ["ms", 1e3] : ["µs", 1];
+
+function duration(usec) {
+  if (usec === null || usec === undefined) return "-";
+  const [unit, length] = timeUnit(usec);
+  return `${figure(usec / length)} ${unit}`;
 }
 
-function drawLine(id, points, value) {
-  points.push(value);
-  if (points.length > POINTS) points.shift();
-  const most = Math.max(...points, 1);
-  const text = points.map((point, number) =>
-    `${number ? "L" : "M"}${300 * number / (Math.max(points.length, 20) - 1)} ${58 - 56 * point / most}`).join("");
-  at(id).replaceChildren(drawn("path", { d: text }));
+async function lookAtLoad() {
+  const { samples, span_s: span } = await request("load");
+  const last = samples.at(-1);
+  write(at("rate"), last ? `${Math.round(last.per_second).toLocaleString("en")} commands/s` : "-");
+  write(at("time"), duration(last?.mean_us));
+  write(at("tail"), duration(last?.p99_us));
+  const series = (name, scale) => samples.map((sample) => [sample.age_s, sample[name] === null ? null : sample[name] / scale]);
+  const [unit, length] = timeUnit(Math.max(0, ...samples.flatMap((sample) => [sample.mean_us, sample.p99_us])));
+  drawChart(at("rates"), "commands/s", span, { first: series("per_second", 1) });
+  drawChart(at("times"), unit, span, { second: series("p99_us", length), first: series("mean_us", length) });
+}
+
+// The smallest of 1, 2, 5, 10, 20, ... that is not below the value.
+function roundStep(value) {
+  const power = 10 ** Math.floor(Math.log10(value));
+  return power * [1, 2, 5, 10].find((factor) => factor * power >= value);
+}
+
+// `lines` maps a CSS class to [age in seconds, value] pairs, oldest first. A null value leaves a gap.
+function drawChart(svg, unit, span, lines) {
+  const right = svg.clientWidth - MARGIN.right, bottom = svg.clientHeight - MARGIN.bottom;
+  const most = Math.max(1, ...Object.values(lines).flat().map(([, value]) => value));
+  const step = roundStep(most / TICKS), steps = Math.ceil(most / step);
+  const x = (seconds) => right - (right - MARGIN.left) * seconds / span;
+  const y = (value) => bottom - (bottom - MARGIN.top) * value / (steps * step);
+  const label = (text, left, top, anchor) => {
+    const element = drawn("text", { x: left, y: top, "text-anchor": anchor });
+    write(element, text);
+    return element;
+  };
+  const parts = [label(unit, 0, 12, "start")];
+  for (let tick = 0; tick <= steps; tick++) {
+    const level = y(tick * step);
+    parts.push(drawn("line", { x1: MARGIN.left, x2: right, y1: level, y2: level, class: tick ? "grid" : "axis" }),
+      label(compact(tick * step), MARGIN.left - 8, level + 4, "end"));
+  }
+  for (let seconds = 0; seconds <= span; seconds += 60) {
+    parts.push(drawn("line", { x1: x(seconds), x2: x(seconds), y1: seconds === span ? MARGIN.top : bottom, y2: bottom + 4, class: "axis" }),
+      label(seconds ? `−${seconds / 60} min` : "now", x(seconds), bottom + 18, "middle"));
+  }
+  for (const [kind, points] of Object.entries(lines)) {
+    const d = points.map(([seconds, value], number) => value === null ? ""
+      : `${(points[number - 1]?.[1] ?? null) === null ? "M" : "L"}${x(seconds)} ${y(value)}h0`).join("");
+    parts.push(drawn("path", { d, class: kind }));
+  }
+  svg.replaceChildren(...parts);
+}
+
+// -- databases -----------------------------------------------------------------------------------
+
+let lastIndexes = new Map();
+
+// {address: rows of KV.LEADERS} of the members that answer.
+async function askForLeaders(members) {
+  const answers = await Promise.all(members.map(({ address }) =>
+    ask([["KV.LEADERS"]], address).then(([answer]) => [address, answer.value], () => [address])));
+  return Object.fromEntries(answers.filter(([, rows]) => rows));
+}
+
+// Followers are asked after the leaders, so that they do not seem to lack what was written in between.
+async function lookAtLeaders(members) {
+  const answering = members.filter((member) => member.info);
+  const early = await askForLeaders(answering), late = await askForLeaders(answering);
+  const databases = Object.values(late)[0] ?? [], rows = new Map(), idle = [], indexes = new Map();
+  const byAddress = Object.fromEntries(members.map((member) => [member.address, member]));
+  const missed = (database, address) =>
+    Object.values(late).reduce((sum, told) => sum + (told[database]?.hints[address] ?? 0), 0);
+  const follower = (database, address, lag) => `${address} ${
+    standing(late[address] && byAddress[address]?.info, missed(database, address), lag)}`;
+  // Databases of which the same is to be said share a row.
+  const add = (name, ...cells) => rows.set(`${cells}`, [[...rows.get(`${cells}`)?.[0] ?? [], name], ...cells]);
+  for (const { database, whole, replicas } of databases) {
+    if (whole === "no") {
+      add(database, Object.entries(late).map(([address, told]) =>
+        `${address} for ${counted(told[database]?.["partitions-led"] ?? 0, "partition")}`).join("\n"),
+      members.map(({ address }) => follower(database, address, 0)).join("\n"));
+      continue;
+    }
+    const leaders = leadersOf(database, early, byAddress);
+    if (!leaders.size && replicas.some((address) => missed(database, address))) leaders.set("", {});
+    if (!leaders.size) idle.push(database);
+    for (const [dc, leader] of leaders) {
+      // Hints bring a follower that has returned to an idle log up to date, but leave its index as it was.
+      const name = `${database}${dc && ` in ${dc}`}`, isMoving = leader["last-index"] > lastIndexes.get(name);
+      indexes.set(name, leader["last-index"]);
+      const followers = replicas.filter((address) => address !== leader.address && (!dc || byAddress[address]?.dc === dc));
+      add(name, leader.address ?? "none", followers.sort().map((address) => {
+        const log = late[address]?.[database]?.logs?.find(({ level }) => level === leader.level);
+        return follower(database, address, isMoving && log?.term === leader.term ? leader["last-index"] - log["last-index"] : 0);
+      }).join("\n") || "none");
+    }
+  }
+  lastIndexes = indexes;
+  at("leaders").hidden = !databases.length;
+  fill(at("databases"), ["database", "leader", "followers"],
+    [...rows.values()].map(([names, ...cells]) => [names.join(", "), ...cells]), "No database has a leader.");
+  write(at("idle"), idle.length ? `No leader until a command needs one: ${idle.join(", ")}.` : "");
+}
+
+// Maps "" to the leader of a database's log, and each data centre to that of its LOCAL_QUORUM log. A deposed
+// leader may not know it yet, so the highest term counts.
+function leadersOf(database, told, members) {
+  const leaders = new Map();
+  for (const [address, rows] of Object.entries(told)) {
+    for (const log of rows[database]?.logs ?? []) {
+      const dc = log.level === "LOCAL_QUORUM" ? members[address].dc : "";
+      if (log.leads === "yes" && log.term >= (leaders.get(dc)?.term ?? 0)) leaders.set(dc, { ...log, address });
+    }
+  }
+  return leaders;
+}
+
+const counted = (count, noun) => `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
+
+function standing(info, writes, entries) {
+  const behind = [writes > 0 && counted(writes, "write"), entries > 0 && counted(entries, "commit")].filter(Boolean);
+  if (!info) return `does not answer${behind.length ? `, and is ${behind[0]} behind` : ""}`;
+  if (behind.length) return `is ${behind.join(" and ")} behind`;
+  return +info.repair_partitions_refilling ? "is copying partitions" : "is up to date";
 }
 
 // -- a key ---------------------------------------------------------------------------------------
@@ -325,4 +437,5 @@ at("look").addEventListener("submit", (event) => {
   lookAtKey(at("key").value, +at("database").value).catch((error) => { write(at("where"), error.message); });
 });
 forEver(lookAtNodes, 2 * SECOND);
+forEver(lookAtLoad, 2 * SECOND);
 forEver(lookAtTheRest, 5 * SECOND);

@@ -1,0 +1,52 @@
+"""KV.LEADERS: this node's part in the commit logs of each database (cluster/commits/).
+
+A whole database lies in one partition, so it has one leader, and one more in each data centre for commands at
+LOCAL_QUORUM. A spread database has a leader for each partition. Leaders are elected by the first command that
+needs one, so an idle database may have none.
+
+A log keeps nothing for a follower that is away: what that misses becomes hints. So a follower is behind by
+the entries between its `last-index` and the leader's, plus the `hints` that all nodes keep for it.
+"""
+
+from typing import Any
+
+from cluster.commits.votes import MEMBER_BITS
+from cluster.placement.databases import is_whole
+from cluster.placement.keys import run_of
+from cluster.quorum.levels import text_of
+from resp_kv.commands.cluster.servers import address_of, lines
+from resp_kv.commands.cluster.topology import cluster_of
+from resp_kv.commands.table import command
+
+
+@command(  # type: ignore[untyped-decorator]
+    "kv.leaders", arity=1, flags="loading stale", group="cluster", acl_categories=("@slow",),
+    tips=("nondeterministic_output",), complexity="O(N), N the number of partitions",
+    summary="Shows for each database whether this node leads it, its log, and what others have missed.",
+)
+def leaders(client: Any, args: list[bytes]) -> list[dict[str, Any]]:
+    cluster = cluster_of(client)
+    addresses, known = list(map(address_of, lines(client))), cluster.coordinator.logs.leaders
+    tallies = list(zip(addresses, cluster.coordinator.hints.tallies))
+    spread = {"partitions-led": len({group >> 1 for group, leader in known.items() if leader.term}),
+              "hints": {address: tally.count for address, tally in tallies if tally.count}}
+    rows = []
+    for database, keyspace in enumerate(client.node.keyspaces):
+        if not is_whole(keyspace.database):
+            rows.append({"database": database, "whole": "no", **spread})
+            continue
+        partition = cluster.partition_of(run_of(keyspace.database)[0])
+        groups = 2 * partition, 2 * partition + 1
+        rows.append({
+            "database": database, "whole": "yes", "partition": partition,
+            "replicas": [addresses[member] for member in cluster.document.assignments[partition].written],
+            "logs": [described(known[group]) for group in groups if group in known],
+            "hints": {address: count for address, tally in tallies if (count := tally.partitions[partition])},
+        })
+    return rows
+
+
+def described(leader: Any) -> dict[str, Any]:
+    return {"level": text_of(leader.level), "leads": "yes" if leader.term else "no",
+            "term": (leader.term or leader.log.accepted) >> MEMBER_BITS,
+            "last-index": leader.log.last if leader.term in (0, leader.log.accepted) else 0}

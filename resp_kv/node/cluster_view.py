@@ -153,7 +153,7 @@ class LiveView(ClusterView):
     def refusals(self):
         if self.peers is None:
             return super().refusals()
-        return {member: self.peers.complaints.get(self.membership.address_of(member), "")
+        return {member: self.peers.refusal_at(self.membership.address_of(member))
                 for member in self.document.present}, self.peers.refused_lately()
 
     @property

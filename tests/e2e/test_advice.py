@@ -174,7 +174,7 @@ def test_a_data_centre_is_given_up_as_the_manual_says(tmp_path):
         cluster.kill(4)
         paste(f"resp-kv cluster replication a:3 --at {first}")
         for node in cluster.nodes[3:]:
-            advice = says(f"{at(node)} is down. ", "status", "--at", first)
+            advice = says(f"{at(node)} is down", "status", "--at", first)
             assert "--force" not in advice
             paste(advice)
         settle(cluster[0], 3)

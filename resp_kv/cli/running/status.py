@@ -150,7 +150,7 @@ def complaints(sight):
 
 
 def complaints_about_member(sight, address, member):
-    if member.get("refusal"):
+    if member.get("refusal") and address in sight.told:
         yield f"{address} has no connection with {sight.adviser.at}: {member['refusal']}"
     elif member.get("standing") == "dead":
         yield f"{address} was removed, and the others are making its copies again"
@@ -158,7 +158,8 @@ def complaints_about_member(sight, address, member):
         yield (f"{address} answers clients, but is down for the other nodes: check its log, its "
                "cluster-announce-ip, and the firewall of its bus port")
     elif member.get("state") == "down":
-        yield f"{address} is down. Start it again. {sight.adviser.for_dead(address)}".rstrip()
+        why = f" ({member['refusal']})" if member.get("refusal") else ""
+        yield f"{address} is down{why}. Start it again. {sight.adviser.for_dead(address)}".rstrip()
     elif address not in sight.told:
         yield f"{address} does not answer from here: look at its log, and at the firewall"
 

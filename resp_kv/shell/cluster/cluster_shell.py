@@ -168,7 +168,7 @@ class ClusterShell(Events):
 
     def why_unformed(self):
         """Return why this node is no member yet, with the first seed that refuses its connection."""
-        complaints = self.peers.complaints
+        complaints = self.peers.complaints | self.peers.silent_seeds
         refusals = [f"node at {host}:{port}: {complaints[host, port]}"
                     for host, port in self.membership.founding.others if (host, port) in complaints]
         return "; ".join([self.cluster_node.status(), *refusals[:1]])

@@ -57,6 +57,8 @@ class Peers:
         self.strangers = {}          # those of them that have not proved themselves, oldest first
         self.listeners = []
         self.complaints = {}
+        self.complained_ms = {}      # when each of them last happened
+        self.silent_seeds = {}       # (host, port) -> advice, of seeds that are no bus port
         self.turned_away = deque(maxlen=REFUSALS_SHOWN_MAX)      # (ms, sentence) of incoming connections
         self.past_traffic = Counter(), Counter()         # of connections that have ended
 
@@ -230,7 +232,7 @@ class Peers:
     def refused(self, link, error):
         self.outgoing.pop(link.address, None)
         if isinstance(error, ConnectionRefusedError) or getattr(error, "errno", 0) == 111:
-            self.complaints.pop(link.address, None)
+            self.silent_seeds.pop(link.address, None)
             self.shell.address_refused(link.address)
 
     def lost(self, link, reason):
@@ -248,10 +250,11 @@ class Peers:
 
     def complain_of_seed(self, address):
         """Something has accepted a connection there, and has not answered the greeting."""
-        if self.shell.is_awaited_seed(address):
-            self.complain(address, (
+        if self.shell.is_awaited_seed(address) and address not in self.silent_seeds:
+            self.silent_seeds[address] = (
                 "does not answer as a bus port. If it is a client port, name the bus port in cluster-seeds, "
-                f"by default {address[1] + BUS_PORT_OFFSET}; otherwise check that tls-cluster is the same"))
+                f"by default {address[1] + BUS_PORT_OFFSET}; otherwise check that tls-cluster is the same")
+            log.warning("node at %s:%d: %s", *address, self.silent_seeds[address])
 
     def tick(self):
         """Ten times a second: connections to every member; none that greets for ever, or is dead."""
@@ -295,6 +298,7 @@ class Peers:
 
     def greeted(self, link, kind, body):
         """A frame of the handshake. Raises BadFrame."""
+        self.silent_seeds.pop(link.address, None)
         try:
             if kind == "E" and link.outgoing:
                 self.refused_by(link, complaint_in(body))
@@ -345,6 +349,11 @@ class Peers:
         self.complain(link.address, f"refuses this node: {sentence}")
         self.driver.close_link(link, sentence)
 
+    def refusal_at(self, address):
+        """Return why the last attempts to connect to an address have failed, or "" if that is not known."""
+        is_recent = self.complained_ms.get(address, 0) > self.now_ms - REFUSAL_SHOWN_MS
+        return self.complaints.get(address, "") if is_recent else ""
+
     def refused_lately(self):
         """Return a sentence for each node that keeps calling, and is refused."""
         since_ms = self.now_ms - REFUSAL_SHOWN_MS
@@ -352,10 +361,12 @@ class Peers:
 
     def complain(self, about, sentence):
         """Once for each cause. `about` is an address or a node id."""
+        if about not in self.complained_ms and len(self.complained_ms) >= COMPLAINTS_MAX:
+            self.complaints.clear()
+            self.complained_ms.clear()
+        self.complained_ms[about] = self.now_ms
         if self.complaints.get(about) == sentence:
             return
-        if len(self.complaints) >= COMPLAINTS_MAX:
-            self.complaints.clear()
         self.complaints[about] = sentence
         place = about if isinstance(about, str) else f"{about[0]}:{about[1]}"
         log.warning("node at %s: %s", place, sentence)

@@ -4,15 +4,19 @@ import json
 import re
 import shlex
 import signal
+import threading
 import time
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from typer.testing import CliRunner
 
+from resp_kv.cli import departure, pod
 from resp_kv.cli.app import app
 from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
 from tests.e2e.cluster import Cluster
+from tests.e2e.network import Network, why_not
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import free_port
 
@@ -20,7 +24,7 @@ QUICK = ("--cluster-partitions", "8", "--cluster-node-timeout", "1000")
 
 
 def at(node):
-    return f"127.0.0.1:{node.port}"
+    return f"{node.host}:{node.port}"
 
 
 def run(*words):
@@ -70,7 +74,9 @@ def test_a_node_of_three_gets_a_wrong_secret_and_then_dies(tmp_path):
         cluster[2].kill()
         advice = says("gone for good", "status", "--at", first)
         code, refusal = run("cluster", "remove", last, "--at", first)
-        assert code == 1 and "FORCE" not in refusal and advice.endswith(refusal)
+        assert code == 1 and refusal.endswith(advice.rpartition(": ")[2])
+        cluster[0].client().set("a", "1")
+        assert last in paste(says("hints waiting", "status", "--at", first))
         assert "all partitions are in place" in paste(paste(advice))
         assert "keys have 2 of 3 copies" in run("doctor", "--at", first)[1]
         assert cluster[1].client().get("a") == b"1"
@@ -181,6 +187,42 @@ def test_a_data_centre_is_given_up_as_the_manual_says(tmp_path):
         assert topology(cluster[0])["copies"] == 3 and cluster[1].client().get("a") == b"1"
 
 
+@pytest.mark.long
+def test_advice_about_unlike_settings_and_moves_that_wait(tmp_path):
+    with Cluster(tmp_path, *QUICK, nodes=4) as cluster:
+        first = at(cluster[0])
+        cluster[1].client().config_set("siblings-max", 7)
+        assert "4 of 4" in paste(says("siblings-max differs", "doctor", "--at", first))
+        cluster.kill(3)
+        paste(f"resp-kv cluster weight {at(cluster[3])} 9 --at {first}")
+        paste(says("partitions wait for it", "cluster", "status", "--at", first))
+        settle(cluster[0], 3)
+        paste(re.findall("partitions have to move.*", cluster[0].log)[0])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("count", "members"), [(0, 4), (2, 3), (3, 3)])
+def test_the_hooks_of_a_stateful_set_of_four_end(tmp_path, monkeypatch, count, members):
+    def stop(number):
+        own.name = f"kv-{number}"
+        pod.stop(cluster[number].data, at(cluster[number]), "")
+        cluster[number].stop()             # as the kubelet does after the hook
+
+    own = threading.local()
+    monkeypatch.setattr(pod.socket, "gethostname", lambda: own.name)
+    monkeypatch.setattr(pod, "wanted", lambda _: count)
+    with Cluster(tmp_path, *QUICK, nodes=4) as cluster, ThreadPoolExecutor(4) as hooks:
+        cluster[0].client().set("a", "1")
+        list(hooks.map(stop, range(count, 4), timeout=120))
+        kept = [node for node in cluster.nodes if not departure.has_left(node.data)]
+        for node in set(kept) - set(cluster.running()):
+            node.start(wait=False)
+        for node in kept:
+            node.wait_until_up()
+        cluster.wait_for("ok")
+        assert len(kept) == members and cluster[0].client().get("a") == b"1"
+
+
 @needs_openssl
 def test_a_url_with_tls_and_a_client_certificate(make_node, tmp_path, monkeypatch):
     port, folder = free_port(), make_certificates(tmp_path)
@@ -193,3 +235,17 @@ def test_a_url_with_tls_and_a_client_certificate(make_node, tmp_path, monkeypatc
     for name, value in {"CACERT": "ca.crt", "CERT": "client.crt", "KEY": "client.key"}.items():
         monkeypatch.setenv(f"RESP_KV_{name}", str(folder / value))
     assert run("import", file, "--to", f"rediss://127.0.0.1:{port}")[0] == 0
+
+
+@pytest.mark.long
+@pytest.mark.skipif(why_not() is not None, reason=str(why_not()))
+def test_a_node_on_another_machine_announces_an_address_that_leads_to_it(tmp_path):
+    with Network(2) as network, Cluster(tmp_path, *QUICK, nodes=1, network=network) as cluster:
+        node = cluster.newcomer("new")
+        bind = node.options.index("--bind")
+        node.options = node.options[:bind] + node.options[bind + 2:]
+        with pytest.raises(RuntimeError, match=r"would announce 127\.0\.0\.1.*set bind"):
+            node.start()
+        node.options += ("--bind", "*")
+        with node:
+            says(at(node), "cluster", "status", "--at", at(cluster[0]))

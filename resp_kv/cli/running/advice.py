@@ -18,6 +18,7 @@ from resp_kv.cli.failure import Failure
 ASK_S = 5.0
 CHANGE = re.compile(r"KV\.(LEAVE|REMOVE) (\S+)( FORCE)?$")
 STILL_RUNNING = re.compile(r"^(\S+)( is \w+): use KV\.LEAVE for a running node$")
+REMEDY = re.compile(r": add a node first|\. ")          # begins where the reason of a refusal ends
 LISTED_NODE = "or id that KV.NODES shows"
 
 
@@ -45,7 +46,11 @@ class Adviser(NamedTuple):
         if self.has_lost_majority():
             return ""
         refusal = refusal_of_removal(self.at, self.password, address, self.topology.get("epoch"))
-        return "If it is gone for good: " + self.reworded(refusal or f"KV.REMOVE {address}")
+        if not refusal:
+            return self.reworded(f"If it is gone for good: KV.REMOVE {address}")
+        reason = REMEDY.split(refusal)[0]
+        return self.reworded(
+            f"If it is gone for good, force its removal ({reason}): KV.REMOVE {address} FORCE")
 
     def for_obstacle(self, sentence: str) -> str:
         """Return a sentence of `in-the-way`, with a removal that the cluster would accept."""

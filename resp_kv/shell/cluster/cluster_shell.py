@@ -310,8 +310,10 @@ class ClusterShell(Events):
         if before is None or before.present != document.present:
             log.info("cluster %s, epoch %d: %d members, this node is number %d", document.cluster_id,
                      document.epoch, len(document.present), self.membership.index)
+        me = self.membership.me
         for sentence in news(before, document):
-            log.info("epoch %d: %s", document.epoch, sentence)
+            at = f" --at {me.ip}:{me.port}" if sentence.endswith("resp-kv cluster status") else ""
+            log.info("epoch %d: %s%s", document.epoch, sentence, at)
         if before is None or (before.members, before.target, before.replication) != (
                 document.members, document.target, document.replication):
             if shortage := redundancy_of(document).shortage:

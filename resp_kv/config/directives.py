@@ -336,7 +336,8 @@ cluster("cluster-unknown-outcome", Enum("disconnect", "error"), "disconnect",
         "anyway.",
         mutable=True, ours=True)
 cluster("cluster-announce-ip", Label(), "",
-        "Address that other nodes and clients are told; empty: the one a client came to.",
+        "Address that other nodes and clients are told; empty: the one of bind that leads to the seeds, and "
+        "for a client the one that it came to.",
         mutable=True)
 cluster("cluster-announce-hostname", Label(), "", "Host name that clients are told.", mutable=True)
 cluster("cluster-announce-port", Integer(0, 65535), "0",

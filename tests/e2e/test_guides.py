@@ -192,7 +192,7 @@ def test_resizing(guide, three):
 
     port = free_port()
     guide.names |= {"10.0.0.1:16379": three[0].seed, "SECRET": f"'{SECRET}'", "/var/lib/resp-kv": "new",
-                    "NODE": f"127.0.0.1:{port}"}
+                    "NODE": f"127.0.0.1:{port}", "10.0.0.4": "127.0.0.1"}
     newcomer = guide.start("serve", READY, "--port", str(port))
     eventually(lambda: guide.names["NODE"] in run("cluster", "status", "--at", at(three[0])))
     for words in "--watch", "status", "--plan", "leave":

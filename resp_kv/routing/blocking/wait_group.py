@@ -9,10 +9,10 @@ is notified again if something is left. A stream reader has a group to itself, b
 when that client times out. So a notification says since when the next group waits. If that is earlier, the
 group corrects its registration instead of popping.
 
-**Skipping the first pop.** After EMPTY_POPS commands in a row have found nothing, with no notification in
-between, the next ones join without trying the keys. If a write has just come, its notification is on the way,
-so only commands that can wait for SKIP_TIMEOUT_MS do this. When the live members change, the count begins
-again, so a node that has lost its quorum says so.
+**Skipping the first pop.** After EMPTY_POPS commands have found nothing, the next ones join without trying
+the keys. If a write has just come, its notification is on the way, so only commands that can wait for
+SKIP_TIMEOUT_MS do this. The count begins again when a notification is in vain, at each notification if there
+are several keys, and when the live members change, so that a node which has lost its quorum says so.
 """
 
 from collections.abc import Hashable, Iterable
@@ -40,7 +40,9 @@ class WaitGroup:
         self.empty_pops = self.renew_ms = 0
 
     def may_skip_pop(self, timeout_ms: int) -> bool:
-        return self.empty_pops >= EMPTY_POPS and not 0 < timeout_ms < SKIP_TIMEOUT_MS
+        first = next(iter(self.clients), None)
+        is_quiet = not self.notified and (first is None or not first.is_busy)
+        return is_quiet and self.empty_pops >= EMPTY_POPS and not 0 < timeout_ms < SKIP_TIMEOUT_MS
 
     # -- clients ------------------------------------------------------------------------------
 
@@ -57,6 +59,11 @@ class WaitGroup:
             self.register(key)
         if self.notified:
             self.dispatch()
+
+    def found_nothing(self, notified: Versions, seen: Versions) -> None:
+        """A client waits again after a notification. Its key may have another type by now."""
+        self.empty_pops = 0
+        self.resume(notified, seen)
 
     def remove(self, client: BlockedClient, served: list[bytes]) -> None:
         """Pass on the notifications of a client that leaves. It has popped from one of `served`, if any."""
@@ -77,7 +84,9 @@ class WaitGroup:
         """A key has changed. The next group in its queue waits since `next_since_ms`; 0 if there is none."""
         if key not in self.registered:
             return
-        self.empty_pops, first = 0, self.first_idle()
+        if len(self.keys) > 1:           # a new command has to find the first of them that has something
+            self.empty_pops = 0
+        first = self.first_idle()
         if not self.clients:
             self.close([])
         elif first and 0 < next_since_ms < first.since_ms and self.registered[key][1] < first.since_ms:

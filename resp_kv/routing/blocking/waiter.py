@@ -101,7 +101,7 @@ class BlockedClient:
             self.blocked.group_for(self).add(self, seen)
         else:
             notified, self.notified = self.notified, {}
-            self.group.resume(notified, seen)
+            self.group.found_nothing(notified, seen)
 
     # -- peek ---------------------------------------------------------------------------------
 

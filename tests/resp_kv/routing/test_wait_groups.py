@@ -18,6 +18,7 @@ def block(nodes, number, *words):
 
 
 def idle_workers(nodes, number, keys=QUEUES, timeout=0):
+    nodes.pass_ms(2)                               # the first tick notes the live members
     return [block(nodes, number, "BRPOP", *keys, timeout) for _ in range(EMPTY_POPS)]
 
 
@@ -32,6 +33,22 @@ def test_idle_workers_come_and_go_without_a_message(nodes, monkeypatch):
     assert not set(kinds) & {b"Q", b"R", b"X"} and nodes[1].rig.node.activity == activity
     nodes.clients[0].run("RPUSH", QUEUES[7], "job")
     assert [heard(worker) for worker in workers] == [[[b"queue:7", b"job"]], [], []]
+
+
+def test_a_served_worker_waits_again_without_a_pop_and_a_backlog_reaches_all(nodes):
+    workers = idle_workers(nodes, 1, ["q"])
+    nodes.clients[0].run("RPUSH", "q", "job")
+    assert heard(workers[0]) == [[b"q", b"job"]] and workers[0].send("BRPOP", "q", 0, go=False) == b""
+    assert not nodes.queue
+    nodes.clients[0].run("LPUSH", "q", *range(5))
+    assert [heard(worker)[0][1] for worker in workers] == [b"2", b"0", b"1"]
+    assert workers[0].run("BRPOP", "q", 0) == [b"q", b"3"]
+
+
+def test_a_new_command_is_refused_while_others_wait_for_a_key_of_another_type(nodes):
+    idle_workers(nodes, 1, ["q"])
+    nodes.clients[0].run("SET", "q", "text")
+    assert str(nodes.new_client(1).run("BRPOP", "q", 0)).startswith("WRONGTYPE")
 
 
 def test_the_order_between_nodes_holds_after_time_outs(nodes):

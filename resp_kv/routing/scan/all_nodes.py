@@ -1,12 +1,12 @@
 """SCAN, KEYS, RANDOMKEY and DBSIZE in a database that is spread over the nodes.
 
 A cluster client asks every node, so each shows it only its share. A plain client asks one node, which then
-makes a *survey*: it has each partition walked by the replica that coordinates it, and joins the replies.
+runs a ClusterScan: it has each partition scanned by the replica that coordinates it, and joins the replies.
 With `cluster-scan auto` the node first asks the others which kind of client it is (client_kind.py).
 PUBSUB goes by the same answer: it counts the listeners of this node, or those of all.
 
-The cursor of a survey is a position plus CLUSTER_CURSOR. So a SCAN goes on as it began, over any connection
-and at any node. Questions travel as the body of an `X` frame: SCAN_REQUEST, then RESP commands.
+The cursor of such a scan is a position plus CLUSTER_CURSOR. So a SCAN goes on as it began, over any
+connection and at any node. Requests travel as the body of an `X` frame: SCAN_REQUEST, then RESP commands.
 
     KNOWS origin                          :1 if that origin has read the map there, else :0
     WALK db resp first last ...; command  the command's reply for those ranges of slots
@@ -31,20 +31,20 @@ from resp_kv.errors import ProtocolError
 from resp_kv.resp.encoding import decoded_commands, elements_of, encoded_commands, encoded_reply
 from resp_kv.routing.execute.forwarding import ReplySink
 from resp_kv.routing.scan.client_kind import ClientDetector, origin_of
-from resp_kv.routing.scan.whole_database import ASKED_MAX, SCAN_MS_MAX, LocalScan
+from resp_kv.routing.scan.whole_database import ATTEMPTS_MAX, SCAN_MS_MAX, LocalScan
 from resp_kv.routing.scatter import ScatterGather
 
 SCAN_REQUEST = b"?"
 ANY_KEY = stored_key(0, b"")           # every `X` frame has one
 YES, NO = b":1\r\n", b":0\r\n"
-NOBODY = "CLUSTERDOWN some keys have no replica that is alive"
+NO_REPLICA = "CLUSTERDOWN some keys have no replica that is alive"
 REFILLING = "LOADING a node has lost its data and is being refilled; single keys can be read"
 ONLY_A_SHARE = ("SCAN, KEYS or DBSIZE showed only this node's share to a client that was taken for a cluster "
                 "client (see the directive cluster-scan)")
 
 
-class Order(NamedTuple):
-    """What a LocalScan needs to know of a command."""
+class ScanCommand(NamedTuple):
+    """What a LocalScan needs to know of a command. A Job has the same fields."""
 
     row: object
     args: list
@@ -53,7 +53,7 @@ class Order(NamedTuple):
 
 
 class ClusterScans:
-    """Those of one node. Every `then` takes (encoded reply, error text), one of them None."""
+    """The scans that a node runs or serves. Each `then` takes an encoded reply or an error, and None."""
 
     def __init__(self, node, coordinator, advise):
         self.node, self.coordinator, self.advise = node, coordinator, advise
@@ -62,7 +62,7 @@ class ClusterScans:
     # -- for a client -------------------------------------------------------------------------
 
     def is_local(self, client, row, args):
-        """Whether this node's share is the answer, without asking anybody. Raises CommandError."""
+        """Return whether this node's share is the answer, without asking other nodes. Raises CommandError."""
         if row.name == "scan":
             cursor = scan_cursor(args[1])
             ScanOptions(args[2:])
@@ -71,34 +71,35 @@ class ClusterScans:
         return self.gets_share(client)
 
     def gets_share(self, client):
-        """False: it gets all, or other nodes have to say."""
+        """Return whether the client is shown only this node's share. If not, other nodes may still know
+        it as a cluster client."""
         mode = self.node.config.get("cluster-scan")
         if mode == "share" or len(self.roster.members) == 1 or client.id in self.detector.ids:
             return True
         return mode == "auto" and self.is_cluster_client(client)
 
     def is_cluster_client(self, client):
-        """Whether this connection is known to go by the map of slots."""
+        """Return whether this connection is known to route by the map of slots."""
         return (client.id in self.detector.ids or client.pipeline.knows_map
                 or self.node.config.get("cluster-redirect") == "yes")
 
     def start(self, client, row, args, then):
         """Answer a command that is not local."""
-        order = Order(row, args, client.db, client.resp)
-        survey = (Scan if row.name == "scan" else ClusterScan)(
-            self, order, then, lambda: not client.pipeline.closed)
+        command = ScanCommand(row, args, client.db, client.resp)
+        scan = (CursorScan if row.name == "scan" else ClusterScan)(
+            self, command, then, lambda: not client.pipeline.closed)
 
         def decided(is_cluster_client):
             if is_cluster_client:
                 self.advise(ONLY_A_SHARE)
-                LocalScan(self.coordinator.env, self.node, order, then, survey.is_wanted).begin()
+                LocalScan(self.coordinator.env, self.node, command, then, scan.is_wanted).begin()
             else:
-                survey.start()
+                scan.start()
 
         if self.node.config.get("cluster-scan") == "all" or (row.name == "scan" and scan_cursor(args[1])):
-            survey.start()
+            scan.start()
         else:
-            self.recognise(origin_of(client), client.pipeline.read_timeout_ms, decided)
+            self.detect(origin_of(client), client.pipeline.read_timeout_ms, decided)
 
     def count_listeners(self, client, row, args, then):
         """Answer a PUBSUB subcommand that counts subscribers."""
@@ -110,11 +111,11 @@ class ClusterScans:
         elif self.node.config.get("cluster-scan") == "all":
             decided(False)
         else:
-            self.recognise(origin_of(client), client.pipeline.read_timeout_ms, decided)
+            self.detect(origin_of(client), client.pipeline.read_timeout_ms, decided)
 
-    def recognise(self, origin, timeout_ms, decided):
-        """`decided(whether a node of this data centre knows a cluster client there)`. One that does not
-        answer counts as no."""
+    def detect(self, origin, timeout_ms, decided):
+        """Call `decided` with whether any node of this data centre knows a cluster client at `origin`. A
+        node that does not answer counts as no."""
         roster, is_known = self.roster, self.detector.has_origin(origin)
         others = [member for member, dc in enumerate(roster.dcs)
                   if member != roster.me and dc == roster.dcs[roster.me] and roster.is_alive(member)]
@@ -125,26 +126,26 @@ class ClusterScans:
         for number, member in enumerate(others):
             self.ask(member, [[b"KNOWS", origin]], timeout_ms, answers.slot(number))
 
-    def runs_from(self, slot):
-        """Yields (member, first slot, last slot) from the partition of a slot on. -1: no replica lives."""
+    def ranges_from(self, slot):
+        """Yield (member, first slot, last slot) from a slot's partition on; member -1 if none is alive."""
         count = len(self.roster.plans)
-        for member, group in groupby(range(slot * count // SLOTS, count), self.walker_of):
+        for member, group in groupby(range(slot * count // SLOTS, count), self.scanner_of):
             partitions = list(group)
             yield member, slots_of(partitions[0], count)[0], slots_of(partitions[-1], count)[1]
 
-    def walker_of(self, partition):
+    def scanner_of(self, partition):
         plan = self.roster.plans[partition]
         near = self.roster.preferred(plan, LOCAL_ONE)
         return near if near >= 0 else self.roster.preferred(plan, QUORUM)
 
-    def walk_at(self, member, order, ranges, then, is_wanted):
+    def scan_at(self, member, command, ranges, then, is_wanted):
         if member < 0:
-            then(None, NOBODY)
+            then(None, NO_REPLICA)
         elif member == self.roster.me:
-            self.walk(order, ranges, then, is_wanted)
+            self.scan_here(command, ranges, then, is_wanted)
         else:
-            numbers = [order.db, order.resp, *[slot for pair in ranges for slot in pair]]
-            self.ask(member, [[b"WALK", *[b"%d" % n for n in numbers]], order.args], SCAN_MS_MAX, then)
+            numbers = [command.db, command.resp, *[slot for pair in ranges for slot in pair]]
+            self.ask(member, [[b"WALK", *[b"%d" % n for n in numbers]], command.args], SCAN_MS_MAX, then)
 
     def ask(self, member, lines, timeout_ms, then):
         body = SCAN_REQUEST + encoded_commands(lines)
@@ -152,10 +153,10 @@ class ClusterScans:
             self.coordinator.set_alive(member, False)
             then(None, MOVED_ON)
 
-    # -- for whichever node asks --------------------------------------------------------------
+    # -- for the node that asks ---------------------------------------------------------------
 
     def answer(self, body, then, is_wanted):
-        """Answer the question of another node. Raises ValueError for a damaged one."""
+        """Answer the request of another node. Raises ValueError if it is damaged."""
         try:
             lines, _ = decoded_commands(body.removeprefix(SCAN_REQUEST))
         except ProtocolError:
@@ -164,24 +165,24 @@ class ClusterScans:
             case [[b"KNOWS", origin]]:
                 then(YES if self.detector.has_origin(origin) else NO, None)
             case [[b"WALK", *numbers], [_, *_] as args]:
-                order, ranges = decoded_walk(numbers, args, len(self.node.keyspaces))
-                self.walk(order, ranges, then, is_wanted)
+                command, ranges = decoded_request(numbers, args, len(self.node.keyspaces))
+                self.scan_here(command, ranges, then, is_wanted)
             case _:
                 raise BadFrame("a damaged question")
 
-    def walk(self, order, ranges, then, is_wanted):
+    def scan_here(self, command, ranges, then, is_wanted):
         def ended(reply, error):
-            error = error or self.lack_in(ranges)          # a partition may have left meanwhile
+            error = error or self.check_complete(ranges)          # a partition may have left meanwhile
             then(None if error else reply, error)
 
-        if error := self.lack_in(ranges):
+        if error := self.check_complete(ranges):
             then(None, error)
         else:
-            keyspace = Section(self.node.keyspaces[order.db], ranges)
-            LocalScan(self.coordinator.env, self.node, order, ended, is_wanted, keyspace).begin()
+            keyspace = SlotRanges(self.node.keyspaces[command.db], ranges)
+            LocalScan(self.coordinator.env, self.node, command, ended, is_wanted, keyspace).begin()
 
-    def lack_in(self, ranges):
-        """The error if this node does not have all keys of these slots, else None."""
+    def check_complete(self, ranges):
+        """Return an error if this node does not have all keys of these slots, else None."""
         plans = self.roster.plans
         for first, last in ranges:
             for partition in range(first * len(plans) // SLOTS, last * len(plans) // SLOTS + 1):
@@ -193,52 +194,52 @@ class ClusterScans:
 
 
 class ClusterScan:
-    """KEYS, DBSIZE or RANDOMKEY: all nodes walk at once. It changes nothing, so after an error it is tried
-    again, with the replicas that are left."""
+    """KEYS, DBSIZE or RANDOMKEY: all nodes scan at once. A scan changes nothing, so after an error it is
+    repeated with the replicas that are left."""
 
-    def __init__(self, scans, order, then, is_wanted):
-        self.scans, self.order, self.then, self.is_wanted = scans, order, then, is_wanted
+    def __init__(self, scans, command, then, is_wanted):
+        self.scans, self.command, self.then, self.is_wanted = scans, command, then, is_wanted
         self.failures, self.bytes_max = 0, scans.node.config.get("max-reply-bytes")
 
     def start(self):
         ranges = {}
-        for member, first, last in self.scans.runs_from(0):
+        for member, first, last in self.scans.ranges_from(0):
             ranges.setdefault(member, []).append((first, last))
-        self.ask(self.order, ranges)
+        self.ask(self.command, ranges)
 
-    def ask(self, order, ranges):
-        gathered = ScatterGather(len(ranges), self.answered, self.bytes_max)
+    def ask(self, command, ranges):
+        parts = ScatterGather(len(ranges), self.answered, self.bytes_max)
         for number, (member, own) in enumerate(ranges.items()):
-            self.scans.walk_at(member, order, own, gathered.slot(number), self.is_wanted)
+            self.scans.scan_at(member, command, own, parts.slot(number), self.is_wanted)
 
     def answered(self, replies, error):
         self.failures += error is not None
         if error is None:
-            self.take(replies)
-        elif self.failures < ASKED_MAX and self.is_wanted():
+            self.join(replies)
+        elif self.failures < ATTEMPTS_MAX and self.is_wanted():
             self.start()
         else:
             self.then(None, error)
 
-    def take(self, replies):
-        self.then(JOINS[self.order.row.name](replies), None)
+    def join(self, replies):
+        self.then(JOINS[self.command.row.name](replies), None)
 
 
-class Scan(ClusterScan):
-    """One call of SCAN: run after run of slots, until COUNT is used up."""
+class CursorScan(ClusterScan):
+    """One call of SCAN: it asks for one range of slots after another, until COUNT is used up."""
 
-    def __init__(self, scans, order, then, is_wanted):
-        super().__init__(scans, order, then, is_wanted)
-        self.position = self.end = scan_cursor(order.args[1]) % CLUSTER_CURSOR
-        self.left, self.found, self.found_bytes = ScanOptions(order.args[2:]).count, [], 0
+    def __init__(self, scans, command, then, is_wanted):
+        super().__init__(scans, command, then, is_wanted)
+        self.position = self.end = scan_cursor(command.args[1]) % CLUSTER_CURSOR
+        self.left, self.found, self.found_bytes = ScanOptions(command.args[2:]).count, [], 0
 
     def start(self):
-        member, first, last = next(self.scans.runs_from(self.position // BUCKETS))
+        member, first, last = next(self.scans.ranges_from(self.position // BUCKETS))
         self.end = (last + 1) % SLOTS * BUCKETS
-        args = [b"SCAN", b"%d" % self.position, *self.order.args[2:], b"COUNT", b"%d" % self.left]
-        self.ask(self.order._replace(args=args), {member: [(first, last)]})
+        args = [b"SCAN", b"%d" % self.position, *self.command.args[2:], b"COUNT", b"%d" % self.left]
+        self.ask(self.command._replace(args=args), {member: [(first, last)]})
 
-    def take(self, replies):
+    def join(self, replies):
         cursor, page = elements_of(replies[0])
         stopped_at, names = int(cursor.split()[1]), elements_of(page)
         self.found += names
@@ -254,8 +255,8 @@ class Scan(ClusterScan):
             self.then(array_of([encoded_reply(cursor, False), array_of(self.found)]), None)
 
 
-class Section(Keyspace):
-    """A database whose walks pass the given ranges of slots, instead of this node's share."""
+class SlotRanges(Keyspace):
+    """A database whose scans cover the given ranges of slots, instead of this node's share."""
 
     places: tuple = ()
 
@@ -264,14 +265,14 @@ class Section(Keyspace):
         self.places = tuple(ranges)
 
 
-def decoded_walk(numbers, args, databases):
-    """(Order, ranges). Raises ValueError."""
+def decoded_request(numbers, args, databases):
+    """Return (ScanCommand, ranges of slots). Raises ValueError."""
     db, resp, *slots = map(int, numbers)
     row, bounds = row_of(args), [0, *slots, SLOTS - 1]
-    is_walk = row is not None and row.route == Route.SCAN and row.arity_fits(len(args))
-    if not (is_walk and 0 <= db < databases and len(slots) <= 2 * SLOTS and bounds == sorted(bounds)):
+    is_scan = row is not None and row.route == Route.SCAN and row.arity_fits(len(args))
+    if not (is_scan and 0 <= db < databases and len(slots) <= 2 * SLOTS and bounds == sorted(bounds)):
         raise BadFrame("a damaged question")
-    return Order(row, args, db, resp), list(zip(slots[::2], slots[1::2], strict=True))
+    return ScanCommand(row, args, db, resp), list(zip(slots[::2], slots[1::2], strict=True))
 
 
 def array_of(elements):
@@ -279,7 +280,7 @@ def array_of(elements):
 
 
 def all_keys(replies):
-    """Only the heads are read: there may be millions of keys."""
+    """Join arrays. Only their heads are parsed, since there may be millions of keys."""
     parts = [reply.split(b"\r\n", 1) for reply in replies]
     return b"".join([b"*%d\r\n" % sum(int(head[1:]) for head, _ in parts), *[keys for _, keys in parts]])
 

@@ -10,51 +10,52 @@ from cluster.quorum.failure import as_failure
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import encoded_reply
 
-ASKED_MAX = 3
-SCAN_MS_MAX = 600_000              # a walk over a large database takes its time
-NOBODY = "CLUSTERDOWN no replica of this database is alive"
+ATTEMPTS_MAX = 3
+SCAN_MS_MAX = 600_000              # a scan of a large database takes long
+NO_REPLICA = "CLUSTERDOWN no replica of this database is alive"
 
 
 class RemoteScan:
-    """`preferred()` is the member to ask, -1: nobody; `ask(member, answered)` does. A walk changes nothing:
-    where that member is lost on the way the next one is asked."""
+    """Sends a scan with `ask(member, answered)` to the member `preferred()`, which is -1 if none is alive. A
+    scan changes nothing, so after a transient error it is sent again."""
 
     def __init__(self, preferred, ask, then):
-        self.preferred, self.ask, self.then, self.asked = preferred, ask, then, 0
+        self.preferred, self.ask, self.then, self.attempts = preferred, ask, then, 0
 
     def start(self):
         member = self.preferred()
-        self.asked += 1
+        self.attempts += 1
         if member < 0:
-            self.then(None, NOBODY)
+            self.then(None, NO_REPLICA)
         else:
             self.ask(member, self.answered)
 
     def answered(self, reply, error):
-        if error is not None and as_failure(error).is_transient and self.asked < ASKED_MAX:
+        if error is not None and as_failure(error).is_transient and self.attempts < ATTEMPTS_MAX:
             self.start()
         else:
             self.then(reply, error)
 
 
-class Walker:
-    """The client of a walk, as far as its handlers look at one."""
+class ScanContext:
+    """The part of a client that the handlers of scans use."""
 
     def __init__(self, node, db, resp, keyspace):
         self.node, self.db, self.resp, self.keyspace = node, db, resp, keyspace
 
 
 class LocalScan:
-    """One for a client of another node. `is_wanted()`: whether that still waits. `keyspace`: what it
-    walks over, if not all that this node shows of the job's database."""
+    """Runs a scan on this node, in portions, while `is_wanted()` says that its client still waits. It covers
+    `keyspace` if one is given, and otherwise all that this node shows of the job's database."""
 
     def __init__(self, env, node, job, then, is_wanted, keyspace=None):
         self.env, self.job, self.then, self.is_wanted = env, job, then, is_wanted
-        self.walker, self.steps = Walker(node, job.db, job.resp, keyspace or node.keyspaces[job.db]), None
+        self.context = ScanContext(node, job.db, job.resp, keyspace or node.keyspaces[job.db])
+        self.steps = None
 
     def begin(self):
         try:
-            value = self.job.row.handler(self.walker, self.job.args)
+            value = self.job.row.handler(self.context, self.job.args)
         except BeingCounted as counted:
             counted.waiters.append(lambda: self.wait(self.begin))
             self.env.load_soon()
@@ -65,12 +66,12 @@ class LocalScan:
         else:
             if self.job.row.is_generator:
                 self.steps = value
-                self.go_on()
+                self.step()
             else:
                 self.end(value)
 
-    def go_on(self):
-        """Up to the next pause. What it lacks is loaded meanwhile."""
+    def step(self):
+        """Run the handler up to its next pause, during which the blocks that it needs are loaded."""
         try:
             next(self.steps)
         except StopIteration as stop:
@@ -81,7 +82,7 @@ class LocalScan:
             self.then(None, error.text)
         else:
             if self.is_wanted():
-                self.wait(self.go_on)
+                self.wait(self.step)
 
     def wait(self, callback):
         try:

@@ -63,14 +63,18 @@ def test_the_order_between_nodes_holds_after_time_outs(nodes):
 
 @pytest.mark.parametrize(("writes", "reply"), [
     (["RPUSH {q}low 1", "RPUSH {q}high 2"], "[b'{q}high', b'2']"), (["SET {q}high text"], "WRONGTYPE")])
-def test_a_command_that_skips_its_pop_sees_what_was_written_before(nodes, writes, reply):
+def test_a_command_that_skips_its_pop_sees_what_was_written_before(nodes, monkeypatch, writes, reply):
     keys = ["{q}high", "{q}low"]
     idle_workers(nodes, 1, keys, timeout=1)
     nodes.pass_ms(1000)
-    nodes.hold(0, 1)                               # the notification is slower than the command
+    slow, receive = [], nodes[1].blocked.receive   # notifications are slower than the command
+    monkeypatch.setattr(nodes[1].blocked, "receive", lambda *frame: slow.append(frame))
     assert len(nodes.clients[0].pipeline(*writes)) == len(writes)
     late = block(nodes, 1, "BRPOP", *keys, 0)
-    nodes.let_go()
+    monkeypatch.undo()
+    assert slow and heard(late) == []
+    for frame in slow:
+        receive(*frame)
     assert str(heard(late)[0]).startswith(reply)
 
 

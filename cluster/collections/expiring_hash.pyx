@@ -21,14 +21,14 @@ changes whenever another process writes, which tells that node that its index ma
 """
 
 import random
-import re
 from struct import Struct
 from zlib import crc32
 
 from cluster.collections.deadline_index cimport DeadlineIndex, FieldSchedule
 from cluster.collections.hash cimport Hash
 from cluster.errors import StoreError
-from libc.stdint cimport uint64_t
+from cluster.versions.fields cimport Input, put_u64, take_u64
+from libc.stdint cimport uint8_t, uint64_t
 
 cdef enum:
     MARKER_BYTES = 12
@@ -38,11 +38,12 @@ cdef enum:
 
 cdef bytes MARKER = b"\xfe\x9b\x00deadline\xe3"
 cdef object SUMMARY = Struct("<7Q")
-cdef object is_number = re.compile(rb"-?[0-9]+(\.[0-9]+)?").fullmatch
 
 SMALL_FIELDS_MAX = 128             # up to here a hash is searched, and needs no index
-PURGE_ITEMS = 256                  # that one step of `purge` looks at
-DRAWS_MAX = 64                     # that may miss before all fields are listed
+PURGE_ITEMS = 128                  # that one step of `purge` looks at
+COUNTED_FIELDS_MAX = 100_000       # that `len` passes
+VERIFIED_MAX = 1000                # entries of an index that it looks up
+TRIES_PER_FIELD = 64
 RESERVED = "ERR a field of this name cannot be written to a hash that has field deadlines"
 
 
@@ -94,9 +95,6 @@ cdef class ExpiringHash(Hash):
     cdef dict stored, pending              # name -> value or None: as it was read, and as it is to be written
     cdef dict before                       # changed field -> (whether it was stored, its deadline)
     cdef set counters                      # changed fields that were only added to
-    cdef dict drawn                        # for `at`: index -> (field, value)
-    cdef set taken                         # the fields among those
-    cdef list undrawn                      # all others, once drawing by chance has failed
 
     def __init__(self, database, bytes key, bytes summary, names=None):
         self.database, self.key, self.place = database, key, (database.database, key)
@@ -217,12 +215,26 @@ cdef class ExpiringHash(Hash):
         return self.kind is StoredHash or len(self) > 0
 
     def __len__(self):
+        """Count the live fields. If that takes a pass over a very large hash, it would stall all clients:
+        then expired fields are counted until they are purged, as Redis always does."""
+        cdef Summary summary = self.summary
         cdef DeadlineIndex index = self.index()
-        if self.summary is not None and self.now_ms < self.summary.first_ms:
-            return self.summary.fields
+        cdef bytes name, value
+        cdef Py_ssize_t expired = 0
+        if summary is None:
+            return len(self.items())
+        if self.now_ms < summary.first_ms:
+            return summary.fields
+        if self.now_ms >= summary.last_ms:
+            return summary.fields - summary.timed
         if index is not None and index.covers(self.now_ms):
-            return self.summary.fields - len(self.verified(index.due(self.now_ms, self.summary.timed << 20)))
-        return len(self.items())
+            entries = index.due(self.now_ms, VERIFIED_MAX + 1)
+            if len(entries) <= VERIFIED_MAX:
+                return summary.fields - len(self.verified(entries))
+        if summary.fields <= COUNTED_FIELDS_MAX:
+            for name, value in self.read_whole().items():
+                expired += is_deadline(name, value) and deadline_in(value) <= self.now_ms
+        return summary.fields - expired
 
     def items(self):
         cdef Hash whole = self.read_whole()
@@ -244,26 +256,24 @@ cdef class ExpiringHash(Hash):
     def values(self):
         return [value for _, value in self.items()]
 
-    def at(self, Py_ssize_t index):
-        """Return a (field, value), the same one for the same index and another for each other index. In a
-        large hash they are picked by chance, which costs no pass over all fields."""
-        if self.drawn is None:
-            self.drawn, self.taken = {}, set()
-        if index not in self.drawn:
-            self.drawn[index] = self.draw()
-            self.taken.add(self.drawn[index][0])
-        return self.drawn[index]
-
-    cdef tuple draw(self):
+    def sample(self, Py_ssize_t count):
+        """Return random (field, value) pairs: up to `count` distinct ones, or `-count` that may repeat. A few
+        of a large hash are found by trying stored items, which takes no pass over all of them."""
         cdef Hash whole = self.read_whole()
-        if self.undrawn is None:
-            for _ in range(DRAWS_MAX if len(whole) > 2 * SMALL_FIELDS_MAX else 0):
-                name, value = whole.at(random.randrange(len(whole)))
-                if name not in self.taken and self.get(name) is not None:
-                    return name, value
-            self.undrawn = [pair for pair in self.items() if pair[0] not in self.taken]
-            random.shuffle(self.undrawn)
-        return self.undrawn.pop()
+        cdef Py_ssize_t size = len(whole), tries = TRIES_PER_FIELD * min(abs(count), size)
+        cdef list drawn = []
+        cdef set taken = set()
+        for _ in range(tries if tries < size else 0):
+            name, value = whole.at(random.randrange(size))
+            if (count < 0 or name not in taken) and self.get(name) is not None:
+                drawn.append((name, value))
+                taken.add(name)
+                if len(drawn) == abs(count):
+                    return drawn
+        pairs = self.items() if count else []
+        if count < 0 and pairs:
+            return random.choices(pairs, k=-count)
+        return random.sample(pairs, count) if 0 < count < len(pairs) else pairs
 
     def scan(self, cursor, count):
         cursor, items = self.database.collection(self.key, self.kind).scan(cursor, 2 * min(count, 1 << 40))
@@ -477,8 +487,22 @@ cdef int check_name(bytes field) except -1:
 
 
 cdef bytes deadline_name(bytes field, bytes value):
-    fingerprint = 0 if is_number(value) else crc32(value) or 1
-    return b"".join((MARKER, fingerprint.to_bytes(4, "little"), field))
+    cdef char[8] fingerprint
+    put_u64(fingerprint, 0 if is_number(value) else crc32(value) or 1)
+    return MARKER + fingerprint[:FIELD_AT - MARKER_BYTES] + field
+
+
+cdef bint is_number(bytes value) except -1:
+    """Return whether it looks as HINCRBY or HINCRBYFLOAT write numbers: digits, maybe a sign and a point."""
+    cdef const char* text = value
+    cdef Py_ssize_t size = len(value), first = text[0] == c"-", at
+    cdef bint has_point = False
+    for at in range(first, size):
+        if text[at] == c"." and not has_point and first < at < size - 1:
+            has_point = True
+        elif not c"0" <= text[at] <= c"9":
+            return False
+    return size > first
 
 
 cdef inline bint is_deadline(bytes name, bytes value) except -1:
@@ -496,9 +520,12 @@ cdef bint has_field(Hash items, bytes name) except -1:
     return value is not None and deadline_name(field, value) == name
 
 
-cdef bytes deadline_text(deadline_ms):
-    return deadline_ms.to_bytes(DEADLINE_BYTES, "little")
+cdef bytes deadline_text(uint64_t deadline_ms):
+    cdef char[DEADLINE_BYTES] text
+    put_u64(text, deadline_ms)
+    return text[:DEADLINE_BYTES]
 
 
 cdef uint64_t deadline_in(bytes text) except? 0:
-    return int.from_bytes(text, "little")
+    cdef Input source = Input(<const uint8_t*>text, <const uint8_t*>text + len(text))
+    return take_u64(&source)

@@ -1,5 +1,6 @@
 """HSET and its relatives. A hash that has lost its last field is gone."""
 
+from cluster.collections.expiring_hash import ExpiringHash
 from cluster.collections.hash import Hash
 from resp_kv.commands import elements, parsing
 from resp_kv.commands.limits import check_pair
@@ -181,6 +182,16 @@ def hscan(client, args):
 def hrandfield(client, args):
     if len(args) == 2:
         hash_ = read(client, args)
+        if isinstance(hash_, ExpiringHash):
+            return next((field for field, _ in hash_.sample(1)), None)
         return elements.draw_one(hash_)[0] if len(hash_) else None
     count, with_values = elements.draw_options(args[2:], b"WITHVALUES")
-    return elements.pairs(client, elements.draw(read(client, args), count), with_values)
+    return elements.pairs(client, _draw(read(client, args), count), with_values)
+
+
+def _draw(hash_, count):
+    if not isinstance(hash_, ExpiringHash):
+        return elements.draw(hash_, count)
+    if -count > elements.DRAWS_MAX:
+        raise CommandError(elements.TOO_MANY_DRAWS)
+    return hash_.sample(count)

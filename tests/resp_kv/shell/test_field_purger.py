@@ -5,7 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.atomic.view import KeyspaceView
-from cluster.collections import deadline_index
+from cluster.collections import deadline_index, expiring_hash
 from cluster.collections.expiring_hash import PURGE_ITEMS, StoredHash
 from cluster.collections.hash import Hash
 from cluster.storage.due_hashes import DueHashes
@@ -93,6 +93,19 @@ def test_more_deadlines_than_an_index_holds(server, monkeypatch):
         assert stored_items(server) == 1 + 2 * left
 
 
+def test_a_very_large_hash_is_not_read_to_count_it(server, monkeypatch):
+    monkeypatch.setattr(expiring_hash, "COUNTED_FIELDS_MAX", 200)
+    server("HSET h lasting 1")
+    fill(server, "h", numbered(300), "PX", 200)
+    fill(server, "h", numbered(100), "PX", 100)
+    server.advance(100)
+    assert (server("HLEN h"), len(server("HRANDFIELD h 250"))) == (301, 201)
+    server.purge()
+    assert server("HLEN h") == 201
+    server.advance(100)
+    assert server("HLEN h") == 1
+
+
 def test_an_index_is_not_trusted_after_another_node_has_written(tmp_path):
     server = ThreeNodes(tmp_path)
     fill(server, "h", numbered(300), "EX", 1000)
@@ -126,7 +139,7 @@ def test_events(server, size):
         events.clear()
         server.advance(50)
         server.purge()
-        assert events == expected
+        assert list(dict.fromkeys(events)) == expected       # each step of a purge is announced
 
 
 def test_a_restarted_node_finds_its_hashes(tmp_path):

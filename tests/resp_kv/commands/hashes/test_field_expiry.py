@@ -198,7 +198,7 @@ def test_random_fields_of_a_large_hash_are_distinct_and_live(server):
     fill(server, "h", numbered(300), "PX", 100)
     fill(server, "h", numbered(200), "PX", 200)
     server.advance(100)
-    for count in (10, 199, 200, 500):
+    for count in (3, 10, 199, 200, 500):
         drawn = server("HRANDFIELD h", count)
         assert len(set(drawn) & set(numbered(200))) == len(drawn) == min(count, 200)
 

@@ -13,12 +13,13 @@ write before any other does, which keeps it in order with the commands that run 
 The first replica does not pair while a write of its own of that key is under way: the paired one could
 overtake it, and then it would be stamped again.
 
-A blind write may run twice without harm, because it keeps the dot that its first node gave it: so one
-that was forwarded and is not answered within the usual time, or whose coordinator is lost, is
-coordinated here. (Were it stamped by its coordinator, one that a frozen process finds in its socket
-half a minute later would come out as the newest.) A coordinator that has something newer answers
-OVERTAKEN, and only the first node stamps again. A command that reads and then writes is never
-repeated (remote.pyx): its client is told that the outcome is unknown.
+A blind write keeps the dot that its first node gave it, so one that was forwarded and is not answered within
+the usual time, or whose coordinator is lost, can be coordinated here (takeover.pyx). (Were it stamped by its
+coordinator, one that a frozen process finds in its socket half a minute later would come out as the newest.)
+A coordinator that meets something newer answers OVERTAKEN, and only the first node stamps again. It does not
+if enough replicas for the level had nothing newer after the write began: then the stamp is *final*
+(`is_paired`). A command that reads and then writes is never repeated (remote.pyx): its client is told that
+the outcome is unknown.
 """
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
@@ -31,6 +32,7 @@ from cluster.requests.writes cimport may_restamp
 from cluster.storage.replica cimport TAKEN, Replica
 from cluster.storage.store cimport ABSENT, FOUND
 from cluster.versions.row cimport Row
+from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.quorum import levels, outcome
@@ -53,11 +55,18 @@ cdef class RemoteSink(Sink):
         zero(&header)
         header.request, header.sent_hlc = self.request_id, self.env.clock.last
         header.status, header.hlc, header.actor = request.result, request.hlc, request.actor
-        header.annotation = request.newest_hlc
+        header.annotation, header.since = request.newest_hlc, request.plan.since
+        header.deadline_ms, header.member = request.tally.acks, may_be_stored(request)
         header.flags = DEFINITE if request.text and request.text.definite else 0
         self.env.answer(self.link, make_frame(
             OUTCOME, &header, b"", 0, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
         return 0
+
+
+cdef bint may_be_stored(Request request) noexcept:
+    """Whether a replica may have taken it. The coordinator's own has either counted or refused."""
+    cdef uint32_t mine = 1 << request.plan.mine if request.plan.mine >= 0 else 0
+    return request.forwarded or request.tally.acks != 0 or request.touched & ~mine != 0
 
 
 cdef class BlindWrites(Course):
@@ -112,13 +121,6 @@ cdef class BlindWrites(Course):
         request.tally.open = 0
         return self.writes.coordinate(request)
 
-    cdef int target_lost(self, Request request) except -1:
-        return self.take_over(request)
-
-    cdef int hedge(self, Request request) except -1:
-        self.requests.hedges += 1
-        return self.take_over(request)
-
     cdef object give_up(self, Request request):
         return outcome.unknown_fate(self.roster.name_of(request.target))
 
@@ -129,11 +131,15 @@ cdef class BlindWrites(Course):
             return 0               # of an earlier round: an outcome names the stamp, too
         if status == PAIRED:
             return self.go_on_paired(request, frame)
+        request.touched = frame.header.member != 0
+        if status == OVERTAKEN and is_final(request, frame):
+            request.is_paired = True
+            return self.take_over(request)
         if status == OVERTAKEN:
             return self.overtaken(request, frame.header.annotation)
         if status == NO_QUORUM and request.result == OPEN and self.reaches_enough(request):
             # More than the coordinator does: that has just been started, or is cut off.
-            return self.take_over(request)
+            return self.target_lost(request) if request.touched else self.take_over(request)
         if request.far and status == SUCCESS:
             self.requests.learn_usual(request)     # where nobody reads across, writes tell how far it is
         return self.requests.finish(request, status, Failure(
@@ -211,8 +217,10 @@ cdef class BlindWrites(Course):
     # -- those of other nodes -----------------------------------------------------------------
 
     cdef int receive_forward(self, int member, object link, const Frame* frame) except -1:
-        """Coordinate a write that another node has stamped."""
-        if frame.header.annotation and self.clock.believes(frame.header.hlc) and (
+        """Coordinate a write that another node has stamped. One that is older than a staged command is not
+        stored: it would be read for a moment, and again with its next stamp."""
+        cdef uint64_t staged_hlc = staged_after(self.writes.replica, frame)
+        if frame.header.annotation and not staged_hlc and self.clock.believes(frame.header.hlc) and (
                 self.pairs(member, link, frame)):
             return 0
         cdef RemoteSink sink = RemoteSink.__new__(RemoteSink)
@@ -233,7 +241,23 @@ cdef class BlindWrites(Course):
             return self.requests.finish(request, FAILED, "ERR " + self.clock.doubt(request.hlc))
         if request.level == SERIAL:
             return self.requests.finish(request, FAILED, "ERR no write at level SERIAL comes by this way")
+        if staged_hlc:
+            request.newest_hlc = staged_hlc
+            return self.requests.finish(request, OVERTAKEN, None)
         try:
             return self.writes.coordinate(request)
         except levels.BadLevel as error:
             return self.requests.finish(request, FAILED, f"ERR {error}")
+
+
+cdef bint is_final(Request request, const Frame* frame) noexcept:
+    """Whether the replicas that an OUTCOME names as having taken it, and this node's, meet the level."""
+    cdef uint32_t mine = 1 << request.plan.mine if request.was_newest else 0
+    cdef uint32_t taken = <uint32_t>frame.header.deadline_ms
+    return taken != 0 and frame.header.since == request.plan.since and request.tally.need.met(taken | mine)
+
+
+cdef uint64_t staged_after(Replica replica, const Frame* frame) except? 0:
+    """Return the timestamp of a later version of a frame's key that a commit log has staged here, or 0."""
+    cdef Version staged = replica.staged.get(frame.key[:frame.key_bytes]) if replica.staged else None
+    return staged.hlc if staged is not None and staged.hlc > frame.header.hlc else 0

@@ -28,6 +28,7 @@ from cpython.list cimport PyList_GET_ITEM
 from cluster.bus.behind import Behind
 from cluster.bus.pace import Pace
 from cluster.quorum import levels
+from cluster.requests.takeover import HedgedWrites
 
 
 cdef class FrameHandler:
@@ -52,7 +53,7 @@ cdef class Coordinator:
         self.reads = Reads(self.requests, replica, self.leases)
         self.consulting = Consulting(self.reads)
         self.writes = Writes(self.requests, replica, self.leases, self.commits)
-        self.blind = BlindWrites(self.writes)
+        self.blind = HedgedWrites(self.writes, self.reads)
         self.sweeps = Sweeps(self.requests, replica, self.leases, self.commits)
         self.remote = RemoteCommands(self.requests)
         self.answers = Answers(self.roster, replica, self.leases, self.behind, self.receive_bytes)

@@ -8,6 +8,9 @@ stamped again, past what was met: so a SET takes effect although another node's 
 (on a model 1.02 rounds a SET with clocks half a second apart). A replica that answered an earlier
 round is not counted in a later one: acknowledgements name the stamp.
 
+A write that the holder of a read lease has taken is not stamped again. The holder had all that was
+acknowledged, so whatever is newer came later; and clients may have read the write there already.
+
 Where too few replicas live, others keep the write as a hint for those that are down, and count like them.
 
 Sources: DeCandia et al., "Dynamo", 2007, section 4.5.
@@ -16,13 +19,13 @@ Sources: DeCandia et al., "Dynamo", 2007, section 4.5.
 from collections import deque
 from functools import partial
 
-from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
+from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, BESIDE, BUNDLE, HINT, HINTED, INSISTS, OUTCOME, SOLE, STRICT, SUPERSEDED, TOMBSTONE,
     WRITE, Frame, Header, bundle_body, complaint_in, make_frame, zero,
 )
 from cluster.errors import StoreError
-from cluster.leases.leases cimport ANYBODY
+from cluster.leases.leases cimport ANYBODY, Held
 from cluster.quorum.tally cimport Tally
 from cluster.requests.request cimport Sink
 from cluster.requests.successors cimport end_with_successor
@@ -32,10 +35,11 @@ from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 
-from cluster.quorum import outcome
+from cluster.quorum import levels, outcome
 from cluster.quorum.failure import Failure
 from cluster.versions.state import DamagedState
 
+cdef int QUORUM = levels.QUORUM
 cdef enum:
     SLOT_BYTES = 2         # of a stored key, at its beginning
     ROUNDS_MAX = 8
@@ -109,6 +113,7 @@ cdef class Writes(Course):
         """It keeps its dot, and its replicas may have it already."""
         request.plan = self.roster.plan_of(PyBytes_AS_STRING(request.key))
         request.forwarded = request.forwarded or request.touched != 0
+        request.is_paired |= request.changes is None and request.tally.need.met(request.tally.acks)
         request.touched, request.text = 0, None
         request.tally.begin()
         return self.begin(request)
@@ -195,6 +200,8 @@ cdef class Writes(Course):
             if answer == REFUSED_HERE and must_be_stored(request):
                 return self.requests.finish(request, FAILED, Failure(
                     request.text, not request.touched and not request.forwarded))
+            if answer == TAKEN and not request.is_paired and request.changes is None:
+                request.is_paired = request.level == QUORUM and has_all(self.leases, request)
             if answer == TAKEN and tally.acks and self.requests.under_way >= BUSY_REQUESTS:
                 self.unbind(request)
                 is_spare = not tally.bound
@@ -226,7 +233,7 @@ cdef class Writes(Course):
         cdef int answer
         try:
             answer = self.apply_changes(request)
-            if answer == OLDER and (request.was_newest or request.is_logged):
+            if answer == OLDER and (request.was_newest or request.is_paired or request.is_logged):
                 answer = TAKEN
             while (answer == OLDER and request.rounds < ROUNDS_MAX and restampable(request)
                    and request.successor is None and self.clock.believes(self.replica.newest_hlc)):
@@ -326,14 +333,9 @@ cdef class Writes(Course):
         return self.judge(request)
 
     cdef int receive_late(self, Request request, const Frame* frame) except -1:
-        """A write that was taken over had gone well where it was forwarded to. Commands may have built on it
-        there: stamped again it would undo them."""
-        if frame.header.hlc != request.hlc:
-            return 0
-        if frame.header.status == SUCCESS:
+        """A write that was taken over had gone well where it was forwarded to."""
+        if frame.header.hlc == request.hlc and frame.header.status == SUCCESS:
             return self.requests.finish(request, SUCCESS, None)
-        if frame.header.status == PAIRED:
-            request.is_paired = request.was_newest
         return 0
 
     cdef int meet_newer(self, Request request, uint32_t bit, uint64_t newest_hlc) except -1:
@@ -543,6 +545,17 @@ cdef uint64_t greatest_hlc(list versions) except? 0:
     for version in versions:
         hlc = max(hlc, version.hlc)
     return hlc
+
+
+cdef bint has_all(Leases leases, Request request) except -1:
+    """Whether this node has all acknowledged writes of the key, by a lease. It counts as no read."""
+    cdef Plan plan = request.plan
+    if plan.partition < 0 or not plan.may_lease or leases.given_back or leases.replica.refilling_count:
+        return False
+    cdef Held* held = &leases.held[plan.partition]
+    return held.wanted_ms != 0 and leases.suffice(
+        &held.beside if held.shares else &held.alone, plan, PyBytes_AS_STRING(request.key),
+        PyBytes_GET_SIZE(request.key), leases.env.steady_ms())
 
 
 cdef bint only_annotates(Request request):

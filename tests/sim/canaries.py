@@ -2,6 +2,7 @@
 
     forgetful    a replica answers APPLIED without storing, one time in ten
     lenient      a coordinator takes SUPERSEDED for an acknowledgement
+    repeating    a node that has hedged a write takes its coordinator's late success for OVERTAKEN
     hasty        replicas acknowledge before the sync (appendfsync always)
     sociable     a write counts where it has become a sibling of one that its writer has not seen
     lazy         a read at QUORUM asks one replica only
@@ -55,6 +56,7 @@ from cluster.versions.parcels import packed, unpacked
 from tests.sim.elements.canaries import KEYSPACES
 
 GRACE_MS = 4000
+SUCCESS, OVERTAKEN, PAIRED = 1, 5, 8       # as cluster/bus/results.pxd has them
 STATUS_AT = 16 + 61            # in a frame: the last byte of its header
 
 
@@ -109,6 +111,19 @@ class Lenient(Honest):
             return False
         node.coordinator.receive_bytes(member, link,
                                        frame[:STATUS_AT] + b"\0" + frame[STATUS_AT + 1:])
+        return True
+
+
+class Repeating(Honest):
+    def tampers(self, node, member, link, frame):
+        if frame[8:9] != b"O" or frame[STATUS_AT] not in (SUCCESS, PAIRED):
+            return False
+        _, _, header, _, _ = split_frame(frame)
+        request = node.coordinator.requests.pending.get(header["request"])
+        if request is None or not request.hedged:
+            return False
+        header.update(status=OVERTAKEN, annotation=header["hlc"], deadline_ms=0, member=0)
+        node.coordinator.receive_bytes(member, link, frame_of("O", **header))
         return True
 
 
@@ -354,7 +369,7 @@ CANARIES = {"": Honest, "forgetful": Forgetful, "lenient": Lenient, "hasty": Has
             "boastful": Boastful, "deaf": Deaf, "generous": Generous, "credulous": Credulous,
             "rewriting": Rewriting, "restless": Restless, "stubborn": Stubborn, "selfish": Selfish,
             "wholesale": Wholesale, **dict.fromkeys(KEYSPACES, OfElements),
-            "rash": Rash,
+            "rash": Rash, "repeating": Repeating,
             "fickle": Fickle, "unbarred": Unbarred, "greedy": Greedy,
             "nostalgic": Nostalgic, "open": Open, "single": Single}
 

@@ -11,6 +11,9 @@ a power loss between the write and the sync that covers it takes one away. Deman
     order      a blind write that began after another one was acknowledged, quorums overlapping,
                replaces it: clocks that are off do not turn the order of writes round. A write
                that ended in TIMEOUT or NOQUORUM with acknowledgements may take effect at any time
+    once       a SET that a read of a majority has shown is not stamped again afterwards, which would bring it
+               back over later writes. Demanded of one that was hedged or taken over, and of one that a
+               replica of three has forwarded at QUORUM; not where the network doubles frames
     counted    a counter shows as many INCRs as it has seen, on whichever side of a cut, each once
     bags       a hash has each field that was added and not taken out, and none that was taken out; and counts
                what was added, on whichever side of a cut
@@ -77,6 +80,7 @@ def check_key(key):
             check_siblings(key, read)
             check_found(key, read, acknowledged)
             check_order(key, read, acknowledged)
+            check_once(key, read)
             check_deadlines(key, read)
             check_counted(key, read)
 
@@ -157,6 +161,15 @@ def check_order(key, read, acknowledged):
                         not key.options.sloppy
                         or (key.options.is_steady(old) and key.options.is_steady(write)))):
                 raise Violation("an overwritten version is read", key, [old, write, read], read.end_us)
+
+
+def check_once(key, read):
+    options = key.options
+    if not read.siblings or options.doubles or options.sloppy or read.need < quorum_of(key):
+        return
+    _, write = read.siblings[0]
+    if write.is_once and read.end_us < write.restamped_us:
+        raise Violation("a write that was read takes effect again", key, [write, read], write.restamped_us)
 
 
 def annotations_found(key, read):

@@ -24,6 +24,8 @@
     twins     two coordinators of a key do not hear each other, their clocks show the same in steps of 50 ms,
               and clients give the same versions deadlines at both: at times in the same moment
     skewed    the same with clocks as far apart as is permitted: what the slow one stamps comes late
+    hedged    few keys that all clients write and read, while links are slow or cut and nodes freeze: many
+              SETs are hedged after they were read and replaced
     dawn      all nodes are killed. One comes back first, with a clock that is wrong by minutes or days, and
               has clients before it has company. Later all are started again, with clocks that are right:
               nothing is left of that, and whatever has its quorum is accepted
@@ -201,6 +203,17 @@ def skewed(seed):
     return options
 
 
+def hedged(seed):
+    options, random = begin("hedged", seed, nodes=3 + seed % 2, heal_ms=2600, last_ms=2400, first_ms=500,
+                            modes=("plain",), key_count=1 + seed % 3 // 2, clients=6, sloppy=False,
+                            burial=False, annotating=0.0, documents=0, delay_ms=1, roaming=1.0,
+                            lease_reads=seed % 5 != 0)
+    options.schedule = draw_schedule(random, options.nodes, ("slow", "one way", "one way", "pause", "kill"),
+                                     14, 500, 2300, 60)
+    options.hurry_ms, options.think_ms = 0, 30
+    return options
+
+
 def dawn(seed):
     options, random = begin("dawn", seed, nodes=3 if seed % 3 else 5, heal_ms=11_500, last_ms=11_000,
                             hints=True, hint_window_ms=60_000, expiring=0.0)
@@ -366,6 +379,7 @@ def draw_storm(options, random):
 SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lonely": lonely, "bare": bare,
             "astray": astray, "mates": mates, "minority": minority, "frozen": frozen, "untold": untold,
             "elements": elements, "waiting": waiting, "growth": growth, "transactions": transactions,
+            "hedged": hedged,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,

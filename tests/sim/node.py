@@ -255,7 +255,9 @@ class Node(Environment, membership.Events):
         if self.stopped:
             return
         if not self.machine.paused:
-            self.deliver(self.whole.tick)
+            self.inbox.append((self.whole.tick, ()))
+            if not self.waking:
+                self.turn()
         idle_ms = self.world.options.idle_tick_ms[self.world.faults.healed]
         self.loop.call_later(TICK_MS if self.coordinator.requests.under_way else idle_ms, self.tick)
 

@@ -92,7 +92,7 @@ class ObservedNode(ServingNode):
         if self.expected:
             self.find_requests()
         for operation, request in list(self.writing.items()):
-            operation.stamped(request.hlc, request.changes[0].actor if request.changes else request.actor)
+            self.note_stamp(operation, request)
             if request.result:
                 del self.writing[operation]
         for call, connection in list(self.sockets.items()):
@@ -105,6 +105,14 @@ class ObservedNode(ServingNode):
             elif call.operation in self.reading and self.reading[call.operation] is None:
                 call.operation.seen = None
                 del self.reading[call.operation]
+
+    def note_stamp(self, operation, request):
+        if operation.kind == "SET" and operation.dots and request.hlc != operation.dot[0]:
+            operation.restamped_us = self.loop.now_us
+        if operation.kind == "SET" and request.rounds == 0:
+            is_pair = request.plan.mine >= 0 and request.plan.count == 3 and operation.level == "QUORUM"
+            operation.is_once |= bool(request.hedged) or (request.forwarded and is_pair)
+        operation.stamped(request.hlc, request.changes[0].actor if request.changes else request.actor)
 
     def note_read(self, operation):
         request = self.reading.pop(operation, None)

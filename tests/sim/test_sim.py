@@ -125,6 +125,10 @@ def test_acknowledgements_that_name_no_sharer_are_caught():
     assert any("write is not found" in failure for failure in run_many(0, 12, "sharer", 1, "silent"))
 
 
+def test_a_hedged_write_that_takes_effect_twice_is_caught():
+    assert any("takes effect again" in failure for failure in run_many(0, 12, "hedged", 1, "repeating"))
+
+
 def test_replicas_that_deny_their_gaps_are_caught():
     assert any("write is not found" in failure for failure in run_many(0, 16, "truant", 1, "complacent"))
 

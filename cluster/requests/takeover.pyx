@@ -1,0 +1,168 @@
+"""A forwarded blind write whose coordinator is slow or lost: the node that was asked takes it over.
+
+The coordinator may have stored the write, and clients may have read it and replaced it since. To stamp it
+again would then make it take effect twice. But a write that was acknowledged before it began may have a later
+stamp, from a clock that is ahead, and then it has to be stamped again. A replica that has something newer
+cannot tell the two cases apart. So the node first reads the key at the write's level, and stores nothing:
+
+    nothing newer     the stamp is final. The write goes to the replicas, and whatever it meets came after it
+    something newer   the write is in doubt, and only its coordinator knows. If that has not stored it, it is
+                      stamped again
+
+A write in doubt also succeeds with a later write of its key from this node, which replaces it anyway. If the
+coordinator cannot tell, and no such write follows within DOUBT_MS, the outcome is unknown.
+
+Sources: Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly in Message-Passing Systems", 1995.
+"""
+
+from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
+from cluster.requests.blind cimport BlindWrites
+from cluster.requests.reads cimport Reads
+from cluster.requests.request cimport Request, Sink
+from cluster.requests.successors cimport end_with_successor
+from cluster.requests.writes cimport Writes
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
+
+from cluster.quorum import levels, outcome
+
+DOUBT_MS = 600                 # later writes may wait for the lease of the lost coordinator
+
+
+cdef class HedgedWrites(BlindWrites):
+    """`probes`: request number -> Probe, of its current stamp. `doubted`: stored key -> [Probe]."""
+
+    cdef Reads reads
+    cdef dict probes, doubted
+
+    def __init__(self, Writes writes, Reads reads):
+        super().__init__(writes)
+        self.reads, self.probes, self.doubted = reads, {}, {}
+
+    cdef int write(self, bytes key, bytes value, uint64_t deadline_ms, bint tombstone, int level,
+                   uint32_t timeout_ms, uint8_t flags, Sink sink) except -1:
+        cdef Replacing replacing
+        if not self.doubted or key not in self.doubted:
+            return BlindWrites.write(self, key, value, deadline_ms, tombstone, level, timeout_ms, flags, sink)
+        replacing = Replacing(sink, self.doubted[key])
+        BlindWrites.write(self, key, value, deadline_ms, tombstone, level, timeout_ms, flags, replacing)
+        sink.write_id = replacing.write_id
+        return 0
+
+    cdef int hedge(self, Request request) except -1:
+        self.requests.hedges += 1
+        return self.probe(request, False)
+
+    cdef int target_lost(self, Request request) except -1:
+        return self.probe(request, True)
+
+    cdef int overtaken(self, Request request, uint64_t newest_hlc) except -1:
+        """`touched`: the coordinator has stored it before it met something newer."""
+        if request.touched and request.successor is None and request.id in self.probes:
+            return self.probe(request, True)
+        self.ended(request)
+        return BlindWrites.overtaken(self, request, newest_hlc)
+
+    cdef int take_over(self, Request request) except -1:
+        self.ended(request)
+        return BlindWrites.take_over(self, request)
+
+    cdef int ended(self, Request request) except -1:
+        cdef Probe probe = self.probes.pop(request.id, None) if self.probes else None
+        if probe is not None and probe.is_in_doubt:
+            self.doubted[request.key].remove(probe)
+            if not self.doubted[request.key]:
+                del self.doubted[request.key]
+        return 0
+
+    cdef int probe(self, Request request, bint is_orphan) except -1:
+        """`is_orphan`: the coordinator has nothing more to tell."""
+        cdef Probe probe = self.probes.get(request.id)
+        cdef uint64_t read_id = self.requests.next_id + 1
+        cdef Request read
+        if request.level == levels.ANY:    # it promises no order
+            request.is_paired = True
+            return self.take_over(request)
+        if probe is not None:
+            return probe.lose_coordinator() if is_orphan else 0
+        request.hedged = request.plan.everywhere
+        probe = self.probes[request.id] = Probe(self, request.id, is_orphan)
+        try:
+            self.reads.read(request.key, request.level, request.timeout_ms, probe, request.flags)
+        except levels.BadLevel:            # the key has other replicas now
+            return probe.doubt(request)
+        read = self.requests.find(read_id)
+        if read is not None and read.result == OPEN and request.target in [
+                member for position, member in enumerate(read.plan.replicas) if read.asked >> position & 1]:
+            self.reads.hedge(read)         # it has asked the slow one
+        return 0
+
+
+cdef class Probe(Sink):
+    """The read of one write's key."""
+
+    cdef HedgedWrites course
+    cdef uint64_t number
+    cdef bint is_orphan, is_in_doubt, has_met_newer
+
+    def __init__(self, HedgedWrites course, uint64_t number, bint is_orphan):
+        self.course, self.number, self.is_orphan = course, number, is_orphan
+
+    cdef Request write(self):
+        """Return None if the write has ended, or has gone on without this probe."""
+        cdef Request request = self.course.requests.find(self.number)
+        is_current = request is not None and self.course.probes.get(self.number) is self
+        return request if is_current and request.result == OPEN else None
+
+    cdef int done(self, Request read) except -1:
+        cdef Request request = self.write()
+        if request is None:
+            return 0
+        self.has_met_newer = read.result == SUCCESS and read.found and (
+            (read.hlc, read.actor) > (request.hlc, request.actor))
+        if read.result != SUCCESS or self.has_met_newer:
+            return self.doubt(request)
+        request.is_paired = True
+        return self.course.take_over(request)
+
+    cdef int doubt(self, Request request) except -1:
+        if self.has_met_newer and request.successor is not None:
+            return end_with_successor(self.course.requests, request)
+        self.is_in_doubt = True
+        self.course.doubted.setdefault(request.key, []).append(self)
+        return self.await_end() if self.is_orphan else 0
+
+    cdef int lose_coordinator(self) except -1:
+        was_orphan, self.is_orphan = self.is_orphan, True
+        return self.await_end() if self.is_in_doubt and not was_orphan else 0
+
+    cdef int await_end(self) except -1:
+        if self.has_met_newer:
+            self.course.env.call_later(DOUBT_MS, self.give_up)
+        else:
+            self.give_up()
+        return 0
+
+    def give_up(self):
+        cdef Request request = self.write()
+        if request is not None:
+            self.course.requests.finish(request, NO_QUORUM, outcome.not_alone(request) if self.has_met_newer
+                                        else outcome.no_quorum(request, True))
+
+
+cdef class Replacing(Sink):
+    """Of a write that began after writes of its key that are in doubt."""
+
+    cdef Sink sink
+    cdef list probes
+
+    def __init__(self, Sink sink, list probes):
+        self.sink, self.follows_id, self.probes = sink, sink.follows_id, list(probes)
+
+    cdef int done(self, Request request) except -1:
+        cdef Probe probe
+        cdef Request earlier
+        for probe in self.probes if request.result == SUCCESS else ():
+            earlier = probe.write()
+            if earlier is not None and earlier.level == request.level and earlier.flags == request.flags:
+                probe.course.requests.finish(earlier, SUCCESS, None)
+        return self.sink.done(request)

@@ -31,7 +31,6 @@
     nostalgic    what an earlier tenure has left of a partition stays when it comes back
 """
 
-from contextlib import nullcontext
 from functools import partial
 from unittest.mock import patch
 
@@ -63,14 +62,14 @@ STATUS_AT = 16 + 61            # in a frame: the last byte of its header
 class Honest:
     """No bug."""
 
-    logs_class = None              # in place of CommitLogs
+    logs_class = CommitLogs
 
     def __init__(self, world):
         self.world, self.random = world, world.stream("canary")
 
     def building(self):
         """Return the context in which a node is built."""
-        return patch.object(cluster_node, "CommitLogs", self.logs_class) if self.logs_class else nullcontext()
+        return patch.object(cluster_node, "CommitLogs", self.logs_class)
 
     def tampers(self, node, member, link, frame):
         return False

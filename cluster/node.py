@@ -88,6 +88,7 @@ class ClusterNode(membership.Events):
                            meet_ms=2 * (gossip or membership.Options()).period_ms)
         self.journal = Journal(0)
         self.repairer.runs_commands = self.coordinator.remote.running.__contains__
+        self.repairer.settles_centre = self.moves.settles_centre
         self.repairer.saved_epoch = 0 if document is None else document.epoch
         self.coordinator.use_parts(self.hints, self.repairer, self.journal)
         self.coordinator.behind.topology = self

@@ -32,6 +32,7 @@ from cluster.repair.format import (
     IDLE,
     KNOWN,
     KNOWS,
+    SETTLED,
     BadRepair,
     Message,
     decode_message,
@@ -85,6 +86,7 @@ class Repairer:
         self.tenures, self.reaper = Tenures(self), Reaper(self)
         self.saved_epoch = 0                    # of the topology document that is on the disk
         self.runs_commands = lambda partition: False
+        self.settles_centre = lambda partition, since: False
         self.next_schedule_ms = 0
         self.began = False
         self.living, self.plans = [], []
@@ -163,12 +165,13 @@ class Repairer:
         return part is not None and not part.closed and not part.refilling
 
     def knows(self, partition, since):
-        """KNOWS, IDLE and COMPLETE bits (format.py)."""
+        """KNOWS, IDLE, COMPLETE and SETTLED bits (format.py)."""
         is_known = partition < len(self.assignments) and self.saved_epoch >= since and (
             self.assignments[partition].since >= since
             and not self.coordinator.leases.is_given(partition, since))
         return (KNOWS * is_known | IDLE * (not self.runs_commands(partition))
-                | COMPLETE * (is_known and self.has_filled(partition)))
+                | COMPLETE * (is_known and self.has_filled(partition))
+                | SETTLED * self.settles_centre(partition, since))
 
     def compare_epochs(self, member, message):
         """Whether the other knows the partition where this node knows it. If not, one of them will soon."""

@@ -24,7 +24,8 @@
     MARK       verified:u64 line:u64       DONE: written down
     KNOWN      (partition:u16 since:u32)*  DONE, a byte for each: KNOWS, what that epoch says of the partition
                                              is on the other's disk; IDLE, it runs no command of it;
-                                             COMPLETE, it knows that and has copied all of the partition
+                                             COMPLETE, it knows that and has copied all of the partition;
+                                             SETTLED, so are the commit logs of its data centre (moves.py)
 
     ranges := count:u16 (start:text end:text)*        text := length:u32 bytes
     sweeps := (database:u8 hlc:u64 actor:u64)*        the last FLUSHALL or FLUSHDB of each database
@@ -48,7 +49,7 @@ EQUAL, DIFFERENT, ALL, STOPPED, REFILLING, HELD, SOME, PARTING, SWEPT = range(10
 ANSWERS = {ROOT: (EQUAL, DIFFERENT, SWEPT), LEAVES: (DONE,), EXCHANGE: (DONE, HELD, ALL, STOPPED),
            PUSH: (DONE, SOME), MARK: (DONE,), KNOWN: (DONE,)}
 ENDLESS = (1 << 64) - 1
-KNOWS, IDLE, COMPLETE = 1, 2, 4
+KNOWS, IDLE, COMPLETE, SETTLED = 1, 2, 4, 8
 HEAD = Struct("<BBHIQQQ")
 PLACE = Struct("<HI")
 SWEEP = Struct("<BQQ")

@@ -3,7 +3,8 @@
     AT_REST ──▶ FILLING    the newcomer begins, when nothing of the partition is left on its disk; so many at
                            a time
     FILLING ──▶ FILLED     it has copied the partition (round.py), as a replica does that has lost its disk;
-                           and its commit log has completed an entry among the old and the new replicas
+                           and its commit log has completed an entry among the old and the new replicas, as
+                           has the log of each data centre that gains or loses a replica
     FILLED  ──▶ AT_REST    most of the old replicas have this stage on their disks: so no majority of them
                            answers a reader any more who has not heard of it. And who ran the commands of
                            the partition before runs none now
@@ -34,7 +35,7 @@ from functools import partial
 
 from cluster.placement.assignment import AT_REST, FILLED, FILLING
 from cluster.placement.moving import begun, given_up, newcomers, next_replicas, stepped, went_on
-from cluster.repair.format import COMPLETE, IDLE, KNOWN, KNOWN_MAX, KNOWS, encode_known
+from cluster.repair.format import COMPLETE, IDLE, KNOWN, KNOWN_MAX, KNOWS, SETTLED, encode_known
 from cluster.repair.shrinking import Shrinking, are_most, loses_majority
 from cluster.topology.upkeep import DEAD_AFTER_MS
 
@@ -162,7 +163,33 @@ class Moves:
         return [member for member in where.newcomers[1:] if not answers.get(member, 0) & COMPLETE]
 
     def has_logs(self, partition):
-        return self.settle_logs(self.repairer.plans[partition], self.document.dead)
+        is_settled = self.settle_logs(self.repairer.plans[partition], self.document.dead)
+        return is_settled and not self.unsettled_centres(partition, self.document.assignments[partition])
+
+    def unsettled_centres(self, partition, where):
+        """Return the replicas of each other data centre that gains or loses one, unless one of them has
+        reported that its log for LOCAL_QUORUM is settled. Only they can complete an entry of that log."""
+        answers = self.seen.get((partition, where.since), {})
+        return [members for members in self.changing_centres(where)
+                if self.me not in members and not any(answers.get(member, 0) & SETTLED for member in members)]
+
+    def changing_centres(self, where):
+        members, dead = self.document.members, self.document.dead
+        changing = sorted({members[member].dc for member in set(where.old) ^ set(where.new)})
+        centres = [[member for member in where.written if members[member].dc == dc and member not in dead]
+                   for dc in changing]
+        return [centre for centre in centres if centre]
+
+    def settles_centre(self, partition, since):
+        """Return whether the logs of this node are settled under an epoch of a partition, and work towards
+        that. Only the first live replica of a data centre does, so that they do not compete."""
+        if self.document is None or partition >= len(self.document.assignments):
+            return False
+        where = self.document.assignments[partition]
+        dcs = {self.document.members[member].dc for member in where.written}
+        return (where.since == since and where.stage == FILLING and len(dcs) > 1
+                and any(map(self.leads, self.changing_centres(where)))
+                and self.settle_logs(self.repairer.plans[partition], self.document.dead))
 
     def keeps_majority(self, partition, where):
         return not loses_majority(where) or self.shrinking.prepare(
@@ -211,6 +238,10 @@ class Moves:
             elif where.stage == FILLING and where.newcomer == self.me and self.repairer.has_filled(partition):
                 for member in self.still_filling(partition, where):
                     asked.setdefault(member, []).append((partition, where.since))
+            if where.stage == FILLING and self.ends(where):
+                for members in self.unsettled_centres(partition, where):
+                    for member in [member for member in members if self.is_alive(member)][:1]:
+                        asked.setdefault(member, []).append((partition, where.since))
         for member, places in asked.items():
             for at in range(0, min(len(places), ASKED_MAX), KNOWN_MAX):
                 self.ask(member, places[at:at + KNOWN_MAX])

@@ -76,10 +76,10 @@ class Node(replicated.Node):
 class FaultyNodes(Replicated):
     node_class = Node
 
-    def __init__(self, folder, count=3, replicas=None):
+    def __init__(self, folder, count=3, replicas=None, dcs=None):
         self.folder, self.wiped, self.lost = folder, set(), []
         self.is_lost = lambda frame: False
-        super().__init__(folder, count, replicas)
+        super().__init__(folder, count, replicas, dcs)
 
     # -- faults -------------------------------------------------------------------------------
 

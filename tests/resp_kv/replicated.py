@@ -97,8 +97,8 @@ class Node(plain.Node):
 class Replicated(plain.Nodes):
     node_class = Node
 
-    def __init__(self, folder, count=3, replicas=None):
-        super().__init__(folder, count, replicas)
+    def __init__(self, folder, count=3, replicas=None, dcs=None):
+        super().__init__(folder, count, replicas, dcs)
         for node in self.nodes:
             node.router = Router(node.rig.node, node.coordinator, node.locks, siblings_max=100)
             node.blocked = node.router.blocked = BlockedClients(node.router)

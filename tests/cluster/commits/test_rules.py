@@ -3,7 +3,7 @@
 Three accounts have 100 each. TEN moves 10 from a to b, and ONE moves 1 from b to c. Node 0 leads at first.
 """
 
-from contextlib import closing
+from contextlib import closing, suppress
 
 import pytest
 
@@ -16,6 +16,7 @@ from tests.sim.transactions.canaries import CANARIES
 TEN, ONE = transfer("a", "b", 10), transfer("b", "c", 1)
 NEITHER, ONLY_TEN, ONLY_ONE, BOTH = (100, 100, 100), (90, 110, 100), (100, 99, 101), (90, 109, 101)
 APPEND, APPLY = "a", "T"                   # kinds of frames
+ELECTION = "abvw"
 
 
 class Node(faulty.Node):
@@ -128,6 +129,26 @@ def a_new_replica_knows_the_term_before_an_old_one_leaves(nodes):
     assert nodes.balances() == ONLY_ONE
 
 
+def a_move_settles_the_log_of_another_data_centre(nodes):
+    """Node 0 takes the steps. Otherwise node 1 is left as the only replica of its data centre, and commits
+    TEN, which the other two have dropped."""
+    local = "KV.CONSISTENCY READ LOCAL_QUORUM WRITE LOCAL_QUORUM"
+    assert nodes.ask(1, local, transfer("a", "b", 0)) == b"OK"
+    nodes.lose_frames(lambda frame: frame.source == 1 and frame.kind == APPEND)
+    nodes.begin(1, local, TEN)
+    nodes.split([0, 2, 3])
+    nodes.lose_frames()
+    assert nodes.ask(2, local, ONE) == b"OK"
+    nodes.lose_frames(lambda frame: frame.kind in ELECTION and 1 in (frame.source, frame.target) and (
+        0 not in (frame.source, frame.target)))
+    nodes.split(range(4))
+    with suppress(TimeoutError):
+        nodes.move([0, 1])
+    nodes.heal()
+    nodes.wait_until(lambda: nodes.document.is_at_rest and not nodes.document.unsettled)
+    assert nodes.balances() == ONLY_ONE
+
+
 def the_log_of_the_latest_term_wins(nodes):
     """Figure 8 of the Raft paper: TEN is chosen in a later term than its own, while the leader of a term
     between the two still holds ONE, which was built without it."""
@@ -163,6 +184,7 @@ HISTORIES = [
     (a_cut_link_makes_no_second_leader, "no-lease", (3,)),
     (a_replica_that_has_forgotten_its_promise_does_not_count, "lost-disk", (3,)),
     (a_new_replica_knows_the_term_before_an_old_one_leaves, "unsettled-move", (4, [0, 1, 2])),
+    (a_move_settles_the_log_of_another_data_centre, "one-centre", (4, None, ["dc1", "dc2", "dc2", "dc2"])),
     (the_log_of_the_latest_term_wins, "own-log", (5,)),
 ]
 each_history = pytest.mark.parametrize("history, canary, layout", HISTORIES,

@@ -8,6 +8,7 @@
     early-apply      a leader applies an entry when it sends it
     lost-disk        a replica votes at once after it has lost its disk
     unsettled-move   a move does not wait for an entry among the old and the new replicas
+    one-centre       a move waits only for the logs in the data centre of the node that takes its steps
     no-log           commands go without the commit log
 """
 
@@ -98,10 +99,15 @@ class UnsettledMove(Honest):
         node.whole.moves.settle_logs = lambda plan, dead: True
 
 
+class OneCentre(Honest):
+    def started(self, node):
+        node.whole.moves.unsettled_centres = lambda partition, where: []
+
+
 class NoLog(Honest, canaries.Offhand):
     pass
 
 
 CANARIES = {"": Honest, "hidden-entries": HiddenEntries, "own-log": OwnLog, "lower-term": LowerTerm,
             "gap": Gap, "no-lease": NoLease, "early-apply": EarlyApply, "lost-disk": LostDisk,
-            "unsettled-move": UnsettledMove, "no-log": NoLog}
+            "unsettled-move": UnsettledMove, "one-centre": OneCentre, "no-log": NoLog}

@@ -12,6 +12,7 @@ bytes are kept in memory where the system has a folder for that.
 
 import os
 import shutil
+from dataclasses import replace
 
 from cluster.placement.document import DOCUMENT_FILE, from_json
 from engine.engine import Engine
@@ -22,7 +23,7 @@ from tests.sim.clock import EPOCH_MS
 
 # As small as the engine permits, so that a history of some kilobytes meets flushes and compactions.
 ENGINE = Options(
-    memtable_bytes=64 << 10, block_cache_bytes=64 << 10, log_bytes_max=4 << 10, log_reserve_bytes=0,
+    memtable_bytes=64 << 10, block_cache_bytes=64 << 10, log_reserve_bytes=0,
     block_bytes=256, blocks_per_segment=2, compression_level=1, table_bytes_max=4 << 10,
     level0_tables_trigger=2, level_bytes_base=8 << 10, level_multiplier=2, level_count=4)
 
@@ -90,7 +91,8 @@ class Machine:
         for name in sorted(os.listdir(self.root)):
             with open(f"{self.root}/{name}", "rb") as file:
                 self.power.begin_with(f"{self.root}/{name}", file.read())
-        engine = Engine.open(self.root, ENGINE, disk=self.disk)
+        engine = Engine.open(self.root, replace(ENGINE, log_bytes_max=self.world.options.log_bytes),
+                             disk=self.disk)
         self.synced_us = self.world.loop.now_us
         self.powerless = False
         self.node = self.world.node_class(self.world, self, engine)

@@ -57,6 +57,7 @@ class Options:
     cold_disks: bool = False
     slow_syncs: float = 0.02               # share of syncs that take up to 200 ms
     seal_chance: float = 0.002             # of each turn
+    log_bytes: int = 4 << 10               # so much is written between two flushes
     hints: bool = True                     # kept for whoever missed a write
     write_ms: int = 1000                   # for so long a write may be under way: no client waits longer
     hint_window_ms: int = 3 * 3_600_000
@@ -143,6 +144,7 @@ def draw_options(seed, **changes):
         options.resent = random.choice((0, 0.5, 1))
     draw_repair(options, random)
     options.documents = stream(seed, "documents").choice((0, 0, 1, 3, 10))
+    options.log_bytes = stream(seed, "log").choice((4 << 10, 16 << 10, 32 << 10, 32 << 10))
     options.sharing = stream(seed, "sharing").random() < 0.7
     options.annotating = stream(seed, "annotations").choice((0, 0.1, 0.2, 0.5))
     if options.weather == "islands":

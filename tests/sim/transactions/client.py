@@ -33,7 +33,7 @@ class Call:
 
     def add(self, operation, *steps):
         operation.text = f"{describe(steps)} at {self.bank.level} via {self.machine}"
-        self.world.trace.note("client", repr(operation))
+        self.world.trace.note("client", "", operation)
         self.request += b"".join(encode(*step.words) for step in steps)
         self.awaited.append((operation, steps, []))
 
@@ -59,7 +59,7 @@ class Call:
                 self.awaited.popleft()
                 if finish(operation, steps, replies, self.world.loop.now_us):
                     self.world.failed.append(operation)
-                self.world.trace.note("client", repr(operation))
+                self.world.trace.note("client", "", operation)
         if output and self.awaited:
             return
         follow_up, self.follow_up = self.follow_up, None
@@ -91,11 +91,21 @@ class Client:
         machines = [machine for machine in world.in_service if not bank.nodes or machine.number in bank.nodes]
         if self.machine not in machines or random.random() < world.options.roaming:
             self.machine = random.choice(machines)
+        for _ in range(random.choice((0, 0, 0, 0, 0, 1, 3))):      # these arrive in the same turn
+            self.fill(Call(world, bank, self.machine), self.workload.add_quick).send()
         call = self.awaited = Call(world, bank, self.machine, lambda: self.think(call))
         world.loop.call_later(PATIENCE_MS, self.think, call)
         if random.random() < 0.15:
             call.follow_up = self.workload.watch(call)
         else:
-            for _ in range(random.choice((1, 1, 1, 3))):
-                self.workload.add_any(call)
+            self.fill(call, self.workload.add_any)
         call.send()
+
+    def fill(self, call, add):
+        """Give a call one operation or a pipeline, for any of the banks that its connection serves."""
+        like = call.bank.database, call.bank.level, call.bank.nodes
+        banks = [bank for bank in self.world.banks if (bank.database, bank.level, bank.nodes) == like]
+        for _ in range(self.random.choice((1, 1, 1, 3))):
+            call.bank = self.random.choice(banks)
+            add(call)
+        return call

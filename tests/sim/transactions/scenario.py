@@ -8,19 +8,25 @@ Seeds take the layouts in turn:
     wipe       one disk is lost
     moves      partitions go to other nodes, twice
     churn      members join, leave, die and are replaced, and the number of copies changes
-    centres    two data centres that lose each other; each has a bank of its own at LOCAL_QUORUM
+    centres    two data centres that lose each other; each has a bank of its own at LOCAL_QUORUM. In
+               every other run replicas move from one to the other meanwhile
+
+Banks of database 0 may have a neighbour, in another slot of the same partition.
 """
 
 from dataclasses import dataclass, fields
+from itertools import count
 
+from cluster.placement.keys import slot_of
+from cluster.placement.partitions import partition_of
 from tests.sim.changes import draw_changes
 from tests.sim.clock import stream
 from tests.sim.faults import KINDS, Fault, draw_schedule
 from tests.sim.scenario import PARTITIONS, Options, draw_options
 from tests.sim.transactions.leaders import Ambush, lost_entry, uninformed_successor
 
-LAYOUTS = ("three", "five", "wipe", "moves", "churn", "centres", "three", "five", "wipe", "moves", "churn",
-           "calm")
+LAYOUTS = ("three", "five", "wipe", "moves", "churn", "centres", "three", "five", "wipe", "moves", "centres",
+           "churn", "calm")
 AMBUSHES = ("kill", "power", "pause", "isolate", "isolate", "mute", "link", "link", "deaf", "minority")
 FIRST_MS, HEAL_MS = 700, 5000              # clients begin when the nodes have met
 
@@ -40,12 +46,14 @@ def transactions(seed, layout=None):
     drawn = draw_options(
         seed, scenario="transactions", weather="calm" if layout == "calm" else "storm", schedule=[],
         key_count=0, documents=0, first_ms=FIRST_MS, heal_ms=HEAL_MS, clients=random.randint(3, 5),
-        think_ms=random.choice((40, 100, 200)), items_per_leaf=random.choice((0, 2, 6)),
+        think_ms=random.choice((80, 150, 300)), items_per_leaf=random.choice((0, 2, 6)),
         idle_tick_ms=(20, 200), repair_interval_ms=random.choice((1500, 60_000)),
         gossip=random.random() < 0.1)
     options = BankOptions(*[getattr(drawn, field.name) for field in fields(drawn)], layout=layout)
     options.banks = tuple((f"t{number}", random.randrange(2), random.choice(("QUORUM", "QUORUM", "SERIAL")))
                           for number in range(random.choice((1, 1, 2))))
+    if options.banks[0][1] == 0:
+        options.banks = options.banks[0], neighbour_of(*options.banks[0])
     draw_layout(options, random)
     if layout == "calm":
         options.loss = options.doubles = options.stragglers = options.slow_syncs = 0
@@ -53,6 +61,14 @@ def transactions(seed, layout=None):
     else:
         draw_faults(options, random)
     return options
+
+
+def neighbour_of(tag, database, level):
+    def partition(name):
+        return partition_of(slot_of(name.encode()), PARTITIONS)
+
+    other = next(name for number in count() if partition(name := f"u{number}") == partition(tag))
+    return other, database, level
 
 
 def draw_layout(options, random):
@@ -74,6 +90,19 @@ def draw_layout(options, random):
         options.dcs = ("dc1",) * 3 + ("dc2",) * (options.nodes - 3)
         options.banks = (("near", random.randrange(2), "LOCAL_QUORUM", (0, 1, 2)),
                          ("far", 0, "LOCAL_QUORUM", tuple(range(3, options.nodes))), options.banks[0])
+        if random.random() < 0.5:
+            draw_moves_between_centres(options, random)
+
+
+def draw_moves_between_centres(options, random):
+    """Each partition has three replicas in one data centre and two in the other, and changes over twice."""
+    def places():
+        return [random.sample(range(6), 5) for _ in range(PARTITIONS)]
+
+    options.nodes, options.replicas, options.dcs = 6, 5, ("dc1",) * 3 + ("dc2",) * 3
+    options.banks = (options.banks[0], ("far", 0, "LOCAL_QUORUM", (3, 4, 5)), options.banks[2])
+    options.places = places()
+    options.moves = ((random.randint(700, 1500), places()), (random.randint(2000, 3500), places()))
 
 
 def draw_faults(options, random):

@@ -15,12 +15,23 @@ class Workload:
     """With `sloppy` quorums, only commands that decide something are promised a serial order."""
 
     def __init__(self, random, sloppy):
-        self.random = random
+        self.random, self.sloppy = random, sloppy
         self.kinds = [self.transfer, self.transfer, self.transfer, self.audit, self.lock]
         self.kinds += [] if sloppy else [self.append, self.append, self.mget, self.read]
 
     def add_any(self, call):
         self.random.choice(self.kinds)(call)
+
+    def add_quick(self, call):
+        """Add what a node may put into one batch with the commands of other clients: no script."""
+        if not self.sloppy and self.random.random() < 0.5:
+            self.append(call)
+            return
+        operation, amount = call.new_operation(), self.random.randint(1, 9)
+        accounts = self.random.sample((*STRINGS, "l"), 2)
+        call.add(operation, *as_transaction([
+            step(operation, account, change) for account, change in zip(accounts, (-amount, amount))
+            for step in (call.bank.append, call.bank.add_to_balance)]))
 
     def add_atomic(self, call, operation, steps):
         if self.random.random() < 0.5:

@@ -43,7 +43,8 @@ cdef class Engine:
     cdef bint stalled                  # what write_room() said last
     cdef uint64_t stalls
     cdef object folder                 # None: closed
-    cdef object workplace, schedule
+    cdef object workplace
+    cdef readonly object schedule
     cdef int check_open(self) except -1
     cdef int check_stall(self, bint memory_is_full) except -1
     cdef int show(self, View view) except -1

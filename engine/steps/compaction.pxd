@@ -1,4 +1,5 @@
 from engine.entries.entry cimport Entry
+from engine.garbage.filter cimport Filter
 from engine.reading.merge cimport MergeCursor
 from engine.tables.writer cimport TableWriter
 from libc.stdint cimport uint32_t, uint64_t
@@ -25,6 +26,7 @@ cdef class Compaction:
     cdef bint _lowest          # nothing lies below the target
     cdef object _dictionary_bytes
     cdef uint64_t _now_ms, _drop_below_hlc, _cleared_sequence, _table_bytes_max
+    cdef Filter _filter                    # None: there is none
     cdef MergeCursor _merge
     cdef TableWriter _writer
     cdef list _writers

@@ -3,7 +3,8 @@
 Left out are
     - versions that a newer one in the inputs replaces (the merge shows the newest of each key);
     - what a range delete hides;
-    - tombstones, and records whose deadline has passed, when they have become superfluous.
+    - tombstones, and records whose deadline has passed, when they have become superfluous;
+    - what its filter drops (engine/garbage/filter.pyx).
 
 A tombstone is superfluous when nothing older of its key can turn up again once it is gone. Two
 things must hold. Its hlc is below `drop_below_hlc`: the caller has proof that every replica has
@@ -12,8 +13,8 @@ seen everything up to there and that no older write is under way. And no table o
 version that the tombstone hides. An expired record hides older versions like a tombstone and goes
 by the same rule; there the annotation that set the deadline must be below the watermark, too.
 
-The memtables are not looked at: the caller keeps `drop_below_hlc` at or below the least hlc in any
-of them.
+The memtables are not looked at: the caller keeps `drop_below_hlc` at or below any version in them that
+a table hides.
 
 An input table of which all of this is known from its properties is not even read.
 
@@ -28,6 +29,7 @@ what is in them.
 
 from engine.entries.entry cimport Entry, Kind
 from engine.entries.range_deletes cimport RangeDeletes
+from engine.garbage.filter cimport Filter
 from engine.reading.level_cursor cimport LevelCursor
 from engine.tables.cursor cimport TableCursor
 from libc.stdint cimport uint32_t, uint64_t
@@ -48,8 +50,10 @@ cdef class Compaction:
     range delete up to it is in `range_deletes` or was retired."""
 
     def __init__(self, choice, version, *, disk, directory, options, take_number,
-                 RangeDeletes range_deletes=None, now_ms=0, drop_below_hlc=0, sequence=0):
+                 RangeDeletes range_deletes=None, now_ms=0, drop_below_hlc=0, sequence=0,
+                 Filter filter=None):
         self.choice = choice
+        self._filter = filter
         self.outputs = []
         self.unread = []
         self._underneath_keys = []
@@ -228,7 +232,7 @@ cdef class Compaction:
                     return 0
             self.entries_read += 1
             done += e.key_bytes + <uint64_t>e.value_bytes
-            if not self._is_superfluous(e):
+            if not self._is_superfluous(e) and (self._filter is None or not self._filter.drops(e)):
                 if (self._overlaps_too_much(e) or self._writer is None
                         or self._writer.size() >= self._table_bytes_max):
                     with gil:

@@ -1,6 +1,8 @@
 """The step around a compaction: opens its tables, and puts them in force by one manifest edit."""
 
-from engine.errors import EngineError
+from engine.errors import DamagedFile, EngineError
+from engine.garbage.filter import GarbageFilter
+from engine.garbage.probe import Probe
 from engine.steps.compaction import Compaction
 from engine.steps.step import Step
 from engine.tables.table import Table
@@ -19,7 +21,7 @@ class CompactionStep(Step):
     pause = None
 
     def __init__(self, workplace, choice, version, range_deletes, sequence, now_ms, drop_below_hlc,
-                 retired):
+                 retired, make_filter=None):
         super().__init__(workplace, retired)
         self.options = workplace.options
         self.cache = workplace.cache
@@ -30,6 +32,7 @@ class CompactionStep(Step):
         self.sequence = sequence
         self.now_ms = now_ms
         self.drop_below_hlc = drop_below_hlc
+        self.make_filter = make_filter
         self.compaction = None
         self.aborted = False
         self.table_bytes = 0
@@ -39,16 +42,36 @@ class CompactionStep(Step):
         if choice.is_move:
             self.added = [(choice.target, choice.tables[0])]
         else:
-            self.merge()
+            self.merge_filtered()
         self.removed = choice.tables
         self.commit({"next": max((t.number for _, t in self.added), default=0) + 1})
         self.version = None
 
-    def merge(self):
+    def merge_filtered(self):
+        """A filter reads other tables. Damage there must not stop the compactions that writers wait for."""
+        entry_filter = self.choose_filter()
+        try:
+            self.merge(entry_filter)
+        except DamagedFile:
+            if entry_filter is None:
+                raise
+            self.merge(None)
+
+    def choose_filter(self):
+        owners = None
+        if self.make_filter is not None:
+            owners = self.make_filter(Probe(self.version, (), self.range_deletes), self.now_ms)
+        if self.choice.reason != "wasteful":
+            return owners
+        others = Probe(self.version, without=self.choice.numbers)
+        return GarbageFilter(others, owners, self.now_ms, self.drop_below_hlc)
+
+    def merge(self, entry_filter):
         self.compaction = compaction = Compaction(
             self.choice, self.version, disk=self.disk, directory=self.directory,
             options=self.options, take_number=self.take_number, range_deletes=self.range_deletes,
             now_ms=self.now_ms, drop_below_hlc=self.drop_below_hlc, sequence=self.sequence,
+            filter=entry_filter,
         )
         compaction.aborted = self.aborted
         try:

@@ -1,10 +1,11 @@
 """Flush: a sealed memtable becomes a table of level 0, and its log segments become superfluous.
 
 The range deletes of its time go into the manifest in the same edit, because the segments that hold them
-go away. Entries that one of them hides are not written.
+go away. Entries that one of them hides are not written, nor those that the owner's filter drops.
 """
 
 from engine.entries.range_deletes cimport RangeDeletes
+from engine.garbage.filter cimport Filter
 from engine.log.format cimport SEGMENT_HEADER_BYTES
 from engine.memory.cursor cimport MemtableCursor, walk
 from engine.memory.memtable cimport Memtable
@@ -12,6 +13,7 @@ from engine.tables.writer cimport TableWriter
 from libc.stdint cimport uint64_t
 
 from engine.files.file_names import segment_name, table_name
+from engine.garbage.probe import Probe
 from engine.steps.step import Step
 from engine.tables.table import Table
 
@@ -27,7 +29,7 @@ class FlushStep(Step):
     kind = "flush"
 
     def __init__(self, workplace, memtable, number, log, position, sequence, range_deletes,
-                 flushed_sequence, greatest_hlc):
+                 flushed_sequence, greatest_hlc, make_filter=None):
         super().__init__(workplace, range_deletes.repeated())
         self.options = workplace.options
         self.cache = workplace.cache
@@ -39,6 +41,7 @@ class FlushStep(Step):
         self.range_deletes = range_deletes
         self.flushed_sequence = flushed_sequence
         self.greatest_hlc = greatest_hlc
+        self.make_filter = make_filter
         self.table_bytes = 0
 
     def work(self):
@@ -72,7 +75,7 @@ class FlushStep(Step):
         writer = TableWriter(
             self.disk, self.directory, self.number, self.options, lowest=False)
         try:
-            added = add_all(writer, self.memtable, self.range_deletes)
+            added = add_all(writer, self.memtable, self.range_deletes, self.choose_filter())
             if not added:
                 writer.abandon()
                 return None
@@ -84,6 +87,12 @@ class FlushStep(Step):
             self.forget(table_name(self.number))
             raise
 
+    def choose_filter(self):
+        """Writers may wait for a flush, so its filter reads no table."""
+        if self.make_filter is None:
+            return None
+        return self.make_filter(Probe(None, [self.memtable], self.range_deletes))
+
     def cleanup(self):
         super().cleanup()
         if self.error is None and self.memtable is not None:
@@ -92,14 +101,15 @@ class FlushStep(Step):
             self.memtable = None
 
 
-def add_all(TableWriter writer, Memtable memtable, RangeDeletes range_deletes):
-    """Adds what the range deletes leave of the memtable; returns the number of entries."""
+def add_all(TableWriter writer, Memtable memtable, RangeDeletes range_deletes, Filter filter=None):
+    """Adds what the range deletes and the filter leave of the memtable; returns the number of entries."""
     cdef MemtableCursor cursor = walk(memtable, EVERYTHING)
     cdef uint64_t added = 0
     with nogil:
         cursor.seek("", 0)
         while cursor.valid:
-            if not range_deletes.covers(&cursor.entry):
+            if not range_deletes.covers(&cursor.entry) and (
+                    filter is None or not filter.drops(&cursor.entry)):
                 writer.add(&cursor.entry)
                 added += 1
             cursor.advance()

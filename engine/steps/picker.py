@@ -16,7 +16,8 @@ if it is not small: many small tables would be left lying beside each other, and
 A drop (Engine.drop) goes before the deeper levels, since somebody waits for its end. When no level is too
 large, what only takes up room is cleaned up: tables that a range delete covers
 or that consist mostly of old tombstones and expired records, then, one by one, tables that hold
-something a range delete hides, so that the range delete itself can be retired one day.
+something a range delete hides, so that the range delete itself can be retired one day. Last come the
+tables that a survey has found wasteful (engine/garbage/survey.py).
 
 Since the dot alone decides which version of a key wins, *any* choice of inputs keeps every answer
 right; a choice is only better or worse. The one rule is that the tables of a level below 0 stay
@@ -91,8 +92,8 @@ class Busy:
         )
 
 
-def choose(version, options, now_ms=0, drop_below_hlc=0, under_way=()):
-    """The most urgent Choice beside those that are `under_way`, or None."""
+def choose(version, options, now_ms=0, drop_below_hlc=0, under_way=(), wasteful=frozenset()):
+    """The most urgent Choice beside those that are `under_way`, or None. `wasteful`: numbers of tables."""
     busy = Busy(under_way)
     level0_waits = False
     for score, level in sorted(scores(version, options), reverse=True):
@@ -110,7 +111,16 @@ def choose(version, options, now_ms=0, drop_below_hlc=0, under_way=()):
         or choose_dropped(version, busy)
         or choose_garbage(version, now_ms, drop_below_hlc, busy)
         or choose_uncleared(version, busy)
+        or choose_wasteful(version, wasteful, busy)
     )
+
+
+def choose_wasteful(version, wasteful, busy):
+    """One at a time and only beside nothing else, since nobody waits for it."""
+    if busy.under_way:
+        return None
+    return next((Choice(level, level, (table,), "wasteful")
+                 for level, table in version.placed() if table.number in wasteful), None)
 
 
 def choose_dropped(version, busy):

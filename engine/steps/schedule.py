@@ -15,6 +15,8 @@ threads and end in any order:
 A crash between them leaves the manifest with some of the edits, which is a tree as good as any.
 """
 
+from functools import partial
+
 from engine.entries.range_deletes import RangeDeletes
 from engine.reading.table_search import TableSearch
 from engine.reading.view import View
@@ -33,6 +35,12 @@ class Schedule:
     flushed_sequence   the last write that is in tables
     errors             kind of step -> why the last one failed
     counters           what has been done, by name
+
+    The owner may set:
+
+    make_filter        (probe, now_ms) -> Filter, for each step: see engine/garbage/filter.pyx
+    writes_supersede   True promises that no write is older than a stored version of its key. Then an old
+                       dot in memory, as EXPIRE writes it, does not keep younger tombstones on disk.
     """
 
     def __init__(self, workplace, flushed_sequence):
@@ -47,17 +55,34 @@ class Schedule:
         self.ended_drops = []          # that nothing keeps but the manifest
         self.choice = self.chosen_for = None
         self.chosen_ms = 0
+        self.make_filter, self.writes_supersede = None, False
+        self.wasteful = frozenset()    # numbers of tables
+        # By the owner's clock: its last call, and times before which all writes are sealed, or in tables.
+        self.asked_ms = self.sealed_ms = self.flushed_ms = 0
+
+    def note_wasteful(self, numbers):
+        """Have these tables rewritten without their garbage, in place of those noted before."""
+        self.wasteful, self.chosen_for = frozenset(numbers), None
+
+    def limits(self, view, now_ms, drop_below_hlc):
+        """Return (now_ms, drop_below_hlc) as a compaction may use them, which cannot see the memtables."""
+        if view.sealed is None and view.active.count == 0:
+            self.flushed_ms = now_ms
+        if self.make_filter is not None:
+            # A deadline may have been extended in memory, and the filter would take its owner for gone.
+            now_ms = min(now_ms, self.flushed_ms)
+        return now_ms, drop_below_hlc if self.writes_supersede else watermark(view, drop_below_hlc)
 
     def seal(self, log, sequence, greatest_hlc):
         """A memtable was sealed after the write `sequence`; `log` is the segment behind it."""
         self.sealed = log.number, log.start_position, sequence, greatest_hlc
+        self.sealed_ms = self.asked_ms
 
     def wanted(self, view, now_ms, drop_below_hlc):
         """Whether take() would give a step."""
         if self.sealed is not None and self.flushing is None:
             return True
-        return (self.choose(view, now_ms, watermark(view, drop_below_hlc)) is not None
-                or self.retirable())
+        return self.choose(view, *self.limits(view, now_ms, drop_below_hlc)) is not None or self.retirable()
 
     def drops_unflushed(self, view):
         """Whether a drop waits for the memtable to be sealed: tables may apply it only after that."""
@@ -69,14 +94,16 @@ class Schedule:
 
     def take(self, view, now_ms, drop_below_hlc):
         """See Engine.take_step."""
+        self.asked_ms = now_ms
         if self.sealed is not None and self.flushing is None:
             number, position, sequence, greatest_hlc = self.sealed
             self.flushing = FlushStep(
                 self.workplace, view.sealed, self.workplace.take_number(), number, position, sequence,
                 up_to(view.range_deletes, sequence), self.flushed_sequence, greatest_hlc,
+                self.make_filter and partial(self.make_filter, now_ms=self.sealed_ms),
             )
             return self.flushing
-        below = watermark(view, drop_below_hlc)
+        now_ms, below = self.limits(view, now_ms, drop_below_hlc)
         choice = self.choose(view, now_ms, below)
         if choice is None:
             if not self.retirable():
@@ -85,8 +112,9 @@ class Schedule:
             return self.retiring
         step = CompactionStep(
             self.workplace, choice, view.version, view.version.range_deletes, self.flushed_sequence,
-            now_ms, below, idle_ranges(view, drop_below_hlc),
+            now_ms, below, idle_ranges(view, drop_below_hlc), self.make_filter,
         )
+        self.wasteful -= choice.numbers
         self.compacting.append(step)
         self.chosen_for = None
         return step
@@ -99,7 +127,7 @@ class Schedule:
         if self.chosen_for is not view.version or now_ms >= self.chosen_ms + CHOICE_MS:
             self.choice = picker.choose(
                 view.version, self.workplace.options, now_ms, drop_below_hlc,
-                [step.choice for step in self.compacting],
+                [step.choice for step in self.compacting], self.wasteful,
             )
             self.ended_drops = [item for item in view.version.range_deletes
                                 if item.is_drop and is_applied(item, view.version)]
@@ -117,7 +145,7 @@ class Schedule:
         if step.kind == "flush":
             self.counters["flushes"] += 1
             self.counters["flush_bytes"] += step.table_bytes
-            self.flushed_sequence = step.sequence
+            self.flushed_sequence, self.flushed_ms = step.sequence, self.sealed_ms
             self.sealed = sealed = None
         elif step.kind == "compaction":
             self.counters["compactions"] += 1

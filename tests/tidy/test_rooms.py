@@ -14,7 +14,8 @@ FLOORS = {
     ),
     "engine": (
         "errors options", "coding", "entries", "files", "log memory", "tables", "reading",
-        "workplace", "steps", "replay", "recovery", "engine", "rescue short_ranges batch disk record snapshot",
+        "workplace garbage", "steps", "replay", "recovery", "engine",
+        "rescue short_ranges batch disk record snapshot",
     ),
     "resp_kv": (
         "errors pattern printable shadowing", "config", "resp", "messages scripting", "users", "node",

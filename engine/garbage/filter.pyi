@@ -1,0 +1,6 @@
+from engine.garbage.probe import Probe
+
+class Filter: ...
+
+class GarbageFilter(Filter):
+    def __init__(self, others: Probe, owners: Filter | None, now_ms: int, drop_below_hlc: int) -> None: ...

@@ -1,0 +1,7 @@
+from typing import Any
+
+from engine.garbage.filter import Filter
+
+def dropped_share(table: Any, filter: Filter) -> float: ...
+def live_bytes(memtable: Any, sequence: int, range_deletes: Any, filter: Filter | None,
+               now_ms: int) -> int: ...

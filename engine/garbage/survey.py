@@ -1,0 +1,118 @@
+"""A survey finds the garbage that no compaction by size would reach, as on a server that has become quiet.
+
+A table's properties cannot tell that its records have been replaced or deleted elsewhere. So a survey reads a
+few blocks of each table and looks their keys up. It has three possible results:
+
+    a table is wasteful           it is rewritten by itself, with a GarbageFilter
+    a flush would free space      the deletes are still in memory, or the memtable itself is mostly garbage
+    garbage is held back          by `drop_below_hlc`; the owner may be able to raise that
+
+    survey = Survey(engine, now_ms, drop_below_hlc)    loop
+    survey.run()                                       thread
+    survey.finish()                                    loop; then take the engine's steps
+"""
+
+from typing import Any
+
+from engine.errors import EngineError
+from engine.garbage.filter import Filter, GarbageFilter
+from engine.garbage.probe import Probe
+from engine.garbage.sampling import dropped_share, live_bytes
+
+GARBAGE_SHARE = 0.2            # makes a table wasteful: four bytes are rewritten for each that is freed
+TABLES_MAX = 64                # in one survey
+TABLE_BYTES_MIN = 16 << 10
+FLUSH_GAIN_BYTES_MIN = 1 << 20
+MEMORY_GAIN_BYTES_MIN = 4 << 20
+LEVEL1_BYTES_PER_GAIN = 16     # every few flushes rewrite level 1, so a larger one needs a greater gain
+ENDLESS = (1 << 64) - 1
+
+
+class Survey:
+    """`now_ms` and `drop_below_hlc` are those of Engine.take_step. The tables numbered above `after` are
+    sampled; `last` is where the next survey goes on, or 0 if none is left. Without `flushes` the survey
+    leaves the memtables alone. If `wall_ms` is given, `held_bytes` estimates what is deleted or has expired
+    by then, and waits for the two limits."""
+
+    def __init__(self, engine: Any, now_ms: int, drop_below_hlc: int, *, after: int = 0,
+                 share: float = GARBAGE_SHARE, flushes: bool = True, wall_ms: int = 0) -> None:
+        self.engine, self.view, self.share = engine, engine.view, share
+        self.make_filter = engine.schedule.make_filter
+        self.now_ms, self.drop_below_hlc, self.wall_ms = now_ms, drop_below_hlc, wall_ms
+        self.durable_limits = engine.schedule.limits(self.view, now_ms, drop_below_hlc)
+        self.snapshot = engine.snapshot() if flushes else None
+        self.memtable_bytes = self.view.active.bytes
+        tables = sorted([table for table in self.view.version.tables()
+                         if table.number > after and table.file_bytes >= TABLE_BYTES_MIN],
+                        key=lambda table: int(table.number))
+        self.tables = tables[:TABLES_MAX]
+        self.last: int = self.tables[-1].number if len(tables) > TABLES_MAX else 0
+        self.wasteful: set[int] = set()
+        self.flush_gain_bytes = self.memory_gain_bytes = self.held_bytes = 0
+        self.error: Exception | None = None
+        self.aborted = False
+
+    def run(self) -> None:
+        """Read the samples. A table that cannot be read is skipped, and the failure is kept in `error`."""
+        try:
+            self.sample_memtable()
+        except (EngineError, OSError) as error:
+            self.error = error
+        for table in self.tables:
+            if self.aborted:
+                return
+            try:
+                self.sample_table(table)
+            except (EngineError, OSError) as error:
+                self.error = error
+
+    def finish(self) -> bool:
+        """Hand the result to the engine. Return whether that has new work now."""
+        if self.snapshot is not None:
+            self.snapshot.close()
+        if self.aborted:
+            return False
+        self.engine.schedule.note_wasteful(self.wasteful)
+        least_bytes = self.view.version.level_bytes(1) // LEVEL1_BYTES_PER_GAIN
+        wants_flush = self.engine.view.active is self.view.active and (
+            self.flush_gain_bytes >= max(least_bytes, FLUSH_GAIN_BYTES_MIN)
+            or self.memory_gain_bytes >= max(least_bytes, MEMORY_GAIN_BYTES_MIN, self.memtable_bytes // 2))
+        if wants_flush:
+            self.engine.try_seal()
+        return wants_flush or bool(self.wasteful)
+
+    def sample_memtable(self) -> None:
+        if self.snapshot is not None and self.memtable_bytes >= MEMORY_GAIN_BYTES_MIN:
+            self.memory_gain_bytes = self.memtable_bytes - live_bytes(
+                self.view.active, self.snapshot.sequence, self.view.range_deletes,
+                self.owners_filter(self.now_ms, with_memory=True), max(self.now_ms, self.wall_ms))
+
+    def sample_table(self, table: Any) -> None:
+        if self.garbage_share(table, *self.durable_limits, with_memory=False) >= self.share:
+            self.wasteful.add(table.number)
+            return
+        if self.snapshot is not None:
+            share = self.garbage_share(table, self.now_ms, self.drop_below_hlc, with_memory=True)
+            if share >= self.share:
+                self.flush_gain_bytes += int(share * table.file_bytes)
+                return
+        if self.wall_ms:
+            share = self.garbage_share(table, self.wall_ms, ENDLESS, with_memory=False)
+            if share >= self.share:
+                self.held_bytes += int(share * table.file_bytes)
+
+    def garbage_share(self, table: Any, now_ms: int, drop_below_hlc: int, *, with_memory: bool) -> float:
+        """Return what a rewrite of the table would free: now, or after a flush if `with_memory`."""
+        others = self.probe(with_memory, without={table.number})
+        return dropped_share(
+            table, GarbageFilter(others, self.owners_filter(now_ms, with_memory), now_ms, drop_below_hlc))
+
+    def owners_filter(self, now_ms: int, with_memory: bool) -> Filter | None:
+        return None if self.make_filter is None else self.make_filter(self.probe(with_memory, set()), now_ms)
+
+    def probe(self, with_memory: bool, without: set[int]) -> Probe:
+        view = self.view
+        if self.snapshot is None or not with_memory:
+            return Probe(view.version, (), view.version.range_deletes, without=without)
+        memtables = [memtable for memtable in (view.active, view.sealed) if memtable is not None]
+        return Probe(view.version, memtables, view.range_deletes, self.snapshot.sequence, without)

@@ -390,7 +390,8 @@ cpdef Head without_ripe(Head head, uint64_t line_hlc):
 
 
 def reaped(Head leaf, dict cover, uint64_t line_hlc, uint64_t hlc, uint64_t actor):
-    """A leaf under the cover of its head, written with that dot. None where this gives no space back."""
+    """A leaf under the cover of its head, written with that dot. None where this gives no space back, and
+    while a dead item is not ripe yet: it would be stored once more."""
     cdef Head left = copy_of(under(leaf, cover))
     cdef Item item
     cdef bint is_ripe = False
@@ -398,7 +399,9 @@ def reaped(Head leaf, dict cover, uint64_t line_hlc, uint64_t hlc, uint64_t acto
     for items in leaf.parts.values():
         for item in items.values():
             if is_covered(left.cover, item.hlc, item.actor):
-                is_ripe = is_ripe or item.hlc < line_hlc
+                if item.hlc >= line_hlc:
+                    return None
+                is_ripe = True
     return without_ripe(left, line_hlc) if is_ripe or not exists(left, 0) else None
 
 

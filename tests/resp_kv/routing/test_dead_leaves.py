@@ -204,3 +204,15 @@ def test_what_has_outlived_the_end_of_its_key_can_expire(nodes, line, add, size,
     assert near.pipeline(f"{size} s", "PEXPIRE s 100", "PTTL s", f"{size} s") == [1, 1, 100, 1]
     nodes.pass_ms(200)
     assert near.run("EXISTS", "s") == 0
+
+
+@pytest.mark.parametrize("line", ENDINGS)
+def test_the_clean_up_writes_no_dead_item_again(nodes, line):
+    members = [b"%d" % number + b"x" * 1000 for number in range(300)]
+    nodes.clients[0].run("SADD", "s", *members)
+    nodes.clients[0].pipeline(line)
+    before = [node.engine.written_position for node in nodes]
+    repair(nodes, 3)
+    for node, position in zip(nodes, before, strict=True):
+        assert leaves_there(nodes, node.number, b"s") == 0
+        assert node.engine.written_position - position < 50_000

@@ -46,7 +46,7 @@ LEAN = ["-O1", "-finline-small-functions", "-finline-functions", "-fpartial-inli
 NONE_CHECKS = {"nonecheck": True}
 WITHOUT_NONE_CHECKS = (
     "engine.", "cluster.repair.merkle", "cluster.storage.ahead", "cluster.storage.due_hashes",
-    "cluster.storage.sweeper", "resp_kv.shell.sockets.driver")
+    "resp_kv.shell.expiry.", "resp_kv.shell.storage.dead_items", "resp_kv.shell.sockets.driver")
 
 
 def extension(module, source):

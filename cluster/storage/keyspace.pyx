@@ -87,16 +87,11 @@ cdef class Keyspace:
 
     cdef int show(self, Row* row) except -1:
         """FOUND if the record of a string is live now."""
-        if take_shown(row, self.shared.clock.now_ms):
-            return FOUND
-        if not row.tombstone:
-            self.shared.expired += 1
-        return ABSENT
+        return FOUND if take_shown(row, self.shared.clock.now_ms) else ABSENT
 
     cdef bint lives(self, const Row* row) noexcept:
         """Whether the head of a collection is live now."""
         if row.deadline_ms != 0 and row.deadline_ms <= self.shared.clock.now_ms:
-            self.shared.expired += 1
             return False
         return not row.tombstone
 

@@ -26,6 +26,7 @@ CODE_KIND = 8                    # to nodes alone: libraries and scripts (comman
 EVENTS_KIND = 16                 # the same: the value of notify-keyspace-events
 COUNT_KIND = 32                  # the same: how many clients listen to what (audience.py)
 CALL_KIND = 64                   # the same: a call or its answer (shell/cluster/peer_calls.py)
+EXPIRED_KIND = 65                # the same, unasked and so no bit: expired keys (shell/expiry/votes.py)
 
 
 class Subscriptions:

@@ -59,14 +59,14 @@ class Events:
         """Without K or E there is no channel to tell of anything."""
         return bool(self.chosen) and ("K" in self.chosen or "E" in self.chosen)
 
-    def notify(self, letter, event, db, key):
+    def notify(self, letter, event, db, key, publish=None):
         if letter not in self.chosen:
             return
-        event = event.encode()
+        event, publish = event.encode(), publish or self.publish
         if "K" in self.chosen:
-            self.publish(b"__keyspace@%d__:%b" % (db, key), event)
+            publish(b"__keyspace@%d__:%b" % (db, key), event)
         if "E" in self.chosen:
-            self.publish(b"__keyevent@%d__:%b" % (db, event), key)
+            publish(b"__keyevent@%d__:%b" % (db, event), key)
 
 
 def events_of(row, args, place, existed, exists, has_deadline, field_events=None):

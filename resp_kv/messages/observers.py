@@ -7,9 +7,9 @@ told before it has ended.
 
 from cluster.collections.stream import Stream
 from cluster.errors import StoreError
+from cluster.placement.keys import named_in
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import EVENTS_KIND, Channels
-from resp_kv.messages.deadlines import Deadlines
 from resp_kv.messages.events import Events, events_of
 from resp_kv.messages.monitors import SECRET, Monitors
 from resp_kv.messages.tracking import Tracking
@@ -21,6 +21,8 @@ WRITES, EVERYTHING = 1, 2                 # as node/traffic.pxd has them
 MAKE_CONSUMERS = frozenset(("xreadgroup", "xclaim", "xautoclaim"))
 LAST_FIRST = frozenset(("lmove", "blmove", "rpoplpush", "brpoplpush"))      # Redis tells of the push first
 EACH_MENTION = LAST_FIRST | {"mset", "msetnx"}       # write a key as often as they name it
+DATABASE_AT = 3                           # in a stored key
+EXPIRED_AT_ONCE, EXPIRED_BEFORE_COMMAND = 500, 20    # timers
 
 
 class Observers:
@@ -30,10 +32,13 @@ class Observers:
         self.node = node
         self.channels = Channels()
         self.events, self.chosen_here, self.chosen_elsewhere = Events(self.publish), "", {}
-        self.deadlines, self.monitors = Deadlines(), Monitors()
+        self.monitors = Monitors()
         self.tracking = Tracking(node.clients)
         self.field_events = None         # set by the handler that runs: see events_of
-        self.find_deadline = None        # of a (db, key), on a cluster: shell/cluster/caching.py
+        self.expiry = node.keyspaces[0].shared.store.expiry        # shell/expiry/tracker.pyx
+        self.expiry.start(node.keyspaces[0].shared)
+        self.expiry_votes = None         # on a cluster: shell/expiry/votes.py
+        self.others_track = False        # clients of other nodes keep copies
 
     def choose_events(self, chosen):
         """The value of notify-keyspace-events. Commands of a client may run at any node of a cluster, and
@@ -62,17 +67,13 @@ class Observers:
             self.node.traffic.observed = EVERYTHING
         else:
             self.node.traffic.observed = WRITES if self.tracking.trackers and not self.is_cluster else 0
-        if not self.notes_deadlines:
-            self.deadlines.clear()
+        self.expiry.keeps_keys = (self.events.wanted and "x" in self.events.chosen) or bool(
+            self.tracking.trackers or self.others_track)
 
     @property
     def is_cluster(self):
         """Whether replicas tell which keys have changed."""
-        return self.find_deadline is not None
-
-    @property
-    def notes_deadlines(self):
-        return (self.events.wanted and "x" in self.events.chosen) or bool(self.tracking.trackers)
+        return self.expiry_votes is not None
 
     def add_monitor(self, client):
         self.monitors.clients[client] = None
@@ -103,6 +104,8 @@ class Observers:
 
     def run(self, client, row, args):
         """What the handler of a row answers: its reply value, or its generator."""
+        if self.expiry.has_work and self.expiry.keeps_keys and not self.is_cluster:
+            self.expire_keys(EXPIRED_BEFORE_COMMAND)
         wanted = self.events.wanted or row.is_write or client.tracked
         places = places_of(client, row, args) if wanted else ()
         if row.is_write and row.name not in EACH_MENTION:
@@ -169,8 +172,8 @@ class Observers:
     def tell(self, client, row, args, places, before):
         self.show_ended(client, row, args)
         owner = getattr(client, "home", client)          # of a script: who runs it
-        if self.notes_deadlines and row.group != "scripting":
-            self.tell_expired(places, before)
+        if self.expiry.has_work and not self.is_cluster:
+            self.expire_keys(0)            # what the command has overwritten comes before its own events
         if client.tracked and row.name not in KEEP_CACHING:
             read = () if row.is_write or row.name in SCRIPTS else [key for _, key in places]
             self.remember(owner, read, client.may_wait)
@@ -182,8 +185,6 @@ class Observers:
             lambda: [self.look(client, place) for place in places])
         told = list(enumerate(zip(places, before, after, strict=True)))
         for number, (place, (was_due, old), (due, new)) in reversed(told) if row.name in LAST_FIRST else told:
-            if self.notes_deadlines:
-                self.deadlines.note(place, max(due, 0))
             if old != new and row.is_write:
                 if self.tracking.trackers and (was_due != -2 or due != -2):
                     self.tracking.changed(place[1], owner)
@@ -192,15 +193,6 @@ class Observers:
                     self.events.notify(letter, event, *place)
             elif due == -2 and not row.is_write:
                 self.events.notify("m", "keymiss", *place)
-
-    def tell_expired(self, places, before):
-        """Of keys that a command has found expired sooner than `tick`, which will not see them any more."""
-        for place, (was_due, _) in zip(places, before, strict=True):
-            if was_due == -2 and self.deadlines.has_passed(place, self.node.now_ms):
-                self.deadlines.note(place, 0)
-                self.events.notify("x", "expired", *place)
-                if self.tracking.trackers:
-                    self.tracking.changed(place[1], None)
 
     def last_field_expired(self, db, key):
         """A hash was deleted that commands have not seen since then, so `tell` finds no change."""
@@ -217,10 +209,6 @@ class Observers:
         commands = client.transaction.queued if row.name == "exec" and client.transaction else [(row, args)]
         places = [place for one, words in commands if not one.is_write or one.group == "scripting"
                   for place in places_of(client, one, words)]
-        tracker = self.tracking.trackers[client]
-        if tracker.broadcast or tracker.remembers:
-            for place in places:
-                self.find_deadline(place)
         self.remember(client, [key for _, key in places], True)
 
     def remember(self, client, keys, all_of_it):
@@ -233,15 +221,29 @@ class Observers:
 
     # -- time ---------------------------------------------------------------------------------
 
-    def tick(self):
-        """Ten times a second: tell of keys that have expired."""
-        for db, key in self.deadlines.take(self.node.now_ms):
-            dot = self.node.keyspaces[0].shared.on_the_spot(self.node.keyspaces[db].dot, key)
-            expired = dot is not None and dot[3]
-            if expired:
-                self.events.notify("x", "expired", db, key)
-            if self.tracking.trackers and (expired or self.is_cluster):
-                self.tracking.changed(key, None)
+    def expire_keys(self, count=EXPIRED_AT_ONCE):
+        """Count and announce up to so many keys that have expired. Return whether more are due."""
+        if self.expiry_votes is None:
+            expired = [stored for stored, _ in self.expiry.take(count)]
+            self.announce_expired(expired)
+            self.invalidate_expired(expired)
+        else:
+            self.expiry_votes.vote(self.expiry.take(count if self.expiry_votes.has_room else 0))
+        return self.expiry.has_work
+
+    def announce_expired(self, stored_keys):
+        """Publish `expired` to the clients of this node."""
+        if not stored_keys:
+            return
+        numbers = {keyspace.database: db for db, keyspace in enumerate(self.node.keyspaces)}
+        for stored in stored_keys:
+            if stored[DATABASE_AT] in numbers:
+                self.events.notify("x", "expired", numbers[stored[DATABASE_AT]], named_in(stored),
+                                   self.channels.publish)
+
+    def invalidate_expired(self, stored_keys):
+        for stored in stored_keys if self.tracking.trackers else ():
+            self.tracking.changed(named_in(stored), None)
 
     def end_batch(self):
         """What is told of a whole batch of commands at once."""

@@ -21,7 +21,6 @@ from cluster.errors import StoreError
 from cluster.placement.document import DocumentError
 from cluster.storage.keyspace import Keyspace
 from cluster.storage.shared import Shared
-from cluster.storage.sweeper import Leftovers, Sweeper
 from cluster.versions.hlc import Clock
 from engine import Engine
 from engine.errors import EngineError
@@ -33,6 +32,7 @@ from resp_kv.dispatch import hot
 from resp_kv.node.cluster_view import GONE
 from resp_kv.node.node import Node
 from resp_kv.shell import pidfile
+from resp_kv.shell.expiry.service import ExpiryService
 from resp_kv.shell.file_limit import FileLimit
 from resp_kv.shell.host import ServerHost, written
 from resp_kv.shell.identity import Identity, IdentityError
@@ -49,10 +49,12 @@ from resp_kv.shell.storage.background import Background
 from resp_kv.shell.storage.census import Census
 from resp_kv.shell.storage.copies import Copies
 from resp_kv.shell.storage.databases import databases_at_start
+from resp_kv.shell.storage.dead_items import DeadItemFilter
 from resp_kv.shell.storage.field_purger import FieldPurger
 from resp_kv.shell.storage.item_migration import migrate_items
 from resp_kv.shell.storage.keeping_disk import KeepingDisk
 from resp_kv.shell.storage.options import engine_options
+from resp_kv.shell.storage.reclaimer import Reclaimer
 from resp_kv.shell.storage.store import EngineStore
 from resp_kv.shell.tls import Tls
 
@@ -61,7 +63,6 @@ log = logging.getLogger("resp_kv.server")
 SYNC_PERIOD_S = 1.0
 READY_LOOK_S, READY_S_MAX = 0.05, 10.0
 KNOWN_LOOK_S, KNOWN_S_MAX = 0.01, 1.0
-SWEEP_PERIOD_S = 60.0
 SHED_PERIOD_S = 0.01
 IDLE_PERIOD_S = 0.5            # between two looks for background work where there was none
 # Requests come and go by the thousand and leave no cycles behind: looking for some after every 700
@@ -126,8 +127,7 @@ class Server:
         self.start(purger.purge_forever(self.driver, self.background.readers))
         self.start(purger.search_forever(self.driver))
         self.start(self.shed_forever(self.node.keyspaces[0].shared.residents))
-        if self.cluster is None:
-            self.start(self.sweep_forever(self.node.keyspaces[0].shared.store))
+        self.start(self.reclaimer.run_forever())
         self.background.step_soon()
         if self.config.get("shared-port"):
             self.start(self.share_port())
@@ -159,6 +159,8 @@ class Server:
         self.clock = Clock(now_ms, drift_ms_max=self.config.get("max-clock-drift"), agreed=alone)
         if alone:
             self.clock.recover(self.engine.greatest_hlc)
+            self.engine.schedule.make_filter = DeadItemFilter
+        self.engine.schedule.writes_supersede = True
         self.library_file = LibraryFile(self.directory)
         if not self.identity.written:
             store.refuse_until(self.identity.write)
@@ -176,8 +178,11 @@ class Server:
         self.driver = Driver(self.node, store, self.clock, self.node.traffic, CommandIndex(table),
                              self.loop, self.background)
         self.background.driver = self.driver
+        self.background.reported_ms = lambda: store.expiry.purge_ms
         self.copies = Copies(disk, self.engine, self.background, self.node)
         self.census = Census(self.engine, self.loop, self.clock)
+        self.reclaimer = Reclaimer(self.engine, self.background, shared)
+        self.expiry = ExpiryService(self.loop, store.expiry, self.driver, self.node.observers)
         self.cluster = None
         if self.config.get("cluster-enabled"):
             from resp_kv.shell.cluster.cluster_shell import ClusterShell  # it takes memory
@@ -382,7 +387,7 @@ class Server:
     def tick(self, now_ms, clients):
         node = self.node
         node.stats.tick(now_ms)
-        node.observers.tick()
+        self.expiry.tick()
         if node.pause_mode is not None and now_ms >= node.pause_until_ms:
             node.unpause()
         timeout_ms = self.config.get("timeout") * 1000
@@ -412,30 +417,6 @@ class Server:
         while True:
             has_more = residents.end_turn()
             await asyncio.sleep(SHED_PERIOD_S if has_more else until_next(self.loop, IDLE_PERIOD_S))
-
-    async def sweep_forever(self, store):
-        """Give back the space of large collections that are no more. A round takes 2 % of a thread at
-        most."""
-        sweeper, took_s = Sweeper(store, self.clock), 0.0
-        while True:
-            await asyncio.sleep(max(SWEEP_PERIOD_S, 50 * took_s))
-            began_s, walk = self.loop.time(), Leftovers()
-            work = store.walk(walk)
-            try:
-                await self.loop.run_in_executor(None, work.run)
-            finally:
-                walk.aborted = True
-                work.close()
-            took_s = self.loop.time() - began_s
-            if walk.error is not None:
-                log.warning("a look for what is left of large collections failed: %s", walk.error)
-                continue
-            self.driver.begin_outside()
-            try:
-                sweeper.sweep(walk)
-            except StoreError as error:
-                log.warning("cannot delete what is left of large collections: %s", error.text)
-            self.driver.finish_outside()
 
     def start(self, work):
         """Run a coroutine beside everything else."""
@@ -491,6 +472,8 @@ class Server:
         for client in list(self.node.clients.values()):
             if client not in self.last_clients:
                 self.driver.close(client)
+        self.reclaimer.stop()
+        await self.expiry.stop()
         await self.background.stop()
         await self.loop.run_in_executor(None, self.census.stop)
         for task in self.tasks:

@@ -70,6 +70,7 @@ class Rig:
         self.engine = Engine.open(str(directory), options, START_MS, disk)
         self.clock = Clock(START_MS)
         self.clock.recover(self.engine.greatest_hlc)
+        self.engine.schedule.writes_supersede = True
         self.store = EngineStore(self.engine)
         shared = Shared(self.store, self.clock, 2, self.config.get("max-pair-bytes"))
         keyspaces = [Keyspace(shared, i) for i in range(self.config.get("databases"))]
@@ -97,6 +98,19 @@ class Rig:
         self.clock.now_ms += ms
         self.node.now_ms = self.clock.now_ms
         self.node.monotonic_ms += ms
+
+    def expire_keys(self):
+        """Count and announce what has expired, as the server's timer does."""
+        expiry, observers = self.store.expiry, self.node.observers
+        while True:
+            scan = expiry.begin_scan()
+            if scan is not None:
+                scan.run()
+                expiry.end_scan()
+            has_more = observers.expire_keys()
+            self.store.load()
+            if scan is None and not has_more:
+                return
 
     def settle(self, connection):
         """Do what a server does in the background until the client waits for nothing but keys."""

@@ -7,20 +7,17 @@ Every replica tells of a key when it has stored it. So a client that is told by 
 before the others have it, is told once more. What a broken connection has swallowed, or one that took no
 more, nobody knows: then all keys count as changed.
 
-A key that expires is changed by nobody. So the node looks up the deadline of what such clients read.
+A key that expires is changed by nobody. Its replicas tell of that separately (shell/expiry/votes.py).
 """
 
 from struct import pack, unpack_from
 
 from cluster.bus.wire import BadFrame
-from cluster.placement.keys import named_in, stored_key
-from cluster.requests.request import Sink
+from cluster.placement.keys import named_in
 from cluster.storage.replica import EVERYTHING
-from cluster.versions.state import live
 from resp_kv.messages.channels import CACHED_KIND
 
 ALL = b"all"
-ONE = 1                        # replica is enough for a deadline
 
 
 class Caching:
@@ -28,10 +25,10 @@ class Caching:
 
     def __init__(self, relay, observers, coordinator):
         self.relay, self.observers, self.tracking = relay, observers, observers.tracking
-        self.coordinator, self.replica = coordinator, coordinator.replica
+        self.replica = coordinator.replica
         self.owed = set()                # members that have missed something
         self.doubted = set()             # members of which this node may have missed something
-        relay.caching, observers.find_deadline = self, self.find_deadline
+        relay.caching = self
 
     @property
     def is_wanted(self):
@@ -40,8 +37,9 @@ class Caching:
 
     def look(self):
         """Somebody begins to listen, or listens no more."""
-        self.replica.watch(self.is_wanted or any(
-            kinds & CACHED_KIND for kinds in self.relay.listening.values()))
+        self.observers.others_track = any(kinds & CACHED_KIND for kinds in self.relay.listening.values())
+        self.observers.update()
+        self.replica.watch(self.is_wanted or self.observers.others_track)
 
     # -- what has changed here ----------------------------------------------------------------
 
@@ -100,28 +98,3 @@ class Caching:
         if member in self.doubted:
             self.doubted.discard(member)
             self.tracking.flushed()
-
-    # -- deadlines ----------------------------------------------------------------------------
-
-    def find_deadline(self, place):
-        """Note when the key at a place, (logical database, key), expires. Of one that is gone the old
-        deadline stays noted: it may just have expired, and who has read it is still to be told."""
-        db, key = place
-        stored = stored_key(self.observers.node.keyspaces[db].database, key)
-        state = self.replica.known(stored) if self.coordinator.roster.plan_for(stored).is_read_here else None
-        if state is None:
-            self.coordinator.read(stored, ONE, self.coordinator.defaults.read_timeout_ms,
-                                  DeadlineSink(self.observers, place), 0)
-            return
-        sibling = live(state, self.observers.node.now_ms)
-        if sibling is not None:
-            self.observers.deadlines.note(place, sibling.deadline_ms)
-
-
-class DeadlineSink(Sink):
-    def __init__(self, observers, place):
-        self.observers, self.place = observers, place
-
-    def finished(self, request):
-        if request.succeeded and request.found:
-            self.observers.deadlines.note(self.place, request.deadline_ms)

@@ -46,6 +46,7 @@ from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.cluster.relay import Relay
 from resp_kv.shell.cluster.upgrade import upgrade_document
 from resp_kv.shell.durable_file import read_file
+from resp_kv.shell.expiry.votes import ExpiryVotes
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import cannot_listen
 from resp_kv.shell.sentinel.heartbeats import Heartbeats
@@ -112,6 +113,7 @@ class ClusterShell(Events):
         self.router.redirects.use_mode(config.get("cluster-redirect"))
         self.caching = Caching(self.relay, self.node.observers, self.coordinator)
         self.calls = PeerCalls(self.node, self.relay, self.coordinator.roster.is_alive)
+        ExpiryVotes(self.relay, self.node.observers, self.coordinator)
         self.coordinator.remote.executor = self.router
         self.driver.coordinator = self.coordinator
         self.server.background.garbage = self.cluster_node.garbage

@@ -22,6 +22,7 @@ from resp_kv.messages.channels import (
     CODE_KIND,
     COUNT_KIND,
     EVENTS_KIND,
+    EXPIRED_KIND,
     PATTERN,
     PLAIN,
     PLAIN_KIND,
@@ -50,6 +51,7 @@ class Relay:
         self.known_to = {}               # member -> kinds that it has heard of this node
         self.caching = None              # a Caching
         self.calls = None                # a PeerCalls
+        self.expiry_votes = None         # an ExpiryVotes
         self.shelf = None                # a Shelf: code that all nodes have
         self.observers = None            # Observers: they tell of keys what anybody wants to hear
         self.miscounted: set[int] = set()          # members that may not know who listens here
@@ -203,6 +205,9 @@ class Relay:
         elif flags == CALL_KIND:
             if self.calls is not None:
                 self.calls.receive(member, channel, message)
+        elif flags == EXPIRED_KIND:
+            if self.expiry_votes is not None:
+                self.expiry_votes.heard(member, channel, message)
         elif flags == CODE_KIND:
             if self.shelf is not None:
                 self.shelf.heard(channel, message)

@@ -44,6 +44,7 @@ class Background:
         self.loop, self.engine, self.clock, self.node = loop, engine, clock, node
         self.driver = None
         self.garbage = self.all_is_seen
+        self.reported_ms = lambda: self.clock.now_ms       # what expired before has been counted
         self.readers = ThreadPoolExecutor(reader_threads, "reader")
         self.urgent = ThreadPoolExecutor(step_threads, "urgent")
         self.syncer = Syncer(loop, self.sync_done)
@@ -118,7 +119,7 @@ class Background:
         if self.step_error is not None and self.loop.time() < self.retry_at:
             return
         while not self.stopping and not self.held and self.steps_running < self.step_threads:
-            step = self.engine.take_step(*self.garbage())
+            step = self.engine.take_step(*self.limits())
             if step is None:
                 return
             if step.kind == "compaction":
@@ -127,6 +128,11 @@ class Background:
             self.running_steps.add(step)
             future = self.threads_for(step).submit(step.run)
             future.add_done_callback(partial(self.step_ran, step, self.loop.time()))
+
+    def limits(self):
+        """Return what `garbage` does, but keep expired records until they have been counted and announced."""
+        now_ms, below_hlc = self.garbage()
+        return min(now_ms, self.reported_ms()), below_hlc
 
     def threads_for(self, step):
         """Compactions step back behind clients, and so does the flush that begins a drop; but not while they

@@ -15,13 +15,13 @@ from cluster.atomic.leaves import MARK, by_leaves, bytes_in, level_for
 from cluster.placement.keys import leaf_key, stored_key
 from cluster.repair.origin import mark_as_member
 from cluster.storage.residents import location_of
-from cluster.storage.sweeper import END_OF_ITEMS, FIRST_ITEM
 from cluster.versions.head import change_alone, create_alone, decode_head, head_record
 from engine.entries.record import DELETE, PUT, Record
 
 log = logging.getLogger("resp_kv.server")
 
 PAGE_KEYS = 1000
+FIRST_ITEM, END_OF_ITEMS = b"\x80", b"\xc0"
 
 
 def needs_leaves(engine):

@@ -2,10 +2,12 @@ from cluster.storage.store cimport Store
 from cluster.versions.row cimport Row
 from engine.engine cimport Engine
 from libc.stdint cimport uint32_t
+from resp_kv.shell.expiry.tracker cimport ExpiryTracker
 
 
 cdef class EngineStore(Store):
     cdef readonly Engine engine
+    cdef readonly ExpiryTracker expiry
     cdef dict counts
     cdef object ranges             # the RangeReader
     cdef list callbacks            # see `before_commit`

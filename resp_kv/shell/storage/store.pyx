@@ -149,7 +149,7 @@ cdef inline bint is_below(const Entry* entry, const char* bound, uint32_t bound_
 
 cdef class EngineStore(Store):
     def __init__(self, Engine engine):
-        self.engine = engine
+        self.engine, self.expiry = engine, ExpiryTracker(engine)
         self.counts, self.ranges, self.callbacks = {}, RangeReader(engine), []
         self.counting, self.walking = [], []
 
@@ -175,6 +175,7 @@ cdef class EngineStore(Store):
         entry.hlc, entry.actor = row.hlc, row.actor
         entry.deadline_ms, entry.annotation = row.deadline_ms, row.annotation
         entry.kind = DELETE if row.tombstone else PUT
+        self.expiry.note(&entry)
         try:
             return self.engine.add(&entry)
         except engine_errors.EngineError as error:

@@ -215,11 +215,11 @@ def test_a_key_that_expires(rig):
     rig.run("SET", "short", "v", "PX", "20")
     rig.run("SET", "longer", "v", "PX", "20")
     rig.run("PERSIST", "longer")
-    rig.node.observers.tick()
+    rig.expire_keys()
     assert listener.connection.take_output() == b""
     rig.advance(20)
-    rig.node.observers.tick()
-    rig.node.observers.tick()
+    rig.expire_keys()
+    rig.expire_keys()
     assert split(listener.connection.take_output()) == [
         encoded([b"message", b"__keyevent@0__:expired", b"short"])]
 
@@ -233,7 +233,7 @@ def test_a_key_that_somebody_asks_for_after_its_end(rig, words):
     rig.run("SET", "a", "1", "PX", "20")
     rig.advance(20)
     rig.run(*words)
-    rig.node.observers.tick()
+    rig.expire_keys()
     assert split(listener.connection.take_output()) == [
         encoded([b"message", b"__keyevent@0__:expired", b"a"])]
 

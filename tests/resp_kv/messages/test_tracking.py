@@ -89,7 +89,7 @@ def test_a_key_that_expires(rig):
     client.run("CLIENT", "TRACKING", "on")
     client.run("GET", "k")
     rig.advance(50)
-    rig.node.observers.tick()
+    rig.expire_keys()
     assert client.connection.take_output() == b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"
 
 
@@ -154,5 +154,5 @@ def test_a_key_that_is_found_expired_before_the_timer_comes(rig, command):
     reader.run("GET", "k")
     rig.advance(50)
     other.send(*command.split())
-    rig.node.observers.tick()
+    rig.expire_keys()
     assert reader.connection.take_output() == b">2\r\n$10\r\ninvalidate\r\n*1\r\n$1\r\nk\r\n"

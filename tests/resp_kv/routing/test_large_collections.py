@@ -7,9 +7,8 @@ import pytest
 
 from cluster.atomic import leaves, view
 from cluster.placement.keys import leaf_key, stored_key, unit_of
-from cluster.storage.sweeper import END_OF_ITEMS, FIRST_ITEM
 from cluster.versions.state import from_record
-from resp_kv.shell.storage.conversion import give_leaves
+from resp_kv.shell.storage.conversion import END_OF_ITEMS, FIRST_ITEM, give_leaves
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.rig import ReplyError, Rig
 

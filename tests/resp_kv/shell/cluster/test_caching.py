@@ -50,7 +50,7 @@ def node():
 
     node.relay = Relay(Channels(), send)
     node.relay.heard(1, "B", COUNT_KIND, ALL, b"")
-    node.caching = Caching(node.relay, SimpleNamespace(tracking=node.tracking),
+    node.caching = Caching(node.relay, SimpleNamespace(tracking=node.tracking, update=lambda: None),
                            SimpleNamespace(replica=node.replica))
     return node
 

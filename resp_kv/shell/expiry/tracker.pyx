@@ -1,0 +1,255 @@
+"""Finds each key that expires, once, whenever it was written.
+
+Expiry writes nothing, so somebody has to look. The tracker keeps timers for the near future only:
+
+    ranks   ... taken ......... complete ......... queue.limit ......... later_ms ...
+                reported       all have timers     being scanned        only in the store
+
+Every write passes through `note`, which keeps the timers up to the limit right. Before the time reaches
+`complete`, a scan (scan.pyx) fetches the next window from the store. The window is shorter where the queue is
+full. A timer may be stale, so the key's record is checked when it is due.
+
+Keys that expired before the process started are not reported.
+"""
+
+from cluster.versions.head cimport HEAD_VERSION
+from cluster.versions.summary cimport SUMMARIZED
+from engine.coding.murmur cimport key_hash
+from engine.entries.entry cimport ABSENT, FOUND, NEEDS_DISK, PUT
+from libc.stdint cimport uint8_t
+from resp_kv.shell.expiry.queue cimport EARLIEST, HASH_BITS, Ranked, key_of, last_rank_at, rank_of
+from resp_kv.shell.expiry.scan cimport is_user_key
+
+from cluster.versions.head import decode_head, key_deadline_ms
+from engine.errors import EngineError
+
+WINDOW_MS_MIN = 30_000
+MEMTABLE_SHARE = 16                # the queue takes up to this part of memtable-bytes, and so does a scan
+
+cdef uint64_t NEVER = ~<uint64_t>0
+cdef enum:
+    LATE_MS = 10_000               # a record that arrives so long after its deadline is still reported
+    STEP_BACK_MS = 50              # a timer lets others pass while its record is read from disk
+    COLD_READS_MAX = 64            # at a time
+    MERGED_PER_TIMER = 4
+
+
+cdef class ExpiryTracker:
+    """Belongs to the loop, and does nothing before `start`. Counts in `shared.expired` the keys of the slots
+    that are `shared.shown`, so that the nodes of a cluster add up. `take` returns keys while `keeps_keys`."""
+
+    def __init__(self, Engine engine not None):
+        self.engine, self.expired, self.cold, self.window_ms = engine, [], {}, WINDOW_MS_MIN
+
+    def start(self, shared):
+        """Report what expires from now on, by `shared.clock`."""
+        self.shared, self.clock = shared, shared.clock
+        self.complete = self.taken = last_rank_at(self.clock.now_ms)
+        self.queue = DeadlineQueue(self.engine.options.memtable_bytes // MEMTABLE_SHARE, self.complete)
+        numbers = self.engine.stats()
+        if not numbers["entries"] + numbers["memtable_keys"] + numbers["sealed_bytes"]:
+            self.later_ms = NEVER
+            self.begin_scan()              # has nothing to read
+
+    @property
+    def purge_ms(self):
+        """Records that have expired by this time have been reported, so compaction may drop them."""
+        if self.queue is None:
+            return 0
+        cdef uint64_t rank = self.due_rank()
+        if self.queue.count:
+            rank = min(rank, self.queue.heaps[EARLIEST][0].rank)
+        return max(0, min([rank >> HASH_BITS] + list(self.cold.values())) - 1)
+
+    # -- writes -------------------------------------------------------------------------------
+
+    cdef int note(self, const Entry* e) except -1:
+        """Call this before the entry is stored."""
+        cdef uint64_t hash
+        cdef Timer* timer = NULL
+        cdef Entry old
+        cdef int answer
+        if self.queue is None or not (e.deadline_ms or self.queue.count) or (
+                not is_user_key(e.key, e.key_bytes)):
+            return 0
+        if not self.queue.count and e.deadline_ms > self.queue.limit >> HASH_BITS:
+            self.later_ms = min(self.later_ms, e.deadline_ms)
+            return 0
+        hash = key_hash(e.key, e.key_bytes)
+        timer = self.queue.find(e.key, e.key_bytes, hash)
+        if timer != NULL and timer.deadline_ms == e.deadline_ms and e.kind == PUT:
+            return 0
+        if timer != NULL and timer.deadline_ms <= self.clock.now_ms:
+            # The last chance to check this timer, and rare enough to wait for the disk.
+            while (answer := self.look_up(e.key, e.key_bytes, &old)) == NEEDS_DISK:
+                self.engine.load_now()
+            if answer == FOUND and timer.deadline_ms <= old.deadline_ms <= self.clock.now_ms:
+                timer.deadline_ms = old.deadline_ms
+                self.report(timer)
+        return self.set_timer(timer, e, hash)
+
+    cdef int set_timer(self, Timer* timer, const Entry* e, uint64_t hash) except -1:
+        """Make the key's timer, or NULL, fit the entry."""
+        cdef bint is_timed = e.kind == PUT and e.deadline_ms and self.is_news(e)
+        if is_timed and rank_of(e.deadline_ms, hash) > self.queue.limit:
+            self.later_ms, is_timed = min(self.later_ms, e.deadline_ms), False
+        if timer != NULL and is_timed and e.deadline_ms > timer.deadline_ms:
+            timer.deadline_ms = e.deadline_ms      # it moves when its old rank is due: most move again before
+            return 0
+        if timer != NULL:
+            self.queue.remove(timer)
+        if is_timed:
+            add(self, e.key, e.key_bytes, hash, e.deadline_ms)
+        return 0
+
+    cdef bint is_news(self, const Entry* e) except -1:
+        """Return whether the entry's deadline is still to be reported. Repair also brings expired records."""
+        cdef Entry old
+        if e.deadline_ms > self.clock.now_ms:
+            return True
+        return e.deadline_ms + LATE_MS > self.clock.now_ms and not (
+            self.look_up(e.key, e.key_bytes, &old) == FOUND and old.deadline_ms == e.deadline_ms)
+
+    cdef int look_up(self, const char* key, unsigned key_bytes, Entry* out) except -1:
+        """Return FOUND, NEEDS_DISK, or ABSENT, which includes deleted and damaged records, and a hash
+        that ends with its last field: that is no expiry of the key."""
+        cdef int answer
+        try:
+            answer = self.engine.lookup(key, key_bytes, out)
+        except (EngineError, OSError):
+            return ABSENT
+        return ABSENT if answer == FOUND and (out.kind != PUT or ends_with_fields(out)) else answer
+
+    # -- time ---------------------------------------------------------------------------------
+
+    @property
+    def has_work(self):
+        """Whether `take` should be called again without delay."""
+        return self.queue is not None and (self.merging or bool(self.expired or self.cold) or (
+            self.queue.count > 0 and self.queue.heaps[EARLIEST][0].rank <= self.due_rank()))
+
+    @property
+    def waits_for_disk(self):
+        return bool(self.cold)
+
+    def take(self, int count):
+        """Look at up to `count` due timers. Return [(stored key, deadline_ms), ...] of what has expired since
+        the last call. If `waits_for_disk` is set afterwards, have the engine's loads run."""
+        cdef Ranked first
+        cdef Timer* timer
+        cdef bytes key
+        if self.queue is None:
+            return []
+        if self.merging:
+            self.merge(count * MERGED_PER_TIMER)
+        cold, self.cold = self.cold, {}
+        for key in cold:
+            timer = self.queue.find(key, <unsigned>len(key), key_hash(key, <unsigned>len(key)))
+            if timer != NULL:
+                self.fire(timer, self.taken)
+        while count > 0 and self.queue.count and len(self.cold) < COLD_READS_MAX:
+            first = self.queue.heaps[EARLIEST][0]
+            if first.rank > self.due_rank():
+                break
+            self.taken = max(self.taken, first.rank)
+            self.fire(first.timer, first.rank)
+            count -= 1
+        expired, self.expired = self.expired, []
+        return expired
+
+    cdef uint64_t due_rank(self) noexcept:
+        return min(self.complete, last_rank_at(self.clock.now_ms))
+
+    cdef int fire(self, Timer* timer, uint64_t rank) except -1:
+        """Report, move or drop a timer that is due at `rank`. The next `take` tries a cold one again."""
+        cdef Entry e
+        cdef int answer
+        if rank_of(timer.deadline_ms, timer.hash) <= rank:
+            answer = self.look_up(key_of(timer), timer.key_bytes, &e)
+            if answer == NEEDS_DISK:
+                self.queue.move(timer, min(self.complete, rank + (<uint64_t>STEP_BACK_MS << HASH_BITS)))
+                self.cold[key_of(timer)[:timer.key_bytes]] = timer.deadline_ms
+                return 0
+            if answer == FOUND and e.deadline_ms == timer.deadline_ms:
+                self.report(timer)
+            if answer != FOUND or e.deadline_ms <= timer.deadline_ms:
+                self.queue.remove(timer)
+                return 0
+            timer.deadline_ms = e.deadline_ms      # a stale timer has kept a scan from adding the right one
+        rank = rank_of(timer.deadline_ms, timer.hash)
+        if rank <= self.queue.limit:
+            self.queue.move(timer, rank)
+        else:
+            self.later_ms = min(self.later_ms, timer.deadline_ms)
+            self.queue.remove(timer)
+        return 0
+
+    cdef int report(self, Timer* timer) except -1:
+        cdef int slot = <uint8_t>key_of(timer)[0] << 8 | <uint8_t>key_of(timer)[1], first, last
+        for first, last in self.shared.shown:
+            if slot <= last:
+                self.shared.expired += slot >= first
+                break
+        if self.keeps_keys:
+            self.expired.append((key_of(timer)[:timer.key_bytes], timer.deadline_ms))
+        return 0
+
+    # -- scans --------------------------------------------------------------------------------
+
+    def begin_scan(self):
+        """Return the DeadlineScan that is due, or None. Run it, then hand it to `end_scan`."""
+        if self.queue is None or self.scanning is not None or self.queue.bytes > self.queue.bytes_max // 2:
+            return None
+        if self.complete >> HASH_BITS > self.clock.now_ms + self.window_ms // 2:
+            return None
+        cdef uint64_t until_ms = self.clock.now_ms + self.window_ms
+        self.queue.limit = last_rank_at(until_ms)
+        if self.later_ms > until_ms:
+            self.complete = self.queue.limit
+            return None
+        self.scanning = DeadlineScan(self.engine, self.complete, self.queue.limit, self.queue.bytes_max)
+        self.later_ms = NEVER
+        return self.scanning
+
+    def end_scan(self):
+        """The scan has run. Its keys get their timers in the next calls of `take`."""
+        self.scanning.close()
+        self.later_ms, self.merging = min(self.later_ms, self.scanning.later_ms), True
+        lower_limit(self, self.scanning.found.limit)
+
+    cdef int merge(self, int count) except -1:
+        cdef DeadlineQueue found = self.scanning.found
+        cdef Timer* timer
+        while found.count and count > 0:
+            timer = found.heaps[EARLIEST][0].timer
+            if self.queue.find(key_of(timer), timer.key_bytes, timer.hash) == NULL:
+                add(self, key_of(timer), timer.key_bytes, timer.hash, timer.deadline_ms)
+            self.complete = max(self.complete, min(found.heaps[EARLIEST][0].rank - 1, self.queue.limit))
+            found.remove(timer)
+            count -= 1
+        if not found.count:
+            self.complete, self.scanning, self.merging = self.queue.limit, None, False
+        return 0
+
+
+cdef bint ends_with_fields(const Entry* e) except -1:
+    if not (e.actor & 1 and e.value_bytes > 1 and e.value[0] == HEAD_VERSION and e.value[1] & SUMMARIZED):
+        return False
+    return key_deadline_ms(decode_head(e.hlc, e.actor, e.value[:e.value_bytes])) != e.deadline_ms
+
+
+cdef int add(ExpiryTracker tracker, const char* key, unsigned key_bytes, uint64_t hash,
+             uint64_t deadline_ms) except -1:
+    cdef uint64_t limit = tracker.queue.limit, lowered
+    tracker.queue.add(key, key_bytes, hash, deadline_ms)
+    lowered, tracker.queue.limit = tracker.queue.limit, limit
+    return lower_limit(tracker, lowered)
+
+
+cdef int lower_limit(ExpiryTracker tracker, uint64_t limit) except -1:
+    """Timers above `limit` were evicted, so a scan has to find them again; but nothing that was reported."""
+    if limit < tracker.queue.limit:
+        tracker.queue.limit = max(limit, tracker.taken)
+        tracker.complete = min(tracker.complete, tracker.queue.limit)
+        tracker.later_ms = min(tracker.later_ms, limit >> HASH_BITS)
+    return 0

@@ -1,0 +1,160 @@
+"""`expired` events on a cluster: each listener hears of a key once, whichever node fails.
+
+No node is in charge. Each replica that sees a key expire sends a *vote* to all nodes, and each node tells its
+own listeners when a majority of the key's replicas has voted. So the event does not wait for a failed node,
+and a replica that has missed a later EXPIRE cannot announce a key that still lives.
+
+A replica whose vote finds no majority reads the key as a client would. If it has indeed expired, the replica
+sends a *verdict*, which counts as a majority. Nodes remember what they have announced, so late votes and
+verdicts repeat nothing unless they are older than that memory.
+
+    B   with EXPIRED_KIND (relay.py), key: b"" or "verdict", body: (deadline_ms:u64 size:u32 stored key)*
+"""
+
+from collections import deque
+from collections.abc import Iterator
+from struct import Struct
+from typing import Any
+
+from cluster.bus.wire import BadFrame
+from cluster.placement.keys import PREFIX_BYTES, is_sound
+from cluster.requests.request import Sink
+from resp_kv.messages.channels import EXPIRED_KIND
+
+Expiry = tuple[bytes, int]     # stored key, deadline_ms
+
+VERDICT = b"verdict"
+HEADER = Struct("<QI")
+ANNOUNCED = 1                  # in a ballot; the higher bits stand for the members that have voted
+WAIT_MS = 2000                 # for the other replicas' votes
+WAITING_MAX = 20_000           # own votes; keeps the replicas in step when very many keys expire
+BALLOTS_MAX, BALLOTS_MS = 80_000, 600_000          # of one generation; two are remembered
+DOUBTS_MAX = 100_000
+READS_MAX = 128                # under way
+RETRY_MS = 1000                # after a read has failed
+CHECKED_AT_ONCE = 2000
+
+
+class ExpiryVotes:
+    """`observers` are the Node's. They are told of each expired key, and pass it on to local clients only."""
+
+    def __init__(self, relay: Any, observers: Any, coordinator: Any) -> None:
+        self.relay, self.observers, self.coordinator = relay, observers, coordinator
+        self.roster, self.env = coordinator.roster, coordinator.env
+        self.ballots: dict[int, int] = {}              # by the hash of an Expiry, which saves memory
+        self.older_ballots: dict[int, int] = {}
+        self.rotated_ms = self.retry_ms = self.reads = 0
+        self.waiting: deque[tuple[int, Expiry]] = deque()
+        self.doubts: deque[Expiry] = deque(maxlen=DOUBTS_MAX)
+        self.verdicts: list[Expiry] = []
+        relay.expiry_votes = observers.expiry_votes = self
+
+    @property
+    def has_room(self) -> bool:
+        return len(self.waiting) < WAITING_MAX
+
+    def vote(self, expired: list[Expiry]) -> None:
+        """Tell all nodes what has expired on this replica, and follow up earlier votes. Call it regularly."""
+        if not self.roster.plans:
+            return
+        now_ms = self.env.monotonic_ms
+        self.send(b"", expired)
+        self.waiting.extend([(now_ms + WAIT_MS, expiry) for expiry in expired])
+        self.check_waiting(now_ms)
+        self.read_doubts()
+        verdicts, self.verdicts = self.verdicts, []
+        self.send(VERDICT, verdicts)
+        if now_ms >= self.rotated_ms + BALLOTS_MS:
+            self.rotate()
+
+    def send(self, kind: bytes, expired: list[Expiry]) -> None:
+        if expired:
+            body = b"".join([HEADER.pack(due_ms, len(stored)) + stored for stored, due_ms in expired])
+            for member in self.relay.others:
+                self.relay.send_one(member, EXPIRED_KIND, kind, body)
+            self.count(self.roster.me, kind, expired)
+
+    def heard(self, member: int, kind: bytes, body: bytes) -> None:
+        """Take the votes or verdicts of another node. Raises BadFrame."""
+        if self.roster.plans:
+            self.count(member, kind, list(decode(body)))
+
+    def count(self, member: int, kind: bytes, expired: list[Expiry]) -> None:
+        first_heard, decided = [], []
+        for expiry in expired:
+            before = self.ballot_of(expiry)
+            ballot = before | 2 << member
+            if not before:
+                first_heard.append(expiry[0])
+            if not ballot & ANNOUNCED and (
+                    kind == VERDICT or 2 * ballot.bit_count() > len(self.replicas_of(expiry))):
+                ballot |= ANNOUNCED
+                decided.append(expiry[0])
+            self.ballots[hash(expiry)] = ballot
+        if len(self.ballots) >= BALLOTS_MAX:
+            self.rotate()
+        self.observers.invalidate_expired(first_heard)     # one too many does no harm
+        self.observers.announce_expired(decided)
+
+    def ballot_of(self, expiry: Expiry) -> int:
+        name = hash(expiry)
+        return self.ballots.get(name) or self.older_ballots.get(name, 0)
+
+    def replicas_of(self, expiry: Expiry) -> Any:
+        return self.roster.plan_for(expiry[0]).replicas
+
+    def rotate(self) -> None:
+        self.older_ballots, self.ballots, self.rotated_ms = self.ballots, {}, self.env.monotonic_ms
+
+    # -- votes without a majority -------------------------------------------------------------
+
+    def check_waiting(self, now_ms: int) -> None:
+        """Forget own votes that all living replicas have joined, or whose time is up."""
+        for _ in range(min(len(self.waiting), CHECKED_AT_ONCE)):
+            until_ms, expiry = self.waiting[0]
+            ballot = self.ballot_of(expiry)
+            if now_ms < until_ms and not (ballot & ANNOUNCED and all(
+                    ballot & 2 << member or not self.roster.is_alive(member)
+                    for member in self.replicas_of(expiry))):
+                return
+            self.waiting.popleft()
+            if not ballot & ANNOUNCED:
+                self.doubts.append(expiry)
+
+    def read_doubts(self) -> None:
+        defaults = self.coordinator.defaults
+        for _ in range(min(len(self.doubts), READS_MAX - self.reads)):
+            if self.env.monotonic_ms < self.retry_ms:
+                return
+            expiry = self.doubts.popleft()
+            if not self.ballot_of(expiry) & ANNOUNCED:
+                self.reads += 1
+                self.coordinator.read(expiry[0], defaults.read_level, defaults.read_timeout_ms,
+                                      DoubtSink(self, expiry), 0)
+
+    def read_ended(self, expiry: Expiry, request: Any) -> None:
+        self.reads -= 1
+        if not request.succeeded:
+            self.doubts.append(expiry)
+            self.retry_ms = self.env.monotonic_ms + RETRY_MS
+        elif request.found and not request.tombstone and request.deadline_ms == expiry[1]:
+            self.verdicts.append(expiry)
+
+
+class DoubtSink(Sink):  # type: ignore[misc]  # a compiled class without a stub
+    def __init__(self, votes: ExpiryVotes, expiry: Expiry) -> None:
+        self.votes, self.expiry = votes, expiry
+
+    def finished(self, request: Any) -> None:
+        self.votes.read_ended(self.expiry, request)
+
+
+def decode(body: bytes) -> Iterator[Expiry]:
+    at = 0
+    while at < len(body):
+        deadline_ms, size = HEADER.unpack_from(body, at) if at + HEADER.size <= len(body) else (0, 0)
+        at += HEADER.size + size
+        stored = body[at - size:at]
+        if at > len(body) or size < PREFIX_BYTES or not is_sound(stored):
+            raise BadFrame("damaged names of expired keys")
+        yield stored, deadline_ms

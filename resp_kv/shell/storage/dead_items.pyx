@@ -1,0 +1,78 @@
+"""The compaction filter that frees the items of large collections which are no more.
+
+DEL, SET and expiry change only the collection's head. An item is dead if it is older than the birth in that
+head, or than whatever has replaced the head; if the head has expired; or if there is none. Items of one
+collection are neighbours, so the head is looked up once for all of them.
+
+So whoever writes items must keep two rules, or compaction deletes live data: an item lies under the stored
+key of its own head, and that head is written before the log is next committed.
+
+Only a node without others has such items. A cluster's leaves are compared between replicas, so they are
+deleted by writes (cluster/repair/reaper.py).
+"""
+
+from cluster.placement.keys cimport PREFIX_BYTES
+from cluster.versions.head cimport HEAD_VERSION, SPREAD
+from engine.coding.buffer cimport Buffer, append, discard
+from engine.coding.varint cimport load64
+from engine.entries.entry cimport PUT, Entry
+from engine.garbage.filter cimport Filter
+from engine.garbage.probe cimport Probe
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.string cimport memcmp
+
+cdef enum:
+    ITEM_BIT = 0x80            # in the first byte of a stored key
+    END_OF_ITEMS = 0xC0
+    BIRTH_AT = 3               # in a head
+cdef uint64_t ALL = ~<uint64_t>0
+
+
+cdef class DeadItemFilter(Filter):
+    """See engine/garbage/filter.pyx for what `probe` and `now_ms` promise."""
+
+    cdef Probe probe
+    cdef uint64_t now_ms
+    cdef Buffer head_key               # of the last item
+    cdef uint64_t dead_below_hlc       # of that collection
+
+    def __init__(self, Probe probe not None, uint64_t now_ms):
+        self.probe, self.now_ms = probe, now_ms
+
+    def __dealloc__(self):
+        discard(&self.head_key)
+
+    cdef int drops(self, const Entry* e) except -1 nogil:
+        cdef uint32_t size
+        cdef char first
+        if e.key_bytes <= PREFIX_BYTES or not ITEM_BIT <= <uint8_t>e.key[0] < END_OF_ITEMS:
+            return 0
+        size = PREFIX_BYTES + (<uint8_t>e.key[4] << 8 | <uint8_t>e.key[5])
+        first = <char>(<uint8_t>e.key[0] - ITEM_BIT)
+        if size >= e.key_bytes:
+            return 0
+        if size != self.head_key.used or first != self.head_key.at[0] or (
+                memcmp(e.key + 1, self.head_key.at + 1, size - 1) != 0):
+            self.head_key.used = 0
+            append(&self.head_key, e.key, size)
+            self.head_key.at[0] = first
+            self.read_head()
+        return e.hlc < self.dead_below_hlc
+
+    cdef int read_head(self) except -1 nogil:
+        cdef Entry head
+        if not self.probe.read(self.head_key.at, <uint32_t>self.head_key.used, &head):
+            self.dead_below_hlc = ALL if self.probe.complete else 0
+        elif not is_large(&head):
+            self.dead_below_hlc = head.hlc
+        elif head.deadline_ms and head.deadline_ms <= self.now_ms:
+            self.dead_below_hlc = max(head.hlc + 1, head.deadline_ms << 16)
+        else:
+            self.dead_below_hlc = load64(head.value + BIRTH_AT)
+        return 0
+
+
+cdef inline bint is_large(const Entry* head) noexcept nogil:
+    """Return whether the entry is the head of a collection whose items have records of their own."""
+    return (head.kind == PUT and head.actor & 1 and head.value_bytes >= BIRTH_AT + 8
+            and head.value[0] == HEAD_VERSION and head.value[1] & SPREAD)

@@ -1,0 +1,90 @@
+"""Gives back the space of deleted and expired data, by surveys of the engine (engine/garbage/survey.py).
+
+A survey and the rewrites that follow it take at most a tenth of the time. Under heavy writing the engine's
+regular compactions do most of this work, so the bar for a rewrite is higher then.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable
+from typing import Any
+
+from engine.garbage.survey import GARBAGE_SHARE, Survey
+
+log = logging.getLogger("resp_kv.background")
+
+PERIOD_S = 5.0
+REST = 10                      # times as long as the last survey and its rewrites took
+IDLE_REST = 200                # the same after a survey that has found nothing
+IDLE_S_MAX = 30.0
+LOOK_S = 0.1
+BUSY_BYTES_PER_S = 4 << 20     # of the log
+BUSY_GARBAGE_SHARE = 0.5
+
+
+class Reclaimer:
+    """`held_back(bytes)` may be set: it hears how much garbage waits for the replicas to be compared."""
+
+    def __init__(self, engine: Any, background: Any, shared: Any) -> None:
+        self.engine, self.background, self.shared = engine, background, shared
+        self.loop: asyncio.AbstractEventLoop = background.loop
+        self.held_back: Callable[[int], None] | None = None
+        self.survey: Survey | None = None
+        self.last_table = 0
+        self.position, self.position_s = engine.written_position, self.loop.time()
+        self.complaint = ""
+        self.surveyed: object = None       # the state in which the last pass over all tables began
+
+    async def run_forever(self) -> None:
+        rest_s = PERIOD_S
+        while True:
+            await asyncio.sleep(rest_s)
+            if self.background.stopping:
+                return
+            began_s = self.loop.time()
+            found = await self.reclaim()
+            took_s = self.loop.time() - began_s
+            is_idle = not found and not self.last_table
+            rest_s = max(PERIOD_S, REST * took_s, min(IDLE_S_MAX, IDLE_REST * took_s) if is_idle else 0)
+
+    async def reclaim(self) -> bool:
+        """Run one survey and wait for the steps that it asks for. Return whether there were any."""
+        if self.background.steps_running or self.background.held:
+            return False
+        if not self.last_table:
+            state = self.engine.written_position, dict(self.engine.schedule.counters), self.shared.expired
+            if state == self.surveyed:
+                return False
+            self.surveyed = state
+        is_busy = self.log_rate() > BUSY_BYTES_PER_S
+        self.survey = survey = Survey(
+            self.engine, *self.background.limits(), after=self.last_table, flushes=not is_busy,
+            share=BUSY_GARBAGE_SHARE if is_busy else GARBAGE_SHARE,
+            wall_ms=0 if self.held_back is None else self.shared.clock.now_ms)
+        await self.loop.run_in_executor(self.background.compactors, survey.run)
+        self.survey, self.last_table = None, survey.last
+        if survey.error is not None and str(survey.error) != self.complaint:
+            self.complaint = str(survey.error)
+            log.warning("cannot look for dead records: %s", survey.error)
+        if self.held_back is not None and not survey.aborted:
+            self.held_back(survey.held_bytes)
+        if is_busy:
+            self.surveyed = None           # look again with the lower bar
+        if not survey.finish():
+            return False
+        self.surveyed = None               # a step may fail
+        self.background.step_soon()
+        while any(step.kind == "flush" or (step.kind == "compaction" and step.choice.reason == "wasteful")
+                  for step in self.background.running_steps):
+            await asyncio.sleep(LOOK_S)
+        return True
+
+    def log_rate(self) -> float:
+        """Return the bytes a second that were logged since the last call."""
+        position, since_s = self.position, self.position_s
+        self.position, self.position_s = self.engine.written_position, self.loop.time()
+        return float(self.position - position) / max(self.position_s - since_s, LOOK_S)
+
+    def stop(self) -> None:
+        if self.survey is not None:
+            self.survey.aborted = True

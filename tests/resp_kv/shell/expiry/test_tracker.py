@@ -1,0 +1,127 @@
+"""Each key that expires is counted and reported once, wherever its record lies."""
+
+import random
+
+import pytest
+
+from cluster.placement.keys import named_in
+from tests.resp_kv.rig import Rig
+
+HOUR_MS = 3_600_000
+
+
+def listen(rig):
+    """Return the list that receives the names of expired keys."""
+    names = []
+    rig.run("CONFIG", "SET", "notify-keyspace-events", "Ex")
+    rig.node.observers.announce_expired = lambda keys: names.extend(map(named_in, keys))
+    return names
+
+
+def test_expired_keys_counts_keys_and_not_reads(rig):
+    rig.run("SET", "read", 1, "PX", 10)
+    rig.run("SET", "unread", 1, "PX", 10)
+    rig.run("SADD", "large", *range(300))
+    rig.run("PEXPIRE", "large", 10)
+    rig.advance(10)
+    for _ in range(5):
+        rig.run("GET", "read")
+        rig.expire_keys()
+    assert rig.node.stats.expired_keys == 3
+
+
+@pytest.mark.parametrize("command", ["DEL k", "PERSIST k", "SET k 2", "EXPIRE k 9999", "FLUSHALL", "FLUSHDB"])
+@pytest.mark.parametrize("ttl_ms", [10, HOUR_MS])
+def test_a_cancelled_deadline_is_not_counted(rig, command, ttl_ms):
+    rig.run("SET", "k", 1, "PX", ttl_ms)
+    rig.flush_to_tables()
+    rig.run(*command.split())
+    rig.flush_to_tables()
+    rig.advance(ttl_ms)
+    rig.expire_keys()
+    rig.run("SET", "k", 3)
+    assert rig.node.stats.expired_keys == 0
+
+
+def test_a_hash_that_loses_its_last_field_has_not_expired(rig):
+    rig.run("HSET", "h", "f", 1)
+    rig.run("HPEXPIRE", "h", 10, "FIELDS", 1, "f")
+    rig.advance(20)
+    rig.expire_keys()
+    assert (rig.run("EXISTS", "h"), rig.node.stats.expired_keys) == (0, 0)
+
+
+def test_keys_from_before_a_restart_are_found_on_disk(tmp_path):
+    rig = Rig(tmp_path)
+    rig.run("SET", "in a table", 1, "PX", HOUR_MS)
+    rig.flush_to_tables()
+    rig.run("SET", "in the log", 1, "PX", 2 * HOUR_MS)
+    rig.close()
+    rig = Rig(tmp_path)
+    names = listen(rig)
+    for expected in ([], [b"in a table"], [b"in a table", b"in the log"]):
+        rig.expire_keys()
+        assert names == expected
+        rig.advance(HOUR_MS)
+    rig.close()
+
+
+def test_compaction_keeps_what_is_not_reported_yet(rig):
+    rig.run("SET", "k", 1, "PX", HOUR_MS)
+    deadline_ms = rig.clock.now_ms + HOUR_MS
+    rig.advance(2 * HOUR_MS)
+    assert rig.store.expiry.purge_ms < deadline_ms
+    rig.expire_keys()
+    assert rig.store.expiry.purge_ms > deadline_ms
+
+
+@pytest.mark.parametrize("same_deadline", [False, True])
+def test_more_deadlines_than_the_queue_holds(tmp_path, same_deadline):
+    rig = Rig(tmp_path, memtable_bytes="1mb")
+    names, queue = listen(rig), rig.store.expiry.queue
+    keys = [b"key:%d" % number for number in range(5000)]
+    for number, key in enumerate(keys):
+        rig.run("SET", key, 1, "PX", 1000 if same_deadline else 1 + number * 7919 % 1000)
+    assert queue.count < len(keys) / 3 and queue.bytes <= queue.bytes_max
+    for _ in range(4):
+        rig.advance(250)
+        rig.expire_keys()
+    assert sorted(names) == sorted(keys)
+    rig.close()
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_random_histories_against_a_dict(rig, seed):
+    """Writes also happen while a scan is under way, and between a deadline and the next timer."""
+    rng, names, tracker = random.Random(seed), listen(rig), rig.store.expiry
+    rig.run_steps = lambda: rig.engine.run_steps(tracker.purge_ms, rig.clock.last + 1)     # as a server does
+    deadlines, expected, scan = {}, [], None
+    for _ in range(1500):
+        key, now_ms, choice = b"%d" % rng.randrange(40), rig.clock.now_ms, rng.random()
+        ttl_ms = rng.choice([5, 500, 20_000, 40_000, 100_000])
+        if choice < 0.4:
+            rig.run("SET", key, 1, "PX", ttl_ms)
+            deadlines[key] = now_ms + ttl_ms
+        elif choice < 0.6 and rig.run("PEXPIRE", key, ttl_ms):
+            deadlines[key] = now_ms + ttl_ms
+        elif choice < 0.7:
+            rig.run(rng.choice(["DEL", "PERSIST"]), key)
+            deadlines.pop(key, None)
+        elif choice < 0.72:
+            rig.flush_to_tables()
+        else:
+            if scan is not None:
+                scan.run()
+                tracker.end_scan()
+            rig.node.observers.expire_keys()
+            scan = tracker.begin_scan()
+            rig.advance(rng.choice([1, 100, 3000]))
+            due = [name for name, deadline_ms in deadlines.items() if deadline_ms <= rig.clock.now_ms]
+            expected += due
+            deadlines = {name: deadlines[name] for name in deadlines.keys() - due}
+    if scan is not None:
+        scan.run()
+        tracker.end_scan()
+    rig.expire_keys()
+    assert sorted(names) == sorted(expected)
+    assert rig.node.stats.expired_keys == len(expected) > 100

@@ -11,8 +11,8 @@ member. Hence what is looked at before anything runs:
                 mistake
     levels      known ones; handlers find as many words as their row promises
 
-Configuration, other nodes' clients, SHUTDOWN and the like are only for clients of the node itself. FLUSHALL
-and FLUSHDB reach all nodes as frames of their own.
+Configuration, SHUTDOWN and the like are only for clients of the node itself. FLUSHALL, FLUSHDB and the
+commands in shell/cluster/peer_calls.py reach all nodes as frames of their own.
 """
 
 import logging

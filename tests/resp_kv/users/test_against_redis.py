@@ -79,10 +79,10 @@ def enough_words(row):
 class Rules:
     """Makes lists of rules."""
 
-    def __init__(self, seed):
+    def __init__(self, seed, known):
         self.choose = random.Random(seed)
         self.names = [row.name for row in every_row(commands.load())
-                      if "kv." not in row.name and row.name not in MOVED
+                      if row.name.encode() in known and row.name not in MOVED
                       and row.name.partition("|")[2] != "help"]
 
     def some(self):
@@ -122,7 +122,7 @@ def verdict(reply):
 
 @pytest.mark.slow
 def test_random_rules(real, rig, table):
-    rules = Rules(11)
+    rules = Rules(11, set(real.value(b"COMMAND", b"LIST")))
     tried = b"".join([encoded([b"ACL", b"DRYRUN", b"u", *words]) for words in table])
     taken = 0
     for case in range(CASES):

@@ -11,7 +11,7 @@ import re
 
 from tests.resp_kv.rig import encode
 
-AHEAD_MS = 100
+AHEAD_MS = 300                       # longer than the first election, which the first pops wait for
 ELEMENT = re.compile(rb"\be\d+\.\d")
 PUSHES = {"queue": "RPUSH {key} {elements}", "jobs": "RPUSH {key} {elements}",
           "ranking": "ZADD {key} {scored}", "group": "XADD {key} * {scored}"}

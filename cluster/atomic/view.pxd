@@ -4,7 +4,6 @@ from cluster.storage.replica cimport Replica
 from cluster.versions.context cimport Context
 from cluster.versions.head cimport Head
 from cluster.versions.hlc cimport Clock
-from cluster.versions.sibling cimport Sibling
 from cluster.versions.state cimport State
 from libc.stdint cimport int64_t, uint64_t
 
@@ -45,25 +44,10 @@ cdef class View:
                            bytes count=*)
     cpdef State replace(self, key, bytes value, bint tombstone=*, uint64_t deadline_ms=*,
                         bint adds=*)
+    cpdef annotate(self, key, uint64_t hlc, uint64_t actor, uint64_t deadline_ms)
     cdef int write_head(self, key, State state, Head head) except -1
     cpdef list changes(self)
     cpdef settle(self, changes)
     cdef int close(self) except -1
     cdef int finish(self, uint64_t line_hlc) except -1
     cdef int end(self, list changes) except -1
-
-
-cdef class KeyspaceView:
-    cdef readonly View view
-    cdef readonly object local
-    cdef readonly int database
-    cdef bytes last_key, last_stored       # most commands name their key several times
-    cdef bytes stored(self, bytes key)
-    cdef Sibling shown(self, key)
-    cpdef object record(self, key)
-    cpdef list _items(self, stored, Head head)
-    cpdef check_items(self, key, changes)
-    cpdef check_size(self, key_bytes, value_bytes)
-
-
-cdef KeyspaceView keyspace_view(View view, local, int database)

@@ -38,7 +38,7 @@ whoever writes the key is told (OLDER) how far ahead it is.
 Every write sets the bit of its Merkle leaf, which is all that anti-entropy costs a write.
 """
 
-from cluster.storage.store cimport ABSENT, FOUND, PENDING
+from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX, Span
 from cluster.versions.digest cimport Digested, digest_row
 from cluster.placement.keys import can_have_leaves, leaves_of
 from cluster.placement.keys cimport is_leaf, is_stored_key, owner_of
@@ -221,6 +221,7 @@ cdef class Replica:
             change, self.beside = changes[0], False
             change.lend(&row)
             return self.apply(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), &row)
+        prefetch(self.store, changes)
         for change in changes:
             size += PyBytes_GET_SIZE(change.key) + PyBytes_GET_SIZE(change.value) + RECORD_BYTES
             if self.look(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), change.hlc,
@@ -483,6 +484,17 @@ cdef class Replica:
 
     def is_refilling(self, int partition):
         return bool(self.refilling[partition])
+
+
+cdef int prefetch(Store store, list changes) except -1:
+    cdef Span[PREFETCH_MAX] keys
+    cdef Py_ssize_t at, i, count
+    for at in range(0, len(changes), <int>PREFETCH_MAX):
+        count = min(len(changes) - at, PREFETCH_MAX)
+        for i in range(count):
+            keys[i] = Span((<Version>changes[at + i]).key, len((<Version>changes[at + i]).key))
+        store.prefetch(keys, count)
+    return 0
 
 
 cdef inline int database_of(const char* key) noexcept:

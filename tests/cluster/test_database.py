@@ -5,7 +5,8 @@ import random
 
 import pytest
 
-from cluster.atomic.view import KeyspaceView, View
+from cluster.atomic.keyspace_view import KeyspaceView
+from cluster.atomic.view import View
 from cluster.errors import NeedsDisk, PairTooLarge, StoreError
 from cluster.storage.database import Database
 from cluster.storage.keyspace import Keyspace

@@ -35,7 +35,7 @@ from functools import partial
 from unittest.mock import patch
 
 from cluster import node as cluster_node
-from cluster.atomic.view import KeyspaceView
+from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.bus.wire import (
     BESIDE,
     HINTED,

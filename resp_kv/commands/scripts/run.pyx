@@ -98,6 +98,8 @@ cdef class Run:
         try:
             if self.client.restricted or self.traffic.observed or self.traffic.awaited or row.is_generator:
                 value = self.run_row(row, self.client, words)
+            elif self.instant is not None:
+                value = self.client.home.run_for_script(self.client, row, words)
             else:
                 value = row.handler(self.client, words)
         except NeedsDisk:

@@ -9,6 +9,8 @@ What changes as one is a slot, or a whole database (cluster/placement/keys.pyx).
 
 from cluster.placement.databases import is_whole
 from cluster.placement.keys cimport WHOLE, stored_key, unit_of
+from libc.stdint cimport int64_t
+from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.commands.row cimport ONE_KEY, SCAN, SCRIPT, TWO_DATABASES
 from resp_kv.messages.observers import places_in
 
@@ -17,6 +19,10 @@ cpdef list named_by(keyspaces, db, Command row, list args):
     """The stored keys that a command names. Raises ValueError where one is too long."""
     if row.route == ONE_KEY:
         return [stored_key(keyspaces[db].database, args[1])]
+    cdef int64_t count
+    if row.route == SCRIPT and parse_integer(args[2], len(args[2]), &count) and 0 < count <= len(args) - 3:
+        database = keyspaces[db].database
+        return [stored_key(database, key) for key in args[3:3 + count]]
     places = places_in(db, row, args, len(keyspaces))
     if not places and is_whole(keyspaces[db].database) and (row.route == SCRIPT or row.route == SCAN):
         places = [(db, b"")]

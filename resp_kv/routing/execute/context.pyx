@@ -7,9 +7,9 @@ database and protocol version. Handlers that want more than that do not run away
 
 import secrets
 
-from cluster.atomic.view cimport keyspace_view
+from cluster.atomic.keyspace_view cimport KeyspaceView, keyspace_view
+from resp_kv.routing.execute.shortcuts cimport run_shortcut
 
-from cluster.atomic.view import KeyspaceView
 from cluster.errors import StoreError
 from resp_kv.commands.portions import run_to_end
 from resp_kv.errors import CommandError
@@ -66,6 +66,16 @@ cdef class ContextNode:
 
     def __getattr__(self, name):
         return getattr(self.real, name)
+
+    # `__getattr__` runs only after a failed lookup, which is slow. Most commands want one of these.
+
+    @property
+    def now_ms(self):
+        return self.real.now_ms
+
+    @property
+    def config(self):
+        return self.real.config
 
     def wall_ns(self):
         return (self.instant or self.real).wall_ns()
@@ -138,7 +148,13 @@ cdef class CommandContext:
         """The reply of a row. Raises what its handler does."""
         if self.traffic.observed or self.traffic.awaited or row.is_generator:
             return run_to_end(row, self, args)
-        return row.handler(self, args)
+        reply = run_shortcut(self.keyspace, row, args)
+        return row.handler(self, args) if reply is NotImplemented else reply
+
+    def run_for_script(self, client, Command row, list args):
+        """Return the reply of a command that a script calls, with `client` as the script's own."""
+        reply = run_shortcut(client.keyspace, row, args)
+        return row.handler(client, args) if reply is NotImplemented else reply
 
     cpdef object call(self, Command row, list args):
         """The reply of a row in a transaction, or the CommandError that it ended in."""

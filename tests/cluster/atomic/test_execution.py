@@ -10,9 +10,9 @@ from cluster.atomic.execution import (
     LEASE_MS,
     Levels,
 )
+from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.atomic.known import Known
 from cluster.atomic.locks import WAITERS_MAX, Locks
-from cluster.atomic.view import KeyspaceView
 from cluster.collections.hash import Hash
 from cluster.errors import StoreError
 from cluster.placement.keys import stored_key

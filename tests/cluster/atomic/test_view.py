@@ -4,7 +4,8 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.atomic.view import KeyspaceView, View, state_of_nothing
+from cluster.atomic.keyspace_view import KeyspaceView
+from cluster.atomic.view import View, state_of_nothing
 from cluster.errors import NeedsDisk, PairTooLarge, StoreError
 from cluster.placement.keys import stored_key
 from cluster.versions.hlc import Clock

@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.atomic.execution import Levels
+from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.atomic.locks import Locks
-from cluster.atomic.view import KeyspaceView
 from cluster.placement.keys import stored_key
 from cluster.requests.coordinator import Coordinator
 from cluster.versions.causal import Copy

@@ -6,6 +6,7 @@ import random
 import pytest
 
 from cluster.atomic import leaves, view
+from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.placement.keys import leaf_key, stored_key, unit_of
 from cluster.versions.state import from_record
 from resp_kv.shell.storage.conversion import END_OF_ITEMS, FIRST_ITEM, give_leaves
@@ -316,7 +317,7 @@ def test_what_a_node_has_collected_alone_can_be_shared(tmp_path, is_flushed):
     give_leaves(rig.engine, rig.node.keyspaces)
     assert next(iter(rig.engine.scan(FIRST_ITEM, END_OF_ITEMS)), None) is None
     made = view.View(rig.clock, 2, pair_bytes_max=10_000, siblings_max=100)
-    shown = view.KeyspaceView(made, rig.node.keyspaces[0])
+    shown = KeyspaceView(made, rig.node.keyspaces[0])
     replica = rig.store
 
     def state_of(stored):

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.atomic.view import KeyspaceView
+from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.collections import deadline_index, expiring_hash
 from cluster.collections.expiring_hash import PURGE_ITEMS, StoredHash
 from cluster.collections.hash import Hash

@@ -1,6 +1,6 @@
 """Bugs of collections, made on purpose: each is a keyspace that breaks one rule."""
 
-from cluster.atomic.view import KeyspaceView
+from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.collections.stream import READ
 
 

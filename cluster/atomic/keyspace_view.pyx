@@ -1,0 +1,340 @@
+"""One database of a View, with the interface that storage/database.py declares, so that the same handlers run
+on one node and on a cluster."""
+
+from functools import partial
+
+from cluster.collections.collection cimport Collection
+from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
+from cluster.collections.hash import Hash
+from cluster.errors import NeedsDisk, StoreError, WrongType
+from cluster.placement.keys import named_in
+from cluster.placement.keys cimport KEY_BYTES_MAX, stored_key
+from cluster.storage.limits import LENGTH_MAX
+from cluster.storage.limits cimport check_pair
+from cluster.versions.causal import LateContext
+from cluster.versions.head import EVERYBODY, has_fields_ended, is_field_due, key_deadline_ms, summary_of
+from cluster.versions.head cimport live_items
+from cluster.versions.joining import dead_at, under, with_summary
+from cluster.versions.joining cimport change, delete, expire
+from cluster.versions.state import parse_context
+from cluster.versions.state cimport live, merge, state_of_head, winner
+from cluster.versions.summary cimport may_have_summary
+
+TYPES = {"h": "hash", "s": "set", "z": "zset", "l": "list", "x": "stream"}
+
+
+cdef class Seen:
+    """A live record as handlers know it (database.Record). `items()` gives those of a collection."""
+
+    cdef readonly bytes value
+    cdef readonly uint64_t deadline_ms, hlc, actor, annotation
+    cdef readonly Head head
+    cdef readonly object items
+
+    @property
+    def type(self):
+        return "string" if self.head is None else TYPES[chr(self.head.tag)]
+
+
+cdef Seen record_of(State state, items):
+    cdef Sibling sibling = winner(state)
+    cdef Seen record = Seen.__new__(Seen)
+    record.value, record.deadline_ms, record.head = sibling.value, deadline_of(state), state.head
+    record.hlc, record.actor, record.annotation = sibling.hlc, sibling.actor, sibling.annotation
+    record.items = items
+    return record
+
+
+cdef class KeyspaceView:
+    """One database inside a View. `local` is this node's own Keyspace of that database."""
+
+    synchronous = True               # nothing here waits: what is not read yet raises NeedsDisk
+
+    def __init__(self, view, local):
+        self.view, self.local, self.database = view, local, local.database
+
+    @property
+    def places(self):
+        return self.local.places
+
+    @property
+    def shared(self):
+        return self.local.shared
+
+    cdef bytes stored(self, bytes key):
+        if key is not self.last_key:
+            if len(key) > KEY_BYTES_MAX:
+                raise StoreError(f"ERR a key has at most {KEY_BYTES_MAX} bytes, not {len(key)}")
+            self.last_key, self.last_stored = key, stored_key(self.database, key)
+        return self.last_stored
+
+    cdef Sibling shown(self, key):
+        return live(self.view.state(self.stored(key)), self.view.clock.now_ms)
+
+    # -- one key ------------------------------------------------------------------------------
+
+    def get(self, key):
+        cdef Seen record = self.record(key)
+        if record is not None and record.head is not None:
+            raise WrongType
+        return record
+
+    cpdef object record(self, key):
+        cdef bytes stored = self.stored(key)
+        cdef State state = self.view.state(stored)
+        if live(state, self.view.clock.now_ms) is None:
+            self.view.valued[stored] = True
+            return None
+        if state.head is None:
+            self.view.valued[stored] = True
+            return record_of(state, None)
+        return record_of(state, partial(self._items, stored, state.head))
+
+    cpdef list _items(self, stored, Head head):
+        """[(subkey, value), ...] of a collection."""
+        if head.spread:
+            return self.view.leaves.items(stored, head)
+        return list(live_items(head, self.view.clock.now_ms).items())
+
+    def type(self, key):
+        state = self.view.state(self.stored(key))
+        return None if live(state, self.view.clock.now_ms) is None else record_of(state, None).type
+
+    def exists(self, key):
+        return self.shown(key) is not None
+
+    def deadline(self, key):
+        state = self.view.state(self.stored(key))
+        return -2 if live(state, self.view.clock.now_ms) is None else deadline_of(state)
+
+    def dot(self, key):
+        state = self.view.state(self.stored(key))
+        sibling = winner(state)
+        if sibling is None:
+            return None
+        expired = 0 < sibling.deadline_ms <= self.view.clock.now_ms
+        due = may_have_summary(state.head) and is_field_due(state.head, self.view.clock.now_ms)
+        return (sibling.hlc, sibling.actor, due + sibling.annotation, expired)
+
+    def need(self, keys):
+        missing = False
+        for key in keys:
+            try:
+                self.view.state(self.stored(key))
+            except NeedsDisk:
+                missing = True
+        if missing:
+            raise NeedsDisk
+
+    def put(self, key, value, deadline_ms=0, *, exempt=False, adds=False):
+        if not exempt:
+            self.check_size(len(key), len(value))
+        self.store(key, value, deadline_ms, adds)
+
+    cdef int store(self, bytes key, bytes value, uint64_t deadline_ms, bint adds) except -1:
+        """`put` for a value whose size has been checked."""
+        stored = self.stored(key)
+        if stored in self.view.valued:
+            self.view.replace(stored, value, False, deadline_ms, adds)
+        else:
+            self.view.put_blind(stored, value, False, deadline_ms)
+        return 0
+
+    def delete(self, key):
+        stored = self.stored(key)
+        cdef View view = self.view
+        cdef State state = view.state(stored) if stored in view.states else None
+        if state is not None and state.head is not None:
+            if state.head.spread:
+                view.leaves.delete(stored, state.head)
+            else:
+                view.write_head(stored, state, delete(
+                    state.head, view.clock.now_ms, view.stamp_above(state), view.actor))
+            return
+        if stored in self.view.valued:
+            self.view.replace(stored, b"", True)
+        else:
+            self.view.put_blind(stored, b"", True)
+
+    def annotate(self, key, record, deadline_ms):
+        view, stored = self.view, self.stored(key)
+        if record.head is None:
+            view.annotate(stored, record.hlc, record.actor, deadline_ms)
+        elif record.head.spread:
+            view.leaves.expire(stored, record.head, deadline_ms)
+            if summary := summary_of(record.head):         # that may have changed its witness
+                self.put_summary(key, summary)
+        else:
+            state = view.state(stored)
+            head = under(state.head, dead_at(state.head, view.clock.now_ms))       # the expired stay dead
+            view.write_head(stored, state, expire(head, deadline_ms, view.stamp_above(state), view.actor))
+
+    def put_copy(self, key, record):
+        if record.head is None:
+            exempt = len(record.value) > self.view.pair_bytes_max
+            self.put(key, record.value, record.deadline_ms, exempt=exempt)
+            return
+        if record.head.spread:
+            self.view.leaves.prepare(self.stored(key))
+        self.replace_items(key, record.head.tag, record.items(), record.deadline_ms)
+        if (summary := summary_of(record.head)) is not None:
+            copy_summary(self, key, summary)
+
+    def put_summary(self, key, summary):
+        view, stored = self.view, self.stored(key)
+        state = view.state(stored)
+        if state.head is not None and live(state, view.clock.now_ms) is not None:
+            view.written[stored] = state_of_head(
+                with_summary(state.head, summary, view.stamp_above(state), view.actor))
+
+    def has_lost_last_field(self, key):
+        head = self.view.state(self.stored(key)).head
+        return head is not None and has_fields_ended(head, self.view.clock.now_ms)
+
+    def collection(self, key, kind, names=None):
+        stored = self.stored(key)
+        state = self.view.state(stored)
+        if live(state, self.view.clock.now_ms) is None:
+            return kind()
+        if state.head is None or state.head.tag != kind.tag[0]:
+            raise WrongType
+        if kind is StoredHash:
+            kind = Hash
+        elif may_have_summary(state.head) and (summary := summary_of(state.head)) is not None:
+            return ExpiringHash(self, key, summary, names)
+        if state.head.spread:
+            return self.view.leaves.value(stored, state.head, kind)
+        return kind.load(self._items(stored, state.head))
+
+    def stored_bytes(self, key):
+        cdef Seen record = self.record(key)
+        if record is None or record.head is None or not record.head.spread:
+            return None if record is None else len(record.value)
+        return self.view.leaves.of(self.stored(key)).bytes
+
+    def keep(self, key, Collection value):
+        """A value whose changes are refused still has them noted: see leaves.Large.take_back_refused."""
+        added, changes, stored = value.added or (), list(value.changed.items()), self.stored(key)
+        if not changes:
+            return value.commit() if type(value) is ExpiringHash else None
+        self.check_items(key, changes)
+        view, state = self.view, self.view.state(stored)
+        if state.head is not None and state.head.spread:
+            view.leaves.write(stored, value, changes, added)
+        else:
+            view.write_head(stored, state, change(state.head, value.tag[0], changes, view.clock.now_ms,
+                                                  view.stamp_above(state), view.actor, added))
+        value.changed, value.added = {}, None
+
+    def replace(self, key, value, deadline_ms=0):
+        changes = value.changes()
+        self.check_items(key, changes)
+        self.replace_items(key, value.tag[0], changes, deadline_ms)
+
+    def replace_items(self, key, tag, items, deadline_ms):
+        """A new collection that covers everything older."""
+        if not items:
+            self.delete(key)
+            return
+        view, stored = self.view, self.stored(key)
+        state = view.state(stored)
+        if state.head is not None and state.head.spread:
+            view.leaves.delete(stored, state.head)
+            state = view.state(stored)
+        hlc = view.stamp_above(state)
+        head = change(None, tag, items, view.clock.now_ms, hlc, view.actor)
+        head.cover = {EVERYBODY: hlc - 1}
+        view.write_head(stored, state, expire(head, deadline_ms, hlc, view.actor) if deadline_ms else head)
+
+    def stamp(self):
+        return self.view.clock.stamp(), self.view.actor | 1       # (odd: see leaves.leaf_of)
+
+    def rank(self, key):
+        if self.view.coordinator is None:
+            return 0
+        stored = self.stored(key)
+        plan, head = self.view.coordinator.roster.plan_of(stored), self.view.state(stored).head
+        is_own = head is None or head.birth_actor >> 32 == self.view.actor >> 32
+        if plan.since <= 1 or (plan.mine == 0 and is_own):
+            return max(0, plan.mine)
+        return max(0, plan.mine) + 10 * (1 + plan.since % 9)
+
+    cpdef check_items(self, key, changes):
+        for subkey, value in changes:
+            if value is not None:
+                self.check_size(len(key), len(subkey) + len(value))
+
+    cpdef check_size(self, Py_ssize_t key_bytes, value_bytes):
+        check_pair(key_bytes, min(value_bytes, LENGTH_MAX), self.view.pair_bytes_max)
+
+    def flush(self):
+        raise StoreError("ERR a whole database is not deleted inside a transaction on a cluster")
+
+    # -- with versions: the KV commands -------------------------------------------------------
+
+    def state(self, key):
+        state = self.view.state(self.stored(key))
+        if state.head is None:
+            return state
+        if live(state, self.view.clock.now_ms) is not None:
+            raise WrongType
+        return State()
+
+    def put_with_context(self, key, value, context, *, tombstone=False, deadline_ms=0):
+        """A causal write; (parsed context, new State). Raises BadContext, TooManySiblings."""
+        self.check_size(len(key), len(value))
+        parsed = parse_context(context)
+        self.state(key)                # raises WrongType
+        return parsed, self.view.put_causal(self.stored(key), parsed, value, tombstone, deadline_ms)
+
+    def put_blind(self, key, value, *, tombstone=False, deadline_ms=0):
+        """A blind write, whatever was read before; the context of whoever made it."""
+        self.check_size(len(key), len(value))
+        stored = self.stored(key)
+        late = LateContext(stored, self.view.put_blind(stored, value, tombstone, deadline_ms))
+        self.view.late = [*(self.view.late or ()), late]
+        return late
+
+    def copies(self, key):
+        """[Copy, ...]: what each replica has, apart from what this command has written."""
+        return self.view.copies_of(self.stored(key))
+
+    # -- what is this node's own --------------------------------------------------------------
+
+    def page(self, cursor, count=10):
+        """Only transactions and scripts come by here, and these do not stop half-way. Keys that they have
+        created stand on the last page."""
+        cursor, names = self.local.shared.on_the_spot(self.local.page, cursor, count)
+        own = self._own_keys()
+        if own:
+            names = [name for name in names if own.get(name, True)]
+        if cursor == 0:
+            names += [name for name, lives in own.items() if lives and not self._was_there(name)]
+        return cursor, names
+
+    def size(self):
+        return self.local.shared.on_the_spot(self.local.size) + sum(
+            [lives - self._was_there(name) for name, lives in self._own_keys().items()])
+
+    def _own_keys(self):
+        """{key: whether it is there now}, of those that this command has written or that are staged."""
+        cdef View view = self.view
+        states = {key: merge(view.staged_state(key), view.coordinator.replica.known(key) or State())
+                  for key in (() if view.leader is None else view.leader.staged) if key[3] == self.database}
+        return {named_in(key): live(state, view.clock.now_ms) is not None
+                for key, state in (states | view.written).items() if key[3] == self.database}
+
+    def _was_there(self, name):
+        return self.local.shared.on_the_spot(self.local.exists, name)
+
+
+cdef uint64_t deadline_of(State state) except? 0:
+    """Of a live key, as TTL shows it."""
+    return key_deadline_ms(state.head) if may_have_summary(state.head) else winner(state).deadline_ms
+
+
+cdef KeyspaceView keyspace_view(View view, local, int database):
+    """`KeyspaceView(view, local)` for callers that know the number of the database."""
+    cdef KeyspaceView keyspace = KeyspaceView.__new__(KeyspaceView)
+    keyspace.view, keyspace.local, keyspace.database = view, local, database
+    return keyspace

@@ -1,0 +1,5 @@
+from cluster.atomic.keyspace_view cimport KeyspaceView
+from resp_kv.commands.row cimport Command
+
+
+cdef object run_shortcut(KeyspaceView keyspace, Command row, list args)

@@ -1,0 +1,165 @@
+"""Compiled forms of the commands that counters, locks and sessions send to a leader.
+
+They are to a cluster what dispatch/hot.pyx is to a single node. Each takes the plain form of its command, and
+returns NotImplemented, before it has written anything, for every other form and for every error. The general
+handlers stay complete.
+"""
+
+from cluster.atomic.keyspace_view cimport deadline_of
+from cluster.atomic.view cimport View
+from cluster.versions.head cimport live_items
+from cluster.versions.joining cimport change
+from cluster.versions.sibling cimport Sibling
+from cluster.versions.state cimport State, live
+from cluster.versions.summary cimport may_have_summary
+from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t
+from posix.strings cimport strcasecmp
+from resp_kv.resp.numbers cimport parse_integer, relative_deadline, write_number
+
+from resp_kv.commands.table import COMMANDS
+from resp_kv.resp.values import OK
+
+cdef enum Shortcut:
+    NONE, INCR, DECR, INCRBY, GET, SET, EXISTS, EXPIRE, PEXPIRE, PTTL, HSET, HGET
+
+cdef dict by_handler = {COMMANDS[name].handler: shortcut for name, shortcut in {
+    b"incr": INCR, b"decr": DECR, b"incrby": INCRBY, b"get": GET, b"set": SET, b"exists": EXISTS,
+    b"expire": EXPIRE, b"pexpire": PEXPIRE, b"pttl": PTTL, b"hset": HSET, b"hget": HGET}.items()}
+
+
+cdef object run_shortcut(KeyspaceView keyspace, Command row, list args):
+    """Return the reply of a command whose arity fits, or NotImplemented. Raises NeedsDisk, StoreError."""
+    cdef int shortcut = by_handler.get(row.handler, NONE)
+    cdef int64_t step = 1 if shortcut == INCR else -1
+    if shortcut == NONE or (shortcut == INCRBY and not parse_integer(args[2], len(args[2]), &step)):
+        return NotImplemented
+    if shortcut == INCR or shortcut == DECR or shortcut == INCRBY:
+        return add(keyspace, args[1], step)
+    if shortcut == SET:
+        return set_string(keyspace, args)
+    if shortcut == HSET:
+        return set_fields(keyspace, args)
+    if shortcut == EXPIRE or shortcut == PEXPIRE:
+        return expire(keyspace, args, b"ex" if shortcut == EXPIRE else b"px")
+    return read(keyspace, shortcut, args)
+
+
+cdef object read(KeyspaceView keyspace, int shortcut, list args):
+    cdef View view = keyspace.view
+    cdef bytes stored = keyspace.stored(args[1])
+    cdef State state = view.state(stored)
+    cdef Sibling shown = live(state, view.clock.now_ms)
+    cdef int64_t deadline_ms
+    if shortcut == EXISTS:
+        return int(shown is not None) if len(args) == 2 else NotImplemented
+    if shortcut == PTTL:
+        if shown is None:
+            return -2
+        deadline_ms = deadline_of(state)
+        return max(0, deadline_ms - <int64_t>view.clock.now_ms) if deadline_ms else -1
+    if shortcut == HGET:
+        fields = fields_in(state, view)
+        return NotImplemented if fields is None else fields.get(args[2])
+    if shown is not None and state.head is not None:
+        return NotImplemented
+    note_read(view, stored)
+    return None if shown is None else shown.value
+
+
+cdef object add(KeyspaceView keyspace, bytes key, int64_t step):
+    cdef View view = keyspace.view
+    cdef bytes stored = keyspace.stored(key)
+    cdef State state = view.state(stored)
+    cdef Sibling shown = live(state, view.clock.now_ms)
+    cdef int64_t number = 0
+    cdef char[24] digits
+    if shown is not None and (
+            state.head is not None or not parse_integer(shown.value, len(shown.value), &number)):
+        return NotImplemented
+    if (step > 0 and number > INT64_MAX - step) or (step < 0 and number < INT64_MIN - step):
+        return NotImplemented
+    cdef bytes value = digits[:write_number(digits, number + step)]
+    if len(key) + len(value) > view.pair_bytes_max:
+        return NotImplemented
+    note_read(view, stored)
+    view.replace(stored, value, False, 0 if shown is None else shown.deadline_ms, True)
+    return number + step
+
+
+cdef object set_string(KeyspaceView keyspace, list args):
+    """SET with NX, with EX or PX, or with both."""
+    cdef View view = keyspace.view
+    cdef bytes key = args[1], value = args[2], word, stored
+    cdef Py_ssize_t at = 3
+    cdef int64_t deadline_ms = 0
+    cdef bint if_absent = False
+    while at < len(args):
+        word = args[at]
+        if len(word) == 2 and strcasecmp(word, b"nx") == 0:
+            if_absent, at = True, at + 1
+            continue
+        if deadline_ms or at + 1 == len(args):
+            return NotImplemented
+        deadline_ms = relative_deadline(word, len(word), args[at + 1], len(args[at + 1]), view.clock.now_ms)
+        if not deadline_ms:
+            return NotImplemented
+        at += 2
+    if len(key) + len(value) > view.pair_bytes_max:
+        return NotImplemented
+    if if_absent:
+        stored = keyspace.stored(key)
+        if live(view.state(stored), view.clock.now_ms) is not None:
+            return NotImplemented if view.state(stored).head is not None else note_read(view, stored)
+        note_read(view, stored)
+    keyspace.store(key, value, deadline_ms, False)
+    return OK
+
+
+cdef object note_read(View view, bytes stored):
+    """The command has seen the value of a string, so what it writes there is causal."""
+    view.valued[stored] = True
+
+
+cdef object expire(KeyspaceView keyspace, list args, const char* unit):
+    cdef View view = keyspace.view
+    cdef int64_t deadline_ms = relative_deadline(unit, 2, args[2], len(args[2]), view.clock.now_ms)
+    if len(args) != 3 or not deadline_ms:
+        return NotImplemented
+    cdef bytes stored = keyspace.stored(args[1])
+    cdef State state = view.state(stored)
+    cdef Sibling shown = live(state, view.clock.now_ms)
+    if shown is None or state.head is not None:
+        return NotImplemented
+    note_read(view, stored)
+    view.annotate(stored, shown.hlc, shown.actor, deadline_ms)
+    return 1
+
+
+cdef object set_fields(KeyspaceView keyspace, list args):
+    cdef View view = keyspace.view
+    cdef bytes key = args[1], stored = keyspace.stored(key), field, value
+    cdef State state = view.state(stored)
+    cdef dict fields = fields_in(state, view), changes = {}
+    cdef Py_ssize_t at, added = 0
+    if fields is None or len(args) % 2:
+        return NotImplemented
+    for at in range(2, len(args), 2):
+        field, value = args[at], args[at + 1]
+        if len(key) + len(field) + len(value) > view.pair_bytes_max:
+            return NotImplemented
+        added += field not in fields and field not in changes
+        changes[field] = value
+    view.write_head(stored, state, change(state.head, c"h", list(changes.items()), view.clock.now_ms,
+                                          view.stamp_above(state), view.actor))
+    return added
+
+
+cdef dict fields_in(State state, View view):
+    """Return the fields of a small hash without field deadlines, or {} for a missing key, else None."""
+    if state.head is not None and (state.head.spread or may_have_summary(state.head)):
+        return None
+    if live(state, view.clock.now_ms) is None:
+        return {}
+    if state.head is None or state.head.tag != c"h":
+        return None
+    return live_items(state.head, view.clock.now_ms)

@@ -10,6 +10,8 @@ cdef class KeyspaceView:
     cdef readonly object local
     cdef readonly int database
     cdef bytes last_key, last_stored       # most commands name their key several times
+    cdef dict loaded                       # stored key -> (Head, the small Collection that it shows), or None
+    cdef object load(self, bytes stored, Head head, kind)
     cdef bytes stored(self, bytes key)
     cdef Sibling shown(self, key)
     cdef int store(self, bytes key, bytes value, uint64_t deadline_ms, bint adds) except -1

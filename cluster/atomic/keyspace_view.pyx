@@ -204,7 +204,17 @@ cdef class KeyspaceView:
             return ExpiringHash(self, key, summary, names)
         if state.head.spread:
             return self.view.leaves.value(stored, state.head, kind)
-        return kind.load(self._items(stored, state.head))
+        return self.load(stored, state.head, kind)
+
+    cdef object load(self, bytes stored, Head head, kind):
+        """Return a small collection. The commands of a script or a batch share it, like a large one."""
+        if self.loaded is None:
+            self.loaded = {}
+        shown, value = self.loaded.get(stored, (None, None))
+        if shown is not head or type(value) is not kind or (<Collection>value).changed:
+            value = kind.load(self._items(stored, head))
+            self.loaded[stored] = head, value
+        return value
 
     def stored_bytes(self, key):
         cdef Seen record = self.record(key)
@@ -224,6 +234,8 @@ cdef class KeyspaceView:
         else:
             view.write_head(stored, state, change(state.head, value.tag[0], changes, view.clock.now_ms,
                                                   view.stamp_above(state), view.actor, added))
+            if self.loaded and self.loaded.get(stored) == (state.head, value):
+                self.loaded[stored] = view.state(stored).head, value
         value.changed, value.added = {}, None
 
     def replace(self, key, value, deadline_ms=0):

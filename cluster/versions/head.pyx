@@ -159,9 +159,15 @@ def restamp_alone(Head head, uint64_t now_ms, uint64_t hlc, uint64_t actor):
 # -- what is shown -----------------------------------------------------------------------------------
 
 cdef bint is_covered(dict cover, uint64_t hlc, uint64_t actor) except -1:
+    cdef uint64_t node, covered_hlc
     if not cover:
         return False
-    return hlc <= <uint64_t>cover.get(EVERYBODY, 0) or hlc <= <uint64_t>cover.get(actor >> 32, 0)
+    if len(cover) > 3:
+        return hlc <= <uint64_t>cover.get(EVERYBODY, 0) or hlc <= <uint64_t>cover.get(actor >> 32, 0)
+    for node, covered_hlc in cover.items():            # a lookup would have to make an object of the node
+        if hlc <= covered_hlc and (node == ALL or node == actor >> 32):
+            return True
+    return False
 
 
 cdef bint is_timed(Head head, dict cover) except -1:

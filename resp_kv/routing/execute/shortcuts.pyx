@@ -16,13 +16,13 @@ from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t
 from posix.strings cimport strcasecmp
 from resp_kv.resp.numbers cimport parse_integer, relative_deadline, write_number
 
-from resp_kv.commands.table import COMMANDS
+from resp_kv.commands import load
 from resp_kv.resp.values import OK
 
 cdef enum Shortcut:
     NONE, INCR, DECR, INCRBY, GET, SET, EXISTS, EXPIRE, PEXPIRE, PTTL, HSET, HGET
 
-cdef dict by_handler = {COMMANDS[name].handler: shortcut for name, shortcut in {
+cdef dict by_handler = {load()[name].handler: shortcut for name, shortcut in {
     b"incr": INCR, b"decr": DECR, b"incrby": INCRBY, b"get": GET, b"set": SET, b"exists": EXISTS,
     b"expire": EXPIRE, b"pexpire": PEXPIRE, b"pttl": PTTL, b"hset": HSET, b"hget": HGET}.items()}
 

@@ -4,6 +4,7 @@ elements anew, what a pop took whose reply was lost, and what a group has not fi
 from types import SimpleNamespace
 
 from cluster.atomic import leaves, view
+from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.collections.stream import Stream
 from cluster.versions.head import shown
 from resp_kv import commands
@@ -48,7 +49,7 @@ def with_early_leaves(call, level):
 def items_of(node, keyspace, key):
     """A node that answers alone runs the handler on its own data, and only for a small collection."""
     record = keyspace.record(key.name.encode())
-    if record is None or isinstance(keyspace, view.KeyspaceView):
+    if record is None or isinstance(keyspace, KeyspaceView):
         return record.items() if record else ()
     return list(shown(node.replica.known(key.stored).head, node.clock.now_ms).items())
 

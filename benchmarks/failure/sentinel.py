@@ -86,7 +86,8 @@ def one_round(start: Callable[[Path], AbstractContextManager[Store]], names: lis
 def pause_of(client: Any, fault_s: float) -> float:
     try:
         client.wait_for_more(WRITES, fault_s + GIVE_UP_S - time.monotonic())
-    except AssertionError:
+    except AssertionError as error:                # it quotes the client's log
+        print(error, flush=True)
         return float("inf")
     return longest_pause(client.acknowledged.copy().values(), fault_s)
 

@@ -150,6 +150,14 @@ cdef class RemoteCommands(Course):
                 if request.course is self and request.target == member and request.timeout_ms <= timeout_ms:
                     self.target_lost(request)
 
+    def suspect(self, int member, uint64_t silent_ms):
+        """Count a member as silent for so long already, on other evidence, until it answers a probe. The
+        first command after a freeze then need not wait to find that out."""
+        self.probe(member)
+        cdef uint64_t since_ms = self.roster.silence.since_ms[member], now_ms = self.env.monotonic_ms
+        if since_ms and now_ms > silent_ms:
+            self.roster.silence.since_ms[member] = min(since_ms, now_ms - silent_ms)
+
     cdef int probe(self, int member) except -1:
         cdef Header header
         zero(&header)

@@ -60,6 +60,9 @@ class Cluster(Protocol):
     def send(self, member: int, body: bytes) -> None:
         """Send a status, if there is a connection."""
 
+    def suspect(self, member: int) -> None:
+        """A replica has sent no heartbeat for `silence_ms`."""
+
 
 class Group:
     """The replicas of one database, as this node sees them. Times are on the Monitor's clock."""
@@ -87,7 +90,7 @@ class Monitor:
     def __init__(self, cluster: Cluster, own: Status, now_ms: int) -> None:
         self.cluster, self.own = cluster, own
         self.statuses: dict[int, Status] = {}      # the last of each other member
-        self.heard_ms: dict[int, int] = {}         # when it came; no entry after its connection broke
+        self.heard_ms: dict[int, int] = {}         # when it came; no entry after a failure
         self.groups: dict[int, Group] = {}         # by database
         self.updated_ms = now_ms
         self.clock_ms = 0                          # stands still with the node, so a pause accuses nobody
@@ -116,6 +119,10 @@ class Monitor:
         for member in self.statuses.keys() - others:
             del self.statuses[member]
             self.lose(member)
+        for member in [member for member in self.heard_ms
+                       if self.statuses[member].reports and not self.is_heard(member)]:
+            self.lose(member)
+            self.cluster.suspect(member)
         monitored = {database for status in (self.own, *self.statuses.values())
                      for database in status.monitored}
         self.groups = {database: self.groups.get(database) or Group(self.clock_ms)
@@ -127,6 +134,12 @@ class Monitor:
             body = self.own.encoded()
             for member in others:
                 self.cluster.send(member, body)
+
+    def until_next_failure(self) -> int | None:
+        """Return the milliseconds until a silent replica counts as failed, if sooner than the next beat."""
+        left = [heard_ms + self.cluster.silence_ms - self.clock_ms
+                for member, heard_ms in self.heard_ms.items() if self.statuses[member].reports]
+        return min([left_ms for left_ms in left if 0 < left_ms < HEARTBEAT_MS], default=None)
 
     def advance(self, now_ms: int) -> None:
         step_ms, self.updated_ms = now_ms - self.updated_ms, now_ms

@@ -80,6 +80,8 @@ class Heartbeats:
     def beat(self) -> None:
         self.is_beating = False
         self.update(beat=True)
+        if (left_ms := self.monitor.until_next_failure()) is not None:
+            self.node.host.call_later(left_ms + 1, self.update)
         if any(group.has_been_master and group.quorum_lost_ms is not None
                and self.monitor.clock_ms <= group.quorum_lost_ms + SHED_MS
                for group in self.monitor.groups.values()):
@@ -128,6 +130,10 @@ class Heartbeats:
 
     def send(self, member: int, body: bytes) -> None:
         self.shell.send_to(member, frame_of("s", body=body))
+
+    def suspect(self, member: int) -> None:
+        """Clients that wait at a frozen leader send nothing from which this node could learn of it."""
+        self.shell.coordinator.remote.suspect(member, self.silence_ms)
 
 
 def separate_tls_port(get: Callable[[str], Any]) -> int:

@@ -8,7 +8,8 @@ const report = (error) => console.error(`${error}`);
 console.log = console.error; // node-redis logs there
 const options = {
   sentinels, name: "mymaster", db: 1,
-  failoverDetector: true, sentinelCommandTimeout: 500, connectTimeout: 500, maxRetriesPerRequest: null,
+  failoverDetector: true, sentinelCommandTimeout: 500, connectTimeout: 500, disconnectTimeout: 100,
+  maxRetriesPerRequest: null,
 };
 
 async function connectIoredis() {

@@ -18,7 +18,7 @@ class Member:
 
     def __init__(self, net, me, has_sentinel):
         self.net, self.me, self.is_serving, self.is_refilling = net, me, True, False
-        self.inbox = deque()
+        self.inbox, self.suspected = deque(), []
         own = Status(26379, 0, (DATABASE,), {}) if has_sentinel else Status(0, 0, (), {})
         self.monitor = Monitor(self, own, net.now_ms)
 
@@ -33,6 +33,9 @@ class Member:
         if member in self.net.members and frozenset((self.me, member)) not in self.net.cuts:
             self.net.members[member].inbox.append((self.me, body))
             self.net.sent += 1
+
+    def suspect(self, member):
+        self.suspected.append(member)
 
 
 class Net:
@@ -115,6 +118,7 @@ def test_a_frozen_master_is_replaced_and_accuses_nobody_when_it_wakes():
     net.frozen.add(0)
     net.run(2 * HEARTBEAT_MS)
     assert net.answers() == [0, 0]
+    assert net.members[1].monitor.until_next_failure() == SILENCE_MS - 2 * HEARTBEAT_MS
     net.run(HEARTBEAT_MS)
     assert net.answers() == [1, 1]
     net.run(SETTLE_MS)
@@ -123,6 +127,7 @@ def test_a_frozen_master_is_replaced_and_accuses_nobody_when_it_wakes():
     assert net.group(0).has_quorum
     net.run(HEARTBEAT_MS)
     assert net.answers() == [1, 1, 1]
+    assert [net.members[number].suspected for number in range(3)] == [[], [0], [0]]
 
 
 def test_a_master_that_is_cut_off_names_nobody():

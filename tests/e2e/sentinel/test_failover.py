@@ -90,9 +90,14 @@ def test_freeze(tmp_path):
 @needs_network
 @pytest.mark.parametrize("from_clients", [True, False], ids=["from all", "from the other nodes"])
 def test_cut(tmp_path, from_clients):
+    """The cut from all is one step. A master that lost its clients first would pop a task for Celery and
+    tell the others that it was delivered, as Redis would."""
     with (Network(3) as network, SentinelCluster(tmp_path, network=network) as cluster,
           working_clients(cluster, tmp_path) as master):
-        network.isolate(master, clients=from_clients)
+        if from_clients:
+            network.unplug(master)
+        else:
+            network.isolate(master, clients=False)
         cluster.master(master)
 
 

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.resp_kv.replicated import nodes  # noqa: F401 (a fixture)
+from tests.resp_kv.replicated import nodes, parsed  # noqa: F401 (a fixture)
+from tests.resp_kv.rig import encode
 
 RELEASE = "if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) else return 0 end"
 MOVE = ("local value = redis.call('get', KEYS[1]) redis.call('set', KEYS[2], value) "
@@ -118,3 +119,49 @@ def test_the_generator_of_commands_is_seeded_only_for_those_that_draw(nodes, mon
     monkeypatch.setattr("random.seed", seeds.append)
     nodes.clients[0].run("EVAL", f"redis.call({command}) return math.random(9)", 1, "s")
     assert len(set(seeds)) == draws
+
+
+def test_the_text_travels_only_to_a_leader_that_lacks_it(nodes):  # noqa: F811
+    text, client = "return redis.call('incr', KEYS[1]) -- marker", nodes.clients[1]
+    sha = client.run("SCRIPT", "LOAD", text)
+    deliver, bodies = nodes.deliver, []
+
+    def note(source, target, frame):
+        if frame[8:9] == b"X":
+            bodies.append(b"marker" in frame)
+        deliver(source, target, frame)
+
+    nodes.deliver = note
+    assert [client.run("EVALSHA", sha, 1, "n") for _ in range(3)] == [1, 2, 3]
+    assert bodies == [False, True, False, False]
+
+
+@pytest.mark.parametrize("number", range(2))
+def test_an_endless_one_harms_no_other_client_of_its_batch(nodes, caplog, number):  # noqa: F811
+    nodes.clients[0].run("CONFIG", "SET", "busy-reply-threshold", "1")
+    clients = [nodes.new_client(number) for _ in range(3)]
+    counting = "return redis.call('incr', KEYS[1])"
+    for client in clients:
+        client.run("KV.CONSISTENCY", "TIMEOUT", "200")
+    endless = "redis.log(redis.LOG_WARNING, 'begun') while true do end"
+    for client, text in zip(clients, (counting, endless, counting), strict=True):
+        client.raw(encode("EVAL", text, "1", "n"), go=False)
+    assert len(nodes[number].rig.node.traffic.departing) == 1
+    first, [error], last = [parsed(client.output()) for client in clients]
+    assert (first, last) == ([1], [2]) and "nothing was done" in str(error)
+    assert caplog.messages.count("begun") == 1
+
+
+def test_scripts_of_one_batch_draw_different_numbers(nodes):  # noqa: F811
+    script = encode("EVAL", "return math.random(1000000000)", "1", "n")
+    assert len(set(parsed(nodes.clients[0].raw(script * 4)))) == 4
+
+
+def test_a_restricted_user_gains_no_rights_from_other_clients(nodes):  # noqa: F811
+    admin, bob = nodes.new_client(1), nodes.new_client(1)
+    admin.pipeline("SET {a}secret hidden", "ACL SETUSER bob on >p ~{a}own +@all")
+    bob.run("AUTH", "bob", "p")
+    script = encode("EVAL", "return redis.call('get', '{a}secret')", "1", "{a}own")
+    for client in admin, bob:
+        client.raw(script, go=False)
+    assert parsed(admin.output()) == [b"hidden"] and "No permissions" in str(parsed(bob.output())[0])

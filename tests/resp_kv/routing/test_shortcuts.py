@@ -1,0 +1,43 @@
+"""The compiled forms of commands at a leader answer and store what their general handlers do."""
+
+import random
+
+import pytest
+
+from cluster.placement.keys import stored_key
+from resp_kv.commands import load
+from tests.resp_kv.replicated import Replicated
+
+NAMES = "incr decr incrby get set exists expire pexpire pttl hset hget".split()
+COMMANDS = """
+INCR K, DECR K, INCRBY K N, GET K, SET K N, SET K N NX, SET K N nx PX N, SET K N EX N NX, SET K N EX N PX N,
+SET K N XX, SET K N EX, EXISTS K, EXISTS K K, EXPIRE K N, PEXPIRE K N, PEXPIRE K N NX, PTTL K, HSET K F N,
+HSET K F N F N, HSET K F N F, HGET K F, HDEL K F, HGETALL K, HPEXPIRE K 40 FIELDS 1 F, DEL K, RPUSH K N
+""".replace("\n", " ").strip().split(", ")
+WORDS = {"K": ["{t}a", "{t}b"], "F": ["f", "g", "h"],
+         "N": ["1", "30", "70", "70", "0", "-5", "007", "x", "9223372036854775807", "-9223372036854775808"]}
+
+
+def history(folder, seed):
+    """Return each reply, and the shape of what is stored after each batch."""
+    nodes, rng, seen = Replicated(folder), random.Random(seed), []
+    for _ in range(150):
+        lines = [" ".join(rng.choice(WORDS.get(word, [word])) for word in rng.choice(COMMANDS).split())
+                 for _ in range(rng.randint(1, 5))]
+        seen.append((lines, repr(nodes.clients[1].pipeline("MULTI", *lines, "EXEC")[-1])))
+        for key in WORDS["K"]:
+            state = nodes[2].coordinator.replica.known(stored_key(0, key.encode()))
+            seen.append([(one.value, one.deadline_ms, one.actor & 1, bool(one.count))
+                         for one in state.siblings])
+        nodes.pass_ms(rng.choice((0, 20)))
+    nodes.close()
+    return seen
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_they_agree_with_their_handlers(tmp_path, monkeypatch, seed):
+    compiled, calls = history(tmp_path / "compiled", seed), []
+    for name in NAMES:             # a row with another handler has no shortcut
+        row = load()[name.encode()]
+        monkeypatch.setattr(row, "handler", lambda *given, run=row.handler: calls.append(1) or run(*given))
+    assert history(tmp_path / "general", seed) == compiled and len(calls) > 200

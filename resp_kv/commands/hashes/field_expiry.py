@@ -209,7 +209,7 @@ def set_field(client: Any, hash_: ExpiringHash, field: bytes, value: bytes, opti
 
 @field_command("kv.hpurge", arity=2, flags="write noscript no_multi", args=[KEY], doc_flags=("syscmd",),
                tips=("nondeterministic_output",), complexity="O(1): a few hundred fields at each call",
-               summary="Frees some expired fields, as the server does by itself; gives when more is due, or 0.")
+               summary="Frees some expired fields, as the server does; gives when more is due, or 0.")
 def hpurge(client: Any, args: list[bytes]) -> int:
     if client.keyspace.has_lost_last_field(args[1]):
         client.keyspace.delete(args[1])

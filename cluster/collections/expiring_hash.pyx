@@ -20,7 +20,6 @@ is searched for them. A large one has a DeadlineIndex at the node that writes it
 changes whenever another process writes, which tells that node that its index may have missed a deadline.
 """
 
-import random
 from struct import Struct
 from zlib import crc32
 
@@ -256,15 +255,16 @@ cdef class ExpiringHash(Hash):
     def values(self):
         return [value for _, value in self.items()]
 
-    def sample(self, Py_ssize_t count):
+    def sample(self, Py_ssize_t count, chance):
         """Return random (field, value) pairs: up to `count` distinct ones, or `-count` that may repeat. A few
-        of a large hash are found by trying stored items, which takes no pass over all of them."""
+        of a large hash are found by trying stored items, which takes no pass over all of them.
+        `chance` is a random.Random."""
         cdef Hash whole = self.read_whole()
         cdef Py_ssize_t size = len(whole), tries = TRIES_PER_FIELD * min(abs(count), size)
         cdef list drawn = []
         cdef set taken = set()
         for _ in range(tries if tries < size else 0):
-            name, value = whole.at(random.randrange(size))
+            name, value = whole.at(chance.randrange(size))
             if (count < 0 or name not in taken) and self.get(name) is not None:
                 drawn.append((name, value))
                 taken.add(name)
@@ -272,8 +272,8 @@ cdef class ExpiringHash(Hash):
                     return drawn
         pairs = self.items() if count else []
         if count < 0 and pairs:
-            return random.choices(pairs, k=-count)
-        return random.sample(pairs, count) if 0 < count < len(pairs) else pairs
+            return chance.choices(pairs, k=-count)
+        return chance.sample(pairs, count) if 0 < count < len(pairs) else pairs
 
     def scan(self, cursor, count):
         cursor, items = self.database.collection(self.key, self.kind).scan(cursor, 2 * min(count, 1 << 40))

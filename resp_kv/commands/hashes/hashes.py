@@ -1,5 +1,7 @@
 """HSET and its relatives. A hash that has lost its last field is gone."""
 
+from random import Random
+
 from cluster.collections.expiring_hash import ExpiringHash
 from cluster.collections.hash import Hash
 from resp_kv.commands import elements, parsing
@@ -14,6 +16,7 @@ hash_command = family("hash", "@hash", since="2.0.0")
 FIELD, VALUE = arg("field", "string"), arg("value", "string")
 FIELDS = arg("field", "string", flags=["multiple"])
 PAIRS = arg("data", "block", flags=["multiple"], args=[FIELD, VALUE])
+CHANCE = Random()
 UNORDERED = ("nondeterministic_output_order",)
 
 
@@ -183,7 +186,7 @@ def hrandfield(client, args):
     if len(args) == 2:
         hash_ = read(client, args)
         if isinstance(hash_, ExpiringHash):
-            return next((field for field, _ in hash_.sample(1)), None)
+            return next((field for field, _ in hash_.sample(1, CHANCE)), None)
         return elements.draw_one(hash_)[0] if len(hash_) else None
     count, with_values = elements.draw_options(args[2:], b"WITHVALUES")
     return elements.pairs(client, _draw(read(client, args), count), with_values)
@@ -194,4 +197,4 @@ def _draw(hash_, count):
         return elements.draw(hash_, count)
     if -count > elements.DRAWS_MAX:
         raise CommandError(elements.TOO_MANY_DRAWS)
-    return hash_.sample(count)
+    return hash_.sample(count, CHANCE)

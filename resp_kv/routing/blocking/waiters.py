@@ -19,7 +19,7 @@ from resp_kv.routing.blocking.key_queues import LEAVE, KeyQueues
 from resp_kv.routing.blocking.pending_pops import PendingPops, PopId
 from resp_kv.routing.blocking.wait_group import WaitGroup
 from resp_kv.routing.blocking.waiter import BlockedClient
-from resp_kv.routing.execute.command_keys import are_together
+from resp_kv.routing.execute.command_keys import are_together, is_in_whole
 from resp_kv.routing.pipeline.reply_queue import WAIT
 
 RENEW_MS = 5000
@@ -73,6 +73,8 @@ class BlockedClients:
 
     def check_slots(self, client: Any, command: Any, stored: list[bytes]) -> None:
         """Raises CommandError MOVED or CROSSSLOT."""
+        if is_in_whole(stored[0]):
+            return
         if are_together(stored):
             self.router.check_map(client, command, stored)
         elif command.name in MOVING or self.router.redirects.mode == "yes":

@@ -23,6 +23,9 @@ cpdef list named_by(keyspaces, db, Command row, list args):
     if row.route == SCRIPT and parse_integer(args[2], len(args[2]), &count) and 0 < count <= len(args) - 3:
         database = keyspaces[db].database
         return [stored_key(database, key) for key in args[3:3 + count]]
+    if row.blocks:                         # idle workers repeat these with many keys
+        database = keyspaces[db].database
+        return [stored_key(database, key) for key in row.keys_of(args)]
     places = places_in(db, row, args, len(keyspaces))
     if not places and is_whole(keyspaces[db].database) and (row.route == SCRIPT or row.route == SCAN):
         places = [(db, b"")]

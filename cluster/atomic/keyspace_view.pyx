@@ -324,8 +324,8 @@ cdef class KeyspaceView:
             names += [name for name, lives in own.items() if lives and not self._was_there(name)]
         return cursor, names
 
-    def size(self):
-        return self.local.shared.on_the_spot(self.local.size) + sum(
+    def size(self, at_ms=0):
+        return self.local.shared.on_the_spot(self.local.size, at_ms) + sum(
             [lives - self._was_there(name) for name, lives in self._own_keys().items()])
 
     def _own_keys(self):

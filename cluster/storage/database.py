@@ -125,8 +125,8 @@ class Database(Protocol):
     def page(self, cursor, count=10):
         """(next cursor, [key, ...]): live keys of this node from a cursor on; 0 starts and ends."""
 
-    def size(self):
-        """Exact number of live keys of this node."""
+    def size(self, at_ms=0):
+        """Exact number of this node's keys that are live at a time, or now."""
 
     def flush(self):
         """Delete every key, in constant time. Raises StoreError where that cannot be part of a command."""

@@ -488,9 +488,10 @@ cdef class Keyspace:
         """Number of live keys in a slot."""
         return len(self.slot_keys(slot, 1 << 62))
 
-    def size(self):
-        """Exact number of live keys. Raises NeedsDisk while it is being counted."""
-        return self.settled(self.shared.store.count, self.database, self.shared.clock.now_ms, self.places)
+    def size(self, at_ms=0):
+        """Exact number of keys that are live at a time, or now. Raises NeedsDisk while they are counted."""
+        at_ms = at_ms or self.shared.clock.now_ms
+        return self.settled(self.shared.store.count, self.database, at_ms, self.places)
 
     def flush(self):
         """Delete every key of this database, in constant time."""

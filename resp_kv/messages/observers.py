@@ -223,6 +223,8 @@ class Observers:
 
     def expire_keys(self, count=EXPIRED_AT_ONCE):
         """Count and announce up to so many keys that have expired. Return whether more are due."""
+        if self.node.pause_mode is not None:
+            return False
         if self.expiry_votes is None:
             expired = [stored for stored, _ in self.expiry.take(count)]
             self.announce_expired(expired)

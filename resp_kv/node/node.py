@@ -50,6 +50,7 @@ class Node:
         self.slowlog = SlowLog(config)
         self.latency = LatencyMonitor(config, self)
         self.pause_until_ms, self.pause_mode = 0, None
+        self.paused_at_ms = 0           # the time of day at which a pause began: expiry stands still there
         self.current_client = None      # whose command is running, for CLIENT KILL
         self.router = None          # where commands with keys go while traffic.replicated
         self.cluster = None             # what CLUSTER and KV commands know: see cluster_view.py
@@ -160,11 +161,12 @@ class Node:
             until_ms = max(until_ms, self.pause_until_ms)
             mode = "all" if "all" in (mode, self.pause_mode) else "write"
         self.pause_until_ms, self.pause_mode = until_ms, mode
+        self.paused_at_ms = self.paused_at_ms or self.now_ms
         self.traffic.paused = PAUSED[mode]
 
     def unpause(self):
         """CLIENT UNPAUSE, or the end of the time."""
-        self.pause_until_ms, self.pause_mode = 0, None
+        self.pause_until_ms, self.pause_mode, self.paused_at_ms = 0, None, 0
         self.traffic.paused = PAUSED[None]
         self.host.wake_paused()
 

@@ -152,4 +152,4 @@ def random_cursor(places):
 )
 def dbsize(client, args):
     check_complete(client)
-    return client.keyspace.size()
+    return client.keyspace.size(client.node.paused_at_ms)

@@ -30,6 +30,17 @@ def test_expired_keys_counts_keys_and_not_reads(rig):
     assert rig.node.stats.expired_keys == 3
 
 
+def test_during_a_pause_a_key_is_hidden_but_does_not_expire(rig):
+    rig.run("SET", "k", 1, "PX", 10)
+    rig.run("CLIENT", "PAUSE", 60_000, "WRITE")
+    rig.advance(10)
+    rig.expire_keys()
+    assert (rig.run("GET", "k"), rig.run("DBSIZE"), rig.node.stats.expired_keys) == (None, 1, 0)
+    rig.run("CLIENT", "UNPAUSE")
+    rig.expire_keys()
+    assert (rig.run("DBSIZE"), rig.node.stats.expired_keys) == (0, 1)
+
+
 @pytest.mark.parametrize("command", ["DEL k", "PERSIST k", "SET k 2", "EXPIRE k 9999", "FLUSHALL", "FLUSHDB"])
 @pytest.mark.parametrize("ttl_ms", [10, HOUR_MS])
 def test_a_cancelled_deadline_is_not_counted(rig, command, ttl_ms):

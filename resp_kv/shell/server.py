@@ -31,6 +31,7 @@ from resp_kv.config.addresses import plain_address
 from resp_kv.dispatch import hot
 from resp_kv.node.cluster_view import GONE
 from resp_kv.node.node import Node
+from resp_kv.node.stats import RATE_SAMPLES
 from resp_kv.shell import pidfile
 from resp_kv.shell.expiry.service import ExpiryService
 from resp_kv.shell.file_limit import FileLimit
@@ -39,7 +40,7 @@ from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.library_file import LibraryFile
 from resp_kv.shell.member_folder import refuse_member
 from resp_kv.shell.memory import memory_limit, settle_memory
-from resp_kv.shell.periodic import until_next
+from resp_kv.shell.periodic import sleep_while_idle, until_next
 from resp_kv.shell.preflight import CannotStart, bind_to_path, bound, cannot_listen
 from resp_kv.shell.signals import Signals
 from resp_kv.shell.sockets.driver import Driver
@@ -372,16 +373,21 @@ class Server:
     # -- regular work -------------------------------------------------------------------------
 
     async def tick_forever(self):
-        """Idle clients, pauses, soft limits, rates: `hz` times a second."""
-        rounds = Rounds(self.node.clients)
+        """Idle clients, pauses, soft limits, rates: `hz` times a second. Once the rates show that nothing
+        happens, twice a second is enough."""
+        node, rounds = self.node, Rounds(self.node.clients)
+        activity, quiet_ticks = None, 0
+
+        def is_idle():
+            return node.activity == activity and node.pause_mode is None and not self.expiry.tracker.has_work
+
         while True:
             hz = min(500, max(1, self.config.get("hz")))
-            delay_s = until_next(self.loop, 1 / hz)
-            due_ns = time.monotonic_ns() + round(delay_s * 1e9)
-            await asyncio.sleep(delay_s)
-            self.node.loop_lag.count(max(0, time.monotonic_ns() - due_ns))
+            periods = max(1, int(hz * IDLE_PERIOD_S)) if quiet_ticks > RATE_SAMPLES else 1
+            node.loop_lag.count(round(1e9 * await sleep_while_idle(self.loop, 1 / hz, is_idle, periods)))
+            activity, quiet_ticks = node.activity, quiet_ticks + 1 if is_idle() else 0
             self.driver.begin_outside()
-            self.tick(self.node.monotonic_ms, rounds.next_clients(hz))
+            self.tick(node.monotonic_ms, rounds.next_clients(hz // periods if quiet_ticks else hz))
             self.driver.finish_outside()
 
     def tick(self, now_ms, clients):

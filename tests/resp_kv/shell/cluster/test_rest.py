@@ -1,11 +1,12 @@
 """An idle node skips most ticks, and none once there is work or trouble."""
 
+import asyncio
 from unittest.mock import MagicMock
 
 import pytest
 
 from resp_kv.shell.cluster.cluster_shell import ClusterShell
-from resp_kv.shell.periodic import until_next
+from resp_kv.shell.periodic import sleep_while_idle, until_next
 
 
 @pytest.fixture
@@ -65,3 +66,13 @@ def test_it_does_not_rest_while_trouble_lasts(shell, trouble):
 @pytest.mark.parametrize("now_s, delay_s", [(7.0, 0.1), (7.001, 0.099), (7.099, 0.001)])
 def test_timers_are_due_at_multiples_of_their_period(now_s, delay_s):
     assert until_next(MagicMock(time=lambda: now_s), 0.1) == delay_s
+
+
+@pytest.mark.parametrize(("idle_looks", "looks"), [(0, 1), (2, 3), (9, 4)])
+def test_a_task_sleeps_while_it_is_idle_but_not_for_ever(idle_looks, looks):
+    is_idle = MagicMock(side_effect=[True] * idle_looks + [False])
+
+    async def sleep():
+        return await sleep_while_idle(asyncio.get_running_loop(), 0.001, is_idle, 5)
+
+    assert asyncio.run(sleep()) >= 0 and is_idle.call_count == looks

@@ -101,7 +101,7 @@ def coordinator_of(client, stored, members):
 def version_of(copy):
     """What a replica said of its newest version, or why it did not."""
     if copy.state is None:
-        return {"answered": "no", "reason": copy.reason}
+        return {"answered": "no", "reason": str(copy.reason)}
     newest = winner(copy.state)
     if newest is None:
         return {"answered": "yes", "siblings": 0}

@@ -90,7 +90,7 @@ def described(client, part, ids, count):
         "verified-age-ms": age_of(client, part.verified_hlc),
         "purged-below-ms": time_of(part.line_hlc),
         "differing-leaves": part.differing, "unread-leaves": part.tree.dirty_leaves(),
-        "reason": part.error or "",
+        "reason": str(part.error or ""),
     }
 
 

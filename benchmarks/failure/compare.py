@@ -5,7 +5,7 @@ throughput with as many commands as are answered (load.py). What is wanted stand
 nodes share the machine, so figures are of one machine only; ratios compare moments of the same run.
 
     python -m benchmarks.failure                            all of it, in at most 15 minutes
-    python -m benchmarks.failure --case leader,sentinel     only the failover times, in 2 minutes
+    python -m benchmarks.failure --case leader,sentinel     only the failover times, in 3 minutes
     python -m benchmarks.failure --case kill,cut --nodes 3 --rate 1000 --json runs.jsonl
 """
 
@@ -87,8 +87,8 @@ def describe(options):
         "machine": f"{cpu_model()}, {os.cpu_count()} cores, Linux {platform.release()}, "
                    f"Python {platform.python_version()}",
         "commit": revision(),
-        "load": f"SET and GET in equal parts, 100 bytes, 24 connections; latency at {options.rate:.0f} a "
-                "second (open), throughput closed; client time-out 1 s",
+        "load": "of the faults: SET and GET in equal parts, 100 bytes, 24 connections; latency at "
+                f"{options.rate:.0f} a second (open), throughput closed; client time-out 1 s",
         "busy": f"load average {os.getloadavg()[0]:.1f} before the start",
     }
 

@@ -2,8 +2,8 @@
 
 Half of the Sentinel clients ask for the master again only when their connection ends. So a node that has been
 a master and loses its quorum closes its client connections, or they would get NOQUORUM for as long as the cut
-lasts. That comes before their commands time out, and an error would end a Celery worker. It repeats this for a
-few seconds, because some clients come back before the other side has switched. Connections that have chosen
+lasts. That comes before their commands time out, and an error would end a Celery worker. It repeats this for
+a few seconds, because some clients come back before the other side has switched. Connections that have chosen
 their own consistency levels stay.
 """
 

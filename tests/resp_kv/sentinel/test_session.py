@@ -1,13 +1,14 @@
 """The Sentinel's commands, as bytes."""
 
+import random
 from hashlib import sha256
 
 import pytest
 
 from resp_kv.sentinel.directory import Instance, Master
-from resp_kv.sentinel.discovery import Discovery
-from resp_kv.sentinel.session import COMMAND_BYTES_MAX, SUBSCRIPTIONS_MAX, Session
-from tests.e2e.two_servers import Link
+from resp_kv.sentinel.discovery import SUBCOMMANDS, Discovery
+from resp_kv.sentinel.session import COMMAND_BYTES_MAX, COMMANDS, SUBSCRIPTIONS_MAX, Session
+from tests.e2e.two_servers import Link, encoded
 
 FIRST, SECOND = Instance("a" * 40, "10.0.0.1", 6379), Instance("b" * 40, "10.0.0.2", 6379)
 OTHERS = [SECOND._replace(port=26379), Instance("c" * 40, "10.0.0.3", 26379, is_up=False)]
@@ -147,3 +148,14 @@ def test_subscriptions_are_limited():
     names = " ".join(map(str, range(SUBSCRIPTIONS_MAX + 1)))
     assert ask(session, f"SUBSCRIBE {names}").startswith(b"ERR a Sentinel's client may have")
     assert session.subscriptions == 0
+
+
+def test_any_words_get_a_reply_whose_errors_are_one_line():
+    chance = random.Random(1)
+    words = [*SUBCOMMANDS, b"mymaster", b"2", b"3", b"auth", b"setname", b"default", b"", b"\xff\r\n", b"[*"]
+    for _ in range(300):
+        session = session_of()
+        for name in chance.choices(sorted(COMMANDS.keys() - {b"quit"}), k=8):
+            reply = session.feed(encoded([name, *chance.choices(words, k=chance.randrange(5))]))
+            assert reply.endswith(b"\r\n") and not session.is_closing
+            assert not reply.startswith(b"-") or reply.count(b"\n") == 1

@@ -203,10 +203,11 @@ class BlockedClient:
     # -- errors -------------------------------------------------------------------------------
 
     def failed(self, error: Any, is_transient: bool) -> None:
-        """End a new command with the error. One that waits already outlasts transient errors."""
+        """End a new command with the error, unless it merely came too early for a leader. One that waits
+        already outlasts all transient errors."""
         if not self.is_new and error.startswith("WRONGTYPE") and self.command.name != "xreadgroup":
             self.met_other_type(error)
-        elif not self.is_new and is_transient:
+        elif is_transient and (not self.is_new or (error.definite and error.code == "TIMEOUT")):
             self.retry_later()
         else:
             self.finish(CommandError(error))

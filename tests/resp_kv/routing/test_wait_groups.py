@@ -2,8 +2,9 @@
 
 import pytest
 
+from cluster.quorum.outcome import LEADER_CHANGES
 from resp_kv.routing.blocking.wait_group import EMPTY_POPS
-from tests.resp_kv.replicated import nodes
+from tests.resp_kv.replicated import nodes, parsed
 from tests.resp_kv.routing.test_blocking import heard
 
 __all__ = ["nodes"]
@@ -99,3 +100,18 @@ def test_a_node_without_a_quorum_says_so_to_idle_workers(nodes):
     nodes.lose(2)
     nodes.pass_ms(100)
     assert isinstance(nodes.new_client(1).run_patiently("BRPOP", "q", 0), Exception)
+
+
+def test_a_new_command_waits_for_a_change_of_leader(nodes):
+    client, router = nodes.clients[1], nodes[1].router
+    client.run("RPUSH", "q", "job")
+
+    def refuse_once(job, then):
+        del router.run, router.run_unlocked
+        then(None, LEADER_CHANGES)
+
+    router.run = router.run_unlocked = refuse_once
+    client.send("BRPOP", "q", "0")
+    for _ in range(10):
+        nodes.pass_ms(200)
+    assert parsed(client.output()) == [[b"q", b"job"]] and "run" not in vars(router)

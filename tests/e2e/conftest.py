@@ -21,7 +21,16 @@ PACKAGES = {"redis-cli": "redis-tools", "redis-benchmark": "redis-tools", "node"
 # wants no bytecode beside the sources gets it elsewhere.
 if os.environ.pop("PYTHONDONTWRITEBYTECODE", None):
     os.environ["PYTHONPYCACHEPREFIX"] = f"{tempfile.gettempdir()}/resp-kv-bytecode-{os.getuid()}"
+STARTED_ANEW = ("test_process.py", "test_processes.py", "test_larger_than_memory.py")
 PATIENT = ("--read-request-timeout", "60000", "--write-request-timeout", "60000")
+
+
+@pytest.fixture(scope="module", autouse=True)
+def forking(request):
+    """Nodes are forked (forking.py), unless the process itself or its memory is what is tested."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(Node, "may_fork", request.path.name not in STARTED_ANEW)
+        yield
 
 
 @pytest.fixture(scope="module")

@@ -18,6 +18,7 @@ from pathlib import Path
 
 import redis
 
+from tests.e2e.forking import PROGRAM, ForkedProcess
 from tests.e2e.two_servers import TIMEOUT_S, Link, free_port
 
 ROOT = Path(__file__).parents[2]
@@ -27,6 +28,7 @@ class Node:
     """`inside` is put in front of its command: it may run in another network namespace, at `host`."""
 
     module = "resp_kv"
+    may_fork = False           # see forking.py, and conftest.py
 
     def __init__(self, folder, *options, host="127.0.0.1", inside=()):
         self.folder = Path(folder)
@@ -54,9 +56,12 @@ class Node:
                 "--dir", str(self.data), *self.options, *options]
 
     def start(self, *options, wait=True, **popen):
+        command = list(map(os.fspath, self.command(*options)))
         with open(self.log_file, "ab") as output:
-            self.process = subprocess.Popen(
-                self.command(*options), stdout=output, stderr=output, cwd=ROOT, **popen)
+            if self.may_fork and not popen and command[:len(PROGRAM)] == PROGRAM:
+                self.process = ForkedProcess(command, self.log_file, self.log_file)
+            else:
+                self.process = subprocess.Popen(command, stdout=output, stderr=output, cwd=ROOT, **popen)
         if wait:
             self.wait_until_up()
 

@@ -3,12 +3,11 @@
 import json
 import os
 import shutil
-import subprocess
-import sys
 
 import pytest
 import redis
 
+from tests.e2e import forking
 from tests.e2e.cluster import SMALL, Cluster, texts
 from tests.e2e.server import Node, eventually
 
@@ -94,8 +93,7 @@ def hurry(cluster):
 
 
 def tool(*words):
-    return subprocess.run([sys.executable, "-m", "resp_kv", *map(str, words)], capture_output=True, text=True,
-                          timeout=60)
+    return forking.run(*words)
 
 
 def copy(source, target):

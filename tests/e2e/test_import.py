@@ -8,6 +8,7 @@ import redis
 
 from resp_kv.cli.transfer import importing
 from resp_kv.cli.transfer.values import content
+from tests.e2e.forking import run
 from tests.e2e.server import ROOT
 from tests.e2e.two_servers import redis_server, resp_kv_server
 
@@ -23,9 +24,7 @@ def servers(tmp_path):
 
 
 def run_import(source, target):
-    return subprocess.run(
-        [sys.executable, "-m", "resp_kv", "import", f"redis://127.0.0.1:{source}",
-         "--to", f"redis://127.0.0.1:{target}"], capture_output=True, text=True, cwd=ROOT, timeout=120)
+    return run("import", f"redis://127.0.0.1:{source}", "--to", f"redis://127.0.0.1:{target}")
 
 
 def fill(client):
@@ -86,11 +85,6 @@ def test_what_is_refused_is_named(servers):
 
 
 # -- files ----------------------------------------------------------------------------------------
-
-def run(*words):
-    return subprocess.run([sys.executable, "-m", "resp_kv", *words], capture_output=True, text=True, cwd=ROOT,
-                          timeout=120)
-
 
 def contents(client, database=0):
     """{key: (what it holds, about how long)}"""

@@ -54,7 +54,7 @@ def test_kill_twice_while_starting(make_node):
     for _ in range(4):
         node.start(wait=False)
         try:
-            node.process.wait(chance.uniform(0.3, 0.8))
+            node.process.wait(chance.uniform(0.02, 0.3))
         except Exception:
             node.kill()
     node.start()

@@ -8,6 +8,7 @@ import threading
 import pytest
 import redis
 
+from tests.e2e import forking
 from tests.e2e.cluster import Cluster
 from tests.e2e.server import ROOT, eventually
 
@@ -21,8 +22,7 @@ def cluster(tmp_path_factory):
 
 
 def resp_kv(cluster, *words):
-    return subprocess.run([sys.executable, "-m", "resp_kv", *words, "--at", f"127.0.0.1:{cluster[0].port}"],
-                          cwd=ROOT, capture_output=True, text=True, timeout=280)
+    return forking.run(*words, "--at", f"127.0.0.1:{cluster[0].port}", timeout=280)
 
 
 class Client(threading.Thread):

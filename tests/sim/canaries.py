@@ -273,7 +273,9 @@ class Wholesale(Honest):
         return WholesaleKeyspace(keyspace.view, keyspace.local)
 
 
-class Stubborn(Honest):
+class Stubborn(Offhand):
+    """Without the log, annotations come as frames of their own."""
+
     def tampers(self, node, member, link, frame):
         if frame[8:9] != b"T":
             return False

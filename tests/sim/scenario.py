@@ -35,6 +35,7 @@ class Options:
     elements_max: int = 0                  # that one command adds, where keys are those of elements/
     items_per_leaf: int = 0                # see elements/growth.py
     leaf_level: int = 0                    # to which these go early; they are deleted and expire, too
+    script: tuple = ()                     # the kinds of their clients' commands, if these are not drawn
     fault_count: tuple = (1, 12)
     weather: str = "calm"
     always: bool = False                   # appendfsync always, else everysec

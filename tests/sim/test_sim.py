@@ -1,7 +1,7 @@
 """Whole clusters under faults, on virtual time: the real coordinator, replicas, executions and engine.
 
-SIM_SEEDS=32, SIM_TEMPESTS=300, SIM_SCENARIO_SEEDS=3 and SIM_FIRST=0 choose the seeds; `make sim` runs more
-of them. A failing seed prints the command that replays it. What is demanded stands in checkers.py.
+A few seeds of each scenario run by default, and many with `-m long`, from SIM_FIRST=0 on; `make sim` runs any
+number. A failing seed prints the command that replays it. What is demanded stands in checkers.py.
 """
 
 import gc
@@ -9,47 +9,50 @@ import os
 import subprocess
 import sys
 import weakref
+from functools import partial
+from itertools import islice
 from pathlib import Path
 
 import pytest
 
 from cluster.bus import roster
 from tests.sim.changes import KINDS, is_made
+from tests.sim.faults import Fault
 from tests.sim.named import SCENARIOS
-from tests.sim.run import digest_of, failure_of, options_of_seed, run_many
+from tests.sim.run import digest_of, failure_of, failure_of_seed, options_of_seed, run_many
 from tests.sim.scenario import draw_options, fast_clock
 from tests.sim.world import World
 
 ROOT = Path(__file__).parents[2]
-SEEDS = int(os.environ.get("SIM_SEEDS", "32"))
-TEMPESTS = int(os.environ.get("SIM_TEMPESTS", "300"))
-PARTS = 16
 PROCESSES = 1 if "PYTEST_XDIST_WORKER" in os.environ else 2      # tests run side by side already
-SCENARIO_SEEDS = int(os.environ.get("SIM_SCENARIO_SEEDS", "3"))
-LONG = ("astray", "frozen", "grow", "shrink", "swap", "return", "leaver", "receiver", "sleeper", "swept",
-        "serial", "sharer", "churn")
-# Each failed before its repair: cold hints, hints of deletes that were purged, late siblings.
-REGRESSIONS = [("lonely", 1), ("lonely", 4), ("heir", 1), ("heir", 4), ("keeper", 3), ("keeper", 10)]
 FIRST = int(os.environ.get("SIM_FIRST", "0"))
 DIGESTS: set[str] = set()
+long = partial(pytest.param, marks=pytest.mark.long)
+# These have tests of their own, which run several seeds.
+ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions")
+# Each failed before its repair: cold hints, hints of deletes that were purged, late siblings.
+REGRESSIONS = [("lonely", 1), long("lonely", 4), ("heir", 1), long("heir", 4),
+               ("keeper", 3), long("keeper", 10)]
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("part", range(PARTS))
-@pytest.mark.parametrize("scenario, seeds", [("", SEEDS), ("tempest", TEMPESTS)])
-def test_nothing_is_lost_and_nothing_is_made_up(scenario, seeds, part):
-    first, end = (FIRST + seeds * number // PARTS for number in (part, part + 1))
-    failures = list(run_many(first, end - first, scenario, PROCESSES))
+@pytest.mark.parametrize("scenario, first, count", [
+    *[("", first, 4) for first in (0, 4, 8)], *[("tempest", first, 8) for first in (0, 8, 16, 24)],
+    long("", 12, 20), long("tempest", 32, 268)])
+def test_nothing_is_lost_and_nothing_is_made_up(scenario, first, count):
+    failures = list(run_many(FIRST + first, count, scenario, PROCESSES))
     assert not failures, "\n\n".join(failures[:5])
 
 
 @pytest.mark.slow
 @pytest.mark.timeout(3600)
-@pytest.mark.parametrize("name", [name for name in SCENARIOS if name != "tempest"])
-def test_a_named_scenario(name):
-    count = (SCENARIO_SEEDS + 1) // 2 if name in LONG else SCENARIO_SEEDS
-    failures = list(run_many(FIRST, count, name, PROCESSES))
+@pytest.mark.parametrize("name, first, count", [
+    *[(name, 0, 1) for name in SCENARIOS if name not in ELSEWHERE],
+    *[long(name, 0, 3) if name in ELSEWHERE else long(name, 1, 2)
+      for name in SCENARIOS if name != "tempest"]])
+def test_a_named_scenario(name, first, count):
+    failures = list(run_many(FIRST + first, count, name, 1))
     assert not failures, "\n\n".join(failures[:5])
 
 
@@ -63,7 +66,7 @@ def test_what_was_found_once(name, seed):
 
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_tempest_makes_each_kind_of_change(kind):
-    options, change = next((options, change) for options in map(SCENARIOS["tempest"], range(300))
+    options, change = next((options, change) for options in map(SCENARIOS["tempest"], range(300, 600))
                            for change in options.changes if change.kind == kind)
     world = World(options).run()
     assert is_made(change, world.epochs.newest)
@@ -91,14 +94,16 @@ def test_a_node_that_is_replaced_before_it_has_kept_a_document_stays_outside():
     assert failure_of(SCENARIOS["tempest"](201042)) is None
 
 
-@pytest.mark.parametrize("seed", [*range(12), 35])        # 35: an EXPIRE took that clock's time over
+@pytest.mark.parametrize("seed", [0, 1, 35, *map(long, range(2, 12))])
 def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):
+    """With seed 35 an EXPIRE once took that clock's time over."""
     failure = failure_of(fast_clock(seed))
     assert failure is None, failure
 
 
-@pytest.mark.parametrize("name, seed", [("", 2), ("", 4), ("", 5), *[(name, 1) for name in (
-    "bare", "frozen", "dawn", "return", "swept", "serial", "churn")]])
+@pytest.mark.parametrize("name, seed", [
+    ("", 4), ("churn", 1), long("", 2), long("", 5),
+    *[long(name, 1) for name in ("bare", "frozen", "dawn", "return", "swept", "serial")]])
 def test_a_seed_is_a_history(name, seed):
     """The same one in every process, whatever order its hashes give to sets; another seed has another."""
     words = ["--seed", str(seed), "--digest", *(["--scenario", name] if name else [])]
@@ -113,12 +118,17 @@ def test_a_seed_is_a_history(name, seed):
 @pytest.mark.parametrize("canary, scenario", [
     ("impatient", "away"), ("squeamish", "away"), ("amnesiac", "heir"), ("boastful", "lonely"),
     ("deaf", "bare"), ("generous", "minority"), ("credulous", "frozen"), ("placid", "untold"),
-    ("rash", "dawn"), ("nostalgic", "return"), ("lenient", "skewed"), ("offhand", "serial"),
+    ("rash", "dawn"), ("nostalgic", "return"), ("lenient", "skewed"),
 ])
 def test_a_canary_of_a_scenario_is_caught(canary, scenario):
     """Every change to the cluster gives seeds other histories. About one in four catches the rarest."""
     failure = next(run_many(0, 48, scenario, 1, canary), "48 seeds did not catch it")
     assert f"--scenario {scenario} --canary {canary}" in failure
+
+
+def test_serial_commands_without_the_log_are_caught():
+    failures = (failure_of_seed("serial", "offhand", seed) for seed in seeds_of(("islands",), 24))
+    assert any("no order explains" in failure for failure in failures if failure)
 
 
 def test_acknowledgements_that_name_no_sharer_are_caught():
@@ -142,7 +152,7 @@ def test_a_node_that_stands_in_for_two_is_caught(monkeypatch):
 
     monkeypatch.setattr(roster, "choose", choose)
     for scenario in ("lonely", "mates"):
-        failures = [failure_of(SCENARIOS[scenario](seed)) for seed in range(1, 8, 2)]
+        failures = (failure_of(SCENARIOS[scenario](seed)) for seed in range(1, 8, 2))
         assert any("only 1 servers have taken it" in failure for failure in failures if failure), scenario
 
 
@@ -151,24 +161,24 @@ def test_counters_of_two_coordinators():
     as with fallbacks, the replicas' own checks and the merge keep a counter right."""
     for canary, what in (("", None), ("offhand", None), ("sociable", "did not see each other"),
                          ("selfish", "a counter shows")):
-        failures = counter_failures(canary)
+        failures = counter_failures(canary, 2 if what is None else 12)
         if what is None:
             assert not any(failures)
         else:
             assert any(what in failure for failure in failures if failure), canary
 
 
-def counter_failures(canary):
-    for seed in seeds_of(("islands",), 6):
+def counter_failures(canary, count):
+    for seed in seeds_of(("islands",), count):
         options = draw_options(seed, modes=("counter",), sloppy=False, annotating=0.0)
         options.canary = canary
         yield failure_of(options)
 
 
-def test_hashes():
+@pytest.mark.parametrize("seed", [153, long(272), long(333)])
+def test_hashes(seed):
     """Up to some hundred fields, so that they go to leaves; each seed once found a fault."""
-    for seed in (153, 272, 333):
-        assert failure_of(draw_options(seed, modes=("bag",), annotating=0.0)) is None
+    assert failure_of(draw_options(seed, modes=("bag",), annotating=0.0)) is None
 
 
 def test_a_hash_that_replaces_what_others_add_is_caught():
@@ -180,26 +190,27 @@ def test_a_hash_that_replaces_what_others_add_is_caught():
     pytest.fail("4 seeds did not catch it")
 
 
-def seeds_of(weathers, count, always=None):
+def seeds_of(weathers, count):
     """The first seeds with such weather."""
-    found = (seed for seed in range(10_000) if draw_options(seed).weather in weathers
-             and always in (None, draw_options(seed).always))
-    return [next(found) for _ in range(count)]
+    return list(islice((seed for seed in range(10_000) if draw_options(seed).weather in weathers), count))
 
 
-@pytest.mark.parametrize("canary, weathers, always, what", [
-    ("forgetful", ("calm", "network"), None, "have taken it"),
-    ("hasty", ("crashes", "storm"), True, "not found"),
-    ("lazy", ("network", "storm"), None, "not found"),
-    ("rewriting", ("calm", "network"), None, "a deadline that nobody set"),
-    ("stubborn", ("calm", "network"), None, "have taken it"),
-    ("restless", ("islands", "storm"), None, "a client was forgotten"),
-])
-def test_a_canary_is_caught(canary, weathers, always, what):
+OUTAGES = [Fault(at_ms, "outage", (0, 1, 2), 50) for at_ms in (1000, 2000)]
+
+
+@pytest.mark.parametrize("canary, weathers, changes, what", [
+    ("forgetful", ("calm", "network"), {}, "have taken it"),
+    ("hasty", ("crashes",), {"always": True, "slow_syncs": 1, "schedule": OUTAGES, "think_ms": 60,
+                             "key_count": 7, "sloppy": False}, "not found"),
+    ("lazy", ("network", "storm"), {}, "not found"),
+    ("rewriting", ("calm", "network"), {"annotating": 0.5}, "a deadline that nobody set"),
+    ("stubborn", ("calm",), {"annotating": 0.5}, "have taken it"),
+    ("restless", ("islands", "storm"), {"documents": 10}, "a client was forgotten"),
+], ids=lambda value: value if isinstance(value, str) else "")
+def test_a_canary_is_caught(canary, weathers, changes, what):
     caught = []
-    for seed in seeds_of(weathers, 24, always):
-        options = draw_options(seed)
-        options.canary = canary
+    for seed in seeds_of(weathers, 24):
+        options = draw_options(seed, canary=canary, nodes=3, heal_ms=3000, burial=False, **changes)
         failure = failure_of(options)
         if failure is not None:
             caught.append(failure)

@@ -20,6 +20,8 @@ class ElementClient(Client):
         kind = self.random.choice(("GET", "ADD", "ADD", "POP", "POP", "TAKE"))
         if self.world.options.leaf_level and self.random.random() < 0.08:
             kind = self.random.choice(ENDINGS)
+        if self.world.options.script:
+            kind = self.world.options.script[-1 - self.left]
         if kind == "POP" and key.mode not in POPPED:
             kind = "TAKE"
         if kind == "POP" and key.mode == "group" and key not in self.with_group:

@@ -1,0 +1,121 @@
+"""Starts `resp-kv` by forking a process that has imported it already.
+
+The tests start it hundreds of times, and imports are most of what a start costs. A forked one is a process of
+its own that runs the program's `main`, with its own arguments, environment and output. Only its parent can
+collect its exit status, so `ForkedProcess.poll` asks that parent.
+"""
+
+import atexit
+import gc
+import json
+import os
+import signal
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from functools import cache
+from importlib import import_module
+from pathlib import Path
+
+ROOT = Path(__file__).parents[2]
+PROGRAM = [sys.executable, "-m", "resp_kv"]
+PRELOADED = {"server": ("resp_kv.cli.serving", "resp_kv.shell.server", "resp_kv.shell.cluster.cluster_shell"),
+             "tools": ("resp_kv.cli.app",)}
+LOCK = threading.Lock()
+
+
+def run(*words, timeout=120):
+    """Return the CompletedProcess of `resp-kv WORDS`, with its output as text."""
+    with tempfile.NamedTemporaryFile("r") as output, tempfile.NamedTemporaryFile("r") as errors:
+        process = ForkedProcess([*PROGRAM, *map(str, words)], output.name, errors.name)
+        try:
+            return subprocess.CompletedProcess(
+                process.args, process.wait(timeout), output.read(), errors.read())
+        finally:
+            process.kill()
+
+
+class ForkedProcess:
+    """What the tests use of a subprocess.Popen. `command` begins with PROGRAM. What it prints is appended to
+    the files `output` and `errors`."""
+
+    def __init__(self, command, output, errors):
+        self.args, self.returncode = command, None
+        self.kind = "server" if command[len(PROGRAM)] == "serve" else "tools"
+        self.pid = ask(self.kind, {"command": command, "environment": dict(os.environ),
+                                   "output": os.path.abspath(output), "errors": os.path.abspath(errors)})
+
+    def poll(self):
+        if self.returncode is None:
+            status = ask(self.kind, {"pid": self.pid})
+            self.returncode = self.returncode if status is None else status
+        return self.returncode
+
+    def wait(self, timeout):
+        end = time.monotonic() + timeout
+        while self.poll() is None:
+            if time.monotonic() > end:
+                raise subprocess.TimeoutExpired(self.args, timeout)
+            time.sleep(0.02)
+        return self.returncode
+
+    def send_signal(self, number):
+        if self.poll() is None:
+            os.kill(self.pid, number)
+
+    def kill(self):
+        self.send_signal(signal.SIGKILL)
+
+
+@cache
+def parent(kind):
+    process = subprocess.Popen([sys.executable, "-m", __spec__.name, kind], cwd=ROOT, text=True,
+                               stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+    atexit.register(process.communicate)
+    return process
+
+
+def ask(kind, question):
+    with LOCK:
+        print(json.dumps(question), file=parent(kind).stdin, flush=True)
+        return json.loads(parent(kind).stdout.readline())
+
+
+def answer_questions():
+    """Return the question that a new child was forked for, in that child; None when the tests have ended."""
+    statuses = {}
+    for line in sys.stdin:
+        question = json.loads(line)
+        if "command" in question:
+            answer = os.fork()
+            if answer == 0:
+                return question
+            statuses[answer] = None
+        else:
+            pid = question["pid"]
+            if statuses[pid] is None and (ended := os.waitpid(pid, os.WNOHANG))[0]:
+                statuses[pid] = os.waitstatus_to_exitcode(ended[1])
+            answer = statuses[pid]
+        print(json.dumps(answer), flush=True)
+    return None
+
+
+def become_program(command, environment, output, errors):
+    for number, (path, mode) in enumerate([(os.devnull, "rb"), (output, "ab"), (errors, "ab")]):
+        with open(path, mode) as file:
+            os.dup2(file.fileno(), number)
+    os.environ.clear()
+    os.environ.update(environment)
+    sys.orig_argv, sys.argv = command, command[len(PROGRAM) - 1:]
+    import_module("resp_kv.__main__").main()
+
+
+if __name__ == "__main__":
+    for name in PRELOADED[sys.argv[1]]:
+        import_module(name)
+    import_module("resp_kv.commands").load()
+    gc.freeze()
+    if (start := answer_questions()) is not None:
+        become_program(**start)

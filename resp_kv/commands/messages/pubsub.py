@@ -17,6 +17,7 @@ from resp_kv.resp.values import Encoded, Push, Several
 pubsub_command = partial(command, group="pubsub", acl_categories=("@pubsub", "@slow"))
 CHANNELS = arg("channel", "string", flags=["multiple"])
 SOME_CHANNELS = arg("channel", "string", flags=["optional", "multiple"])
+LONG_PIPELINE_BYTES = 256
 WORDS = {PLAIN: b"subscribe", PATTERN: b"psubscribe", SHARD: b"ssubscribe"}
 LEAVING = {PLAIN: b"unsubscribe", PATTERN: b"punsubscribe", SHARD: b"sunsubscribe"}
 
@@ -36,7 +37,16 @@ def known(client, kind):
     relay = client.node.relay
     if relay is not None:
         relay.announce(kind)
-        yield from propagate(client)
+        yield from counted(client) if relay.is_known(kind) else propagate(client)
+
+
+def counted(client):
+    """Wait until the other nodes count the client's subscriptions. In a long pipeline only the last commands
+    wait, or each would cost a round trip."""
+    if client.node.relay is not None:
+        yield                            # by now the rest of its input is in the query buffer
+        if client.query_buffer_bytes < LONG_PIPELINE_BYTES:
+            yield from propagate(client)
 
 
 def confirmed(client, kind, names):
@@ -60,7 +70,7 @@ def unsubscribed(client, kind, names):
         replies.append(Push([LEAVING[kind], None, own.count(kind) if own is not None else 0]))
     client.listen()
     if own is not None:
-        yield from propagate(client)
+        yield from counted(client)
     return Several(replies)
 
 

@@ -72,6 +72,10 @@ class Relay:
         if kinds & ~self.told:
             self.tell(kinds | self.told)
 
+    def is_known(self, kind):
+        """Whether all others send messages of this kind, as far as they can be reached."""
+        return all(self.known_to[member] & kind for member in self.others if member in self.known_to)
+
     def tick(self, now_ms, others):
         """Now and then: what nobody wants any more, and all again for those who did not hear it. At once for
         those who have just come."""

@@ -89,6 +89,7 @@ def test_who_comes_later_is_told(cluster):
 
 def test_what_comes_before_the_confirmation_comes_behind_it(cluster):
     relay, client = cluster.relays[1], Client()
+    cluster.relays[2].send = lambda to, frame: True                # it does not confirm the new kind
     relay.calls = SimpleNamespace(call=lambda *_: iter([0]))       # the others answer after one pause
     client.node, client.listen = SimpleNamespace(channels=relay.channels, relay=relay), lambda: None
     steps = confirmed(client, PLAIN, [b"news"])
@@ -100,6 +101,16 @@ def test_what_comes_before_the_confirmation_comes_behind_it(cluster):
     assert confirmation.items == [b"subscribe", b"news", 1] and early.text.endswith(b"early\r\n")
     relay.channels.publish(b"news", b"late")
     assert client.heard == [b"late"]
+
+
+@pytest.mark.parametrize(("unread_bytes", "calls"), [(0, 1), (5000, 0)])
+def test_a_long_pipeline_of_subscriptions_does_not_wait_for_each(cluster, unread_bytes, calls):
+    relay, client, made = cluster.relays[1], Client(), []
+    relay.calls = SimpleNamespace(call=lambda *call: made.append(call) or ())
+    client.node, client.listen = SimpleNamespace(channels=relay.channels, relay=relay), lambda: None
+    client.query_buffer_bytes = unread_bytes
+    list(confirmed(client, PLAIN, [b"news"]))
+    assert len(made) == calls
 
 
 def test_a_message_has_an_end(cluster, monkeypatch):

@@ -3,12 +3,14 @@
 DELEX, DIGEST and the four comparisons are those of Redis 8.4; DELIFEQ is that of Valkey 9.
 """
 
+from collections.abc import Callable
 from typing import Any
 
 from resp_kv.commands.table import KEY, arg, family
 from resp_kv.errors import CommandError
 
-string_command = family("string", "@string", since="8.4.0")
+Handler = Callable[[Any, list[bytes]], object]
+string_command: Callable[..., Callable[[Handler], Handler]] = family("string", "@string", since="8.4.0")
 
 COMPARISONS = (b"IFEQ", b"IFNE", b"IFDEQ", b"IFDNE")
 DIGEST_CHARACTERS = 16

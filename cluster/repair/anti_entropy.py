@@ -1,7 +1,8 @@
 """Anti-entropy: replicas of a partition compare what they hold, and make it the same. Always on.
 
     when      each partition once an interval; soon after a replica came back; at once when asked (KV.REPAIR)
-              or when this node's data of it was lost; soon where a gap makes reads dear (leases/gaps.pyx)
+              or when this node's data of it was lost; soon where a gap makes reads dear (leases/gaps.pyx);
+              more often while much garbage waits for the proof
     who       the first replica that lives runs the round (round.py) of a partition, with one session
               (exchange.py) after the other; a node that is being refilled runs its own
     how fast  as rate.py permits; few rounds at a time; scans yield
@@ -61,6 +62,7 @@ HINTS_FIRST_MS = 1_000
 DOUBT_MS = 60_000          # until then the first replica has compared it, most often
 GAP_PAUSE_MS = 60_000      # between two rounds of a partition for the sake of readers
 DRIFT_MS = 1_000
+HASTE = 10                 # times as many rounds while garbage waits for them
 
 
 class Options(NamedTuple):
@@ -144,6 +146,13 @@ class Repairer:
         for part in parts:
             part.asked, part.due_ms, part.tries = True, self.env.monotonic_ms, 0
         return len(parts)
+
+    def hasten(self):
+        """Shorten the interval of the next rounds: purging waits for them, and would free much space."""
+        for part in self.parts.values():
+            if part.error is None and part.round is None:
+                rest_ms = self.options.interval_ms / HASTE - (self.clock.now_ms - part.proved_ms)
+                part.due_ms = min(part.due_ms, self.env.monotonic_ms + max(0, rest_ms))
 
     def ready(self, partition):
         """Whether this node's replica of a partition is complete, as far as it knows."""

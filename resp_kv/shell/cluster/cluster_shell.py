@@ -117,6 +117,7 @@ class ClusterShell(Events):
         self.coordinator.remote.executor = self.router
         self.driver.coordinator = self.coordinator
         self.server.background.garbage = self.cluster_node.garbage
+        self.server.reclaimer.hasten_repair = self.cluster_node.repairer.hasten
         self.node.traffic.replicated = True
         self.node.router = Unformed(self.why_unformed)
         if self.cluster_node.document is not None:

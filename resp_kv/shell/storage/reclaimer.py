@@ -20,15 +20,16 @@ IDLE_S_MAX = 30.0
 LOOK_S = 0.1
 BUSY_BYTES_PER_S = 4 << 20     # of the log
 BUSY_GARBAGE_SHARE = 0.5
+HELD_BYTES_MIN = 2 << 20
 
 
 class Reclaimer:
-    """`held_back(bytes)` may be set: it hears how much garbage waits for the replicas to be compared."""
+    """On a cluster, set `hasten_repair`: it is called while much garbage waits for a repair round."""
 
     def __init__(self, engine: Any, background: Any, shared: Any) -> None:
         self.engine, self.background, self.shared = engine, background, shared
         self.loop: asyncio.AbstractEventLoop = background.loop
-        self.held_back: Callable[[int], None] | None = None
+        self.hasten_repair: Callable[[], None] | None = None
         self.survey: Survey | None = None
         self.last_table = 0
         self.position, self.position_s = engine.written_position, self.loop.time()
@@ -60,14 +61,16 @@ class Reclaimer:
         self.survey = survey = Survey(
             self.engine, *self.background.limits(), after=self.last_table, flushes=not is_busy,
             share=BUSY_GARBAGE_SHARE if is_busy else GARBAGE_SHARE,
-            wall_ms=0 if self.held_back is None else self.shared.clock.now_ms)
+            wall_ms=0 if self.hasten_repair is None else self.shared.clock.now_ms)
         await self.loop.run_in_executor(self.background.compactors, survey.run)
         self.survey, self.last_table = None, survey.last
         if survey.error is not None and str(survey.error) != self.complaint:
             self.complaint = str(survey.error)
             log.warning("cannot look for dead records: %s", survey.error)
-        if self.held_back is not None and not survey.aborted:
-            self.held_back(survey.held_bytes)
+        surveyed_bytes = sum(table.file_bytes for table in survey.tables)
+        if self.hasten_repair is not None and not survey.aborted and (
+                survey.held_bytes >= max(HELD_BYTES_MIN, GARBAGE_SHARE * surveyed_bytes)):
+            self.hasten_repair()
         if is_busy:
             self.surveyed = None           # look again with the lower bar
         if not survey.finish():

@@ -299,7 +299,7 @@ def test_levels(nodes):
     for node in nodes:
         node.rig.flush_to_tables()
     assert client.run("DEL", "s") == 1
-    repair(nodes)
+    repair(nodes, 2)
     assert leaves_there(nodes, 2, b"s") == 0
 
 

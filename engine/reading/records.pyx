@@ -37,11 +37,14 @@ cdef enum:
     TAG_AT = 48
     PREFETCH_MAX = 16          # keys at a time
     TIMES_BYTES = 16
+    STALE_CHUNKS_MIN = 64      # fewer are not worth releasing
+    SAMPLED_CHUNKS = 8
 
 cdef enum:                     # flags of a record
     USED = 1                   # since the hand has passed
     TIMED = 2
 
+cdef double STALE_SHARE = 0.25
 cdef uint64_t POINTER = (<uint64_t>1 << TAG_AT) - 1
 cdef uint64_t BUDGET_BYTES_MAX = <uint64_t>64 << 30       # the index for all of it is reserved at the start
 
@@ -252,6 +255,37 @@ cdef class RecordCache:
             self.blocks.crowding = True        # (so that it keeps to its budget)
             self.blocks.release()
         return 0
+
+    def release_if_stale(self):
+        """Give all memory back if few records still hold, as when a queue's items are read and then deleted.
+        Call it where nothing is lent."""
+        cdef uint32_t i
+        if self.chunk_count < STALE_CHUNKS_MIN or self.share_in_use() >= STALE_SHARE:
+            return
+        for i in range(self.chunk_count):
+            free(self.chunks[i])
+            self.filled[i] = 0
+        memset(self.slots, 0, self.index_bytes())
+        self.blocks.budget_bytes += self.used_bytes
+        self.used_bytes = self.count = self.chunk_count = self.first = self.last = 0
+        self.is_full = False
+
+    def share_in_use(self):
+        """Return the share of the bytes that lookups can still find, judged by some of the chunks."""
+        cdef uint64_t seen = 0, found = 0, room, at
+        cdef uint32_t i
+        cdef Cached* record
+        for i in range(0, self.chunk_count, 1 + self.chunk_count // SAMPLED_CHUNKS):
+            at = 0
+            while at < self.filled[i]:
+                record = <Cached*>(self.chunks[i] + at)
+                room = room_of(record.key_bytes, record.value_bytes, record.flags & TIMED)
+                if record.epoch == self.epoch and self.slot_of(
+                        record, key_hash(key_of(record), record.key_bytes)) != NULL:
+                    found += room
+                at += room
+            seen += at
+        return <double>found / max(seen, <uint64_t>1)
 
     cdef uint64_t* slot_of(self, Cached* record, uint64_t hash) noexcept:
         """Which refers to just this place in memory, or NULL."""

@@ -16,8 +16,8 @@ Most blocks of data that is larger than memory are wanted once, for one record. 
 cost an allocation, a copy into cold memory and an eviction, and would push out what is in use. So a full
 cache takes a data block that the page cache has only when it is missed for the second time (`admits`).
 
-A table number is never used twice, so a dropped table's blocks need not be looked for: nobody asks
-for them any more and the hand gets to them.
+A table number is never used twice, so nobody asks for a dropped table's blocks any more. The hand gets to
+them once the cache is full; `evict_others` frees them sooner.
 
 Each block is charged with its memory: bytes, object, slot. An Entry of a point read borrows from a
 cached block until the next commit, and no pin is taken for it: what is evicted meanwhile goes to a
@@ -244,6 +244,17 @@ cdef class BlockCache:
         """Evicts until at most `wanted_bytes` are used; the budget stays."""
         self._shrink(None, wanted_bytes)
         self.release()
+
+    def evict_others(self, numbers, uint64_t first, uint64_t count):
+        """Evict the blocks of all tables but those with these numbers, from `count` slots. Return the slot
+        to go on with, or 0 after the last. Call it where nothing is lent."""
+        cdef uint64_t i, end = min(first + count, self._mask + 1)
+        for i in range(first, end):
+            while self._slots[i].number and self._slots[i].number not in numbers:
+                self._evict(i)
+        if not self.crowding:
+            self.release()
+        return end & self._mask
 
     def stats(self):
         return {

@@ -115,7 +115,7 @@ cdef class ExpiryTracker:
         that ends with its last field: that is no expiry of the key."""
         cdef int answer
         try:
-            answer = self.engine.lookup(key, key_bytes, out)
+            answer = self.engine.lookup_from(key, key_bytes, 0, out)       # past the record cache
         except (EngineError, OSError):
             return ABSENT
         return ABSENT if answer == FOUND and (out.kind != PUT or ends_with_fields(out)) else answer

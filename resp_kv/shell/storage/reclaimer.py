@@ -20,6 +20,7 @@ IDLE_S_MAX = 30.0
 LOOK_S = 0.1
 BUSY_BYTES_PER_S = 4 << 20     # of the log
 BUSY_GARBAGE_SHARE = 0.5
+SLOTS = 4096                   # of the block cache, cleaned in one turn
 HELD_BYTES_MIN = 2 << 20
 
 
@@ -34,6 +35,7 @@ class Reclaimer:
         self.last_table = 0
         self.position, self.position_s = engine.written_position, self.loop.time()
         self.complaint = ""
+        self.cleaned: object = None        # the steps that had ended when the caches were last cleaned
         self.surveyed: object = None       # the state in which the last pass over all tables began
 
     async def run_forever(self) -> None:
@@ -45,6 +47,7 @@ class Reclaimer:
             began_s = self.loop.time()
             found = await self.reclaim()
             took_s = self.loop.time() - began_s
+            await self.clean_caches()
             is_idle = not found and not self.last_table
             rest_s = max(PERIOD_S, REST * took_s, min(IDLE_S_MAX, IDLE_REST * took_s) if is_idle else 0)
 
@@ -81,6 +84,20 @@ class Reclaimer:
                   for step in self.background.running_steps):
             await asyncio.sleep(LOOK_S)
         return True
+
+    async def clean_caches(self) -> None:
+        """Free what the caches hold of replaced tables and records, or they would grow to their limit on a
+        small store, too."""
+        engine, slot = self.engine, 0
+        if engine.schedule.counters == self.cleaned:
+            return
+        self.cleaned = dict(engine.schedule.counters)
+        engine.records.release_if_stale()
+        while not self.background.stopping:
+            slot = engine.cache.evict_others({table.number for table in engine.version.tables()}, slot, SLOTS)
+            if not slot:
+                return
+            await asyncio.sleep(0.001)
 
     def log_rate(self) -> float:
         """Return the bytes a second that were logged since the last call."""

@@ -5,6 +5,7 @@ from dataclasses import replace
 
 import pytest
 
+from engine import Options
 from engine.entries.record import Record
 from engine.garbage.survey import Survey
 
@@ -121,3 +122,28 @@ def test_rewriting_any_table_changes_no_answer(open_engine, seed):
         engine.run_steps(now_ms, engine.greatest_hlc + 1)
         stored = {one.key: one.value for one in engine.scan() if not 0 < one.deadline_ms <= now_ms}
         assert stored == {key: value for key, (value, due_ms) in model.items() if not 0 < due_ms <= now_ms}
+
+
+def test_the_caches_give_back_what_was_deleted_and_keep_the_rest(open_engine):
+    engine = open_engine(options=Options(log_reserve_bytes=0))
+    keys = [b"%04d" % number for number in range(800)]
+    fill(engine, keys)
+    engine.flush()
+    values = [engine.get(key).value for key in keys]
+    full_bytes = engine.stats()["cache_bytes"]
+    clean_caches(engine)
+    assert engine.stats()["cache_bytes"] == full_bytes > 2 * len(keys) * VALUE_BYTES
+    for key in keys[10:]:
+        engine.delete(key)
+    reclaim(engine)
+    clean_caches(engine)
+    assert engine.stats()["cache_bytes"] == 0
+    assert [engine.get(key).value for key in keys[:10] * 2] == values[:10] * 2
+    assert engine.get(keys[10]) is None
+
+
+def clean_caches(engine):
+    engine.records.release_if_stale()
+    slot, numbers = 0, {table.number for table in engine.version.tables()}
+    while slot := engine.cache.evict_others(numbers, slot, 100):
+        pass

@@ -156,9 +156,7 @@ cdef class Keyspace:
         cdef Row row
         cdef bint collection
         if self.locate(key, &row, &collection) == ABSENT:
-            self.shared.misses += 1
             return None
-        self.shared.hits += 1
         cdef Record record = Record.__new__(Record)
         record.type = "string"
         if collection:

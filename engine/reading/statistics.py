@@ -27,6 +27,7 @@ def collect_statistics(engine, numbers):
         "cache_evictions": engine.cache.evictions,
         "written_position": engine.written_position,
         "synced_position": engine.synced_position,
+        "unflushed_writes": numbers["sequence"] - engine.schedule.flushed_sequence,
     }
 
 

@@ -12,6 +12,7 @@ Rules a handler keeps, because a coordinator may run it again:
 """
 
 from resp_kv.commands.key_access import describe
+from resp_kv.commands.lookups import counting_lookups
 from resp_kv.commands.routes import assign_route
 from resp_kv.commands.row import Command
 
@@ -42,6 +43,7 @@ def command(name, *, arity, flags="", keys=(0, 0, 0), args=(), **documentation):
         row = Command(name, handler=handler, arity=arity, flags=tuple(flags.split()), keys=keys,
                       arguments=args, parent=parent if child else "", **documentation)
         describe(row)
+        row.handler = counting_lookups(row, handler)
         assign_route(row)
         if child:
             COMMANDS[parent.encode()].subcommands[child.encode()] = row

@@ -104,6 +104,7 @@ cdef class Connection(Session):
         cdef Py_ssize_t used = 0
         self.bytes_in += count
         self.traffic.bytes_in += count
+        self.traffic.reads += 1
         self.traffic.share_end_ns = self.traffic.turn_ns + self.traffic.share_ns
         if self.unread.size == 0 and not self.waiting:
             used = self.run(text, count)

@@ -14,6 +14,7 @@ from resp_kv.commands.row cimport PLAIN_GET, PLAIN_SET, Command, attach
 from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
 from resp_kv.dispatch.lookahead cimport prefetch_keys
 from resp_kv.dispatch.plain cimport plain_value
+from resp_kv.dispatch.small cimport count_lookups
 from resp_kv.resp.numbers cimport parse_integer, write_number
 from resp_kv.resp.parser cimport Arg
 
@@ -64,7 +65,7 @@ cdef int fast_set(object connection) except -1:
 cdef int fast_mget(object connection) except -1:
     cdef Connection c = <Connection>connection
     cdef Row row
-    cdef Py_ssize_t i, before = c.reply.size
+    cdef Py_ssize_t i, found = 0, before = c.reply.size
     cdef int answer
     cdef bint pending = False, measured = False, collection
     c.reply.header(b'*', c.argc - 1)
@@ -72,6 +73,7 @@ cdef int fast_mget(object connection) except -1:
         if i % PREFETCH_MAX == 1:
             prefetch_keys(c.keyspace, c.pipeline, &c.argv[i], c.argc - i)
         answer = c.keyspace.find_of_any_type(c.argv[i].text, c.argv[i].size, &row, &collection)
+        found += answer == FOUND
         if answer == FOUND and not collection:
             if pending:
                 continue
@@ -85,6 +87,7 @@ cdef int fast_mget(object connection) except -1:
     if pending:
         c.reply.truncate(before)
         return MUST_WAIT
+    count_lookups(c, found, c.argc - 1)
     return DONE
 
 
@@ -93,7 +96,6 @@ cdef bint check_rest_of_mget(Connection c, Py_ssize_t first, Py_ssize_t before) 
     them has to come from disk."""
     cdef Row row
     cdef Py_ssize_t i, size = c.reply.size - before, bytes_max = c.node.config.get("max-reply-bytes")
-    cdef uint64_t hits = c.keyspace.shared.hits, misses = c.keyspace.shared.misses
     cdef int answer
     cdef bint pending = False, collection
     for i in range(first, c.argc):
@@ -102,7 +104,6 @@ cdef bint check_rest_of_mget(Connection c, Py_ssize_t first, Py_ssize_t before) 
         size += ELEMENT_BYTES + (row.value_bytes if answer == FOUND and not collection else 0)
         if size > bytes_max:
             break
-    c.keyspace.shared.hits, c.keyspace.shared.misses = hits, misses
     if size > bytes_max:
         c.reply.truncate(before)
         raise StoreError(ReplyTooLarge(bytes_max).text)        # the error that a cold read may end in
@@ -206,6 +207,7 @@ cdef int fast_exists(object connection) except -1:
     cdef Py_ssize_t found = count_live(c, False)
     if found < 0:
         return MUST_WAIT
+    count_lookups(c, found, c.argc - 1)
     c.reply.integer(found)
     return DONE
 

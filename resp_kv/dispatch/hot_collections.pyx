@@ -22,7 +22,7 @@ from libc.string cimport memcpy
 from resp_kv.commands.row cimport attach
 from resp_kv.dispatch cimport small
 from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
-from resp_kv.dispatch.small cimport word
+from resp_kv.dispatch.small cimport count_lookups, word
 from resp_kv.resp.numbers cimport parse_integer, write_number
 
 from resp_kv.commands.doubles import double
@@ -47,12 +47,16 @@ cdef int reply_text(Connection c, bytes text) except -1:
 
 cdef int item_of_small(Connection c, uint8_t tag, Row* item) except -1:
     """The item that the second word names: 1 and its value; 0, there is none; 2, it is no small collection of
-    this type, or not in memory."""
+    this type, or not in memory. The lookup is counted unless it is 2."""
     cdef Row row
     cdef Packed packed
-    if small.look(c, tag, &row, &packed) == small.OTHER:
+    cdef int exists = small.look(c, tag, &row, &packed)
+    if exists == small.OTHER:
         return 2
-    return find_item(&packed, c.argv[2].text, c.argv[2].size, item)
+    cdef int there = find_item(&packed, c.argv[2].text, c.argv[2].size, item)
+    if there < 2:
+        count_lookups(c, exists, 1)
+    return there
 
 
 cdef int fast_hget(object connection) except -1:
@@ -63,9 +67,11 @@ cdef int fast_hget(object connection) except -1:
         c.reply.bulk(item.value, item.value_bytes) if there else c.reply.null()
         return DONE
     try:
-        reply_text(c, (<Hash>c.keyspace.collection(word(c, 1), Hash)).get(word(c, 2)))
+        value = (<Hash>c.keyspace.collection(word(c, 1), Hash)).get(word(c, 2))
     except NeedsDisk:          # later commands may go on meanwhile
         return MUST_WAIT
+    count_lookups(c, value is not None or not is_missing(c), 1)
+    reply_text(c, value)
     return DONE
 
 
@@ -291,6 +297,7 @@ cdef int fast_lrange(object connection) except -1:
     except (NeedsDisk, StoreError):
         c.reply.truncate(before)
         raise
+    count_lookups(c, size > 0, 1)
     return DONE
 
 

@@ -9,6 +9,7 @@ from cluster.versions.summary cimport is_summarized
 from libc.stdint cimport int64_t
 from resp_kv.commands.row cimport attach
 from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
+from resp_kv.dispatch.small cimport count_lookups
 from resp_kv.resp.numbers cimport relative_deadline
 
 
@@ -21,6 +22,7 @@ cdef int answer_time_left(Connection c, int64_t unit_ms) except -1:
         return MUST_WAIT
     if answer != ABSENT and collection and is_summarized(&row):
         return USE_HANDLER
+    count_lookups(c, answer != ABSENT, 1)
     if answer == ABSENT or row.deadline_ms == 0:
         c.reply.integer(-2 if answer == ABSENT else -1)
         return DONE
@@ -51,12 +53,10 @@ cdef int expire_in(Connection c, const char* unit) except -1:
     if answer == PENDING:
         return MUST_WAIT
     if answer == ABSENT:
-        c.keyspace.shared.misses += 1
         c.reply.integer(0)
         return DONE
     if collection or row.actor & 1:
         return USE_HANDLER
-    c.keyspace.shared.hits += 1
     value = row.value[:row.value_bytes]        # the row borrows it from the store, which is about to change
     row.value, row.deadline_ms, row.annotation = value, deadline_ms, c.keyspace.shared.clock.tick()
     c.keyspace.store_row(c.argv[1].text, c.argv[1].size, &row)

@@ -12,6 +12,12 @@ cdef inline bytes word(Connection c, Py_ssize_t index):
     return PyBytes_FromStringAndSize(c.argv[index].text, c.argv[index].size)
 
 
+cdef inline void count_lookups(Connection c, Py_ssize_t found, Py_ssize_t count) noexcept:
+    """A command that has read `count` keys is about to answer: see commands/lookups.pyx."""
+    c.keyspace.shared.hits += found
+    c.keyspace.shared.misses += count - found
+
+
 cdef int look(Connection c, uint8_t tag, Row* row, Packed* packed) except -1
 cdef int set_fields(Connection c) except -1
 cdef int add_to_field(Connection c, int64_t change) except -1

@@ -84,6 +84,7 @@ cdef int all_fields(Connection c) except -1:
     items = packed_items(&packed)
     if items is None:
         return OTHER
+    count_lookups(c, there, 1)
     c.reply.header(b"%" if c.reply.resp3 else b"*", len(items) * (1 if c.reply.resp3 else 2))
     for field, value in items:
         c.reply.bulk(PyBytes_AS_STRING(field), PyBytes_GET_SIZE(field))

@@ -29,7 +29,7 @@ STATS = (
     ("total_net_output_bytes", "sent_bytes", "Bytes sent to clients."),
     ("keyspace_hits", "key_hits", "Reads that found their key."),
     ("keyspace_misses", "key_misses", "Reads that did not find their key."),
-    ("expired_keys", "keys_expired", "Keys that expired."),
+    ("expired_keys", "keys_expired", "Keys that expired while this node was their master."),
 )
 ENGINE_COUNTERS = (
     ("flushes", "flushes", "Memtables written as tables."),
@@ -76,6 +76,7 @@ def collect(node):
     yield from commands(node)
     if node.meter is not None:
         yield from requests(node.meter)
+    yield from keys(node)
     yield from storage(node)
     yield from loop(node)
     if node.cluster is not None and node.cluster.ready:
@@ -148,6 +149,21 @@ def bounds(usec_buckets):
     """[upper bound in seconds, as many or less], of counts by powers of two of microseconds."""
     calls = list(accumulate(usec_buckets))
     return [*[[f"{(1 << power) * USEC:g}", calls[power]] for power in USEC_SHOWN], ["+Inf", calls[-1]]]
+
+
+def keys(node):
+    """Those that this node is the master of, so that the sum over a cluster counts each key once. A scrape
+    shows the last count and starts the next."""
+    node.host.count_keys()
+    counts = node.host.key_counts(only_shown=True)
+    if counts is None:
+        return
+    rows = {(str(db),): counts.get(keyspace.database, (0, 0)) for db, keyspace in enumerate(node.keyspaces)
+            if db == 0 or keyspace.database in counts}
+    for at, name, text in ((0, "keys", "Keys that this node is the master of."),
+                           (1, "keys_expiring", "Those of them that have a deadline.")):
+        yield labelled(GaugeMetricFamily(PREFIX + name, text, labels=("db",)),
+                       {labels: row[at] for labels, row in rows.items()})
 
 
 def storage(node):

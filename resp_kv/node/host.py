@@ -26,6 +26,8 @@ class Timer:
 
 
 class Host:
+    startup_rss_bytes = 0            # at the start, without the data
+
     def call_later(self, delay_ms, callback):
         """Call it as a turn of its own; a Timer."""
         return Timer(callback)
@@ -50,6 +52,10 @@ class Host:
 
     def serve_while_busy(self):
         """A script runs for long: tell the others, and hear whether somebody ends it."""
+
+    def save_seconds(self):
+        """(how long the last save or flush took, how long the one under way has), -1 for none."""
+        return -1, -1
 
     @property
     def last_save_ms(self):
@@ -131,10 +137,13 @@ class Host:
     def forget_key_counts(self):
         """Many keys are gone at once."""
 
-    def key_counts(self):
+    def count_keys(self):
+        """Bring `key_counts` up to date, if that is affordable. A Token if it is worth waiting, else None."""
+
+    def key_counts(self, only_shown=False):
         """{physical database: (keys, with a deadline, sum of ms to live)}; may be a little old.
 
-        None: not known yet. Never waits.
+        `only_shown`: of the slots that this node is the master of. None: not known yet. Never waits.
         """
         return None
 
@@ -145,6 +154,10 @@ class Host:
     def loop_stats(self):
         """Name -> number or text, as INFO's section Loop shows them."""
         return {}
+
+    def count_links(self):
+        """Connections with other nodes."""
+        return 0
 
     def peer_bytes(self):
         """Bytes sent to other nodes and bytes received from them, each by member number."""

@@ -54,16 +54,22 @@ class Stats:
     total_error_replies = since_reset("traffic", "errors")
     keyspace_hits = since_reset("shared", "hits")
     keyspace_misses = since_reset("shared", "misses")
+    total_reads_processed = since_reset("traffic", "reads")
+    total_writes_processed = since_reset("traffic", "writes")
+    eventloop_cycles = since_reset("traffic", "turns")
+    eventloop_duration_sum = since_reset("traffic", "turns_usec")
     expired_keys = since_reset("shared", "expired")
 
-    COMPILED = (("traffic", ("commands", "bytes_in", "bytes_out", "errors")),
+    COMPILED = (("traffic", ("commands", "bytes_in", "bytes_out", "errors", "reads", "writes", "turns",
+                             "turns_usec")),
                 ("shared", ("hits", "misses", "expired")))
     COUNTED_HERE = ("total_connections_received", "rejected_connections", "evicted_clients",
-                    "total_reads_processed", "total_writes_processed", "unexpected_error_replies")
+                    "unexpected_error_replies")
 
     def __init__(self, traffic, shared):
         self.traffic, self.shared = traffic, shared
         self.commands, self.bytes_in, self.bytes_out = Rate(), Rate(), Rate()
+        self.turns, self.turns_usec = Rate(), Rate()
         self.start = {}
         self.errors = {}
         self.clear_counted_here()
@@ -96,10 +102,16 @@ class Stats:
         self.commands.sample(self.traffic.commands, now_ms)
         self.bytes_in.sample(self.traffic.bytes_in, now_ms)
         self.bytes_out.sample(self.traffic.bytes_out, now_ms)
+        self.turns.sample(self.traffic.turns, now_ms)
+        self.turns_usec.sample(self.traffic.turns_usec, now_ms)
 
     @property
     def instantaneous_ops_per_sec(self):
         return int(self.commands.per_second)
+
+    @property
+    def instantaneous_eventloop_duration_usec(self):
+        return int(self.turns_usec.per_second / max(1, self.turns.per_second))
 
     @property
     def instantaneous_input_kbps(self):

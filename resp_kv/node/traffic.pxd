@@ -31,6 +31,8 @@ cdef inline uint64_t boot_ms() noexcept nogil:
 
 cdef class Traffic:
     cdef public uint64_t commands, bytes_in, bytes_out, errors, slow_calls
+    cdef public uint64_t reads, writes     # of clients' sockets
+    cdef public uint64_t turns, turns_usec
     cdef public uint64_t turn_ns           # monotonic time when the last command of this turn ended
     cdef public uint64_t share_ns          # how long one client's input is run before others go first
     cdef uint64_t share_end_ns             # of the client that is being served

@@ -234,12 +234,14 @@ class Router:
         if not (job.watched or job.is_serial() or db != client.db or len(job.queued) > BATCH_COMMANDS_MAX):
             if not enqueue(self, pipeline, job, others, silent(client)):
                 return WAIT
+            count_queued(client, job)
             end(client)
             return STARTED
         pending = (pipeline.reserve_exclusive(silent(client)) if others
                    else pipeline.reserve(job.stored, silent(client)))
         if pending is None:
             return WAIT
+        count_queued(client, job)
         end(client)
         client.select(db)
         self.run(job, (<object>pending).resolve)
@@ -359,6 +361,15 @@ cdef object start_one_key(router, client, Pipeline pipeline, Command row, list a
     if pipeline.moved is not None:
         router.check_map(client, row, job.stored)
     return STARTED if enqueue(router, pipeline, job, False, silent(client)) else WAIT
+
+
+cdef int count_queued(client, Job job) except -1:
+    """Count the commands of a transaction like all others: at the node of their client."""
+    cdef Command row
+    for row, _ in job.queued:
+        row.calls += 1
+    client.node.traffic.commands += len(job.queued)
+    return 0
 
 
 cdef Job job_of(client, Pipeline pipeline, Command row, list args):

@@ -35,6 +35,7 @@ class ServerHost(Host):
     def __init__(self, server):
         self.server, self.targets = server, Targets()
         self.saved_ms = time.monotonic_ns() // 1_000_000
+        self.save_began_ms, self.last_save_s = self.saved_ms, -1
         self.saved, self.copying = None, False         # the Token of the last save or flush
 
     def call_later(self, delay_ms, callback):
@@ -128,6 +129,11 @@ class ServerHost(Host):
 
     def note_saved(self):
         self.saved_ms = self.server.node.monotonic_ms
+        self.last_save_s = (self.saved_ms - self.save_began_ms) // 1000
+
+    def save_seconds(self):
+        running_s = (self.server.node.monotonic_ms - self.save_began_ms) // 1000
+        return self.last_save_s, running_s if self.saving else -1
 
     @property
     def last_save_ms(self):
@@ -149,6 +155,7 @@ class ServerHost(Host):
         return self.saved if self.saving else self.start_saving(copy=True)
 
     def start_saving(self, copy):
+        self.save_began_ms = self.server.node.monotonic_ms
         self.saved, self.copying = self.begin(self.server.copies.save(copy)), copy
         return self.saved
 
@@ -215,8 +222,11 @@ class ServerHost(Host):
     def forget_key_counts(self):
         self.server.census.forget()
 
-    def key_counts(self):
-        return self.server.census.latest()
+    def count_keys(self):
+        return self.server.census.refresh()
+
+    def key_counts(self, only_shown=False):
+        return self.server.census.latest(only_shown)
 
     def engine_stats(self):
         return self.server.engine.stats()
@@ -234,6 +244,10 @@ class ServerHost(Host):
                      stalled_writes=driver.brake.stalled_writes,
                      write_delay_usec=driver.brake.delay_usec, slow_links=self.server.node.traffic.slow_links)
         return shown
+
+    def count_links(self):
+        cluster = self.server.cluster
+        return 0 if cluster is None else len(cluster.peers.outgoing) + len(cluster.peers.incoming)
 
     def peer_bytes(self):
         cluster = self.server.cluster

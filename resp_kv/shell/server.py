@@ -118,6 +118,7 @@ class Server:
         await self.show_console()
         pidfile.write(self.config.path_of("pidfile"))  # not before: it may be that of a server which runs
         settle_memory()
+        self.node.host.startup_rss_bytes = max(0, self.node.host.rss_bytes() - self.engine.view.active.bytes)
         self.loop.add_reader(self.driver.epoll_fd, self.driver.turn)
         signals.follow_all()
         signals.read_again = self.read_certificates
@@ -181,7 +182,7 @@ class Server:
         self.background.driver = self.driver
         self.background.reported_ms = lambda: store.expiry.purge_ms
         self.copies = Copies(disk, self.engine, self.background, self.node)
-        self.census = Census(self.engine, self.loop, self.clock)
+        self.census = Census(self.engine, self.loop, shared)
         self.reclaimer = Reclaimer(self.engine, self.background, shared)
         self.expiry = ExpiryService(self.loop, store.expiry, self.driver, self.node.observers)
         self.cluster = None
@@ -415,6 +416,7 @@ class Server:
         while True:
             await asyncio.sleep(SYNC_PERIOD_S)
             self.share_files()
+            self.census.tick()
             if self.config.get("appendfsync") != "no":
                 self.background.sync_soon()
 

@@ -15,6 +15,7 @@ SECTIONS = {
         info_sections.resp_kv,
     )
 }
+COUNT_POLL_MS, COUNT_POLLS_MAX = 5, 200       # INFO waits a second at most for the keys to be counted
 TITLES = {"cpu": "CPU", "resp_kv": "Resp_kv"}
 ONLY_ON_REQUEST = ("commandstats", "latencystats", "engine", "loop", "resp_kv")
 DEFAULT = frozenset(SECTIONS) - frozenset(ONLY_ON_REQUEST)
@@ -34,6 +35,11 @@ RESERVED_IN = {"commandstats": "", "errorstats": "", "latencystats": "", "keyspa
 )
 def info(client, args):
     wanted = wanted_sections(args[1:])
+    counting = client.node.host.count_keys() if "keyspace" in wanted else None
+    for _ in range(COUNT_POLLS_MAX if counting is not None and client.may_wait else 0):
+        if counting.done:
+            break
+        yield COUNT_POLL_MS
     return Verbatim("\r\n".join(
         section_text(name, client.node) for name in SECTIONS if name in wanted))
 

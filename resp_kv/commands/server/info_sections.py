@@ -53,7 +53,7 @@ def process():
 def clients(node):
     everybody = node.clients.values()
     return [
-        ("connected_clients", len(node.clients)), ("cluster_connections", 0),
+        ("connected_clients", len(node.clients)), ("cluster_connections", node.host.count_links()),
         ("maxclients", node.host.clients_allowed() or node.config.get("maxclients")),
         ("client_recent_max_input_buffer",
          max((client.query_buffer_bytes for client in everybody), default=0)),
@@ -71,18 +71,20 @@ def memory(node):
     used = node.host.rss_bytes()
     peak = max(used, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * 1024)
     total = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
+    buffers = sum(client.query_buffer_capacity + client.output_capacity for client in node.clients.values())
+    startup = min(used, node.host.startup_rss_bytes)
+    dataset = max(0, used - startup - buffers)
     return [
         ("used_memory", used), ("used_memory_human", human(used)),
         ("used_memory_rss", used), ("used_memory_rss_human", human(used)),
         ("used_memory_peak", peak), ("used_memory_peak_human", human(peak)),
         ("used_memory_peak_perc", f"{100 * used / max(1, peak):.2f}%"),
-        ("used_memory_overhead", 0), ("used_memory_startup", 0),
-        ("used_memory_dataset", used), ("used_memory_dataset_perc", "100.00%"),
+        ("used_memory_overhead", used - dataset), ("used_memory_startup", startup),
+        ("used_memory_dataset", dataset),
+        ("used_memory_dataset_perc", f"{100 * dataset / max(1, used - startup):.2f}%"),
         ("allocator_allocated", used), ("allocator_active", used), ("allocator_resident", used),
         ("total_system_memory", total), ("total_system_memory_human", human(total)),
         *scripts(node),
-        *at_rest("used_memory_vm_functions used_memory_vm_total"),
-        ("used_memory_vm_total_human", "0B"),
         *at_rest("used_memory_functions used_memory_scripts"), ("used_memory_scripts_human", "0B"),
         ("maxmemory", 0), ("maxmemory_human", "0B"), ("maxmemory_policy", "noeviction"),
         ("allocator_frag_ratio", "1.00"), ("allocator_frag_bytes", 0),
@@ -91,9 +93,7 @@ def memory(node):
         ("mem_fragmentation_ratio", "1.00"),
         *at_rest("mem_fragmentation_bytes mem_not_counted_for_evict mem_replication_backlog "
                  "mem_total_replication_buffers mem_clients_slaves"),
-        ("mem_clients_normal", sum(
-            client.query_buffer_capacity + client.output_capacity
-            for client in node.clients.values())),
+        ("mem_clients_normal", buffers),
         *at_rest("mem_cluster_links mem_aof_buffer"), ("mem_allocator", "libc"),
         *at_rest("active_defrag_running lazyfree_pending_objects lazyfreed_objects"),
     ]
@@ -103,21 +103,22 @@ def persistence(node):
     """RDB is read as the tables, AOF as the log: those are what a save and a rewrite change here."""
     numbers = node.host.engine_stats()
     flushing = int(node.host.saving or numbers.get("sealed_bytes", 0) > 0)
+    last_s, current_s = node.host.save_seconds()
     step = "err" if numbers.get("step_error") else "ok"
     return [
         *at_rest("loading async_loading current_cow_peak current_cow_size current_cow_size_age"),
         ("current_fork_perc", "0.00"),
         *at_rest("current_save_keys_processed current_save_keys_total"),
-        ("rdb_changes_since_last_save", numbers.get("memtable_keys", 0)),
+        ("rdb_changes_since_last_save", numbers.get("unflushed_writes", 0)),
         ("rdb_bgsave_in_progress", flushing),
         ("rdb_last_save_time", node.host.last_save_ms // 1000), ("rdb_last_bgsave_status", step),
-        ("rdb_last_bgsave_time_sec", -1), ("rdb_current_bgsave_time_sec", -1),
+        ("rdb_last_bgsave_time_sec", last_s), ("rdb_current_bgsave_time_sec", current_s),
         ("rdb_saves", numbers.get("flushes", 0)),
         *at_rest("rdb_last_cow_size rdb_last_load_keys_expired rdb_last_load_keys_loaded"),
         ("aof_enabled", 1), ("aof_rewrite_in_progress", flushing), ("aof_rewrite_scheduled", 0),
-        ("aof_last_rewrite_time_sec", -1), ("aof_current_rewrite_time_sec", -1),
+        ("aof_last_rewrite_time_sec", last_s), ("aof_current_rewrite_time_sec", current_s),
         ("aof_last_bgrewrite_status", step),
-        *at_rest("aof_rewrites aof_rewrites_consecutive_failures"),
+        ("aof_rewrites", numbers.get("flushes", 0)), ("aof_rewrites_consecutive_failures", 0),
         ("aof_last_write_status", "err" if numbers.get("refused") else "ok"),
         *at_rest("aof_last_cow_size module_fork_in_progress module_fork_last_cow_size"),
         ("aof_current_size", numbers.get("log_bytes", 0)),
@@ -143,6 +144,8 @@ def scripts(node):
         ("number_of_cached_scripts", len(known.known) if known is not None else 0),
         ("number_of_functions", len(functions.functions) if functions is not None else 0),
         ("number_of_libraries", len(functions.libraries) if functions is not None else 0),
+        ("used_memory_vm_functions", 0), ("used_memory_vm_total", used),      # one Lua state runs both
+        ("used_memory_vm_total_human", human(used)),
     ]
 
 
@@ -193,9 +196,12 @@ def stats(node):
         ("total_reads_processed", counts.total_reads_processed),
         ("total_writes_processed", counts.total_writes_processed),
         *at_rest("io_threaded_reads_processed io_threaded_writes_processed reply_buffer_shrinks "
-                 "reply_buffer_expands eventloop_cycles eventloop_duration_sum "
-                 "eventloop_duration_cmd_sum instantaneous_eventloop_cycles_per_sec "
-                 "instantaneous_eventloop_duration_usec"),
+                 "reply_buffer_expands"),
+        ("eventloop_cycles", counts.eventloop_cycles),
+        ("eventloop_duration_sum", counts.eventloop_duration_sum),
+        ("eventloop_duration_cmd_sum", sum(row.nsec for row in every_row(node.commands)) // 1000),
+        ("instantaneous_eventloop_cycles_per_sec", int(counts.turns.per_second)),
+        ("instantaneous_eventloop_duration_usec", counts.instantaneous_eventloop_duration_usec),
         *[(f"acl_access_denied_{reason.replace('command', 'cmd')}", count)
           for reason, count in node.users.refusals.counts.items()],
     ]
@@ -276,7 +282,7 @@ def cluster(node):
 
 
 def keyspace(node):
-    """The numbers of a large store may be some minutes old; DBSIZE is exact (storage/census.py)."""
+    """All keys that this node stores. The numbers of a large store may be old (shell/storage/census.py)."""
     counts = node.host.key_counts()
     if counts is None:
         return estimated_keyspace(node.host.engine_stats())

@@ -47,12 +47,13 @@ def memory_stats(client, args):
     fields = dict(memory_fields(client.node))
     used, peak = fields["used_memory"], fields["used_memory_peak"]
     return {
-        "peak.allocated": peak, "total.allocated": used, "startup.allocated": 0,
+        "peak.allocated": peak, "total.allocated": used, "startup.allocated": fields["used_memory_startup"],
         "replication.backlog": 0, "clients.slaves": 0,
         "clients.normal": fields["mem_clients_normal"], "cluster.links": 0, "aof.buffer": 0,
-        "lua.caches": 0, "functions.caches": 0, "overhead.total": 0,
+        "lua.caches": 0, "functions.caches": 0, "overhead.total": fields["used_memory_overhead"],
         **key_counts(client, used),
-        "dataset.bytes": used, "dataset.percentage": 100.0,
+        "dataset.bytes": fields["used_memory_dataset"],
+        "dataset.percentage": float(fields["used_memory_dataset_perc"].rstrip("%")),
         "peak.percentage": 100.0 * used / max(1, peak), "allocator.allocated": used,
         "allocator.active": used, "allocator.resident": used,
         "allocator-fragmentation.ratio": 1.0, "allocator-fragmentation.bytes": 0,
@@ -64,6 +65,7 @@ def memory_stats(client, args):
 
 def key_counts(client, used):
     host = client.node.host
+    host.count_keys()
     counts = host.key_counts()
     count = (estimated_keys(host.engine_stats()) if counts is None
              else sum(keys for keys, _, _ in counts.values()))

@@ -159,7 +159,6 @@ cdef class CommandContext:
     cpdef object call(self, Command row, list args):
         """The reply of a row in a transaction, or the CommandError that it ended in."""
         self.may_wait = False
-        row.calls += 1
         try:
             return self.run(row, args)
         except (CommandError, StoreError) as error:

@@ -12,7 +12,7 @@ from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.execute.command_keys cimport locked_by, named_by
 
-from cluster.errors import NeedsDisk, StoreError
+from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import slot_of
 from cluster.quorum import levels
 from cluster.quorum.failure import Cause, refusal
@@ -145,9 +145,15 @@ cdef class Job:
         channels.held = self.messages = []
         try:
             return None if self.instant.is_given_up else self.run_for(context, view)
+        except WrongType:
+            if self.queued is None:
+                self.row.failed_calls += 1
+            raise
         except (NeedsDisk, StoreError):
             raise
         except CommandError as error:
+            if self.queued is None:
+                self.row.failed_calls += 1
             if self.queued is not None or self.row.route != SCRIPT:        # Redis undoes no script
                 self.messages = []
                 view.begin()

@@ -7,6 +7,7 @@ handlers stay complete.
 
 from cluster.atomic.keyspace_view cimport deadline_of
 from cluster.atomic.view cimport View
+from cluster.storage.shared cimport Shared
 from cluster.versions.head cimport live_items
 from cluster.versions.joining cimport change
 from cluster.versions.sibling cimport Sibling
@@ -41,7 +42,20 @@ cdef object run_shortcut(KeyspaceView keyspace, Command row, list args):
         return set_fields(keyspace, args)
     if shortcut == EXPIRE or shortcut == PEXPIRE:
         return expire(keyspace, args, b"ex" if shortcut == EXPIRE else b"px")
-    return read(keyspace, shortcut, args)
+    reply = read(keyspace, shortcut, args)
+    if reply is not NotImplemented:
+        count_lookup(keyspace, args[1])
+    return reply
+
+
+cdef int count_lookup(KeyspaceView keyspace, bytes key) except -1:
+    """As commands/lookups.pyx does for the general handlers."""
+    cdef Shared shared = keyspace.local.shared
+    if live(keyspace.view.state(keyspace.stored(key)), keyspace.view.clock.now_ms) is None:
+        shared.misses += 1
+    else:
+        shared.hits += 1
+    return 0
 
 
 cdef object read(KeyspaceView keyspace, int shortcut, list args):

@@ -105,6 +105,8 @@ cdef class PendingReply(Reply):
             pipeline.expect(PyBytes_GET_SIZE(self.value))
         if self.error is not None:
             pipeline.note_error(self.error)
+        elif self.form == AS_BYTES and self.value and self.value[0] == c"-":       # one of a batch
+            pipeline.note_error(self.value[1:-2].decode("utf-8", "surrogateescape"))
         if self.series is not None:
             self.measure()
         return pipeline.wake()

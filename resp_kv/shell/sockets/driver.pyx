@@ -366,6 +366,7 @@ cdef class Driver(Links):
     cdef int flush(self, Connection connection) except -1:
         """Send what the socket takes; what its client waits for may go on then."""
         cdef Stream stream = connection.stream
+        self.traffic.writes += stream.out.sent < stream.out.size
         cdef int left = stream.flush(&self.traffic.bytes_out)
         if left == BROKEN:
             return self.close(connection)

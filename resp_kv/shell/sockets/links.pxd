@@ -1,6 +1,6 @@
 from cluster.requests.coordinator cimport Coordinator
 from engine.engine cimport Engine
-from libc.stdint cimport uint32_t
+from libc.stdint cimport uint32_t, uint64_t
 from resp_kv.node.traffic cimport Traffic
 from resp_kv.shell.sockets.link cimport Link
 from resp_kv.shell.sockets.stream cimport Stream
@@ -37,3 +37,4 @@ cdef class Links(Turns):
     cdef int set_off(self) except -1
     cdef bint has_more(self) except -1
     cdef bint has_room(self) except -1
+    cdef int count_turn(self, uint64_t usec) except -1

@@ -75,6 +75,11 @@ cdef class Links(Turns):
         """Frames were sent outside a turn (a timer): let them leave."""
         self.flush_links()
 
+    cdef int count_turn(self, uint64_t usec) except -1:
+        self.traffic.turns += 1
+        self.traffic.turns_usec += usec
+        return Turns.count_turn(self, usec)
+
     cdef int touch_link(self, Link link) except -1:
         if not link.listed:
             link.listed = True

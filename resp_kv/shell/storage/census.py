@@ -1,53 +1,81 @@
-"""How many keys each database has, for INFO: counted off the loop, now and then.
+"""How many keys each database has, for INFO and the metrics: counted off the loop.
 
-A plain write does not look whether its key is there, so nobody keeps a running count; to know it,
-every key has to be passed. DBSIZE does that and is exact. INFO must never wait and is asked every
-few seconds by whatever watches a server, so it gets a number that may be old: a count is started
-when one is asked for and the last is older than 50 times what it took, which keeps it below 2 % of
-one thread. Few enough entries are counted at once, so small databases are always shown exactly.
+A plain write does not look whether its key exists, so nobody keeps a running count; to know it, every key has
+to be passed. DBSIZE always does that. INFO is asked every few seconds by whatever watches a server, so its
+counts are rationed to 2 % of one thread, with a reserve for bursts. A small store is counted at once. A large
+one is also counted when writes have stopped, so that a single INFO finds the number ready.
 """
 
 import logging
 from concurrent.futures import ThreadPoolExecutor
+from itertools import pairwise
 
 from cluster.placement.keys import SLOTS
 from engine.errors import EngineError
+from resp_kv.node.host import Token
 
 log = logging.getLogger("resp_kv.census")
 
 DATABASE_OFFSET = 3             # where a stored key has its database number (cluster/placement/keys.pyx)
 COUNTED_AT_ONCE = 2_000         # entries that are counted on the loop
 PORTION_ENTRIES = 500_000       # about half a second
-REST = 50
-REST_S_MIN = 1.0
+LARGE_ENTRIES = 1_000_000
+REST = 50                       # times as long as a count took
+BURST_S = 2.0                   # of counting without a rest
+AWAITED_S_MAX = 1.0             # nobody waits for a count that took longer the last time
+QUIET_S = 10.0
 
 
 class Census:
-    """`loop` for the time and for coming back from the thread; `clock.now_ms` is the wall clock."""
+    """`loop` is for the time and for coming back from the thread. `shared` has the wall clock, and the slots
+    that this node is the master of."""
 
-    def __init__(self, engine, loop, clock):
-        self.engine, self.loop, self.clock = engine, loop, clock
+    def __init__(self, engine, loop, shared):
+        self.engine, self.loop, self.shared, self.clock = engine, loop, shared, shared.clock
         self.pool = ThreadPoolExecutor(1, "census")
-        self.found = None
-        self.running = self.stopping = False
-        self.due_s = 0.0
-        self.outdated = False        # the count under way
+        self.found = None                # (of all slots, of the shown ones)
+        self.running = None              # the Token of the count under way
+        self.stopping = False
+        self.rested_s = self.took_s = 0.0
+        self.counted = None              # the state of the store that was counted last
+        self.outdated = False            # the count under way
+        self.position, self.written_s = None, 0.0
 
-    def latest(self):
+    def latest(self, only_shown=False):
         """{physical database: (keys, with a deadline, sum of ms to live)}, exact or of late.
 
         None until the first count of a large store is done.
         """
         if self.entries() <= COUNTED_AT_ONCE:
             with self.engine.snapshot() as snapshot:
-                return snapshot.census(DATABASE_OFFSET, b"", slot_start(SLOTS), self.clock.now_ms)
-        if not self.running and not self.stopping and self.loop.time() >= self.due_s:
+                return self.count(snapshot, self.clock.now_ms, SLOTS, self.shared.shown)[only_shown]
+        return self.found and self.found[only_shown]
+
+    def refresh(self):
+        """Begin a count if the last one is out of date and the ration allows it. Return a Token if that is
+        worth waiting for, else None."""
+        has_deadlines = self.found is not None and any(counts[1] for counts in self.found[0].values())
+        if (has_deadlines or self.state() != self.counted) and self.entries() > COUNTED_AT_ONCE:
             self.start()
-        return self.found
+        return self.running if self.took_s <= AWAITED_S_MAX else None
+
+    def tick(self):
+        """Call this now and then."""
+        now_s = self.loop.time()
+        if self.engine.written_position != self.position:
+            self.position, self.written_s = self.engine.written_position, now_s
+        elif now_s >= self.written_s + QUIET_S and self.state() != self.counted:
+            self.written_s = now_s
+            if self.entries() > LARGE_ENTRIES:
+                self.start()
 
     def forget(self):
         """A database was emptied: no keys, until the next count, which begins when somebody asks."""
-        self.found, self.due_s, self.outdated = {}, 0.0, self.running
+        self.found, self.counted, self.outdated = ({}, {}), None, self.running is not None
+        self.rested_s = self.took_s = 0.0
+
+    def state(self):
+        return self.engine.written_position, self.engine.dirty(), self.shared.expired, self.shared.shown
 
     def entries(self):
         """Versions in memory and in tables; what is being flushed counts as many."""
@@ -56,34 +84,36 @@ class Census:
             COUNTED_AT_ONCE + 1 if stats["sealed_bytes"] else 0)
 
     def start(self):
-        self.running = True
-        began_s, snapshot = self.loop.time(), self.engine.snapshot()
+        began_s = self.loop.time()
+        if self.running or self.stopping or began_s < self.rested_s - REST * BURST_S:
+            return
+        self.running, self.counted, snapshot = Token(), self.state(), self.engine.snapshot()
         portion_slots = max(1, SLOTS * PORTION_ENTRIES // self.entries())
-        future = self.pool.submit(self.count, snapshot, self.clock.now_ms, portion_slots)
+        future = self.pool.submit(self.count, snapshot, self.clock.now_ms, portion_slots, self.shared.shown)
         future.add_done_callback(lambda done: self.loop.call_soon_threadsafe(
             self.finish, done, snapshot, began_s))
 
-    def count(self, snapshot, now_ms, portion_slots):
-        """In the thread: portion by portion, so that a stop is not held up."""
-        total = {}
-        for slot in range(0, SLOTS, portion_slots):
+    def count(self, snapshot, now_ms, portion_slots, shown):
+        """Return the counts of all slots and of the shown ones. It goes portion by portion, so that a stop is
+        not held up; then the result is None."""
+        everything, own = {}, {}
+        for first, end, is_shown in portions(shown, portion_slots):
             if self.stopping:
                 return None
-            end = slot_start(min(slot + portion_slots, SLOTS))
-            portion = snapshot.census(DATABASE_OFFSET, slot_start(slot), end, now_ms)
-            for database, counts in portion.items():
-                before = total.get(database, (0, 0, 0))
-                total[database] = tuple(map(sum, zip(before, counts)))
-        return total
+            portion = snapshot.census(DATABASE_OFFSET, slot_start(first), slot_start(end), now_ms)
+            for total in (everything, own) if is_shown else (everything,):
+                for database, counts in portion.items():
+                    total[database] = tuple(map(sum, zip(total.get(database, (0, 0, 0)), counts)))
+        return everything, own
 
     def finish(self, done, snapshot, began_s):
         snapshot.close()
-        self.running = False
-        took_s = self.loop.time() - began_s
-        self.due_s = self.loop.time() + max(REST_S_MIN, REST * took_s)
+        self.running.done, self.running = True, None
         if self.outdated:
-            self.due_s, self.outdated = 0.0, False
+            self.outdated = False
             return
+        self.took_s = self.loop.time() - began_s
+        self.rested_s = max(self.rested_s, began_s) + REST * self.took_s
         try:
             self.found = done.result() or self.found
         except (EngineError, OSError) as error:
@@ -93,6 +123,14 @@ class Census:
         """Wait for a count under way to come to an early end."""
         self.stopping = True
         self.pool.shutdown()
+
+
+def portions(shown, portion_slots):
+    """Yield (first slot, the one behind the last, whether they are shown) for all slots, ascending."""
+    edges = [0, *[edge for first, last in shown for edge in (first, last + 1)], SLOTS]
+    for number, (start, end) in enumerate(pairwise(edges)):
+        for first in range(start, end, portion_slots):
+            yield first, min(first + portion_slots, end), number % 2 == 1
 
 
 def slot_start(slot):

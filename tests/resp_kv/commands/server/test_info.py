@@ -76,7 +76,7 @@ def test_percentiles_follow_the_configuration(rig):
 
 
 def test_keyspace(rig, monkeypatch):
-    census = Census(rig.engine, None, rig.clock)
+    census = Census(rig.engine, None, rig.node.keyspaces[0].shared)
     monkeypatch.setattr(rig.node.host, "key_counts", census.latest, raising=False)
     assert fields(rig.run("INFO", "keyspace")) == {}
     run_all(rig, "MSET a 1 b 2", "SELECT 3", "SET c 3 PX 100")

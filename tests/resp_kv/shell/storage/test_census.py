@@ -1,5 +1,7 @@
 import asyncio
 
+import pytest
+
 from resp_kv.shell.storage import census as module
 from resp_kv.shell.storage.census import Census
 
@@ -12,48 +14,86 @@ def test_few_entries_are_counted_at_once(rig):
     fill(rig, 100)
     for line in (b"DEL key:1 key:2\r\n", b"EXPIRE key:3 10\r\n", b"SELECT 2\r\n", b"SET a 1 PX 1\r\n"):
         rig.raw(line)
-    census = Census(rig.engine, None, rig.clock)
+    census = Census(rig.engine, None, rig.node.keyspaces[0].shared)
     assert census.latest() == {0: (98, 1, 10_000), 2: (1, 1, 1)}
     rig.flush_to_tables()
     rig.advance(1)
     assert census.latest() == {0: (98, 1, 9_999)}
 
 
-async def test_many_are_counted_in_the_background(rig, monkeypatch):
+@pytest.fixture
+async def census(rig, monkeypatch):
+    """Of a store that is too large to be counted at once."""
     monkeypatch.setattr(module, "COUNTED_AT_ONCE", 50)
     monkeypatch.setattr(module, "PORTION_ENTRIES", 64)
-    monkeypatch.setattr(module, "REST_S_MIN", 3600.0)
     fill(rig, 1000)
     rig.flush_to_tables()
-    census = Census(rig.engine, asyncio.get_running_loop(), rig.clock)
+    made = Census(rig.engine, asyncio.get_running_loop(), rig.node.keyspaces[0].shared)
+    yield made
+    made.stop()
+
+
+async def counted(census):
+    while census.running:
+        await asyncio.sleep(0.001)
+    return census.latest()
+
+
+async def test_many_are_counted_in_the_background_and_again_after_a_write(rig, census):
+    token = census.refresh()
     assert census.latest() is None
-    while census.running:
-        await asyncio.sleep(0.001)
-    assert census.latest() == {0: (1000, 0, 0)}
-    assert not census.running                       # it rests before it counts again
+    assert await counted(census) == {0: (1000, 0, 0)} and token.done
+    census.refresh()
+    assert not census.running
     rig.raw(b"DEL key:1\r\n")
-    assert census.latest() == {0: (1000, 0, 0)}
-    census.due_s = 0.0
-    census.latest()
-    while census.running:
-        await asyncio.sleep(0.001)
-    assert census.latest() == {0: (999, 0, 0)}
-    census.due_s = 0.0
-    census.latest()
-    census.forget()                                 # of a count under way as well
-    while census.running:
-        await asyncio.sleep(0.001)
-    assert census.latest() == {} and census.running
-    while census.running:
-        await asyncio.sleep(0.001)
-    census.stop()
+    census.refresh()
+    assert await counted(census) == {0: (999, 0, 0)}
 
 
-async def test_a_stop_does_not_wait_for_the_whole_count(rig, monkeypatch):
-    monkeypatch.setattr(module, "COUNTED_AT_ONCE", 0)
-    fill(rig, 100)
-    census = Census(rig.engine, asyncio.get_running_loop(), rig.clock)
+async def test_counts_are_rationed(rig, census, monkeypatch):
+    monkeypatch.setattr(module, "BURST_S", 0)
+    monkeypatch.setattr(module, "REST", 10**9)
+    census.refresh()
+    await counted(census)
+    rig.raw(b"DEL key:1\r\n")
+    assert census.refresh() is None and census.latest() == {0: (1000, 0, 0)}
+
+
+async def test_a_count_from_before_a_flush_is_not_shown(census):
+    census.refresh()
+    census.forget()
+    assert await counted(census) == {}
+
+
+async def test_a_large_store_is_counted_when_writes_have_stopped(census, monkeypatch):
+    monkeypatch.setattr(module, "LARGE_ENTRIES", 100)
+    monkeypatch.setattr(module, "QUIET_S", 0)
+    census.tick()
+    assert not census.running
+    census.tick()
+    assert await counted(census) == {0: (1000, 0, 0)}
+
+
+async def test_the_keys_of_the_own_slots_are_counted_apart(rig, census):
+    census.shared.shown = ((0, 99), (5000, 16383))
+    census.refresh()
+    assert await counted(census) == {0: (1000, 0, 0)}
+    assert census.latest(only_shown=True) == {0: (rig.run("DBSIZE"), 0, 0)}
+    assert 500 < rig.run("DBSIZE") < 900
+
+
+async def test_info_waits_for_the_count(rig, census, monkeypatch):
+    monkeypatch.setattr(rig.node.host, "count_keys", census.refresh, raising=False)
+    monkeypatch.setattr(rig.node.host, "key_counts", census.latest, raising=False)
+    connection = rig.client.connection
+    connection.feed(b"INFO keyspace\r\n")
+    assert connection.take_output() == b""
+    await counted(census)
+    connection.resume()
+    assert b"db0:keys=1000,expires=0" in connection.take_output()
+
+
+async def test_a_stop_does_not_wait_for_the_whole_count(rig, census):
     census.stopping = True
-    assert census.latest() is None and not census.running
-    assert census.count(rig.engine.snapshot(), 0, 64) is None
-    census.stop()
+    assert census.refresh() is None and not census.running
+    assert census.count(rig.engine.snapshot(), 0, 64, ()) is None

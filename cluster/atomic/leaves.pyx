@@ -27,7 +27,6 @@ from functools import partial
 
 from mmh3 import hash as hash32
 
-from cluster.atomic.loading import Loading
 from cluster.collections.collection cimport Collection
 from cluster.collections.hash import Hash
 from cluster.errors import NeedsDisk, StoreError
@@ -135,7 +134,8 @@ cdef class Large:
     that are numbers which were `added` to; `written`, {number: Head}; `edited`, {number: record}.
     `read`: the Heads of `leaves` that were looked into, until the command ends."""
 
-    cdef readonly dict leaves, changes, written, edited, read
+    cdef readonly object leaves
+    cdef readonly dict changes, written, edited, read
     cdef readonly set added, fetched
     cdef readonly object name
     cdef public uint64_t until_ms
@@ -143,10 +143,10 @@ cdef class Large:
     cdef public Collection value
     cdef readonly Py_ssize_t bytes
 
-    def __init__(self, dict leaves, name, view, set fetched=None):
+    def __init__(self, leaves, name, view, set fetched=None):
         self.leaves, self.name, self.fetched, self.is_of_all = leaves, name, fetched, view.reads_all
         self.read = {}
-        self.bytes = sum([len(record[-1]) for record in leaves.values()])
+        self.bytes = sum([len(one[-1]) for one in leaves.values()]) if type(leaves) is dict else leaves.bytes
         self.until_ms = 0 if view.whole else view.clock.now_ms + LOOSE_MS * (1 + (self.bytes >> 20))
         self.begin()
 
@@ -380,7 +380,7 @@ cdef class Leaves:
             if self.loads[stored] > LOADS_MAX:
                 raise StoreError(RESTLESS)
         if level > 1 or stored in self.loads:
-            self.loading = stored, name, Loading(head, COUNTS[:level], self.clock.now_ms)
+            self.loading = stored, name, self.known.loading(stored, head, COUNTS[:level], self.clock.now_ms)
             raise NeedsDisk
         states = enumerate(self.states_of(stored, range(FIRST[1])))
         records = {number: to_record(state) for number, state in states if state.siblings}

@@ -6,6 +6,8 @@ its lock, and is run again after the last step.
 Each level has a multiple of the leaves of the one before, so they form a tree with the head as its root, and
 all places where one subkey can be lie on one path. The tree is read depth first: only the items on the path
 have to wait for whether a later one of their name turns up.
+
+A collection that turns out too large for memory is read again from its start, into the swap area.
 """
 
 from collections import deque
@@ -19,16 +21,19 @@ from cluster.collections.stream import Stream
 from cluster.versions.head cimport Head, Item, cover_at, is_covered
 from cluster.versions.state cimport State, to_record
 
+ITEM_OVERHEAD_BYTES = 120
 LEAVES_PER_READ, ITEMS_PER_STEP = 48, 500
 KINDS = {kind.tag[0]: kind for kind in (Hash, List, Set, SortedSet, Stream)}
 
 
 cdef class Loading:
     """Of levels that have `counts` leaves. The results are `records`, {number: as versions.to_record has
-    it}, and `value`."""
+    it}, and `value`. Beyond `memory_bytes` both go to `swap`, a SwapArea, if there is one."""
 
-    cdef readonly dict records
-    cdef readonly object value
+    cdef readonly object records, value
+    cdef Head head
+    cdef object counts, swap
+    cdef Py_ssize_t memory_bytes       # that it may still take
     cdef object places                 # (level, number) of the leaves that were not asked for yet
     cdef list asked                    # those that are read next
     cdef object arrived                # (place, State) of leaves that are read and not yet taken in
@@ -37,17 +42,31 @@ cdef class Loading:
     cdef dict cover
     cdef int tag
 
-    def __init__(self, Head head, counts, now_ms):
+    def __init__(self, Head head, counts, now_ms, swap=None, memory_bytes=0):
+        self.head, self.counts, self.swap, self.memory_bytes = head, counts, swap, memory_bytes
         self.tag, self.cover = head.tag, cover_at(head, now_ms)
-        self.records, self.path, self.arrived, self.value = {}, [], deque(), KINDS[head.tag]()
-        self.places, self.rest = depth_first(counts), self.value.prepare(ITEMS_PER_STEP)
+        self.begin()
+
+    cdef int begin(self) except -1:
+        self.records, self.path, self.arrived, self.value = None, [], deque(), KINDS[self.tag]()
+        if self.swap is not None and self.memory_bytes <= 0:
+            self.records = self.swap.take(self.value)
+            self.swap = None if self.records is None else self.swap
+        if self.records is None:
+            self.records = {}
+        self.places, self.rest = depth_first(self.counts), self.value.prepare(ITEMS_PER_STEP)
         self.asked = list(islice(self.places, LEAVES_PER_READ))
-        self.enter(head)
+        return self.enter(self.head)
 
     def step(self, read):
         """Whether it is complete now. `read(numbers)` gives the States of leaves, or raises NeedsDisk."""
         cdef State state
         cdef Py_ssize_t count = 0
+        if self.swap is not None and self.memory_bytes <= 0:
+            if not self.swap.has_room():
+                return False
+            if type(self.records) is dict:
+                self.begin()
         if not self.arrived and not self.asked:
             self.go_back_to(0)
             return next(self.rest, True)
@@ -59,7 +78,9 @@ cdef class Loading:
             self.go_back_to(level)
             count += self.enter(state.head)
             if state.head is not None:
-                self.records[number] = to_record(state)
+                self.records[number] = record = to_record(state)
+                self.memory_bytes -= 2 * len(record[-1])
+        self.memory_bytes -= ITEM_OVERHEAD_BYTES * count
         return False
 
     cdef int go_back_to(self, int level) except -1:

@@ -24,6 +24,7 @@ from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
 from cluster.repair.anti_entropy import Options as RepairOptions
+from cluster.storage.swap import SwapArea
 from cluster.topology.format import decode_answer
 from cluster.topology.news import news
 from cluster.topology.redundancy import redundancy_of
@@ -108,6 +109,7 @@ class ClusterShell(Events):
         self.router = Router(self.node, self.coordinator, self.cluster_node.locks,
                                      siblings_max=config.get("siblings-max"))
         self.blocked = self.router.blocked = BlockedClients(self.router)
+        self.cluster_node.locks.known.swap = SwapArea(self.shared)
         config.subscribe("collection-cache-bytes", self.limit_collections)
         self.limit_collections(config.get("collection-cache-bytes"))
         self.router.redirects.use_mode(config.get("cluster-redirect"))

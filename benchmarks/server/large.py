@@ -24,7 +24,7 @@ SMALL = 1000                           # elements of the key that it is compared
 AFTERMATH_S = 3                        # memory is given back a little at a time
 PAUSE_S = 0.001
 COMMAND = resp_kv("--memtable-bytes", "16mb", "--block-cache-bytes", "16mb")
-# How element {n} is added, how it is looked up, and a command that needs all of them in memory.
+# How element {n} is added, how it is looked up, and the first command after a restart.
 TYPES = {
     "hash": ("HSET {key} field:{n} value", "HGET {key} field:{n}", "HRANDFIELD large"),
     "set": ("SADD {key} member:{n}", "SISMEMBER {key} member:{n}", "SRANDMEMBER large"),

@@ -173,7 +173,7 @@ cdef class KeyspaceView:
             head = under(state.head, dead_at(state.head, view.clock.now_ms))       # the expired stay dead
             view.write_head(stored, state, expire(head, deadline_ms, view.stamp_above(state), view.actor))
 
-    def put_copy(self, key, record):
+    def put_copy(self, key, record, *, moves=False):
         if record.head is None:
             exempt = len(record.value) > self.view.pair_bytes_max
             self.put(key, record.value, record.deadline_ms, exempt=exempt)

@@ -75,7 +75,7 @@ cdef list rebalanced_segment(PagedTree tree, Page segment):
     cdef int64_t parts = max(segment.count // SEGMENT_ITEMS, segment.bytes // SEGMENT_BYTES)
     parts = min(parts, segment.count)
     if parts < 2:
-        if was_loaded:
+        if was_loaded and (segment is segment.parent.children[0] or segment is segment.parent.children[-1]):
             segment.least = item_at(segment.items.at(0)).number
             segment.most = item_at(segment.items.at(segment.count - 1)).number
         return None

@@ -65,8 +65,9 @@ class Database(Protocol):
     def annotate(self, key, record, deadline_ms):
         """Give `record`, as just read, another deadline (0: none). Keeps its dot."""
 
-    def put_copy(self, key, record):
-        """Write what `record` holds, of any type, with its deadline, in place of what is there."""
+    def put_copy(self, key, record, *, moves=False):
+        """Write what `record` holds, of any type, with its deadline, in place of what is there. `moves`: the
+        record is of this database, and the caller deletes its key next, so the items need not be copied."""
 
     def check_size(self, key_bytes, value_bytes):
         """Raise PairTooLarge for a pair that could not be stored, before it is built: the length may be

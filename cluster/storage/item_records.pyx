@@ -2,7 +2,8 @@
 
     prefix   = stored key with the top bit set | tag | id:u64
     item     = prefix | section | number:u64 | text  ->  value
-    branch   = prefix | "d" | id:u64                 ->  see paging/page.pyx; id 0 is the root (resident.pyx)
+    branch   = prefix | "d" | id:u64                 ->  see paging/page.pyx; id 0 is the root (residents.pyx)
+    owner    = prefix | "f" | 0:u64                  ->  the stored key that RENAME has given it
 
     section   of            number              text          value
     "i"       hash, set     hash of the name    name          value, nothing
@@ -15,6 +16,9 @@
 The top bit keeps these records out of all walks over keys. The head holds the prefix, and `id` is never used
 twice, so DEL, SET and expiry write only the head. No record is older than the birth of its head, and all have
 the actor 0, which tells them from those of the earlier format (shell/storage/item_migration.py).
+
+RENAME leaves the records under the old name and writes `owner`, which the compaction filter follows
+(shell/storage/dead_items.pyx). Later records have MOVED_ACTOR, for a flush, which cannot look `owner` up.
 
 An engine's key has at most 64 KB, so a long text moves into the value. Its beginning stays, for the order:
 
@@ -112,7 +116,8 @@ cdef class ItemRecords(Records):
     cdef uint64_t write(self, bytes key, bytes value) except 0:
         """Store a record, or a tombstone for None. Return its timestamp."""
         cdef Row row
-        row.hlc, row.actor, row.deadline_ms, row.annotation = (<Shared>self.shared).clock.tick(), 0, 0, 0
+        row.hlc, row.actor = (<Shared>self.shared).clock.tick(), self.actor
+        row.deadline_ms = row.annotation = 0
         row.tombstone, row.value, row.value_bytes = value is None, NULL, 0
         if value is not None:
             row.value, row.value_bytes = PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)

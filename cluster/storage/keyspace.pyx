@@ -39,6 +39,7 @@ from cluster.versions.summary cimport is_summarized
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
 
+HEADS_BYTES = 1024             # what RENAME writes beside keys, at most
 TYPES = {b"h": "hash", b"s": "set", b"z": "zset", b"l": "list", b"x": "stream"}
 
 
@@ -255,7 +256,7 @@ cdef class Keyspace:
         self.store_state(key, annotate(self.state(key), record.hlc, record.actor, deadline_ms,
                                        self.shared.clock.tick()))
 
-    def put_copy(self, bytes key, Record record):
+    def put_copy(self, bytes key, Record record, *, bint moves=False):
         """Write what `record` holds, of any type, with its deadline, in place of what is there. A value
         that is over the limit by itself was let in where it was; a longer key is no reason to let in
         another."""
@@ -263,7 +264,9 @@ cdef class Keyspace:
             return self.put(key, record.value, record.deadline_ms,
                             exempt=len(record.value) > self.shared.pair_bytes_max)
         cdef Head head = head_of(record)
-        if head.spread:
+        if head.spread and moves:
+            move_large(self, key, self.shared.residents.at(location_of(head)), record.deadline_ms)
+        elif head.spread:
             copy_large(self, key, self.shared.residents.at(location_of(head)), record.deadline_ms)
         else:
             self.store_head(key, restamp_alone(head, self.shared.clock.now_ms, self.shared.clock.tick(),
@@ -516,6 +519,14 @@ cdef int copy_large(Keyspace keyspace, bytes key, Resident source, uint64_t dead
     for _ in write_large(keyspace, key, source.kind.tag, source.items(), deadline_ms):
         pass
     return 0
+
+
+cdef int move_large(Keyspace keyspace, bytes key, Resident resident, uint64_t deadline_ms) except -1:
+    """The records stay where they are, and the new head points to them."""
+    limits.check_items(len(key), {}, 0)
+    keyspace.shared.set_aside(4, 4 * (len(key) + len(resident.prefix)) + HEADS_BYTES)
+    resident.move_to(stored_key(keyspace.database, key))
+    return store_large_head(keyspace, key, new_head(keyspace, resident.kind.tag, deadline_ms), resident)
 
 
 cdef Head new_head(Keyspace keyspace, bytes tag, uint64_t deadline_ms):

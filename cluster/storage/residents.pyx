@@ -20,7 +20,7 @@ from cluster.errors import DamagedStore, NeedsDisk, StoreError
 from cluster.paging cimport directory
 from cluster.paging.page cimport decode_children, encode_children
 from cluster.paging.paged_tree cimport Change, PagedTree
-from cluster.storage.item_records cimport ID_BYTES
+from cluster.storage.item_records cimport ID_BYTES, MOVED_ACTOR, OWNER_SECTION
 from cluster.storage.item_records import items_prefix
 from cluster.storage.shared cimport Shared
 from cluster.versions.fields cimport Input, put_number, put_u64, take_number, take_u64
@@ -81,6 +81,7 @@ cdef class Resident(ItemRecords):
         cdef Input source
         if root is None:
             return self.rebuild()
+        self.read_owner()
         source.at = <const uint8_t*>PyBytes_AS_STRING(root)
         source.end = source.at + len(root)
         self.changed_hlc = self.saved_hlc = take_u64(&source)
@@ -90,8 +91,18 @@ cdef class Resident(ItemRecords):
             tree.top.add_up()
             tree.size = tree.top.count
 
+    def read_owner(self):
+        self.actor = 0 if self.read_item(OWNER_SECTION, 0, b"") is None else MOVED_ACTOR
+
+    def move_to(self, bytes stored):
+        """Note that the head is under another stored key from now on."""
+        self.actor = MOVED_ACTOR
+        self.write_item(OWNER_SECTION, 0, b"", stored)
+
     def rebuild(self):
         cdef PagedTree tree
+        self.must_not_wait = True
+        self.read_owner()
         for tree in self.trees:
             directory.rebuild(tree, self.all_items(bytes([tree.section])))
         self.changed_hlc, self.is_damaged = (<Shared>self.shared).clock.tick(), False

@@ -72,23 +72,29 @@ cdef class Source:
 cdef class MemtableSource(Source):
     """Searches the sorted copy of a bucket, since only the writer's thread may use the hash table."""
 
-    cdef MemtableCursor cursor
-    cdef int loaded_prefix
+    cdef MemtableCursor low, high      # for each half of the keys, since a filter may look in both by turns
 
     def __init__(self, Memtable memtable not None, uint64_t sequence):
-        self.cursor, self.loaded_prefix = walk(memtable, sequence), -1
+        self.low, self.high = walk(memtable, sequence), walk(memtable, sequence)
 
     cdef int find(self, const char* key, uint32_t key_bytes, uint64_t hash, uint64_t floor_hlc,
                   Entry* out) except -1 nogil:
-        cdef int prefix = prefix_of(key, key_bytes)
-        if prefix != self.loaded_prefix:
-            self.loaded_prefix = self.cursor.last_prefix = prefix
-            self.cursor.load(prefix)
-        self.cursor.at = self.cursor.place_of(key, key_bytes)
-        if self.cursor.at >= self.cursor.count or not self.cursor.show():
-            return 0
-        out[0] = self.cursor.entry
-        return compare_keys(key, key_bytes, out.key, out.key_bytes) == 0
+        if prefix_of(key, key_bytes) < 0x8000:
+            return find_in_bucket(self.low, key, key_bytes, out)
+        return find_in_bucket(self.high, key, key_bytes, out)
+
+
+cdef int find_in_bucket(MemtableCursor cursor, const char* key, uint32_t key_bytes,
+                        Entry* out) except -1 nogil:
+    cdef int prefix = prefix_of(key, key_bytes)
+    if prefix != cursor.last_prefix:
+        cursor.last_prefix = prefix
+        cursor.load(prefix)
+    cursor.at = cursor.place_of(key, key_bytes)
+    if cursor.at >= cursor.count or not cursor.show():
+        return 0
+    out[0] = cursor.entry
+    return compare_keys(key, key_bytes, out.key, out.key_bytes) == 0
 
 
 cdef class RunSource(Source):

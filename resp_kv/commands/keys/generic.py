@@ -124,7 +124,7 @@ def _rename(client, source, target, *, unless_exists):
         return not unless_exists
     if unless_exists and client.keyspace.exists(target):
         return False
-    client.keyspace.put_copy(target, record)
+    client.keyspace.put_copy(target, record, moves=True)
     client.keyspace.delete(source)
     return True
 

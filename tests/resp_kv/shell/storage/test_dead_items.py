@@ -5,6 +5,7 @@ import shutil
 
 import pytest
 
+from cluster.storage.residents import Residents
 from engine.garbage.survey import Survey
 from resp_kv.shell.storage.dead_items import DeadItemFilter
 from tests.resp_kv.rig import Rig
@@ -88,3 +89,26 @@ def test_a_delete_that_a_power_failure_undoes_has_freed_nothing(rig, tmp_path):
     after = Rig(tmp_path / "after")
     assert len(after.run("HVALS", "h")) == 300
     after.close()
+
+
+@pytest.mark.parametrize("is_flushed_first", [False, True])
+def test_a_renamed_collection_keeps_its_items_until_its_new_name_is_deleted(rig, is_flushed_first):
+    fill(rig, "h")
+    if is_flushed_first:
+        rig.flush_to_tables()
+    written = rig.engine.written_position
+    assert (rig.run("RENAME", "h", "between"), rig.run("RENAME", "between", "kept")) == (b"OK", b"OK")
+    assert rig.engine.written_position - written < 1000
+    rig.flush_to_tables()
+    rig.run("HSET", "kept", "late", "1")
+    fill(rig, "h")                         # the first name is used again, in the memtable of a late write
+    rig.run("DEL", "h")
+    rig.flush_to_tables()
+    rewrite_all_tables(rig)
+    assert HASH_BYTES < reclaim(rig) < HASH_BYTES * 1.1
+    shared = rig.node.keyspaces[0].shared
+    shared.residents = Residents(shared)
+    assert (len(rig.run("HVALS", "kept")), rig.run("HGET", "kept", "late")) == (301, b"1")
+    rig.run("DEL", "kept")
+    rig.flush_to_tables()
+    assert reclaim(rig) < HASH_BYTES * 0.1

@@ -1,13 +1,14 @@
 """Who this node is: a file beside the data, read and renewed at every start.
 
-    node.json   {"format": 1, "node_id": 40 hex, "disk": 16 hex, "generation": n,
+    node.json   {"format": 2, "node_id": 40 hex, "disk": 16 hex, "generation": n,
                  "databases": [physical, ...], "swaps": n}
 
 The node id is drawn once. So is the name of the disk, which stays with the data where a node that has lost
 its own gets its old id back. The generation grows at every start, before the first write, so that a
 node that lost an unsynced tail never gives two different writes the same dot. `databases` says
 which physical number each logical database has (cluster/placement/databases.py); SWAPDB exchanges two,
-and `swaps` counts that for backups.
+and `swaps` counts that for backups. Format 2 has the fields of format 1. It keeps earlier releases out, which
+would take today's large collections for empty ones.
 """
 
 import json
@@ -19,7 +20,7 @@ from cluster.placement.format_1 import implied_disk
 from cluster.versions.hlc import actor_of
 from resp_kv.shell.durable_file import NO_SPACE, replace_file
 
-FILE, FORMAT = "node.json", 1
+FILE, FORMAT = "node.json", 2
 
 
 class IdentityError(Exception):
@@ -45,7 +46,7 @@ class Identity:
         try:
             with open(self.path, encoding="utf-8") as file:
                 stored = json.load(file)
-            if stored["format"] != FORMAT:
+            if stored["format"] not in (1, FORMAT):
                 raise IdentityError(f"{self.path} has format {stored['format']}, this version of "
                                     f"resp-kv reads format {FORMAT}: use a newer one")
             self.node_id, self.generation = str(stored["node_id"]), int(stored["generation"])

@@ -26,3 +26,10 @@ def test_databases_keep_their_numbers(tmp_path):
     path = tmp_path / "node.json"
     path.write_text(json.dumps({**json.loads(path.read_text()), "databases": [1, 0, 2, 3]}))
     assert Identity(tmp_path).databases == [1, 0, *range(2, 16)]
+
+
+def test_an_earlier_format_is_read_and_replaced_by_one_that_earlier_releases_refuse(tmp_path):
+    node_id, path = Identity(tmp_path).node_id, tmp_path / "node.json"
+    path.write_text(json.dumps({**json.loads(path.read_text()), "format": 1}))
+    assert Identity(tmp_path).node_id == node_id
+    assert json.loads(path.read_text())["format"] == 2

@@ -1,7 +1,7 @@
 """Reads of a few hundred neighbouring records, cheap enough for the event loop.
 
-Unlike a page (reading/paging.pyx), such a read sorts no whole memtable bucket, opens only the tables that overlap the
-range, and returns the whole range or nothing.
+Unlike a page (reading/paging.pyx), such a read sorts no whole memtable bucket, opens only the tables that
+overlap the range, and returns the whole range or nothing.
 """
 
 from engine.engine cimport Engine

@@ -106,7 +106,7 @@ def filled(form: str, key: str, n: int) -> list[tuple[str, ...]]:
 
 
 def cost_usec(server: Server, form: str, sizes: dict[str, int], count: int) -> float:
-    draw = random.Random(1)
+    draw = random.Random(form)
     commands = [command for key in draw.choices(list(sizes), k=count)
                 for command in filled(form, key, draw.randrange(sizes[key]))]
     before_s = server.cpu_seconds()

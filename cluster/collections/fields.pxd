@@ -12,7 +12,6 @@ cdef enum Part:                # what `items` lists
     PAIRS = 2
 
 
-
 cdef class Fields:
     cdef dict few                  # None when there are many
     cdef Tree many

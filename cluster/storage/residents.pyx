@@ -18,7 +18,7 @@ from cluster.collections.sorted_set import SortedSet
 from cluster.collections.stream import Stream
 from cluster.errors import DamagedStore, NeedsDisk, StoreError
 from cluster.paging cimport directory
-from cluster.paging.page cimport decode_children, encode_children
+from cluster.paging.page cimport BOUND_BYTES_MAX, decode_children, encode_children
 from cluster.paging.paged_tree cimport Change, PagedTree
 from cluster.storage.item_records cimport ID_BYTES, MOVED_ACTOR, OWNER_SECTION
 from cluster.storage.item_records import items_prefix
@@ -61,6 +61,11 @@ def point_to(Head head, bytes prefix):
     """Make a single node's head that of the records below `prefix`, and return it."""
     head.spread, head.parts[head.tag] = PAGED, {LOCATION: Item(head.birth_hlc, head.birth_actor, 0, prefix)}
     return head
+
+
+cdef inline Py_ssize_t record_bytes(bytes text, bytes value) except -1:
+    """The beginning of a long text is stored twice."""
+    return len(text) + BOUND_BYTES_MAX * (len(text) > BOUND_BYTES_MAX) + (0 if value is None else len(value))
 
 
 cdef class Resident(ItemRecords):
@@ -193,13 +198,13 @@ cdef class Resident(ItemRecords):
         cdef bint is_stream = self.kind is Stream
         cdef Py_ssize_t count = 1 + len(self.changes), size = 0
         for change in self.changes:
-            size += len(change.text) + (0 if change.stored is None else len(change.stored))
+            size += record_bytes(change.text, change.stored)
         if is_stream:
             count += len(changed)
             for subkey, text in changed.items():
-                size += len(subkey) + (0 if text is None else len(text))
+                size += record_bytes(subkey, text)
         if count > 2:
-            self.store.set_aside(count, 2 * size + count * (len(self.prefix) + KEY_EXTRA_BYTES))
+            self.store.set_aside(count, size + count * (len(self.prefix) + KEY_EXTRA_BYTES))
         if self.has_root and self.is_dirty():
             self.write_page(0, None)
             self.has_root = False

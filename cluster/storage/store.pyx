@@ -115,11 +115,6 @@ cdef class Store:
         `run()`, for any thread, and `close()`, for afterwards. A failure is the walk's `error`."""
         raise NotImplementedError
 
-    def wait_for(self, work):
-        """Have `load`, and whoever waits for PENDING reads, run the work of a walk too, if it was not run
-        yet. It is closed then, and `ended`."""
-        raise NotImplementedError
-
 
 cdef class Walk:
     """Who wants to see records, in order: tombstones and expired ones too.

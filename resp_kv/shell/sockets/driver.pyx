@@ -294,8 +294,7 @@ cdef class Driver(Links):
         """Write the log of this turn, and tell the coordinator what became of its own writes."""
         self.set_off()
         try:
-            self.store.end_turn()
-            self.engine.commit()
+            self.store.commit()
         except Exception as error:
             self.commit_failed(str(error))
             if self.coordinator is not None:

@@ -11,8 +11,7 @@ cdef class EngineStore(Store):
     cdef dict counts
     cdef object ranges             # the RangeReader
     cdef list callbacks            # see `before_commit`
-    cdef list counting, walking
+    cdef list counting
     cdef public bint braked        # see brake.pyx
     cdef object first              # what must have succeeded before the first write
-    cdef int end_turn(self) except -1
     cdef int room_when_braked(self) except -1

@@ -12,8 +12,6 @@ from engine.entries.entry cimport DELETE, NEEDS_DISK, PUT, RANGE_DELETE, Entry
 from libc.stdint cimport uint32_t, uint64_t
 from libc.string cimport memcmp
 
-from threading import Lock
-
 from cluster.errors import BeingCounted, DamagedStore, NeedsDisk, WriteRefused
 from cluster.versions.version import Version
 from engine import errors as engine_errors
@@ -37,14 +35,12 @@ cdef bytes END_OF_ITEMS = bytes([0x80 | SLOTS >> 8, SLOTS & 255])
 class Work:
     """Block loads and countings. `run` in any thread, then `install` of the store on the loop."""
 
-    def __init__(self, loads, countings, walkings=()):
-        self.loads, self.countings, self.walkings = loads, countings, walkings
+    def __init__(self, loads, countings):
+        self.loads, self.countings = loads, countings
 
     def run(self):
         if self.loads is not None:
             self.loads.run()
-        for walking in self.walkings:
-            walking.run_once()
         for counting in self.countings:
             counting.run()
 
@@ -76,19 +72,9 @@ cdef class Walking:
     cdef object snapshot
     cdef Walk walk
     cdef public object pause
-    cdef readonly bint ran
-    cdef public bint ended
-    cdef object lock
 
     def __init__(self, snapshot, Walk walk):
-        self.snapshot, self.walk, self.lock = snapshot, walk, Lock()
-
-    def run_once(self):
-        """Run it, or wait until another thread has."""
-        with self.lock:
-            if not self.ran:
-                self.run()
-                self.ran = True
+        self.snapshot, self.walk = snapshot, walk
 
     def run(self):
         try:
@@ -151,7 +137,7 @@ cdef class EngineStore(Store):
     def __init__(self, Engine engine):
         self.engine, self.expiry = engine, ExpiryTracker(engine)
         self.counts, self.ranges, self.callbacks = {}, RangeReader(engine), []
-        self.counting, self.walking = [], []
+        self.counting = []
 
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1:
         cdef Entry entry
@@ -221,16 +207,12 @@ cdef class EngineStore(Store):
 
     def commit(self):
         """Write what is pending to the log, without fsync. Raises engine errors."""
-        self.end_turn()
+        while self.callbacks:
+            self.callbacks.pop()()
         self.engine.commit()
 
     def before_commit(self, callback):
         self.callbacks.append(callback)
-
-    cdef int end_turn(self) except -1:
-        while self.callbacks:
-            self.callbacks.pop()()
-        return 0
 
     def load(self):
         work = self.take_work()
@@ -241,23 +223,15 @@ cdef class EngineStore(Store):
     def take_work(self):
         """What has been asked for since the last call, or None."""
         loads = self.engine.take_loads()
-        if loads is None and not self.counting and not self.walking:
+        if loads is None and not self.counting:
             return None
         countings, self.counting = self.counting, []
-        walkings, self.walking = self.walking, []
-        return Work(loads, countings, walkings)
-
-    def wait_for(self, work):
-        if work not in self.walking:
-            self.walking.append(work)
+        return Work(loads, countings)
 
     def install(self, work):
         """Put the result of a finished work where the waiting reads will find it."""
         if work.loads is not None:
             self.engine.install(work.loads)
-        for walking in work.walkings:
-            walking.ended = True
-            walking.close()
         for counting in work.countings:
             counting.snapshot.close()
             self.counts[counting.database, counting.ranges] = counting

@@ -263,7 +263,7 @@ cdef class KeyspaceView:
         view.write_head(stored, state, expire(head, deadline_ms, hlc, view.actor) if deadline_ms else head)
 
     def stamp(self):
-        return self.view.clock.stamp(), self.view.actor | 1       # (odd: see leaves.leaf_of)
+        return self.view.clock.stamp(), self.view.actor | 1       # (odd: see leaf_numbers.pyx)
 
     def rank(self, key):
         if self.view.coordinator is None:

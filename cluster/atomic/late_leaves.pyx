@@ -7,6 +7,7 @@ something new in it.
 """
 
 from cluster.atomic.leaves import MARK
+from cluster.atomic.view import BuiltVersion
 from cluster.placement.keys cimport SLOTS, is_leaf
 from cluster.placement.keys import head_key
 from cluster.storage.replica cimport Replica
@@ -22,13 +23,23 @@ cdef class WatchedReplica(Replica):
 
     cdef public object locks
     cdef dict waiting                # stored key -> its leaves that came while a command had the copy
+    cdef bint is_applying_own
 
     def __cinit__(self):
         self.waiting = {}
 
+    cpdef int apply_all(self, list changes) except -1:
+        """What this node's own commands write is no news, even if the copy is some commands ahead of it."""
+        self.is_applying_own = len(changes) != 0 and type(changes[0]) is BuiltVersion
+        try:
+            return Replica.apply_all(self, changes)
+        finally:
+            self.is_applying_own = False
+
     cdef int store_row(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
         Replica.store_row(self, key, key_bytes, row)
-        if <uint8_t>key[0] << 8 < SLOTS and is_leaf(<uint8_t>key[3]) and self.locks is not None:
+        if <uint8_t>key[0] << 8 < SLOTS and is_leaf(<uint8_t>key[3]) and self.locks is not None and (
+                not self.is_applying_own):
             self.note_leaf(key[:key_bytes], row)
         return 0
 

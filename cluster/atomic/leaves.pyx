@@ -25,8 +25,8 @@ are deleted then. Items that another side of a cut has written to the head stay 
 
 from functools import partial
 
-from mmh3 import hash as hash32
-
+from cluster.atomic.leaf_numbers import COUNTS, FIRST, by_leaves
+from cluster.atomic.leaf_numbers cimport former_hash_of, hash_of, is_entry, leaf_at, leaf_of
 from cluster.collections.collection cimport Collection
 from cluster.collections.hash import Hash
 from cluster.errors import NeedsDisk, StoreError
@@ -44,8 +44,6 @@ from cluster.versions.state cimport State, digest, from_record, live, state_of_h
 from cluster.versions.version cimport version_from
 from libc.stdint cimport uint32_t, uint64_t
 
-COUNTS = (16, 256, 4096, 16_384)     # leaves of each level
-FIRST = (0, 16, 272, 4368, 20_752)   # their numbers; the last is behind all
 MARK = 65_535
 ITEMS_PER_LEAF, BYTES_PER_LEAF = 64, 8 << 10         # on average, then comes the next level
 SHORT_BYTES = BYTES_PER_LEAF // ITEMS_PER_LEAF
@@ -94,33 +92,6 @@ cdef Py_ssize_t limited_bytes(dict changes) except -1:
 cdef tuple name_of(State state, uint64_t now_ms):
     """Equal for heads that show the same items."""
     return digest(state), state.head is not None and cover_at(state.head, now_ms) is not state.head.cover
-
-
-def by_leaves(items, int level, int tag):
-    """{number of a leaf of this level: [(subkey, value), ...]}"""
-    groups = {}
-    for subkey, value in items:
-        groups.setdefault(leaf_of(subkey, level, tag), []).append((subkey, value))
-    return groups
-
-
-cpdef int leaf_of(bytes subkey, int level, int tag) except -1:
-    """The number of the leaf that an item has at a level."""
-    return leaf_at(hash_of(subkey, tag), level)
-
-
-cdef uint32_t hash_of(bytes subkey, int tag) except? 0:
-    """Values that are pushed together are mostly popped together, so those of 32 timestamps in a row share a
-    leaf. Their positions have an odd actor; others, such as those from a node's time alone, go one by one."""
-    cdef const unsigned char* text = subkey
-    if tag == c"l" and len(subkey) == 16 and text[15] & 1:
-        subkey = b"%b%c" % (subkey[:7], text[7] >> 5)
-    cdef int folded = hash32(subkey)
-    return <uint32_t>folded
-
-
-cdef int leaf_at(uint32_t folded, int level) except -1:
-    return <int>FIRST[level - 1] + <int>(folded % <uint32_t>COUNTS[level - 1])
 
 
 cdef class Large:
@@ -205,7 +176,7 @@ cdef class Large:
         for subkey, value in self.changes.items():
             home = leaf_of(subkey, head.spread, head.tag)
             is_new = value is not None and self.value is not None and self.value.was_missing(subkey)
-            if head.spread > 1 and not is_new:
+            if not is_new and (head.spread > 1 or is_entry(subkey, head.tag)):
                 places = self.places_of(subkey, head, DEAD if value is None else DEAD + 1)
                 latest = max(places, key=places.get) if places else home
                 if value is None or subkey in self.added or self.has_room(latest, value):
@@ -218,13 +189,19 @@ cdef class Large:
 
     cdef dict places_of(self, bytes subkey, Head head, uint64_t least_hlc):
         """{number of a leaf: editing.added_at} of an item. The last level counts only beside another."""
-        cdef uint32_t folded = hash_of(subkey, head.tag)
+        cdef bint is_grouped = is_entry(subkey, head.tag)
+        cdef dict places = self.places_by(hash_of(subkey, head.tag), subkey, head, least_hlc, is_grouped)
+        if is_grouped and max(places.values(), default=DEAD) <= DEAD:
+            places |= self.places_by(former_hash_of(subkey), subkey, head, least_hlc, True)
+        return places
+
+    cdef dict places_by(self, uint32_t folded, bytes subkey, Head head, uint64_t least_hlc, bint all_levels):
         cdef dict places = {}
         cdef uint64_t hlc
         cdef int level
         for level in range(1, head.spread + 1):
             number = leaf_at(folded, level)
-            record = self.record_of(number) if places or level < head.spread else None
+            record = self.record_of(number) if all_levels or places or level < head.spread else None
             hlc = 0 if record is None else added_at(record, head.tag, subkey, head.cover)
             if hlc >= least_hlc:
                 places[number] = hlc

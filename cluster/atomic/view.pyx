@@ -34,6 +34,10 @@ from cluster.versions.version cimport Version
 cdef uint64_t LOG_ACTOR = <uint64_t>1 << 31, LOCAL_LOG_ACTOR = <uint64_t>1 << 30
 
 
+cdef class BuiltVersion(Version):
+    """A Version that a command has made at this node, so the node's copy of its collection has it already."""
+
+
 cdef class View:
     """`states`: stored key -> State, as the quorum read gave it; `wanted`: what is still to be read.
 
@@ -291,7 +295,8 @@ cdef class View:
 
     cpdef list changes(self):
         """What there is to write, as Versions."""
-        versions = [version_of(key, state) for key, state in self.written.items()]
+        versions = [filled(BuiltVersion.__new__(BuiltVersion), key, state)
+                    for key, state in self.written.items()]
         return versions if self.used is None else versions + self.used.edited()
 
 
@@ -312,7 +317,10 @@ cdef int prefetch(Replica replica, list keys) except -1:
 
 cpdef Version version_of(bytes key, State state):
     """A State as a Version for replicas."""
-    cdef Version version = Version.__new__(Version)
+    return filled(Version.__new__(Version), key, state)
+
+
+cdef Version filled(Version version, bytes key, State state):
     version.hlc, version.actor, version.deadline_ms, version.tombstone, version.value = to_record(state)
     version.key, version.annotation = key, 0 if version.actor & 1 else winner(state).annotation
     return version

@@ -16,7 +16,6 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
 
 
-@cython.final
 @cython.freelist(256)
 cdef class Version:
     def __init__(self, bytes key not None, uint64_t hlc, uint64_t actor, uint64_t deadline_ms=0,

@@ -11,7 +11,8 @@ have agreed, and its first write marks the store as a member's. A node that is r
 
 import logging
 
-from cluster.atomic.leaves import MARK, by_leaves, bytes_in, level_for
+from cluster.atomic.leaf_numbers import by_leaves
+from cluster.atomic.leaves import MARK, bytes_in, level_for
 from cluster.placement.keys import leaf_key, stored_key
 from cluster.repair.origin import mark_as_member
 from cluster.storage.residents import location_of

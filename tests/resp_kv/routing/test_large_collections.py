@@ -7,6 +7,7 @@ import pytest
 
 from cluster.atomic import leaves, view
 from cluster.atomic.keyspace_view import KeyspaceView
+from cluster.atomic.leaf_numbers import by_leaves, leaf_of
 from cluster.placement.keys import leaf_key, stored_key, unit_of
 from cluster.versions.state import from_record
 from resp_kv.shell.storage.conversion import END_OF_ITEMS, FIRST_ITEM, give_leaves
@@ -293,7 +294,7 @@ def test_levels(nodes):
         assert state.head.spread == level and client.run("SCARD", "s") == end + 1
     ranges = range(110), range(110, 1000), range(1000, 5000)
     assert leaves_there(nodes, 2, b"s") == len({
-        leaves.leaf_of(b"%d" % i, level, ord("s")) for level, some in enumerate(ranges, 1) for i in some})
+        leaf_of(b"%d" % i, level, ord("s")) for level, some in enumerate(ranges, 1) for i in some})
     assert nodes.clients[2].run("SREM", "s", "x", *range(1, 5000)) == 5000
     assert client.run("SMEMBERS", "s") == [b"0"]
     for node in nodes:
@@ -341,3 +342,24 @@ def test_what_a_node_has_collected_alone_can_be_shared(tmp_path, is_flushed):
     assert dict(value(b"h", Hash).items()) == {b"%d" % i: b"v%d" % i for i in range(500)}
     assert len(value(b"z", SortedSet)) == 500 and shown.deadline(b"z") > 0
     rig.close()
+
+
+def former_leaves(items, level, tag):
+    """Places each item by its whole subkey, as 4d75ed3 did with the entries of a stream."""
+    return by_leaves(items, level, ord("s"))
+
+
+@pytest.mark.parametrize("count", [100, 400])
+def test_entries_of_a_stream_are_removed_wherever_a_release_has_put_them(nodes, monkeypatch, count):
+    client, ids = nodes.clients[1], [f"5-{number}" for number in range(1, count + 61)]
+    client.pipeline("MULTI", *[f"XADD source {id} f v" for id in ids[:count]], "EXEC")
+    with monkeypatch.context() as patch:
+        patch.setattr(leaves, "by_leaves", former_leaves)
+        assert client.run("RESTORE", "x", 0, client.run("DUMP", "source")) == b"OK"
+    before = leaves_there(nodes, 2, b"x")
+    assert before > 15
+    client.pipeline(*[f"XADD x {id} f v" for id in ids[count:]])
+    assert leaves_there(nodes, 2, b"x") <= before + 4
+    assert client.run("XDEL", "x", ids[-1]) == 1 and client.run("XTRIM", "x", "MAXLEN", 30) == count + 29
+    nodes[0].locks.known.forget(stored_key(0, b"x"))
+    assert [entry[0].decode() for entry in client.run("XRANGE", "x", "-", "+")] == ids[-31:-1]

@@ -6,7 +6,7 @@ The levels are tiny here, so a few dozen elements are enough. No checker makes a
 from contextlib import contextmanager
 from unittest.mock import patch
 
-from cluster.atomic import leaves, view
+from cluster.atomic import leaf_numbers, leaves, view
 from tests.sim.clock import stream
 from tests.sim.scenario import draw_options
 
@@ -27,6 +27,7 @@ def tiny_levels(items_per_leaf):
     if not items_per_leaf:
         yield
         return
-    with (patch.multiple(leaves, COUNTS=(2, 4, 8, 16), FIRST=(0, 2, 6, 14, 30)),
+    tiny = {"COUNTS": (2, 4, 8, 16), "FIRST": (0, 2, 6, 14, 30)}
+    with (patch.multiple(leaves, **tiny), patch.multiple(leaf_numbers, **tiny),
           patch.object(leaves, "ITEMS_PER_LEAF", items_per_leaf), patch.object(view, "PACKED_ITEMS_MAX", 2)):
         yield

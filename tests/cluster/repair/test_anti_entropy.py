@@ -506,3 +506,16 @@ def test_a_replica_that_missed_a_sweep_hears_of_it(make):
     assert cluster.nodes[2].replica.sweeps() == cluster.nodes[1].replica.sweeps() != []
     cluster.store(2, b"old", b"1", hlc=later[0] - (10 << 32))
     assert cluster.record(2, b"old") is None
+
+
+@pytest.mark.parametrize("is_hastened", [False, True])
+def test_garbage_that_waits_shortens_the_interval(make, is_hastened):
+    cluster = make(partitions=1, options=Options(interval_ms=20_000))
+    cluster.repair()
+    repairer = cluster.nodes[0].repairer
+    before = repairer.verified_rounds
+    for _ in range(10):
+        if is_hastened:
+            repairer.hasten()
+        cluster.run_for(500)
+    assert repairer.verified_rounds - before == (2 if is_hastened else 0)

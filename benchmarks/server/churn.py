@@ -1,6 +1,6 @@
 """Steady churn on one node, on three nodes and on Redis: do disk, memory and latency stay flat?
 
-    python -m benchmarks.server.churn --minutes 30 --plot docs/churn.svg
+    python -m benchmarks.server.churn --minutes 30 --plot FILE
 
 Each round creates a session that expires and renews an older one, moves a job through a queue with a backlog,
 adds to a capped stream, and slides a window of one minute. So the live data stops growing after a few
@@ -65,7 +65,7 @@ def churn(servers: list[Any], options: argparse.Namespace, stop: Event) -> list[
                 break
             for words in commands_of(number, options.rate, options.value_bytes):
                 sent_s = time.perf_counter()
-                client.execute_command(*words)  # type: ignore[no-untyped-call]
+                client.execute_command(*words)
                 seconds.append(time.perf_counter() - sent_s)
             if number % (SAMPLE_S * options.rate) == 0:
                 samples.append(Sample(

@@ -22,7 +22,7 @@ MAKE_CONSUMERS = frozenset(("xreadgroup", "xclaim", "xautoclaim"))
 LAST_FIRST = frozenset(("lmove", "blmove", "rpoplpush", "brpoplpush"))      # Redis tells of the push first
 EACH_MENTION = LAST_FIRST | {"mset", "msetnx"}       # write a key as often as they name it
 DATABASE_AT = 3                           # in a stored key
-EXPIRED_AT_ONCE, EXPIRED_BEFORE_COMMAND = 500, 20    # timers
+EXPIRED_AT_ONCE, EXPIRED_BEFORE_COMMAND = 200, 20    # timers
 
 
 class Observers:

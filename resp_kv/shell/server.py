@@ -180,11 +180,11 @@ class Server:
         self.driver = Driver(self.node, store, self.clock, self.node.traffic, CommandIndex(table),
                              self.loop, self.background)
         self.background.driver = self.driver
-        self.background.reported_ms = lambda: store.expiry.purge_ms
         self.copies = Copies(disk, self.engine, self.background, self.node)
         self.census = Census(self.engine, self.loop, shared)
         self.reclaimer = Reclaimer(self.engine, self.background, shared)
         self.expiry = ExpiryService(self.loop, store.expiry, self.driver, self.node.observers)
+        self.background.reported_ms = self.expiry.purge_ms
         self.cluster = None
         if self.config.get("cluster-enabled"):
             from resp_kv.shell.cluster.cluster_shell import ClusterShell  # it takes memory

@@ -5,11 +5,14 @@ import logging
 from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
+from resp_kv.messages.observers import EXPIRED_AT_ONCE
 from resp_kv.shell.expiry.tracker import WINDOW_MS_MIN, ExpiryTracker
 
 log = logging.getLogger("resp_kv.expiry")
 
 BACKLOG_PAUSE_S = 0.001        # between two turns while more timers are due
+BEHIND_MS, TIMERS_WHEN_BEHIND = 10_000, 1000       # longer turns, so that writers cannot outrun the timers
+PURGE_DELAY_MS_MAX = 600_000   # expired records wait so long for their timers, and no longer fill the disk
 WINDOW_PER_SCAN = 100          # a window lasts so many times as long as its scan took, if the queue has room
 
 
@@ -29,11 +32,16 @@ class ExpiryService:
         if self.stopping:
             return
         self.start_scan()
-        has_more = self.observers.expire_keys()
+        is_behind = self.observers.node.now_ms - self.tracker.purge_ms > BEHIND_MS
+        has_more = self.observers.expire_keys(TIMERS_WHEN_BEHIND if is_behind else EXPIRED_AT_ONCE)
         if self.tracker.waits_for_disk:
             self.driver.send_to_disk()
         if has_more and self.next_turn is None:
             self.next_turn = self.loop.call_later(BACKLOG_PAUSE_S, self.take_turn)
+
+    def purge_ms(self) -> int:
+        """Return the time up to which compaction may drop expired records."""
+        return max(self.tracker.purge_ms, int(self.observers.node.now_ms) - PURGE_DELAY_MS_MAX)
 
     def take_turn(self) -> None:
         self.next_turn = None

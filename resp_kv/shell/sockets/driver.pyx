@@ -180,8 +180,7 @@ cdef class Driver(Links):
         self.traffic.share_ns = self.share_ns // SHARES_MAX if connection.greedy else self.share_ns
         self.node.current_client = connection
         connection.receive(self.buffer, count)
-        self.node.current_client = None
-        connection.greedy = connection.waiting == WAIT_SHARE
+        self.node.current_client, connection.greedy = None, connection.waiting == WAIT_SHARE
         if connection.waiting or self.brake.holds_back(connection, count):
             if connection.waiting == WAIT_ROOM and self.traffic.slow_links == 0:
                 self.brake.note_waiter()

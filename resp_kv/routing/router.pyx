@@ -221,6 +221,8 @@ class Router:
         job.queued, job.watched, job.is_transaction = list(transaction.queued), dict(client.watched), True
         try:
             db = self.check_transaction(client, job)
+            if job.stored and pipeline.moved is not None and is_on_the_map(job.stored):
+                pipeline.moved(job.stored[0])
         except CommandError:
             end(client)
             raise
@@ -228,8 +230,6 @@ class Router:
             return LOCAL
         if transaction.writes:
             note_writes(pipeline, job.stored, job.levels.write)
-        if pipeline.moved is not None and is_on_the_map(job.stored):
-            pipeline.moved(job.stored[0])
         others = any([touches_others(row, args, job.stored) for row, args in job.queued])
         if not (job.watched or job.is_serial() or db != client.db or len(job.queued) > BATCH_COMMANDS_MAX):
             if not enqueue(self, pipeline, job, others, silent(client)):
@@ -399,7 +399,7 @@ cdef bint is_answered_here(client, Pipeline pipeline, Command row, list args) ex
 
 cdef bint touches_others(Command row, list args, list stored) except -1:
     """Return whether a command may touch keys that it does not name."""
-    return row.route == SCRIPT or (
+    return row.route == SCRIPT or row.route == SCAN or (
         row.route == SORT and is_in_whole(stored[0]) and any([b"*" in word for word in args[2:]]))
 
 

@@ -316,7 +316,7 @@ def test_redirects(nodes):
         for words in ("SET", "a", "1"), ("GET", "a"), ("INCR", "a"), ("STRLEN", "a"):
             assert str(client.run(*words)) == "MOVED 15495 10.0.0.1:7001"
         assert str(client.pipeline("MULTI", "INCR a", "EXEC")[-1]) == "MOVED 15495 10.0.0.1:7001"
-        client.run("DISCARD")
+        assert client.run("PING") == b"PONG"           # the transaction has ended
     assert nodes.clients[1].run("INCR", "a") == 1 and nodes.clients[1].run("GET", "a") == b"1"
     late.connection.readonly = True
     assert late.run("GET", "a") == b"1" and late.run("STRLEN", "a") == 1

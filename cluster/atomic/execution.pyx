@@ -55,6 +55,9 @@ GIVEN_UP = refusal("TIMEOUT nobody waits for the reply any more")
 APART = refusal("CROSSSLOT on a cluster a command changes keys of one slot, or of one database that is whole "
                 "(directive cluster-whole-databases)")
 RUNS_MAX = 100
+RUNS_PER_KEY = 3                     # beyond RUNS_MAX, within the time-out: a large collection takes its own
+TOO_MANY_RUNS = refusal("ERR on a cluster this command, script or transaction needs too many rounds of "
+                        "reading: let it use fewer keys")
 FOREIGN_LOOK_MS = 1
 BUNDLE_BYTES_MAX = ENTRY_BYTES_MAX   # of what is written at once; frames between nodes have an end
 TOO_LARGE = refusal(
@@ -465,8 +468,13 @@ cdef class Execution(Proposer):
             return
         wanted = self.view.unread
         copied = [key for key in self.view.wanted_copies or () if key not in self.view.copies]
-        if not (wanted or copied) or self.runs > RUNS_MAX:
-            self.end("ERR internal error: a command asks for nothing and cannot go on")
+        if not (wanted or copied):
+            self.end(refusal("ERR internal error: a command asks for nothing and cannot go on"))
+            return
+        if self.runs > RUNS_MAX and (
+                self.runs > RUNS_MAX + RUNS_PER_KEY * len(self.task.keys)
+                or self.coordinator.env.steady_ms() - self.began_ms > self.levels.write_timeout_ms):
+            self.end(TOO_MANY_RUNS)
             return
         if self.keys and not self.lock_more(       # the lock of a head is that of its leaves
                 [key for key in (*self.view.alone, *wanted) if key not in self.view.follows]):

@@ -110,6 +110,7 @@ cpdef Job decoded_job(node, bytes body, int flags, int write_level, write_timeou
         job.stored = locked_by(job.row, checked_keys(keyspaces, job.db, job.row, job.args, False))
         return job
     job.of_many, job.is_batch = numbers[TRANSACTION] == OF_MANY, flags & BATCH != 0
+    job.is_all_blind = job.is_batch and not flags & STRICT
     job.watched, job.queued = watched_in(lines[1:1 + numbers[WATCHED]], len(keyspaces)), []
     job.stored = [stored_key(keyspaces[index].database, key) for index, key in job.watched]
     cdef int db = job.db
@@ -119,6 +120,7 @@ cpdef Job decoded_job(node, bytes body, int flags, int write_level, write_timeou
         db = database_after(row, args, db, keyspaces)
         job.stored += checked_keys(keyspaces, db, row, args, True)
         job.queued.append((row, args))
+        job.is_all_blind = job.is_all_blind and make_job(row, args, db, job.resp, None, levels).is_blind()
     return job
 
 

@@ -2,11 +2,12 @@
 
 import logging
 
+from cluster.atomic.execution cimport Execution
 from cluster.bus.wire cimport RESP3, STRICT
 from cluster.placement.keys cimport PREFIX_BYTES, stored_key
-from libc.stdint cimport int64_t
+from libc.stdint cimport int64_t, uint64_t
 from posix.strings cimport strcasecmp
-from resp_kv.commands.row cimport BLIND, BY_SHA, CONDITIONAL, DECIDES, SCRIPT, SORT, WATCH
+from resp_kv.commands.row cimport BLIND, BY_SHA, CONDITIONAL, DECIDES, QUICK, SCRIPT, SORT, WATCH
 from resp_kv.resp.encoding cimport text_bytes_in, write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.writer cimport ReplyBuffer
@@ -27,11 +28,13 @@ log = logging.getLogger(__name__)
 
 cdef enum:
     BATCH_REPLY_BYTES_MAX = 8 << 20
+    BATCH_RUNS_MAX = 16            # each run repeats all commands before the one that had to read more
 
 NOBODY = -1, 0
 FIELD_CONDITIONS = frozenset((b"FNX", b"FXX"))
 cdef dict NOTHING_WATCHED = {}
 BATCH_TOO_LARGE = refusal("ERR the replies of these commands are too large to go together")
+BATCH_TOO_SLOW = refusal("ERR these commands take too long to go together")
 TOO_LONG = ("ERR on a cluster a script is ended when it has run for longer than both busy-reply-threshold "
             "and write-request-timeout")
 
@@ -188,11 +191,17 @@ cdef class Job:
         return [OK if reply is NO_REPLY else reply for reply in replies]
 
     cdef list run_batch(self, CommandContext context):
-        """Return the replies of its commands. Each has max-reply-bytes to itself."""
+        """Return the replies of its commands. Each has max-reply-bytes to itself. They share one time-out, so
+        a slow batch is refused while there is still time to say so, and its sender splits it."""
+        cdef Execution execution = (<View>context.view).execution
+        cdef uint64_t due_ms = execution.coordinator.env.steady_ms() + self.levels.write_timeout_ms // 4
         cdef list replies = [], args
         cdef Py_ssize_t reply_bytes = 0
         cdef Command row
+        cdef bint is_late = execution.runs > BATCH_RUNS_MAX
         for row, args in self.queued:
+            if is_late:
+                raise StoreError(BATCH_TOO_SLOW)
             self.position = len(replies)
             reply = context.call(row, args)
             if self.instant.is_given_up:
@@ -206,6 +215,7 @@ cdef class Job:
             reply_bytes += text_bytes_in(reply)
             if reply_bytes > BATCH_REPLY_BYTES_MAX:
                 raise StoreError(BATCH_TOO_LARGE)
+            is_late = not row.traits & QUICK and execution.coordinator.env.steady_ms() > due_ms
         return replies
 
     # -- on the wire: see docs/wire-format.md, and executor.pyx for the way back --------------

@@ -100,10 +100,6 @@ cdef class KeyspaceView:
         state = self.view.state(self.stored(key))
         return None if live(state, self.view.clock.now_ms) is None else record_of(state, None).type
 
-    @property
-    def shared(self):
-        return self.local.shared
-
     def exists(self, key):
         return self.shown(key) is not None
 

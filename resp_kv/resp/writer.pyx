@@ -173,6 +173,8 @@ cdef class ReplyBuffer:
             return 0
         if isinstance(value, CommandError):
             return self.error(value.text)
+        if isinstance(value, str):         # a Failure
+            return self.encode(str(value))
         raise TypeError(f"no RESP form for {kind.__name__}")
 
     cdef int encode_many(self, char mark, object values) except -1:

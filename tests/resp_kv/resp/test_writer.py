@@ -3,6 +3,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from cluster.quorum.failure import Failure
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK, SetOf, Simple, Verbatim
 from resp_kv.resp.writer import ReplyBuffer, double_text
@@ -47,6 +48,10 @@ def written(value, resp=2):
 def test_every_kind_of_value(value, resp2, resp3):
     assert written(value) == resp2
     assert written(value, 3) == (resp2 if resp3 is None else resp3)
+
+
+def test_a_failure_inside_a_reply_is_text():
+    assert written({"reason": Failure("TIMEOUT")}) == written({"reason": "TIMEOUT"})
 
 
 def test_a_value_without_a_form_is_our_bug():

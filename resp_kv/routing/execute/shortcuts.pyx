@@ -28,7 +28,7 @@ cdef dict by_handler = {load()[name].handler: shortcut for name, shortcut in {
     b"expire": EXPIRE, b"pexpire": PEXPIRE, b"pttl": PTTL, b"hset": HSET, b"hget": HGET}.items()}
 
 
-cdef object run_shortcut(KeyspaceView keyspace, Command row, list args):
+cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args):
     """Return the reply of a command whose arity fits, or NotImplemented. Raises NeedsDisk, StoreError."""
     cdef int shortcut = by_handler.get(row.handler, NONE)
     cdef int64_t step = 1 if shortcut == INCR else -1

@@ -12,6 +12,10 @@ cannot tell the two cases apart. So the node first reads the key at the write's 
 A write in doubt also succeeds with a later write of its key from this node, which replaces it anyway. If the
 coordinator cannot tell, and no such write follows within DOUBT_MS, the outcome is unknown.
 
+A key that is written more often than the coordinator answers would overtake a write for ever. So one that is
+overtaken again and again, and that nobody has stored, is stamped after the read and goes on from here. Over
+the work of commands such as INCR it keeps the right to be stamped again, or they would hide it.
+
 Sources: Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly in Message-Passing Systems", 1995.
 """
 
@@ -25,6 +29,7 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 from cluster.quorum import levels, outcome
 
+ROUNDS_FORWARDED = 4           # of a write that is overtaken each time, unless it is hedged
 DOUBT_MS = 600                 # later writes may wait for the lease of the lost coordinator
 
 
@@ -60,6 +65,11 @@ cdef class HedgedWrites(BlindWrites):
         if request.touched and request.successor is None and request.id in self.probes:
             return self.probe(request, True)
         self.ended(request)
+        if request.rounds >= (1 if request.hedged else ROUNDS_FORWARDED) and not request.touched and (
+                may_pass(request, newest_hlc, self)):
+            self.restamps += 1
+            self.writes.stamp_past(request, newest_hlc)
+            return self.read_key(request, Probe(self, request.id, True, False))
         return BlindWrites.overtaken(self, request, newest_hlc)
 
     cdef int take_over(self, Request request) except -1:
@@ -77,15 +87,18 @@ cdef class HedgedWrites(BlindWrites):
     cdef int probe(self, Request request, bint is_orphan) except -1:
         """`is_orphan`: the coordinator has nothing more to tell."""
         cdef Probe probe = self.probes.get(request.id)
-        cdef uint64_t read_id = self.requests.next_id + 1
-        cdef Request read
         if request.level == levels.ANY:    # it promises no order
             request.is_paired = True
             return self.take_over(request)
         if probe is not None:
             return probe.lose_coordinator() if is_orphan else 0
         request.hedged = request.plan.everywhere
-        probe = self.probes[request.id] = Probe(self, request.id, is_orphan)
+        return self.read_key(request, Probe(self, request.id, is_orphan, True))
+
+    cdef int read_key(self, Request request, Probe probe) except -1:
+        cdef uint64_t read_id = self.requests.next_id + 1
+        cdef Request read
+        self.probes[request.id] = probe
         try:
             self.reads.read(request.key, request.level, request.timeout_ms, probe, request.flags)
         except levels.BadLevel:            # the key has other replicas now
@@ -97,15 +110,20 @@ cdef class HedgedWrites(BlindWrites):
         return 0
 
 
+cdef bint may_pass(Request request, uint64_t newest_hlc, HedgedWrites course) except -1:
+    """Whether a write that nobody has stored may be stamped past a version."""
+    return request.successor is None and course.clock.believes(newest_hlc)
+
+
 cdef class Probe(Sink):
-    """The read of one write's key."""
+    """The read of one write's key. `was_sent`: whether the coordinator was given its current stamp."""
 
     cdef HedgedWrites course
     cdef uint64_t number
-    cdef bint is_orphan, is_in_doubt, has_met_newer
+    cdef bint is_orphan, was_sent, is_in_doubt, has_met_newer
 
-    def __init__(self, HedgedWrites course, uint64_t number, bint is_orphan):
-        self.course, self.number, self.is_orphan = course, number, is_orphan
+    def __init__(self, HedgedWrites course, uint64_t number, bint is_orphan, bint was_sent):
+        self.course, self.number, self.is_orphan, self.was_sent = course, number, is_orphan, was_sent
 
     cdef Request write(self):
         """Return None if the write has ended, or has gone on without this probe."""
@@ -119,6 +137,11 @@ cdef class Probe(Sink):
             return 0
         self.has_met_newer = read.result == SUCCESS and read.found and (
             (read.hlc, read.actor) > (request.hlc, request.actor))
+        if not self.was_sent and read.result == SUCCESS and may_pass(request, read.hlc, self.course):
+            if self.has_met_newer:
+                self.course.writes.stamp_past(request, read.hlc)
+            request.is_paired = not read.actor & 1
+            return self.course.take_over(request)
         if read.result != SUCCESS or self.has_met_newer:
             return self.doubt(request)
         request.is_paired = True

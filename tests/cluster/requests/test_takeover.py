@@ -87,3 +87,19 @@ def test_what_the_lease_holder_has_shown_is_not_stamped_again(nodes, asked):
     for _ in range(10):
         nodes.run().pass_ms(100)
     assert written.succeeded and later.succeeded and nodes.values(b"a")[1:3] == [b"later"] * 2
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+def test_a_write_does_not_starve_behind_a_slow_link_to_a_busy_key(nodes, asked):
+    """Whenever it reaches the coordinator, that has written the key again."""
+    nodes.hold(asked, 0)
+    written = nodes.write(asked, b"a", b"mine")
+    for _ in range(12):
+        for node in nodes:
+            node.clock.now_ms += 1
+        assert nodes.write(0, b"a", b"other").succeeded
+        nodes.pass_ms(30)
+        nodes.queue += nodes.held
+        nodes.held.clear()
+        nodes.run()
+    assert written.succeeded

@@ -286,6 +286,8 @@ def check_steady(key, options, servers):
         if not options.is_steady(operation) or operation.node in options.down or (
                 operation.level != "QUORUM" or operation.timeout_ms < SLOW_MS):
             continue
+        if operation.kind == "DEL" and "REFILLING" in (operation.text or "") and options.sloppy:
+            continue                       # it reads, and no fallback stands in for a replica that lives
         if operation.result == OK and living < operation.need:
             raise Violation("a minority accepted it", key, [operation], operation.end_us)
         if operation.result != OK and living >= operation.need:

@@ -142,7 +142,8 @@ cdef class RoutedJob(Task):
 
     cdef Leader leader_of_job(self):
         """Return the Leader of the commit log that the job goes through, or None. A blind write of one key
-        needs no log, but it joins one that this node leads anyway, to stay in order with what is staged."""
+        needs no log, but it joins one that this node leads anyway, to stay in order with what is staged.
+        It needs one while this replica is refilled: without a log, DEL has to read that."""
         cdef Job job = self.job
         cdef CommitLogs logs = <CommitLogs>self.coordinator.logs
         cdef Plan plan = self.coordinator.roster.plan_of(<bytes>job.stored[0])
@@ -151,6 +152,8 @@ cdef class RoutedJob(Task):
             return None
         if not logs.has_majority(plan, leader.level):
             return logs.leader_for(plan, job.level(), job.may_merge())
+        if self.coordinator.replica.refilling[plan.partition]:
+            return leader
         return None if len(job.stored) == 1 and not leader.holds_lease() and job.is_blind() else leader
 
     cpdef run(self, View view):

@@ -202,3 +202,11 @@ def test_the_history_fails_without_the_rule(tmp_path, monkeypatch, history, cana
     monkeypatch.setattr(cluster_node, "CommitLogs", CANARIES[canary].logs_class)
     with closing(Nodes(tmp_path, CANARIES[canary], *layout)) as nodes, pytest.raises(AssertionError):
         history(nodes)
+
+
+def test_a_first_replica_that_is_being_refilled_deletes_keys(tmp_path):
+    with closing(Nodes(tmp_path, CANARIES[""], 3)) as nodes:
+        nodes.restart(0, wipe=True)
+        nodes.lose_frames(lambda frame: frame.kind == "M")         # those of repair
+        assert [nodes.ask(1, "DEL {t}a"), nodes.ask(0, "DEL {t}b"), nodes.ask(2, "GET {t}a")] == [1, 1, None]
+        assert nodes[0].coordinator.replica.is_refilling(0)

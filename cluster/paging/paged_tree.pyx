@@ -61,7 +61,7 @@ cdef class Change:
 
 cdef class PagedTree(Tree):
     """Values are bytes, or floats if it `has_scores`. In one that `is_index` nobody puts a key that is there
-    or removes one that is not, so its writes read nothing."""
+    or removes one that is not, so its writes read no record."""
 
     def __init__(self, Records records, bytes section, bint has_scores, bint is_index):
         self.records, self.section, self.has_scores, self.is_index = records, section[0], has_scores, is_index
@@ -74,14 +74,14 @@ cdef class PagedTree(Tree):
 
     cdef int put(self, uint64_t number, bytes text, object value) except -1:
         cdef Page segment = self.segment_for(number, text, NULL)
-        old = None if self.is_index else self.look_up(segment, number, text)
+        old = None if self.is_index and segment.items is None else self.look_up(segment, number, text)
         cdef int64_t gained_bytes = item_bytes(text, value) - item_bytes(text, old)
         self.change(segment, number, text, value, old is None, gained_bytes)
         return old is None
 
     cdef int remove(self, uint64_t number, bytes text) except -1:
         cdef Page segment = self.segment_for(number, text, NULL)
-        old = 0.0 if self.is_index else self.look_up(segment, number, text)
+        old = 0.0 if self.is_index and segment.items is None else self.look_up(segment, number, text)
         if old is not None:
             self.change(segment, number, text, None, -1, -item_bytes(text, old))
         return old is not None

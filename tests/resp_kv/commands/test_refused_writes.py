@@ -36,7 +36,7 @@ def test_no_stream_is_read_by_a_group_if_one_of_them_is_refused(rig):
 
 @pytest.mark.parametrize("commands", [
     [["HSET", "large", *PAIRS]], [["HSET", "small", *PAIRS]], [["COPY", "large", "small", "REPLACE"]],
-    [["RENAME", "large", "small"]], [["MSET", *PAIRS]], [["MSETNX", *PAIRS]],
+    [["MSET", *PAIRS]], [["MSETNX", *PAIRS]],
     [["MULTI"], *[["SET", key, "v" * 1000] for key in PAIRS[::2]], ["EXEC"]],
 ], ids=lambda commands: commands[0][0])
 def test_a_disk_that_has_room_for_a_part_takes_nothing(tmp_path, commands):

@@ -40,6 +40,7 @@ class ClusterView:
     """A node that is on its own, or still waits for the others."""
 
     ready = False
+    collection_copies = 0, 0       # bytes and number of the large collections that it holds as their leader
 
     @property
     def slots_unserved(self):
@@ -86,7 +87,13 @@ class LiveView(ClusterView):
         self.membership, self.coordinator = cluster_node.membership, cluster_node.coordinator
         self.trust_clock, self.register = cluster_node.trust_clock, cluster_node.register
         self.timekeeper, self.shared, self.peers = cluster_node.timekeeper, shared, peers
+        self.cluster_node = cluster_node
         self.refresh()
+
+    @property
+    def collection_copies(self):
+        known = self.cluster_node.locks.known
+        return known.bytes, len(known.larges)
 
     @property
     def document(self):

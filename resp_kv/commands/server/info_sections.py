@@ -128,9 +128,11 @@ def persistence(node):
 
 
 def collections(node):
-    """Large ones that are in memory as a whole: about how much they take, see collection-cache-bytes."""
+    """Large ones that are in use: about how much memory they take, see collection-cache-bytes."""
     residents = node.keyspaces[0].shared.residents
-    return [("used_memory_collections", residents.bytes), ("collections_in_memory", len(residents))]
+    copies_bytes, copies = (0, 0) if node.cluster is None else node.cluster.collection_copies
+    return [("used_memory_collections", residents.bytes + copies_bytes),
+            ("collections_in_memory", len(residents) + copies)]
 
 
 def scripts(node):

@@ -95,6 +95,12 @@ class Election:
         self.term = self.establish_until_ms = 0
         self.proceed()
 
+    def withdraw(self) -> None:
+        """End a campaign that no command waits for, after a vote for a rival. Two such candidates would raise
+        each other's terms, and keep their voters bound to them, for ever."""
+        if not self.waiters:
+            self.term = self.establish_until_ms = 0
+
     def step_aside(self) -> int:
         """Leave the lead to the next replica for a while, because this node's store takes no entry. Return
         that member, or -1 if there is none."""

@@ -58,6 +58,8 @@ class Voter:
         self.election.logs.tell_deposed(self.log, self.member)
         if is_preferred and self.election.term:
             self.election.redirect(self.member)
+        else:
+            self.election.withdraw()
 
     def send(self, status: Vote, body: bytes = b"", **fields: int) -> None:
         self.coordinator.env.answer_to(self.link, vote_frame(

@@ -22,9 +22,11 @@ Sources: Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly in Message-Passing 
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.requests.blind cimport BlindWrites
 from cluster.requests.reads cimport Reads
-from cluster.requests.request cimport Request, Sink
+from cluster.requests.request cimport Request, Sink, lend
 from cluster.requests.successors cimport end_with_successor
 from cluster.requests.writes cimport Writes
+from cluster.versions.row cimport Row
+from cluster.versions.state cimport State, state_of
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 from cluster.quorum import levels, outcome
@@ -115,6 +117,17 @@ cdef bint may_pass(Request request, uint64_t newest_hlc, HedgedWrites course) ex
     return request.successor is None and course.clock.believes(newest_hlc)
 
 
+cdef bint is_built_on(Request read, Request request) except -1:
+    """Whether commands such as INCR made what was read from this write. Then it was the newest."""
+    cdef Row row
+    if not read.actor & 1:
+        return False
+    lend(read, &row)
+    cdef State state = state_of(&row)
+    return state.head is None and state.seen.horizon.hlc == request.hlc and (
+        state.seen.horizon.actor == request.actor)
+
+
 cdef class Probe(Sink):
     """The read of one write's key. `was_sent`: whether the coordinator was given its current stamp."""
 
@@ -136,7 +149,7 @@ cdef class Probe(Sink):
         if request is None:
             return 0
         self.has_met_newer = read.result == SUCCESS and read.found and (
-            (read.hlc, read.actor) > (request.hlc, request.actor))
+            (read.hlc, read.actor) > (request.hlc, request.actor)) and not is_built_on(read, request)
         if not self.was_sent and read.result == SUCCESS and may_pass(request, read.hlc, self.course):
             if self.has_met_newer:
                 self.course.writes.stamp_past(request, read.hlc)

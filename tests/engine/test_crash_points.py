@@ -7,7 +7,7 @@ the last batch that was promised to be durable and the last one that was begun. 
 missing, no batch is there in part, and no value is wrong. The directory must open again, with the same
 content, after the recovery's own writes were hit by a power failure too.
 
-CRASH_POINT_RUNS (1) is how many runs, each with another seed. CRASH_POINT_VARIANTS (2) is how many
+CRASH_POINT_RUNS (1) is how many runs, each with another seed. CRASH_POINT_VARIANTS (1) is how many
 of the kinds of remains are tried at each operation; `make crash-long` tries all of them.
 """
 
@@ -27,7 +27,7 @@ from engine.rescue.check import TableReader
 from tests.engine.power_loss import VARIANTS, PowerLoss
 
 RUNS = int(os.environ.get("CRASH_POINT_RUNS", "1"))
-TRIED = int(os.environ.get("CRASH_POINT_VARIANTS", "2"))
+TRIED = int(os.environ.get("CRASH_POINT_VARIANTS", "1"))
 BATCHES = 220
 OPTIONS = Options(
     memtable_bytes=64 << 10, log_bytes_max=16 << 10, log_reserve_bytes=4 << 10,

@@ -23,8 +23,8 @@ cdef class Filter:
 cdef class GarbageFilter(Filter):
     """Drops all that a rewrite of some tables can do without. `others` probes everything outside them.
 
-    That is: what `owners` (a Filter or None) drops, versions that are replaced elsewhere, and tombstones and
-    expired records below `drop_below_hlc` that hide nothing elsewhere."""
+    That is: what `owners` (a Filter or None) drops, what the probe's range deletes hide, versions that are
+    replaced elsewhere, and tombstones and expired records below `drop_below_hlc` that hide nothing there."""
 
     def __init__(self, Probe others not None, Filter owners, uint64_t now_ms, uint64_t drop_below_hlc):
         self.others, self.owners = others, owners
@@ -33,7 +33,7 @@ cdef class GarbageFilter(Filter):
     cdef int drops(self, const Entry* e) except -1 nogil:
         cdef Entry other
         cdef bint purgeable = is_deleted_at(e, self.now_ms) and max(e.hlc, e.annotation) < self.drop_below_hlc
-        if self.owners is not None and self.owners.drops(e):
+        if self.others.range_deletes.covers(e) or (self.owners is not None and self.owners.drops(e)):
             return 1
         if self.others.newest(e.key, e.key_bytes, 0 if purgeable else e.hlc, &other):
             return newer(&other, e)

@@ -147,3 +147,10 @@ def clean_caches(engine):
     slot, numbers = 0, {table.number for table in engine.version.tables()}
     while slot := engine.cache.evict_others(numbers, slot, 100):
         pass
+
+
+def test_a_range_delete_that_is_still_in_memory_frees_the_tables(engine):
+    fill(engine)
+    engine.flush()
+    engine.delete_range(b"", b"z", engine.greatest_hlc + 1, 0)
+    assert reclaim(engine) == 0

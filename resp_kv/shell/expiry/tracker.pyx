@@ -20,6 +20,7 @@ from libc.stdint cimport uint8_t
 from resp_kv.shell.expiry.queue cimport EARLIEST, HASH_BITS, Ranked, key_of, last_rank_at, rank_of
 from resp_kv.shell.expiry.scan cimport is_user_key
 
+from cluster.errors import StoreError
 from cluster.versions.head import decode_head, key_deadline_ms
 from engine.errors import EngineError
 
@@ -116,9 +117,9 @@ cdef class ExpiryTracker:
         cdef int answer
         try:
             answer = self.engine.lookup_from(key, key_bytes, 0, out)       # past the record cache
-        except (EngineError, OSError):
+            return ABSENT if answer == FOUND and (out.kind != PUT or ends_with_fields(out)) else answer
+        except (EngineError, OSError, StoreError):
             return ABSENT
-        return ABSENT if answer == FOUND and (out.kind != PUT or ends_with_fields(out)) else answer
 
     # -- time ---------------------------------------------------------------------------------
 

@@ -18,7 +18,9 @@ from typing import Any
 
 from cluster.bus.wire import BadFrame
 from cluster.placement.keys import PREFIX_BYTES, is_sound
+from cluster.quorum.levels import BadLevel
 from cluster.requests.request import Sink
+from resp_kv.commands.portions import portions
 from resp_kv.messages.channels import EXPIRED_KIND
 
 Expiry = tuple[bytes, int]     # stored key, deadline_ms
@@ -33,6 +35,7 @@ DOUBTS_MAX = 100_000
 READS_MAX = 128                # under way
 RETRY_MS = 1000                # after a read has failed
 CHECKED_AT_ONCE = 2000
+SENT_AT_ONCE = 250             # fit into a frame, however long the keys are
 
 
 class ExpiryVotes:
@@ -68,11 +71,11 @@ class ExpiryVotes:
             self.rotate()
 
     def send(self, kind: bytes, expired: list[Expiry]) -> None:
-        if expired:
-            body = b"".join([HEADER.pack(due_ms, len(stored)) + stored for stored, due_ms in expired])
+        for some in portions(expired, SENT_AT_ONCE):
+            body = b"".join([HEADER.pack(due_ms, len(stored)) + stored for stored, due_ms in some])
             for member in self.relay.others:
                 self.relay.send_one(member, EXPIRED_KIND, kind, body)
-            self.count(self.roster.me, kind, expired)
+            self.count(self.roster.me, kind, some)
 
     def heard(self, member: int, kind: bytes, body: bytes) -> None:
         """Take the votes or verdicts of another node. Raises BadFrame."""
@@ -129,12 +132,15 @@ class ExpiryVotes:
             expiry = self.doubts.popleft()
             if not self.ballot_of(expiry) & ANNOUNCED:
                 self.reads += 1
-                self.coordinator.read(expiry[0], defaults.read_level, defaults.read_timeout_ms,
-                                      DoubtSink(self, expiry), 0)
+                try:
+                    self.coordinator.read(expiry[0], defaults.read_level, defaults.read_timeout_ms,
+                                          DoubtSink(self, expiry), 0)
+                except BadLevel:           # it asks for more replicas than the key has
+                    self.read_ended(expiry, None)
 
     def read_ended(self, expiry: Expiry, request: Any) -> None:
         self.reads -= 1
-        if not request.succeeded:
+        if request is None or not request.succeeded:
             self.doubts.append(expiry)
             self.retry_ms = self.env.monotonic_ms + RETRY_MS
         elif request.found and not request.tombstone and request.deadline_ms == expiry[1]:

@@ -40,7 +40,11 @@ class ClusterView:
     """A node that is on its own, or still waits for the others."""
 
     ready = False
-    collection_copies = 0, 0       # bytes and number of the large collections that it holds as their leader
+
+    @property
+    def collection_copies(self):
+        """Bytes and number of the large collections that it holds in memory as their leader."""
+        return 0, 0
 
     @property
     def slots_unserved(self):

@@ -70,7 +70,14 @@ cdef class PagedTree(Tree):
     # -- by key -------------------------------------------------------------------------------
 
     cdef object get(self, uint64_t number, bytes text):
-        return self.look_up(self.segment_for(number, text, NULL), number, text)
+        """Loads no branch: nothing below one that is not loaded can differ from its record."""
+        cdef Page page = self.top
+        while page.children is not None:
+            page = <Page>page.children[child_index(page, number, text)]
+            page.is_used = True
+        if page.is_branch:
+            return self.decoded(self.records.read_item(self.section, number, text))
+        return self.look_up(page, number, text)
 
     cdef int put(self, uint64_t number, bytes text, object value) except -1:
         cdef Page segment = self.segment_for(number, text, NULL)
@@ -89,21 +96,15 @@ cdef class PagedTree(Tree):
     cdef Page segment_for(self, uint64_t number, object text, Py_ssize_t* before):
         """The segment of a key. The number of items in earlier segments is added to `before`, if given."""
         cdef Page page = self.top
-        cdef Py_ssize_t low, high, middle
+        cdef Py_ssize_t index, earlier
         while page.is_branch:
             if page.children is None:
                 self.load_branch(page)
-            low, high = 1, len(page.children)
-            while low < high:
-                middle = (low + high) >> 1
-                if is_below(number, text, <Page>page.children[middle]):
-                    high = middle
-                else:
-                    low = middle + 1
+            index = child_index(page, number, text)
             if before != NULL:
-                for middle in range(low - 1):
-                    before[0] += (<Page>page.children[middle]).count
-            page = <Page>page.children[low - 1]
+                for earlier in range(index):
+                    before[0] += (<Page>page.children[earlier]).count
+            page = <Page>page.children[index]
             page.is_used = True
         return page
 
@@ -254,6 +255,18 @@ cdef inline bint is_below(uint64_t number, object text, Page page) except -1:
     if number != page.low_number:
         return number < page.low_number
     return len(page.low_text) > 0 and (text is None or <bytes>text < page.low_text)
+
+
+cdef inline Py_ssize_t child_index(Page branch, uint64_t number, object text) except -1:
+    """Which child a key belongs to."""
+    cdef Py_ssize_t low = 1, high = len(branch.children), middle
+    while low < high:
+        middle = (low + high) >> 1
+        if is_below(number, text, <Page>branch.children[middle]):
+            high = middle
+        else:
+            low = middle + 1
+    return low - 1
 
 
 cdef Page child_at(Page branch, Py_ssize_t* rank):

@@ -26,6 +26,14 @@ from engine.files.file_names import segment_name
 
 MAGIC = b"RESPKVLG"
 NO_SPACE = (errno.ENOSPC, errno.EDQUOT, errno.EFBIG)
+ROOM_BYTES = 64 << 10              # that Engine.write_room() sets aside, for a few small records
+cdef uint64_t ROOM = ROOM_BYTES
+
+
+cdef inline uint64_t with_room(uint64_t count) noexcept:
+    """Return the space to ask for. A large write must leave room for the small ones that complete it, such as
+    the tombstone of a renamed key, or a full disk could take the first and refuse the rest."""
+    return count + ROOM if count > ROOM // 2 else count
 
 
 def segment_header(number, start_position):
@@ -96,12 +104,12 @@ cdef class LogWriter:
         cdef uint64_t most = records * RECORD_BYTES_MAX + text_bytes
         if self.pending.used + FRAME_HEADER_BYTES + most > FRAME_BYTES_MAX:
             raise WriteRefused(f"one commit holds at most {FRAME_BYTES_MAX} bytes")
-        self.ensure(most)
+        self.ensure(with_room(most))
 
     cdef int add(self, const Entry* e, int32_t offset, uint8_t byte) except -1:
         """Copies `e` into the pending frame, or raises and leaves everything as it was."""
         cdef size_t most = RECORD_BYTES_MAX + e.key_bytes + <size_t>e.value_bytes
-        self.ensure(most)
+        self.ensure(with_room(most))
         if self.pending.used == 0:
             reserve(&self.pending, FRAME_HEADER_BYTES + most)
             self.pending.used = FRAME_HEADER_BYTES

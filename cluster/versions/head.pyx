@@ -336,6 +336,8 @@ cpdef uint64_t key_deadline_ms(Head head) except? 0:
     cdef Item item
     cdef uint64_t last = 0
     if is_timed(head, head.cover):
+        if is_alone(head):                 # its only item is no write, but the place of its records
+            return head.deadline_ms
         if head.spread:
             for node, hlc in head.adds.items():
                 last = max(last, 0 if is_covered(head.cover, hlc, node << 32) else hlc)

@@ -50,6 +50,8 @@ class Migration:
         self.engine, self.store = engine, EngineStore(engine)
         self.clock = Clock(engine.greatest_hlc >> 16)
         self.clock.recover(engine.greatest_hlc)
+        # Either clock may be ahead, and a collection that is skipped as expired cannot be read any more.
+        self.past_ms = min(engine.greatest_hlc >> 16, int(time.time() * 1000))
         self.shared = Shared(self.store, self.clock, actor, 1 << 62)
         self.collections = self.items = 0
         self.reported_s = time.monotonic()
@@ -73,7 +75,7 @@ class Migration:
         stored, tag = bytes([prefix[0] & 0x7F]) + prefix[1:-1], prefix[-1:]
         record = self.engine.get(stored)
         if record is None or not record.actor & 1 or record.value[:1] != HEAD or (
-                0 < record.deadline_ms <= self.clock.last >> 16):
+                0 < record.deadline_ms <= self.past_ms):
             return
         head = decode_head(record.hlc, record.actor, record.value)
         if not head.spread or head.adds or head.tag != tag[0] or location_of(head) is not None:

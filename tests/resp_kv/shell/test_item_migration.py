@@ -65,3 +65,18 @@ def test_progress_is_logged_and_a_second_start_does_nothing(tmp_path, monkeypatc
     migrate_items(node.rig.engine, 2)
     assert node.rig.engine.written_position == written
     node.rig.close()
+
+
+def test_deadlines_hold_where_timestamps_are_ahead_because_the_clock_was_once_wrong(tmp_path, monkeypatch):
+    monkeypatch.setattr("time.time", lambda: START_MS / 1000)
+    node = earlier_node(tmp_path)
+    node.rig.advance(60_000)
+    node.run("SET", "written with a wrong clock", 1)
+    node.rig.advance(-60_000)
+    migrate_items(node.rig.engine, 2)
+    node.make_cold()
+    assert (node.run("HLEN", "h"), node.run("PTTL", "h")) == (26, 5000)
+    assert (node.run("PEXPIRE", "l", 1000), node.run("RENAME", "l", "m")) == (1, b"OK")
+    node.rig.advance(5000)
+    assert node.run("EXISTS", "h", "m") == 0
+    node.rig.close()

@@ -1,6 +1,6 @@
 """A node that was alone becomes one of a cluster, and its large collections get leaves.
 
-Alone, each item of a large collection is a record outside of all partitions (storage/item_records.pyxx),
+Alone, each item of a large collection is a record outside of all partitions (storage/item_records.pyx),
 where other nodes would never see it. On a cluster the items lie in leaves (cluster/atomic/leaves.pyx). So
 before such a node serves anybody, all collections that have such records are written anew. Items keep their
 dots. A head gets the next timestamp, or the store could take the old one for just as new.
@@ -44,8 +44,9 @@ def conversion(engine, keyspaces):
     mark_as_member(store)
     for keyspace in keyspaces:
         count += yield from convert(engine, keyspace)
+    above_hlc = engine.greatest_hlc + 1        # the newest record may be an item
     for keyspace in keyspaces:
-        store.delete_range(FIRST_ITEM, END_OF_ITEMS, keyspace.database, engine.greatest_hlc, 0)
+        store.delete_range(FIRST_ITEM, END_OF_ITEMS, keyspace.database, above_hlc, 0)
     engine.commit()
     log.info("%d large collections were written anew", count)
 

@@ -304,6 +304,17 @@ def test_levels(nodes):
     assert leaves_there(nodes, 2, b"s") == 0
 
 
+@pytest.mark.parametrize("name", ["h", "renamed"])
+def test_the_conversion_removes_even_the_newest_record_of_a_single_node(tmp_path, name):
+    rig = Rig(tmp_path)
+    rig.run("HSET", "h", *range(1000))
+    rig.run("RENAME", "h", name)
+    rig.run("HSET", name, "newest", "v")
+    give_leaves(rig.engine, rig.node.keyspaces)
+    assert next(iter(rig.engine.scan(FIRST_ITEM, END_OF_ITEMS)), None) is None
+    rig.close()
+
+
 @pytest.mark.parametrize("is_flushed", [True, False])
 def test_what_a_node_has_collected_alone_can_be_shared(tmp_path, is_flushed):
     """Its items are where no other node would look for them."""

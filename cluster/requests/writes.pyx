@@ -25,7 +25,8 @@ from cluster.bus.wire cimport (
     WRITE, Frame, Header, bundle_body, complaint_in, make_frame, zero,
 )
 from cluster.errors import StoreError
-from cluster.leases.leases cimport ANYBODY, Held
+from cluster.leases.coverage cimport has_all
+from cluster.leases.leases cimport ANYBODY
 from cluster.quorum.tally cimport Tally
 from cluster.requests.request cimport Sink
 from cluster.requests.successors cimport end_with_successor
@@ -201,7 +202,7 @@ cdef class Writes(Course):
                 return self.requests.finish(request, FAILED, Failure(
                     request.text, not request.touched and not request.forwarded))
             if answer == TAKEN and not request.is_paired and request.changes is None:
-                request.is_paired = request.level == QUORUM and has_all(self.leases, request)
+                request.is_paired = request.level == QUORUM and has_all(self.leases, plan, request.key)
             if answer == TAKEN and tally.acks and self.requests.under_way >= BUSY_REQUESTS:
                 self.unbind(request)
                 is_spare = not tally.bound
@@ -545,17 +546,6 @@ cdef uint64_t greatest_hlc(list versions) except? 0:
     for version in versions:
         hlc = max(hlc, version.hlc)
     return hlc
-
-
-cdef bint has_all(Leases leases, Request request) except -1:
-    """Whether this node has all acknowledged writes of the key, by a lease. It counts as no read."""
-    cdef Plan plan = request.plan
-    if plan.partition < 0 or not plan.may_lease or leases.given_back or leases.replica.refilling_count:
-        return False
-    cdef Held* held = &leases.held[plan.partition]
-    return held.wanted_ms != 0 and leases.suffice(
-        &held.beside if held.shares else &held.alone, plan, PyBytes_AS_STRING(request.key),
-        PyBytes_GET_SIZE(request.key), leases.env.steady_ms())
 
 
 cdef bint only_annotates(Request request):

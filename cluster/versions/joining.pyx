@@ -344,7 +344,7 @@ def with_summary(Head head, bytes summary, uint64_t hlc, uint64_t actor):
                        for subkey, item in head.parts.get(SUMMARIES, {}).items()}
     if summary is not None:
         items[b"%d" % (actor >> 32)] = make_item(hlc, actor, 0, witness_of(written) + summary)
-    written.parts = {**head.parts, SUMMARIES: items}
+    written.parts = {head.tag: {}, **head.parts, SUMMARIES: items}     # readers expect a second part
     return written
 
 

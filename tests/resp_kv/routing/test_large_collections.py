@@ -304,6 +304,17 @@ def test_levels(nodes):
     assert leaves_there(nodes, 2, b"s") == 0
 
 
+def test_field_deadlines_hold_where_a_large_collection_of_another_type_was(nodes, small):
+    client = nodes.clients[1]
+    client.run("SADD", "k", *range(200))
+    repair(nodes, 2)
+    client.run("DEL", "k")
+    assert client.run("HSETEX", "k", "PX", 100, "FIELDS", 1, "f", "v") == 1
+    assert (client.run("HGETALL", "k"), client.run("HPTTL", "k", "FIELDS", 1, "f")) == ([b"f", b"v"], [100])
+    nodes.pass_ms(100)
+    assert client.run("EXISTS", "k") == 0
+
+
 @pytest.mark.parametrize("name", ["h", "renamed"])
 def test_the_conversion_removes_even_the_newest_record_of_a_single_node(tmp_path, name):
     rig = Rig(tmp_path)

@@ -168,6 +168,8 @@ cdef class KeyspaceView:
             state = view.state(stored)
             head = under(state.head, dead_at(state.head, view.clock.now_ms))       # the expired stay dead
             view.write_head(stored, state, expire(head, deadline_ms, view.stamp_above(state), view.actor))
+            if (summary := summary_of(head)) is not None and view.state(stored).head.spread:
+                self.put_summary(key, summary)             # it was too large, and spreading drops that
 
     def put_copy(self, key, record, *, moves=False):
         if record.head is None:

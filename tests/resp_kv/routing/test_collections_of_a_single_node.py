@@ -40,3 +40,11 @@ def test_their_fields_expire(rig, nodes):
     assert client.run("HPTTL", "k", "FIELDS", 1, "a") == [99]
     nodes.pass_ms(99)
     assert client.run("EXISTS", "k") == 0
+
+
+def test_fields_keep_their_deadlines_when_expire_moves_them_to_leaves(rig, nodes):
+    rig.node.keyspaces[0].shared.packed_bytes_max = 1 << 16
+    rig.run("HSETEX", "k", "PX", 100, "FIELDS", 3, *[word for name in "abc" for word in (name, "v" * 9000)])
+    client = move_in(rig, nodes)
+    assert client.run("EXPIRE", "k", 100) == 1
+    assert (client.run("HLEN", "k"), client.run("HPTTL", "k", "FIELDS", 1, "a")) == (3, [99])

@@ -59,7 +59,8 @@ def unfinished(client, key, items):
     without taking them, so this consumes a copy of the stream."""
     read_group, create_group = HANDLERS
     copy = Stream.load(items)
-    keyspace = SimpleNamespace(rank=lambda _: 0, need=len, collection=lambda *_: copy, keep=lambda *_: None)
+    keyspace = SimpleNamespace(rank=lambda _: 0, need=len, collection=lambda *_: copy, keep=lambda *_: None,
+                               exists=bool, shared=client.keyspace.shared)
     reader = SimpleNamespace(keyspace=keyspace, node=client.node, resp=2)
     if not copy.groups:
         create_group(reader, [b"xgroup", b"create", key, b"g", b"0", b"MKSTREAM"])

@@ -47,7 +47,6 @@ from engine.workplace import Workplace
 from engine.log.sync import Sync
 from engine.log.writer import ROOM_BYTES
 
-# write_room() is 1 only while at least this much log space is set aside.
 cdef uint64_t WRITE_ROOM_BYTES = ROOM_BYTES
 # get() lets go of evicted blocks at this; whoever uses the C door does so by commit().
 cdef uint64_t RETIRED_BYTES_MAX = 1 << 20

@@ -38,7 +38,7 @@ def test_the_example_of_the_package_runs(tmp_path, monkeypatch, capsys):
 
 
 def test_every_door_of_the_page_exists_and_is_explained():
-    table = PAGE.read_text().partition("## The doors")[2].partition("\n\nAll bad use")[0]
+    table = PAGE.read_text().partition("## API")[2].partition("\n\nAll bad use")[0]
     first_column = "\n".join(line.split(" | ")[0] for line in table.splitlines())
     doors = re.findall(r"`(?:Engine\.)?(\w+)\(", first_column)
     assert len(doors) >= 12

@@ -5,6 +5,7 @@
 Each round creates a session that expires and renews an older one, moves a job through a queue with a backlog,
 adds to a capped stream, and slides a window of one minute. So the live data stops growing after a few
 minutes. All servers have their default settings, and get the same rounds at the same fixed rate.
+Times are those at which the rounds were due, so the curves of a store that falls behind end early.
 """
 
 import argparse
@@ -61,7 +62,9 @@ def churn(servers: list[Any], options: argparse.Namespace, stop: Event) -> list[
     began_s = time.monotonic()
     with Redis(port=servers[0].port, protocol=2) as client:
         for number in range(1, int(options.minutes * 60 * options.rate) + 1):
-            if stop.wait(max(0.0, began_s + number / options.rate - time.monotonic())):
+            elapsed_s = time.monotonic() - began_s
+            if elapsed_s > options.minutes * 60 + SAMPLE_S or stop.wait(
+                    max(0.0, number / options.rate - elapsed_s)):
                 break
             for words in commands_of(number, options.rate, options.value_bytes):
                 sent_s = time.perf_counter()
@@ -80,7 +83,7 @@ def print_table(results: dict[str, list[Sample]]) -> None:
     print("| store | minutes | disk MB, mean (most) | memory MB, mean (most) | p99 ms, median |")
     print("| --- | --- | --- | --- | --- |")
     for name, samples in results.items():
-        length = -(-len(samples) // PERIODS)
+        length = max(1, -(-len(samples) // PERIODS))
         for first in range(0, len(samples), length):
             seconds, disk, memory, p99 = zip(*samples[first:first + length], strict=True)
             print(f"| {name} | {(seconds[0] - SAMPLE_S) / 60:.1f} to {seconds[-1] / 60:.1f} "

@@ -26,7 +26,8 @@ from cluster.versions.head cimport exists, items_in, packed_bytes
 from cluster.versions.joining import over_text
 from cluster.versions.sibling cimport Sibling, make_sibling
 from cluster.versions.state import overruled
-from cluster.versions.state cimport annotate, blind, count_on, merge, put, state_of_head, to_record, winner
+from cluster.versions.state cimport (
+    annotate as annotated, blind, count_on, merge, put, state_of_head, to_record, winner)
 from cluster.versions.version cimport Version
 
 # An actor's causal version covers all its earlier ones. Commands of different logs, or of none, do not see
@@ -259,7 +260,7 @@ cdef class View:
         cdef Sibling own = winner(state)
         if (read is not None and read.covers(hlc, actor)) or (actor & 1 and len(state.siblings) > 1):
             observe_annotations(self.clock, state)
-            self.written[key] = annotate(state, hlc, actor, deadline_ms, self.clock.stamp())
+            self.written[key] = annotated(state, hlc, actor, deadline_ms, self.clock.stamp())
         elif actor & 1:
             self.written[key] = timed = State.__new__(State)
             (<State>timed).seen = state.seen

@@ -10,12 +10,14 @@ from resp_kv.config import kinds
 from resp_kv.config.config import Config
 from resp_kv.config.directives import DIRECTIVES
 from resp_kv.config.loader import ConfigurationError
+from resp_kv.config.sentinel import MasterNames
 from tests.e2e.server import Node
 
 # The test needs its own of these.
 OWN = {"bind", "port", "dir", "logfile", "pidfile", "unixsocket", "cluster-port", "cluster-enabled",
        "cluster-seeds", "requirepass", "cluster-secret", "aclfile", "processes", "shared-port",
-       "metrics-port", "metrics-bind", "console-port", "console-bind",
+       "metrics-port", "metrics-bind", "console-port", "console-bind", "sentinel-port", "sentinel-tls",
+       "sentinel-requirepass",
        *[name for name in DIRECTIVES if name.startswith("tls-")]}
 TURNS_AWAY = {"maxclients"}               # at its least, one client is all there is
 LONGEST_LABEL = "x" * kinds.LABEL_BYTES_MAX
@@ -47,6 +49,8 @@ def ends(row):
             return ["", "AKEnm"]
         case kinds.SavePoints():
             return ["", f"{kinds.INT_MAX} {kinds.INT_MAX}"]
+        case MasterNames():
+            return ["m", f"{'m' * 128} 15"]
         case kinds.Label():
             return ["", LONGEST_LABEL]
     raise AssertionError(f"{row.name}: a kind whose ends are not known here")

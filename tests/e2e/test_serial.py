@@ -162,5 +162,5 @@ def test_the_lock_of_the_documentation(cluster):
     client = cluster[1].client(decode_responses=True)
     taken, undone = [block.split("\n") for block in re.findall(r"```\n(.*?)\n```", text, re.DOTALL)[:2]]
     assert [client.execute_command(*line.split()) for line in taken] == [True]
-    script = undone[0].split('"')
-    assert client.execute_command("EVAL", script[1], *script[2].split()) == 1
+    assert [client.execute_command(*line.split()) for line in undone] == [True, 1]
+    assert client.get("lock:report") is None

@@ -11,13 +11,14 @@ from libc.string cimport memcmp, memcpy
 cdef enum:
     TIMER_BYTES = 96           # beside the key: the timer, malloc's header, two heap places and a bucket
     BYTES_MIN = 1 << 17        # the longest key must fit
+    BYTES_MAX = 1 << 28        # however large the memtable is, since the arrays are allocated at once
 
 
 cdef class DeadlineQueue:
     """Takes no timer that ranks above `limit`, and lowers that when it evicts one. One thread at a time."""
 
     def __cinit__(self, uint64_t bytes_max, uint64_t limit=0):
-        self.bytes_max, self.limit = max(bytes_max, <uint64_t>BYTES_MIN), limit
+        self.bytes_max, self.limit = min(max(bytes_max, <uint64_t>BYTES_MIN), <uint64_t>BYTES_MAX), limit
         cdef uint64_t room = self.bytes_max // TIMER_BYTES + 2, buckets = 1
         while buckets * 2 <= room:
             buckets *= 2

@@ -188,7 +188,7 @@ def test_walks_load_on_the_spot_and_leave_things_as_they_were(view, rig):
             calls.append((cursor, count, shared.synchronous))
             return 0, [b"a"]
 
-        def size(self):
+        def size(self, *_):
             calls.append(shared.synchronous)
             return 3
 

@@ -12,6 +12,7 @@ from cluster.versions.head import (
     shown,
 )
 from cluster.versions.joining import change, spread
+from cluster.versions.state import state_of_head
 
 
 def some_head():
@@ -34,7 +35,8 @@ def test_bytes_tell_the_level_of_leaves_beside_a_number(level):
     counted = change(above, ord("h"), [(b"hits", b"3")], 1, 1003, 4, {b"hits"})
     assert counted.spread == level
     hlc, actor, _, _, value = head_record(counted)
-    assert repr(decode_head(hlc, actor, value)) == repr(counted)
+    decoded = decode_head(hlc, actor, value)
+    assert decoded.spread == level and state_of_head(decoded) == state_of_head(counted)
 
 
 def test_a_small_hash_costs_little_beside_its_text():

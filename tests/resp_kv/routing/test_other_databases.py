@@ -7,7 +7,7 @@ from itertools import count
 
 import pytest
 
-from cluster.atomic import leaves
+from cluster.atomic import known, leaves
 from tests.resp_kv.routing.test_whole_databases import nodes
 
 __all__ = ["nodes"]
@@ -46,13 +46,13 @@ def test_a_copy_is_of_one_instant(nodes, monkeypatch, loads):
     client, steps = nodes.clients[0], count()
     values = filled(client, 1, 1500)
 
-    class Disturbed(leaves.Loading):
+    class Disturbed(known.Loading):
         def step(self, read):
             if next(steps) == 3:
                 nodes.clients[1].send("EVAL", ROTATE, 0, go=False)
             return super().step(read)
 
-    monkeypatch.setattr(leaves, "Loading", Disturbed)
+    monkeypatch.setattr(known, "Loading", Disturbed)
     monkeypatch.setattr(leaves, "LOADS_MAX", loads)
     reply, _, copied = client.pipeline("COPY k c DB 2", "SELECT 2", "LRANGE c 0 -1")
     if loads == 1:

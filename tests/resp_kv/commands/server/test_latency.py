@@ -19,7 +19,7 @@ def test_off_by_default(rig):
 def test_latest_and_history(rig):
     start = rig.node.now_ms // 1000
     with_events(rig)
-    assert rig.run("LATENCY", "LATEST") == [
+    assert [event for event in rig.run("LATENCY", "LATEST") if b"command" not in event[0]] == [
         [b"fsync", start + 3, 20, 30], [b"flush", start + 4, 7, 7]]
     assert rig.run("LATENCY", "HISTORY", "fsync") == [
         [start + 1, 10], [start + 2, 30], [start + 3, 20]]

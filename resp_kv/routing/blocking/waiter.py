@@ -275,7 +275,7 @@ class DryRunContext(CommandContext):  # type: ignore[misc]
         return BLOCKED
 
 
-class DryRun(Job):  # type: ignore[misc]
+class DryRun(Job):
     """A job that finds out what a command would do now, and writes nothing."""
 
     context_class, gathers = DryRunContext, True

@@ -1,0 +1,29 @@
+from typing import Any
+
+NOBODY: tuple[int, int]
+
+class Job:
+    context_class: type
+    gathers: bool
+    row: Any
+    args: list[bytes]
+    queued: list[tuple[Any, list[bytes]]] | None
+    home: Any
+    db: int
+    resp: int
+    levels: Any
+    stored: list[bytes]
+    watched: dict[tuple[int, bytes], Any]
+    taker: tuple[int, int]
+    is_transaction: bool
+    def __init__(self, row: Any, args: list[bytes], db: int, resp: int, home: Any,
+                 job_levels: Any) -> None: ...
+    def like(self, args: list[bytes]) -> Job: ...
+    def commands(self) -> list[tuple[Any, list[bytes]]]: ...
+    def prepare(self, node: Any) -> None: ...
+    def run_for(self, context: Any, view: Any) -> Any: ...
+    def flags(self) -> int: ...
+    def encoded(self, scripts: Any = None, with_texts: bool = False) -> bytes: ...
+
+def dot_words(dot: Any) -> list[bytes]: ...
+def dot_of(words: list[bytes]) -> Any: ...

@@ -36,7 +36,8 @@ SHARED = "engine._cython"
 FLAGS = ["-g0", "-fno-plt", "-Wno-sign-compare", "-Wno-all"]
 # Where every command passes, each optimization counts. Elsewhere the compiler takes half the time for code
 # that measures the same.
-HOT = ("engine.", "cluster.bus.wire", "cluster.versions.fields", "cluster.versions.opened",
+HOT = ("engine.", "cluster.bus.wire", "cluster.collections.tree", "cluster.paging.paged_tree",
+       "cluster.storage.item_records", "cluster.versions.fields", "cluster.versions.opened",
        "cluster.versions.packed", "resp_kv.commands.strings.registers", "resp_kv.dispatch.", "resp_kv.resp.",
        "resp_kv.shell.")
 FAST = ["-O3"]

@@ -14,6 +14,7 @@ split into all of it and the new item, so lists and streams, which grow at their
 The lower bound of a leftmost child is never looked at, so it may be too high.
 """
 
+from cluster.collections.prefetch cimport prefetch_line
 from cpython.ref cimport Py_XDECREF, Py_XINCREF
 from libc.stdlib cimport free, malloc
 from libc.string cimport memcmp, memcpy, memmove
@@ -22,6 +23,9 @@ cdef extern from "Python.h" nogil:
     # As cpython.bytes has them, but for borrowed pointers.
     const char* start_of "PyBytes_AS_STRING"(PyObject* text)
     Py_ssize_t length_of "PyBytes_GET_SIZE"(PyObject* text)
+
+cdef enum:
+    LINE_BYTES = 64                # of the processor's cache
 
 
 cdef class Tree:
@@ -67,8 +71,11 @@ cdef class Tree:
         """The value of an item, or None."""
         cdef Node* node = self.root
         cdef int index
+        prefetch_line(&node.children)
+        prefetch_line(node + 1)
         while not node.is_leaf:
             node = node.children[child_for(node, number, <PyObject*>text)]
+            prefetch_node(node)
         index = count_below(node, number, <PyObject*>text, False)
         if index < node.count and compare(&node.items[index], number, <PyObject*>text) == 0:
             return <object>node.items[index].value
@@ -116,6 +123,13 @@ cdef class Tree:
             self.size -= freed
             count -= freed
         return self.size > 0
+
+
+cdef inline void prefetch_node(const Node* node) noexcept:
+    """Ask for all of a node at once. A binary search would wait for one cache line after the other."""
+    cdef size_t line
+    for line in range(sizeof(Node) // LINE_BYTES + 1):
+        prefetch_line(<const char*>node + line * LINE_BYTES)
 
 
 cdef int compare(const Item* item, uint64_t number, PyObject* text) noexcept:

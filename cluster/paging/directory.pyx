@@ -4,7 +4,8 @@ It follows only the dirty pages, and runs once for all commands of a turn. As in
 when it is empty and never merged before. Splitting a segment moves no record: it only adds a bound.
 """
 
-from cluster.collections.tree cimport Item, Place, Tree, item_at, step
+from cluster.collections.prefetch cimport prefetch_line
+from cluster.collections.tree cimport Item, Node, Place, Tree, item_at, step
 from cluster.errors import NeedsDisk
 from cluster.paging.page cimport BOUND_BYTES_MAX, Page, encode_children, new_page
 from cluster.paging.paged_tree cimport item_bytes
@@ -89,10 +90,20 @@ cdef list rebalanced_segment(PagedTree tree, Page segment):
     cdef Place place = segment.items.at(0)
     cdef Item* item
     while place.leaf != NULL:
+        if place.index == 0:
+            prefetch_items(place.leaf)
         item = item_at(place)
         cutter.add(item.number, <bytes>item.text, <object>item.value)
         step(&place)
     return with_bound_of(segment, cutter.finish())
+
+
+cdef inline void prefetch_items(const Node* leaf) noexcept:
+    """Items that came in random order lie all over the heap, so each would be a cache miss of its own."""
+    cdef int index
+    for index in range(leaf.count):
+        prefetch_line(leaf.items[index].text)
+        prefetch_line(leaf.items[index].value)
 
 
 cdef list with_bound_of(Page page, list pieces):

@@ -11,6 +11,7 @@ cdef class Records(Cached):
     cdef bint must_not_wait                # reads go to the disk themselves, and raise no NeedsDisk
     cdef int activate(self) except -1
     cdef bytes read_item(self, char section, uint64_t number, bytes text)
+    cdef void prefetch_item(self, char section, uint64_t number, bytes text) noexcept
     cdef list read_range(self, char section, tuple start, tuple end)
     cdef bytes read_page(self, uint64_t id)
     cdef int write_page(self, uint64_t id, bytes text) except -1

@@ -36,6 +36,9 @@ cdef class Records(Cached):
         """Return the stored value, or None."""
         raise NotImplementedError
 
+    cdef void prefetch_item(self, char section, uint64_t number, bytes text) noexcept:
+        """A hint that this item is about to be written."""
+
     cdef list read_range(self, char section, tuple start, tuple end):
         """Return [(number, text, stored value), ...] from one (number, text) up to just below another.
         An `end` of None is behind all."""
@@ -80,6 +83,7 @@ cdef class PagedTree(Tree):
         return self.look_up(page, number, text)
 
     cdef int put(self, uint64_t number, bytes text, object value) except -1:
+        self.records.prefetch_item(self.section, number, text)
         cdef Page segment = self.segment_for(number, text, NULL)
         old = None if self.is_index and segment.items is None else self.look_up(segment, number, text)
         cdef int64_t gained_bytes = item_bytes(text, value) - item_bytes(text, old)
@@ -87,6 +91,7 @@ cdef class PagedTree(Tree):
         return old is None
 
     cdef int remove(self, uint64_t number, bytes text) except -1:
+        self.records.prefetch_item(self.section, number, text)
         cdef Page segment = self.segment_for(number, text, NULL)
         old = 0.0 if self.is_index and segment.items is None else self.look_up(segment, number, text)
         if old is not None:

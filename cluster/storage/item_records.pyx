@@ -32,7 +32,7 @@ from cluster.collections.big_endian cimport number_at
 from cluster.errors import NeedsDisk
 from cluster.paging.page cimport BOUND_BYTES_MAX
 from cluster.storage.shared cimport Shared
-from cluster.storage.store cimport ABSENT, PENDING
+from cluster.storage.store cimport ABSENT, PENDING, Span
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
@@ -41,11 +41,22 @@ from libc.string cimport memcpy
 cdef enum:
     NUMBER_BYTES = 8
     LENGTH_BYTES = 4
+    PREFETCHED_KEY_BYTES_MAX = 256
 
 
 def items_prefix(bytes stored, bytes tag):
     """Return what the records of all collections of this stored key and type begin with."""
     return bytes([stored[0] | 0x80]) + stored[1:] + tag
+
+
+cdef inline void put_key(char* at, bytes prefix, char section, uint64_t number, bytes text) noexcept:
+    cdef int i
+    memcpy(at, PyBytes_AS_STRING(prefix), PyBytes_GET_SIZE(prefix))
+    at += PyBytes_GET_SIZE(prefix)
+    at[0] = section
+    for i in range(NUMBER_BYTES):
+        at[1 + i] = <char>(number >> (56 - 8 * i))
+    memcpy(at + 1 + NUMBER_BYTES, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
 
 
 cdef class ItemRecords(Records):
@@ -59,17 +70,20 @@ cdef class ItemRecords(Records):
 
     cdef bytes key_of(self, char section, uint64_t number, bytes text):
         cdef Py_ssize_t size = PyBytes_GET_SIZE(self.prefix)
-        cdef int i
         if PyBytes_GET_SIZE(text) > BOUND_BYTES_MAX:
             text = text[:BOUND_BYTES_MAX] + sha256(text).digest()
         cdef bytes key = PyBytes_FromStringAndSize(NULL, size + 1 + NUMBER_BYTES + PyBytes_GET_SIZE(text))
-        cdef char* at = PyBytes_AS_STRING(key)
-        memcpy(at, PyBytes_AS_STRING(self.prefix), size)
-        at[size] = section
-        for i in range(NUMBER_BYTES):
-            at[size + 1 + i] = <char>(number >> (56 - 8 * i))
-        memcpy(at + size + 1 + NUMBER_BYTES, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
+        put_key(PyBytes_AS_STRING(key), self.prefix, section, number, text)
         return key
+
+    cdef void prefetch_item(self, char section, uint64_t number, bytes text) noexcept:
+        cdef char[PREFETCHED_KEY_BYTES_MAX] key
+        cdef Py_ssize_t size = PyBytes_GET_SIZE(self.prefix) + 1 + NUMBER_BYTES + PyBytes_GET_SIZE(text)
+        cdef Span span
+        if size <= PREFETCHED_KEY_BYTES_MAX:
+            put_key(key, self.prefix, section, number, text)
+            span.at, span.size = &key[0], <uint32_t>size
+            self.store.prefetch(&span, 1)
 
     # -- reading ------------------------------------------------------------------------------
 

@@ -15,7 +15,7 @@ cdef class Resident(ItemRecords):
     cdef readonly uint64_t changed_hlc     # of its last change
     cdef uint64_t saved_hlc, used_ms
     cdef int64_t loose_count, loose_bytes  # of the items that are in no tree
-    cdef bint is_active, has_root, is_damaged
+    cdef bint is_stream, is_active, has_root, is_damaged
     cdef Collection current(self)
     cdef int write_changes(self, dict changed) except -1
     cdef int roll_back(self) except -1
@@ -29,6 +29,8 @@ cdef class Residents:
     cdef object shared
     cdef readonly PageCache cache
     cdef dict held                         # id -> Resident
+    cdef Resident last                     # what `of` returned last; it may be closed since
+    cdef uint64_t last_id
     cdef list active                       # those that may have something to save
     cdef bint is_called
     cdef public bint is_marked

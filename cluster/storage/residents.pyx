@@ -75,6 +75,7 @@ cdef class Resident(ItemRecords):
         ItemRecords.__init__(self, residents.shared, prefix)
         self.residents, self.cache, self.freed = residents, residents.cache, []
         self.id, self.kind = number_at(prefix[-ID_BYTES:], ID_BYTES), KINDS[prefix[-ID_BYTES - 1]]
+        self.is_stream = self.kind is Stream
         self.trees = [PagedTree(self, b"i", self.kind is SortedSet, False)]
         if self.kind is SortedSet:
             self.trees.append(PagedTree(self, b"o", True, True))
@@ -121,7 +122,7 @@ cdef class Resident(ItemRecords):
         if self.value is None:
             value = self.kind()
             value.attach(self.trees)
-            if self.kind is Stream:
+            if self.is_stream:
                 loose = [item[1:] for item in self.read_range(c"g", (0, b""), None)]
                 value.take(loose)
                 self.loose_count, self.loose_bytes = len(loose), sum([len(a) + len(b) for a, b in loose])
@@ -142,7 +143,7 @@ cdef class Resident(ItemRecords):
 
     def items(self):
         """Yield all (subkey, value) as `Collection.take` wants them. Waits for the disk."""
-        marker = b"x" if self.kind is Stream else b""
+        marker = b"x" if self.is_stream else b""
         for _, text, value in self.all_items(b"i"):
             yield marker + text, value
         for _, text, value in self.all_items(b"g"):
@@ -167,7 +168,7 @@ cdef class Resident(ItemRecords):
     def fill(self, Collection value, dict items):
         """Make `value`, which holds just these items, the value of this new collection, and write them."""
         value.attach(self.trees)
-        value.take([item for item in items.items() if self.kind is not Stream or item[0][:1] == b"x"])
+        value.take([item for item in items.items() if not self.is_stream or item[0][:1] == b"x"])
         value.resident, self.value = self, value
         self.write_changes(items)
 
@@ -195,11 +196,10 @@ cdef class Resident(ItemRecords):
         WriteRefused, nothing."""
         cdef Change change
         cdef bytes subkey, text
-        cdef bint is_stream = self.kind is Stream
         cdef Py_ssize_t count = 1 + len(self.changes), size = 0
         for change in self.changes:
             size += record_bytes(change.text, change.stored)
-        if is_stream:
+        if self.is_stream:
             count += len(changed)
             for subkey, text in changed.items():
                 size += record_bytes(subkey, text)
@@ -211,12 +211,12 @@ cdef class Resident(ItemRecords):
         for change in self.changes:
             self.changed_hlc = self.write_item(change.tree.section, change.number, change.text, change.stored)
             change.segment.is_pinned, change.segment.overlay = False, None
-        if is_stream:
+        if self.is_stream:
             for subkey, text in changed.items():
                 if subkey[0] != c"x":
                     self.changed_hlc = self.write_item(c"g", 0, subkey, text)
             self.activate()
-        del self.changes[:]
+        self.changes = []
         self.must_not_wait = True          # running the command again would repeat this
         (<Shared>self.shared).writes += 1
         return 0
@@ -244,7 +244,7 @@ cdef class Resident(ItemRecords):
         cdef PagedTree tree
         if self.changes:
             self.roll_back()
-        if self.kind is Stream and self.value is not None:
+        if self.is_stream and self.value is not None:
             self.loose_count = self.value.count_loose()
         if self.is_dirty() and not self.is_damaged:
             for tree in self.trees:
@@ -332,11 +332,14 @@ cdef class Residents:
         """The resident of a spread head. Raises NeedsDisk; the row is not valid afterwards."""
         if not is_paged(head):
             raise DamagedStore("IOERR an earlier release has written this collection after the upgrade")
-        cdef Resident resident = None if is_summarized(head) else self.held.get(
-            number_at(head.value + head.value_bytes - ID_BYTES, ID_BYTES))
-        if resident is None or resident.is_damaged:
+        if is_summarized(head):
             return self.at(location_of(read_head(head)))
-        return resident
+        cdef uint64_t id = number_at(head.value + head.value_bytes - ID_BYTES, ID_BYTES)
+        if self.last is None or self.last_id != id or self.last.trees is None:
+            self.last, self.last_id = self.held.get(id), id
+        if self.last is None or self.last.is_damaged:
+            return self.at(location_of(read_head(head)))
+        return self.last
 
     def at(self, bytes prefix):
         """Return the resident whose records begin with `prefix`. Raises NeedsDisk."""

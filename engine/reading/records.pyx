@@ -112,6 +112,8 @@ cdef class RecordCache:
                 view.sealed.prefetch_slot(hashes[i])
             if self.count:
                 prefetch_line(&self.slots[(hashes[i] & self.mask) * SLOTS_EACH])
+        if count == 1:             # it has nothing to wait with, so the caller works on meanwhile
+            return
         for i in range(count):
             nodes[i] = view.active.prefetch_node(hashes[i])
             if nodes[i] == NULL and view.sealed is not None:

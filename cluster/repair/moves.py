@@ -170,8 +170,10 @@ class Moves:
         """Return the replicas of each other data centre that gains or loses one, unless one of them has
         reported that its log for LOCAL_QUORUM is settled. Only they can complete an entry of that log."""
         answers = self.seen.get((partition, where.since), {})
+        here = self.document.members[self.me].dc
         return [members for members in self.changing_centres(where)
-                if self.me not in members and not any(answers.get(member, 0) & SETTLED for member in members)]
+                if self.document.members[members[0]].dc != here
+                and not any(answers.get(member, 0) & SETTLED for member in members)]
 
     def changing_centres(self, where):
         members, dead = self.document.members, self.document.dead

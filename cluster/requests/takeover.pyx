@@ -118,14 +118,15 @@ cdef bint may_pass(Request request, uint64_t newest_hlc, HedgedWrites course) ex
 
 
 cdef bint is_built_on(Request read, Request request) except -1:
-    """Whether commands such as INCR made what was read from this write. Then it was the newest."""
+    """Whether commands such as INCR made what was read from this write. Then it was the newest. A write
+    that is still a sibling has merely been merged under something newer."""
     cdef Row row
     if not read.actor & 1:
         return False
     lend(read, &row)
     cdef State state = state_of(&row)
     return state.head is None and state.seen.horizon.hlc == request.hlc and (
-        state.seen.horizon.actor == request.actor)
+        state.seen.horizon.actor == request.actor and state.siblings[-1].actor & 1)
 
 
 cdef class Probe(Sink):

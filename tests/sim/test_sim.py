@@ -98,6 +98,10 @@ def test_a_member_that_was_declared_dead_and_still_runs_ends_its_move():
     assert failure_of(SCENARIOS["tempest"](2000430)) is None
 
 
+def test_a_hedged_set_is_not_acknowledged_as_the_older_sibling_of_an_earlier_write():
+    assert failure_of(SCENARIOS["tempest"](3002605)) is None
+
+
 @pytest.mark.parametrize("seed", [0, 1, 35, *map(long, range(2, 12))])
 def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):
     """With seed 35 an EXPIRE once took that clock's time over."""

@@ -26,7 +26,7 @@ from cluster.requests.request cimport Request, Sink, lend
 from cluster.requests.successors cimport end_with_successor
 from cluster.requests.writes cimport Writes
 from cluster.versions.row cimport Row
-from cluster.versions.state cimport State, state_of
+from cluster.versions.state cimport is_built_on
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 from cluster.quorum import levels, outcome
@@ -117,18 +117,6 @@ cdef bint may_pass(Request request, uint64_t newest_hlc, HedgedWrites course) ex
     return request.successor is None and course.clock.believes(newest_hlc)
 
 
-cdef bint is_built_on(Request read, Request request) except -1:
-    """Whether commands such as INCR made what was read from this write. Then it was the newest. A write
-    that is still a sibling has merely been merged under something newer."""
-    cdef Row row
-    if not read.actor & 1:
-        return False
-    lend(read, &row)
-    cdef State state = state_of(&row)
-    return state.head is None and state.seen.horizon.hlc == request.hlc and (
-        state.seen.horizon.actor == request.actor and state.siblings[-1].actor & 1)
-
-
 cdef class Probe(Sink):
     """The read of one write's key. `was_sent`: whether the coordinator was given its current stamp."""
 
@@ -147,10 +135,14 @@ cdef class Probe(Sink):
 
     cdef int done(self, Request read) except -1:
         cdef Request request = self.write()
+        cdef Row row
         if request is None:
             return 0
         self.has_met_newer = read.result == SUCCESS and read.found and (
-            (read.hlc, read.actor) > (request.hlc, request.actor)) and not is_built_on(read, request)
+            (read.hlc, read.actor) > (request.hlc, request.actor))
+        if self.has_met_newer:
+            lend(read, &row)
+            self.has_met_newer = not is_built_on(&row, request.hlc, request.actor)
         if not self.was_sent and read.result == SUCCESS and may_pass(request, read.hlc, self.course):
             if self.has_met_newer:
                 self.course.writes.stamp_past(request, read.hlc)

@@ -48,7 +48,8 @@ from cluster.versions.row cimport newest_in
 from cluster.versions.head cimport Head, is_head
 from cluster.versions.joining cimport without_late, without_ripe
 from cluster.versions.sibling cimport Sibling, annotated_later
-from cluster.versions.state cimport State, merge, prune, state_of, state_of_head, supersedes, to_record
+from cluster.versions.state cimport (
+    State, is_built_on, merge, prune, state_of, state_of_head, supersedes, to_record)
 from cluster.versions.successor cimport succeeds
 from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -194,8 +195,8 @@ cdef class Replica:
                     annotated_later(row.annotation, row.deadline_ms, there.annotation, there.deadline_ms)):
                 self.store_row(key, key_bytes, row)
             return TAKEN
-        if there.actor & 1 and not row.annotation and is_built_on(&there, row):
-            return TAKEN
+        if not row.annotation and is_built_on(&there, row.hlc, row.actor):
+            return TAKEN                   # it has come twice; a new stamp would undo what followed it
         self.newest_hlc = there.hlc
         self.superseded += 1
         if there.actor & 1:
@@ -548,15 +549,6 @@ cdef bint knows(const Row* there, const Row* row):
         if not present.covers(sibling.hlc, sibling.actor):
             return False
     return True
-
-
-cdef bint is_built_on(const Row* there, const Row* row) except -1:
-    """Return whether a causal state was made from a blind write and has replaced it. The write has then come
-    twice, and stamping it again would undo the commands that followed it."""
-    cdef State present = state_of(there)
-    cdef Sibling last = present.siblings[-1]
-    return (present.head is None and present.seen.horizon.hlc == row.hlc
-            and present.seen.horizon.actor == row.actor and last.actor & 1)
 
 
 cdef bint is_beside(State merged, State incoming):

@@ -30,6 +30,7 @@ cpdef State decode(bytes text)
 cdef State decode_text(const char* text, Py_ssize_t size)
 cdef int check_record(const Row* row) except -1
 cdef bint supersedes(const Row* there, const Row* row, Py_ssize_t entries_max) except -1
+cdef bint is_built_on(const Row* row, uint64_t hlc, uint64_t actor) except -1
 cdef State state_of(const Row* row)
 cdef int read_winner(const char* text, Py_ssize_t size, Row* out) except -1
 cpdef tuple to_record(State state)

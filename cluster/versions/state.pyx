@@ -460,6 +460,16 @@ cdef bint supersedes(const Row* there, const Row* row, Py_ssize_t entries_max) e
         return False
 
 
+cdef bint is_built_on(const Row* row, uint64_t hlc, uint64_t actor) except -1:
+    """Return whether commands such as INCR made a record from the blind write with this dot, and replaced it.
+    A write that is still a sibling has merely been merged under something newer."""
+    if not row.actor & 1:
+        return False
+    cdef State state = state_of(row)
+    return (state.head is None and same(state.seen.horizon, Dot(hlc, actor))
+            and (<Sibling>state.siblings[-1]).actor & 1)
+
+
 cdef bint take_lone(const Row* row, Row* sibling, Input* rest) except -1:
     """Whether a record is a single causal sibling, which shows no additions of others. Raises Malformed."""
     cdef Input count

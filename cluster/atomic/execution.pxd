@@ -32,6 +32,7 @@ cdef class Task(Sink):
     cdef public bint gathers, is_impatient, is_noted
     cpdef run(self, View view)
     cpdef bint is_wanted(self) except -1
+    cpdef bint is_divisible(self) except -1
     cpdef before_write(self, reply)
     cpdef ended(self, Execution execution, reply, error)
 
@@ -62,10 +63,14 @@ cdef class Execution(Proposer):
     cpdef begin(self)
     cdef bint is_its_place(self) except -1
     cdef bint has_leader(self) except -1
+    cdef int count_running(self, int change) except -1
+    cdef uint64_t purge_before_hlc(self) except? 0
+    cdef bint still_leads(self, Py_ssize_t size) except -1
     cdef int restart(self) except -1
     cdef int end_reading(self, failure) except -1
-    cdef int propose(self, list changes) except -1
-    cdef int submit(self, list changes, bytes body, uint32_t timeout_ms) except -1
+    cdef int commit(self, list changes) except -1
+    cdef int submit(self, list changes, uint32_t timeout_ms) except -1
+    cdef int hand_over(self, list changes, uint32_t timeout_ms) except -1
     cdef int cancel_timer(self) except -1
     cpdef step(self)
     cdef run_once(self)

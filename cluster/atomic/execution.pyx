@@ -30,8 +30,8 @@ from functools import partial
 from cluster.atomic.leaves import MustLock
 from cluster.atomic.renewal import Renewal
 from cluster.bus.results cimport SUCCESS
-from cluster.bus.wire cimport SOLE, STRICT, bundle_body
-from cluster.commits.leader cimport COMMITTED, DEPOSED, ENTRY_BYTES_MAX, Outcome
+from cluster.bus.wire cimport SOLE, STRICT
+from cluster.commits.leader cimport COMMITTED, DEPOSED, ENTRY_BYTES_MAX, VERSION_BYTES, Outcome, propose
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport unit_of
 from cluster.quorum import outcome
@@ -108,6 +108,10 @@ cdef class Task(Sink):
         """Return whether somebody still waits for the reply. If not, nothing is written."""
         return True
 
+    cpdef bint is_divisible(self) except -1:
+        """Return whether its last run did nothing outside the view, so that parts of it may be undone."""
+        return False
+
     cpdef before_write(self, reply):
         """Hear the reply before anything of it is stored or sent. May raise StoreError."""
         raise NotImplementedError
@@ -145,7 +149,7 @@ cdef class Execution(Proposer):
         if self.locked:
             if self.keys and not self.is_counted:
                 self.is_counted = True
-                self.locks.begin(self.plan.partition)
+                self.count_running(1)
             self.begin()
         elif self.task.is_impatient:
             self.end(IN_USE)
@@ -192,6 +196,12 @@ cdef class Execution(Proposer):
         self.view.whole = self.read_level == QUORUM or is_majority(self.read_level, plan.count)
         return True
 
+    cdef int count_running(self, int change) except -1:
+        return self.locks.count(self.plan.partition, change)
+
+    cdef uint64_t purge_before_hlc(self) except? 0:
+        return self.coordinator.replica.lines[self.plan.partition] if self.keys else 0
+
     # -- the commit log -----------------------------------------------------------------------
 
     cdef bint has_leader(self) except -1:
@@ -211,6 +221,10 @@ cdef class Execution(Proposer):
         else:
             leader.election.wait(self)
         return False
+
+    cdef bint still_leads(self, Py_ssize_t size) except -1:
+        """Return whether an entry of this size may follow from what the command has read."""
+        return self.leader.accepts(self.term, size)
 
     def redirect(self, member):
         self.leader_member = member
@@ -239,22 +253,22 @@ cdef class Execution(Proposer):
         self.failure = failure
         if self.leader is None:
             self.end(failure)
-        elif not self.leader.accepts(self.term, 0):
+        elif not self.still_leads(0):
             self.restart()
         else:
             self.view.end([])
-            self.submit(None, None, self.levels.read_timeout_ms)
+            self.submit(None, self.levels.read_timeout_ms)
         return 0
 
-    cdef int propose(self, list changes) except -1:
+    cdef int commit(self, list changes) except -1:
         cdef uint32_t living = self.coordinator.roster.living(self.plan)
-        cdef bytes body = bundle_body(changes)
+        cdef Py_ssize_t size = bytes_in(changes) + VERSION_BYTES * len(changes)
         cdef Need need
         try:
             need = self.plan.need(self.levels.write, True)
-            if len(body) > ENTRY_BYTES_MAX:
+            if size > ENTRY_BYTES_MAX:
                 self.end(TOO_LARGE)
-            elif not self.leader.accepts(self.term, len(body)):
+            elif not self.still_leads(size):
                 self.restart()
             elif not need.possible(0, living):
                 self.refuse(outcome.refused_at_once(need.total, need.counted(living)), False)
@@ -262,31 +276,36 @@ cdef class Execution(Proposer):
                 self.view.end(changes)
                 if self.task.is_noted:
                     self.task.before_write(self.reply)
-                self.submit(changes, body, self.levels.write_timeout_ms)
+                self.view.drop_states()
+                self.submit(changes, self.levels.write_timeout_ms)
         except (StoreError, BadLevel) as error:
             self.end(refusal_for(error))
         return 0
 
-    cdef int submit(self, list changes, bytes body, uint32_t timeout_ms) except -1:
+    cdef int submit(self, list changes, uint32_t timeout_ms) except -1:
         """Hand its writes, or None, to the leader, and let the next command have its keys."""
         cdef uint64_t term = self.term
         cdef bint was_locked = self.locked
         self.changes = changes
         if self.timer is None and timeout_ms < self.coordinator.defaults.write_timeout_ms:
             self.timer = self.coordinator.env.call_later(timeout_ms, partial(self.run_late, timeout_ms))
+        self.hand_over(changes, timeout_ms)
+        if self.term == term and was_locked:       # otherwise it has begun again meanwhile
+            self.unlock()
+        return 0
+
+    cdef int hand_over(self, list changes, uint32_t timeout_ms) except -1:
         try:
             if changes is None:
                 self.leader.confirm(self, self.view.has_read_staged)
             else:
-                self.leader.propose(changes, body, self.levels.write, timeout_ms, self)
+                propose([self.leader.new_entry(changes)], self.levels.write, timeout_ms, self)
         except StoreError as error:
             member = self.leader.election.step_aside()
             if member >= 0 and self.task is not None and not self.task.is_noted:
                 self.redirect(member)
             else:
                 self.refuse(error.text, True)
-        if self.term == term and was_locked:       # otherwise it has begun again meanwhile
-            self.unlock()
         return 0
 
     cdef int cancel_timer(self) except -1:
@@ -299,7 +318,7 @@ cdef class Execution(Proposer):
         """Its client waits less long than an entry may take."""
         self.end(outcome.not_committed(timeout_ms, self.changes is not None))
 
-    cdef int decided(self, Outcome result, object error) except -1:
+    cdef int decided(self, Leader leader, Outcome result, object error) except -1:
         cdef list changes = self.changes
         if self.task is None:
             return 0
@@ -377,7 +396,7 @@ cdef class Execution(Proposer):
         try:
             self.reply = self.task.run(view)
             if view.used is not None and not view.lacks():
-                view.finish(self.coordinator.replica.lines[self.plan.partition] if self.keys else 0)
+                view.finish(self.purge_before_hlc())
         except NeedsDisk:
             if view.used is not None and view.used.loading is not None:
                 view.begin()
@@ -408,7 +427,7 @@ cdef class Execution(Proposer):
         elif not self.task.is_wanted():
             self.end(GIVEN_UP)
         elif self.leader is not None:
-            self.propose(changes)
+            self.commit(changes)
         else:
             self.write(changes)
 
@@ -454,7 +473,7 @@ cdef class Execution(Proposer):
             self.keys.update(more)
             return True
         self.unlock()
-        self.locks.end(self.plan.partition)
+        self.count_running(-1)
         self.is_counted = False
         self.keys.update(more)
         self.forget_read()
@@ -551,7 +570,7 @@ cdef class Execution(Proposer):
         if retry != NO_RETRY:
             self.retry = retry
         if self.is_counted:
-            self.locks.end(self.plan.partition)
+            self.count_running(-1)
         self.cancel_timer()
         self.view.close()
         reply, self.reply = self.reply, None

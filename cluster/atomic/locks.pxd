@@ -6,6 +6,5 @@ cdef class Locks:
     cdef bint has_timer
     cpdef bint acquire(self, dict keys) except -1
     cpdef bint wait(self, execution) except -1
-    cdef int begin(self, partition) except -1
-    cdef int end(self, partition) except -1
+    cdef int count(self, partition, int change) except -1
     cpdef int release(self, dict keys) except -1

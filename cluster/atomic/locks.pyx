@@ -55,14 +55,13 @@ cdef class Locks:
             execution.end_if_overdue()
         self.set_timer()
 
-    cdef int begin(self, partition) except -1:
-        self.running[partition] = self.running.get(partition, 0) + 1
-        return 0
-
-    cdef int end(self, partition) except -1:
-        cdef Py_ssize_t count = self.running.pop(partition)
-        if count > 1:
-            self.running[partition] = count - 1
+    cdef int count(self, partition, int change) except -1:
+        """Count an execution of a partition that begins (1) or ends (-1)."""
+        cdef Py_ssize_t count = <Py_ssize_t>self.running.get(partition, 0) + change
+        if count:
+            self.running[partition] = count
+        else:
+            del self.running[partition]
         return 0
 
     cpdef int release(self, dict keys) except -1:

@@ -14,6 +14,7 @@ cdef class View:
     cdef public int64_t pair_bytes_max
     cdef readonly Py_ssize_t siblings_max
     cdef Leader leader
+    cdef dict entries                      # of a SpanningExecution: partition -> Entry, with its leader
     cdef bint has_read_staged              # something that its leader has staged
     cdef bint has_read_foreign             # a key that another log has staged
     cdef bint is_foreign(self, key) except -1
@@ -32,6 +33,7 @@ cdef class View:
     cdef object known, locked, used        # `used`: the Leaves, None as long as nobody has asked for them
     cpdef State state(self, key)
     cdef State look(self, key)
+    cdef Leader leader_of(self, bytes key)
     cdef State staged_state(self, key)
     cdef int prepare(self, Clock clock, uint64_t actor, Leader leader) except -1
     cdef int look_ahead(self, list keys) except -1
@@ -48,6 +50,7 @@ cdef class View:
     cdef int write_head(self, key, State state, Head head) except -1
     cpdef list changes(self)
     cpdef settle(self, changes)
+    cdef int drop_states(self) except -1
     cdef int close(self) except -1
     cdef int finish(self, uint64_t line_hlc) except -1
     cdef int end(self, list changes) except -1

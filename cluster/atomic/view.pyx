@@ -17,6 +17,7 @@ that has seen everything that was read, so later commands of a transaction see t
 
 from cluster.atomic.known import Known
 from cluster.atomic.leaves import PACKED_BYTES_MAX, PACKED_ITEMS_MAX, Leaves
+from cluster.commits.leader cimport Entry
 from cluster.errors import NeedsDisk
 from cluster.placement.keys cimport is_leaf
 from cluster.quorum.levels import ALL
@@ -24,10 +25,11 @@ from cluster.storage.store cimport PREFETCH_MAX, Span
 from cluster.versions.causal import observe, observe_annotations, observe_state
 from cluster.versions.head cimport exists, items_in, packed_bytes
 from cluster.versions.joining import over_text
+from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Sibling, make_sibling
 from cluster.versions.state import overruled
 from cluster.versions.state cimport (
-    annotate as annotated, blind, count_on, merge, put, state_of_head, to_record, winner)
+    annotate as annotated, blind, count_on, merge, put, record_of, state_of_head, winner)
 from cluster.versions.version cimport Version
 
 # An actor's causal version covers all its earlier ones. Commands of different logs, or of none, do not see
@@ -100,6 +102,16 @@ cdef class View:
             self.used.end(changes)
         return 0
 
+    cdef int drop_states(self) except -1:
+        """Its writes are about to be proposed. Free what it has read and built while that is in the
+        processor's cache, unless the end of the command needs it."""
+        if self.used is None and self.late is None and self.overruled is None:
+            self.states.clear()
+            self.alone.clear()
+            self.written.clear()
+            self.valued.clear()
+        return 0
+
     cdef int close(self) except -1:
         """Nothing runs any more. Without cycles its memory is free at once, and warm for the next command."""
         if self.used is not None:
@@ -129,19 +141,31 @@ cdef class View:
         self.states[key] = self.alone[key] = state
         return state
 
+    cdef Leader leader_of(self, bytes key):
+        """Return the Leader whose staged writes the command sees of a stored key, or None."""
+        if self.entries is None:
+            return self.leader
+        cdef Entry entry = self.entries.get(self.coordinator.roster.plan_of(key).partition)
+        return None if entry is None else entry.leader
+
     cdef State staged_state(self, key):
         """Return what earlier commands have staged of a stored key, or None."""
-        cdef State state = None if self.leader is None else self.leader.staged_state(key)
+        cdef Leader leader = self.leader_of(key)
+        cdef State state = None if leader is None else leader.staged_state(key)
         self.has_read_staged |= state is not None
         if self.locked and self.is_foreign(key):           # keys of another partition cannot be locked
-            self.has_read_foreign |= self.coordinator.roster.scope_of(key) == (
-                self.coordinator.roster.scope_of(next(iter(self.locked))))
+            self.has_read_foreign |= leader is not None if self.entries is not None else (
+                self.coordinator.roster.scope_of(key)
+                == self.coordinator.roster.scope_of(next(iter(self.locked))))
         return state
 
     cdef bint is_foreign(self, key) except -1:
         """Return whether a log that is not this command's has staged a stored key at this node."""
         version = self.coordinator.replica.staged.get(key)
-        return version is not None and (self.leader is None or self.leader.staged.get(key) is not version)
+        if version is None:
+            return False
+        cdef Leader leader = self.leader_of(key)
+        return leader is None or leader.staged.get(key) is not version
 
     cdef int look_ahead(self, list keys) except -1:
         """Read these stored keys and the wanted ones, as far as this node can do that alone."""
@@ -322,8 +346,10 @@ cpdef Version version_of(bytes key, State state):
 
 
 cdef Version filled(Version version, bytes key, State state):
-    version.hlc, version.actor, version.deadline_ms, version.tombstone, version.value = to_record(state)
-    version.key, version.annotation = key, 0 if version.actor & 1 else winner(state).annotation
+    cdef Row row
+    version.key, version.value = key, record_of(state, &row)
+    version.hlc, version.actor, version.tombstone = row.hlc, row.actor, row.tombstone
+    version.deadline_ms, version.annotation = row.deadline_ms, row.annotation
     return version
 
 

@@ -21,10 +21,12 @@ cdef class Roster:
     cdef Silence silence
     cdef dict standing                       # partition -> who stands in for replicas that are down
     cdef int scope_of(self, bytes stored) except -1
+    cdef int wide_scope_of(self, bytes stored, int level) except? -1
     cdef Plan plan_of(self, const char* key)
     cpdef int preferred(self, Plan plan, int level)
     cpdef int responsive(self, Plan plan, int level)
     cpdef bint is_responsive(self, int member) except -1
+    cpdef bint ask(self, int member, bytes frame) except -1
     cpdef int quickest(self, Plan plan, int level)
     cpdef int next_answering(self, Plan plan, int level)
     cdef uint32_t living(self, Plan plan) noexcept

@@ -12,7 +12,7 @@ from cpython.bytes cimport PyBytes_AS_STRING
 from cluster.quorum import levels
 from cluster.quorum.stand_ins import choose, in_place
 
-cdef int ALL = levels.ALL, SERIAL = levels.SERIAL
+cdef int ALL = levels.ALL, QUORUM = levels.QUORUM, SERIAL = levels.SERIAL
 cdef int LOCAL_ONE = levels.LOCAL_ONE, LOCAL_QUORUM = levels.LOCAL_QUORUM
 cdef enum:
     RETIRING_MS = 3000
@@ -29,11 +29,19 @@ cdef class Roster:
 
     def use_members(self, list members, int me, uint64_t actor, list plans):
         """Who is there, which of them is this node, and where each partition is (a power of two of them).
-        Members keep their numbers for life."""
+        Members keep their numbers for life.
+
+        Partitions at rest with the same set of replicas are a *cohort*, which `Plan.cohort` numbers from 1.
+        It is 0 for one that moves."""
+        cdef Plan plan
+        cdef dict cohorts = {}
         if len(members) > MEMBERS_MAX:
             raise ValueError(f"at most {MEMBERS_MAX} members")
         self.members, self.me, self.actor, self.plans = members, me, actor, plans
         self.since = max([plan.since for plan in plans])
+        for plan in plans:
+            is_at_rest = plan.sets[0] == plan.sets[-1] == plan.everywhere
+            plan.cohort = cohorts.setdefault(frozenset(plan.replicas), len(cohorts) + 1) if is_at_rest else 0
         self.servers = [member.holder.server for member in members]
         self.dcs = [member.dc for member in members]
         for number, dc in enumerate(self.dcs):
@@ -155,6 +163,15 @@ cdef class Roster:
         cdef int unit = unit_of(stored)
         return unit if unit >= SLOTS else unit >> self.slot_shift
 
+    cdef int wide_scope_of(self, bytes stored, int level) except? -1:
+        """Return a number that is equal for the stored keys whose commands may share a batch: those of a
+        cohort that go to one member. It is negative, or else what `scope_of` gives."""
+        cdef Plan plan = self.plan_of(stored)
+        cdef int scope = self.scope_of(stored)
+        if scope >= SLOTS or not plan.cohort or (level != QUORUM and level != LOCAL_QUORUM):
+            return scope
+        return -plan.cohort * (MEMBERS_MAX + 1) + self.responsive(plan, level)
+
     def plan_for(self, bytes key):
         return self.plan_of(PyBytes_AS_STRING(key))
 
@@ -193,7 +210,7 @@ cdef class Roster:
         return self.alive[member] and (since_ms == 0 or self.env.monotonic_ms < since_ms + max(
             UNRESPONSIVE_MS * (1 + self.silence.far[member]), self.defaults.write_timeout_ms // 2))
 
-    def ask(self, int member, bytes frame):
+    cpdef bint ask(self, int member, bytes frame) except -1:
         """Send a frame that is answered at once. Return False if the member cannot be reached."""
         if not self.alive[member] or not self.env.send(member, frame):
             return False

@@ -23,7 +23,7 @@ cdef enum Kind:
     GAPS_ARE = 110         # n
     CONSULT = 112          # p   answer these reads alone, if you can    -> q
     CONSULTED = 113        # q
-    APPEND = 97            # a   log this entry of a commit log        -> A if it was applied, too, else b
+    APPEND = 97            # a   log these entries of commit logs      -> b
     APPENDED = 98          # b
     COMPLETED = 99         # c   how far commit logs are complete
     VOTE = 118             # v   elect the sender                      -> w
@@ -40,7 +40,7 @@ cpdef enum:                # flags
     HINTED = 128           # not of the replica itself: what is kept for `member`, which is down
     SHARED = 1             # of a lease: for reading only, beside the holder
     TELLS_GAPS = 2         # of a grant: its sender answers GAPS
-    AT_ONCE = 1            # of an entry: the leader and this follower are a majority, so apply it
+    AT_ONCE = 1            # of entries: the leader and this follower are a majority, so apply them
     MAY_HAVE = 1           # of an answer to one: the follower may have logged it, now or earlier
     SHA_ONLY = 1           # of a command: its sender can give the texts of the scripts that it names
     IS_FAILURE = 1         # of a reply: the command has failed as a whole (quorum/failure.py)
@@ -63,6 +63,7 @@ cpdef enum:                # status of APPENDED
     GAP = 2                # an earlier entry is missing
     HIGHER_TERM = 3
     UNABLE = 4             # the store takes no writes, or the entry is from the future: body says why
+    STORED = 5             # logged and applied
 
 cdef packed struct Header:
     uint64_t request       # the sender's number of the request
@@ -94,6 +95,7 @@ cdef bytes make_frame(char kind, const Header* header, const char* key, Py_ssize
                       const char* body, Py_ssize_t body_bytes)
 cdef Py_ssize_t take_frame(const char* text, Py_ssize_t size, Frame* out) except -1
 cdef int check_frame(const Frame* frame) except -1
+cdef int check_row(const char* key, Py_ssize_t key_bytes, const Row* row) except -1
 cdef str complaint_in(const Frame* frame)
 cdef Py_ssize_t take_part(const char** at, const char* end) except -1
 cdef list versions_in(const char* body, Py_ssize_t size)

@@ -187,11 +187,13 @@ cdef int check_frame(const Frame* frame) except -1:
     elif kind == LEASE or kind == GRANTED or kind == GAPS or kind == GAPS_ARE:
         need(frame.header.since == 0 and frame.body_bytes != 0
              and frame.body_bytes % (16 if kind == GAPS_ARE else 8) == 0)
-    elif kind == APPEND or kind == VOTE or kind == VOTED:
+    elif kind == VOTE or kind == VOTED:
         need(is_slot(frame) and 0 < frame.header.actor < TERMS_END and frame.header.annotation < TERMS_END
-             and frame.header.deadline_ms < TERMS_END and (kind != APPEND or frame.header.annotation != 0))
+             and frame.header.deadline_ms < TERMS_END)
+    elif kind == APPEND:
+        need(is_slot(frame))
     elif kind == APPENDED:
-        need(status <= UNABLE)
+        need(status <= STORED and frame.header.level != 0)
     elif kind == COMPLETED:
         need(frame.body_bytes != 0 and frame.body_bytes % NOTICE_BYTES == 0)
     elif kind == CONSULT or kind == CONSULTED:
@@ -226,18 +228,26 @@ cdef inline bint is_slot(const Frame* frame) noexcept:
     return frame.key_bytes == 2 and <uint8_t>frame.key[0] < SLOTS >> 8
 
 
+cdef int check_row(const char* key, Py_ssize_t key_bytes, const Row* row) except -1:
+    """Raises BadFrame unless a node could have sent this version of this key."""
+    if not is_stored_key(<const uint8_t*>key, key_bytes):
+        raise BadFrame("a frame's key is no stored key")
+    return check_value(row)
+
+
 cdef int check_version(const Frame* frame, bint blind) except -1:
     cdef Row row
-    cdef bint tombstone = frame.header.flags & TOMBSTONE
-    need(frame.header.hlc != 0)
-    if not frame.header.actor & 1:
-        return need(not tombstone or frame.body_bytes == 0)
-    need(not blind)
-    row.hlc, row.actor, row.deadline_ms = frame.header.hlc, frame.header.actor, frame.header.deadline_ms
-    row.annotation, row.tombstone = 0, tombstone
-    row.value, row.value_bytes = frame.body, <uint32_t>frame.body_bytes
+    row_in(frame, &row)
+    need(not (blind and row.actor & 1))
+    return check_value(&row)
+
+
+cdef int check_value(const Row* row) except -1:
+    need(row.hlc != 0)
+    if not row.actor & 1:
+        return need(not row.tombstone or row.value_bytes == 0)
     try:
-        check_record(&row)
+        check_record(row)
     except DamagedState as error:
         raise BadFrame(str(error)) from None
     return 0

@@ -14,7 +14,7 @@ Where too many replicas have lost their disks for a majority of voters, the answ
 from collections.abc import Callable
 from typing import Any, NamedTuple, Protocol
 
-from cluster.bus.wire import split_versions
+from cluster.commits.entries import tail_versions
 from cluster.commits.votes import MEMBER_BITS, Vote, vote_frame
 from cluster.errors import StoreError
 from cluster.quorum import levels, outcome
@@ -270,10 +270,10 @@ class Election:
 
     def take_office(self, plan: Any) -> None:
         term, ballots, self.term, self.ballots = self.term, self.ballots, 0, {}
-        tail = max([Ballot(self.log.accepted, self.log.last, True, self.log.tail()), *ballots.values()]).tail
-        if tail and max(version.newest_hlc for version in split_versions(tail)) >> 16 > (
-                self.env.clock.now_ms + WRONG_CLOCK_MS):
-            tail = b""                     # no replica would take it, so it would block the log
+        own = Ballot(self.log.accepted, self.log.last, True, self.log.tail())
+        tail = tail_versions(max([own, *ballots.values()]).tail)
+        if any(version.newest_hlc >> 16 > self.env.clock.now_ms + WRONG_CLOCK_MS for version in tail):
+            tail = []                      # no replica would take it, so it would block the log
         self.recovery_ms = self.env.monotonic_ms + RECOVER_AGAIN_MS if tail else 0
         self.log.leader, self.target_until_ms, self.has_changed = -1, 0, True
         try:
@@ -291,8 +291,7 @@ class Election:
         if not self.term or header["actor"] != self.term or member not in plan.replicas:
             return
         if status in (Vote.GRANTED, Vote.ABSTAINED):
-            if body:
-                split_versions(body)
+            tail_versions(body)
             self.ballots[member] = Ballot(header["annotation"], header["deadline_ms"], status == Vote.GRANTED,
                                           body)
         elif status == Vote.LEASED:

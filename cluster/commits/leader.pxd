@@ -1,4 +1,6 @@
+cimport cython
 from cluster.bus.roster cimport Roster
+from cluster.commits.entries cimport EntryHead
 from cluster.commits.log cimport ReplicaLog
 from cluster.environment cimport Environment
 from cluster.quorum.need cimport Need
@@ -17,12 +19,14 @@ cpdef enum Outcome:
 cpdef enum:
     LEADER_LEASE_MS = 400
     ENTRY_BYTES_MAX = 60 << 20
+    VERSION_BYTES = 100    # that a version counts beside its key and value: it may have to travel as a frame
 
 
 cdef class Proposer:
-    cdef int decided(self, Outcome result, object error) except -1
+    cdef int decided(self, Leader leader, Outcome result, object error) except -1
 
 
+@cython.final
 cdef class Leader:
     cdef Environment env
     cdef Roster roster
@@ -43,28 +47,32 @@ cdef class Leader:
     cdef public object election
     cdef public bint is_awaited            # `election.proceed()` has to hear of every change
     cdef dict notices
+    cdef bint has_notice                   # its progress is among them
     cpdef bint is_ready(self) noexcept
     cpdef bint holds_lease(self) except -1
     cdef bint accepts(self, uint64_t term, Py_ssize_t size) noexcept
     cdef State staged_state(self, bytes key)
-    cdef int propose(self, list changes, bytes body, int level, uint32_t timeout_ms,
-                     Proposer proposer) except -1
+    cdef bint may_share(self) noexcept
+    cdef Entry new_entry(self, list changes)
     cdef int confirm(self, Proposer proposer, bint has_read_staged) except -1
-    cdef Entry append(self, list changes, bytes body, uint32_t timeout_ms)
+    cdef int make_request(self, Entry entry, uint32_t timeout_ms) except -1
+    cdef int stage(self, Entry entry) except -1
     cdef int advance(self) except -1
     cdef int unstage(self, Entry entry) except -1
     cdef int fail(self) except -1
     cdef int resend(self, int position, uint64_t index) except -1
 
 
+@cython.final
 cdef class Entry(Course):
     cdef Leader leader
     cdef Request request
     cdef Plan plan
     cdef Need need
-    cdef uint64_t term, index, began_ms
-    cdef bytes body
-    cdef bytes frame, log_frame            # for followers that apply at once; for the others, or None
+    cdef EntryHead head
+    cdef list changes                      # its Versions
+    cdef Py_ssize_t size                   # of these
+    cdef uint64_t began_ms
     cdef Proposer proposer
     cdef int level                         # that the proposer waits for
     cdef list readers                      # proposers that have only read what it staged, or None
@@ -76,10 +84,10 @@ cdef class Entry(Course):
     cdef bint is_applying(self) noexcept
     cdef int add_reader(self, Proposer proposer) except -1
     cdef int tell_readers(self, Outcome result) except -1
-    cdef bytes encode(self, bint at_once)
-    cdef int send(self) except -1
-    cdef bint send_to(self, int position) except -1
     cdef int receive_unapplied(self, int position, int status, bint may_have) except -1
     cdef int choose(self) except -1
     cdef int check_level(self) except -1
     cdef int tell(self, Outcome result, object error) except -1
+
+
+cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer) except -1

@@ -9,7 +9,8 @@ leader and one follower are a majority, that follower applies the entry as it lo
 round trip; otherwise it takes two.
 
 Many entries are in flight. A follower logs them without gaps, so an entry is chosen only after all before
-it, and proposers are answered in order.
+it, and proposers are answered in order. The entries that one batch of commands makes in the logs of several
+partitions share a frame and a record of the store (entries.pyx).
 
 If an entry fails, the leader steps down, and the next election decides what becomes of the entries in flight.
 If every follower has refused the entry, the leader erases it instead, and its command can run again.
@@ -23,19 +24,16 @@ Cowling, "Viewstamped Replication Revisited", 2012.
 
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPEND, APPENDED, AT_ONCE, GAP, HIGHER_TERM, LOCAL_LOG, LOGGED, MAY_HAVE, STRICT, UNCOUNTED,
-    Frame, Header, complaint_in, make_frame, zero,
+    ACKNOWLEDGE, APPEND, APPENDED, APPLIED, AT_ONCE, GAP, HIGHER_TERM, LOGGED, MAY_HAVE, STORED, STRICT,
+    UNCOUNTED, Frame, Header, complaint_in, make_frame, zero,
 )
+from cluster.commits.entries cimport BodyWriter
 from cluster.quorum.tally cimport Tally
 from cluster.requests.request cimport Sink
-from cluster.requests.writes cimport greatest_hlc
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport state_of
 from cluster.versions.version cimport Version
-from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
-from libc.stdint cimport uint8_t
 
-from cluster.bus.wire import split_versions
 from cluster.errors import StoreError
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import Failure, as_failure, refusal
@@ -52,8 +50,8 @@ LEADER_LOST = Failure("NOQUORUM the leader of this key lost its majority while t
 cdef class Proposer:
     """A command that waits for the log."""
 
-    cdef int decided(self, Outcome result, object error) except -1:
-        """Hear the outcome, once. `error` is None for COMMITTED and DEPOSED."""
+    cdef int decided(self, Leader leader, Outcome result, object error) except -1:
+        """Hear the outcome in a leader's log, once. `error` is None for COMMITTED and DEPOSED."""
         raise NotImplementedError
 
 
@@ -76,9 +74,9 @@ cdef class Leader:
 
     # -- for the election ---------------------------------------------------------------------
 
-    def begin(self, Plan plan, uint64_t term, bytes tail):
-        """Lead in a term. The `tail` of the most advanced log among the voters becomes its first entry, and
-        no command runs before that is complete.
+    def begin(self, Plan plan, uint64_t term, list tail):
+        """Lead in a term. The `tail`, the Versions of the most advanced log among the voters, becomes its
+        first entry, and no command runs before that is complete.
 
         Where a majority takes several followers, an empty entry comes first even without a tail: a rival
         candidate could otherwise leave a command logged by too few, and its outcome unknown. Raises
@@ -91,18 +89,17 @@ cdef class Leader:
             if self.voters >> position & 1 and position != plan.mine])
         if self.is_recovering:
             try:
-                entry = self.append(split_versions(tail) if tail else [], tail, 0)
+                propose([self.new_entry(tail)], self.level, 0, None)
             except StoreError:
                 self.term = 0
                 raise
-            entry.send()
 
     def establish(self):
         """Complete an entry in this term, then resign. Raises StoreError."""
         self.is_draining = True
         try:
             if not self.complete and not self.queue:
-                self.append([], b"", 0).send()
+                propose([self.new_entry([])], self.level, 0, None)
         finally:
             self.advance()
 
@@ -113,7 +110,7 @@ cdef class Leader:
 
     def resign(self):
         self.notices[self.log.group] = self.plan, self.term, self.complete
-        self.term = self.lease_ms = 0
+        self.term = self.lease_ms = self.has_notice = 0
 
     # -- for commands -------------------------------------------------------------------------
 
@@ -121,6 +118,11 @@ cdef class Leader:
         """Return whether a command may begin."""
         return (self.term != 0 and not self.is_draining and not self.is_recovering
                 and self.queued_bytes <= WINDOW_BYTES)
+
+    cdef bint may_share(self) noexcept:
+        """Return whether its next entry may be proposed together with those of other logs. Its log then needs
+        no write of its own to accept the entry, and counts like theirs."""
+        return self.is_ready() and self.log.accepted == self.term and self.log.may_vote
 
     cpdef bint holds_lease(self) except -1:
         """Return whether it is certain that no other node has been elected."""
@@ -140,56 +142,53 @@ cdef class Leader:
         version.lend(&row)
         return state_of(&row)
 
-    cdef int propose(self, list changes, bytes body, int level, uint32_t timeout_ms,
-                     Proposer proposer) except -1:
-        """Commit Versions as one; `body` is their encoding. The proposer is told when the replicas that
-        `level` asks for have applied them. Raises StoreError, and nothing is done then."""
-        cdef Entry entry = self.append(changes, body, timeout_ms)
-        entry.proposer, entry.level = proposer, level
-        return entry.send()
+    cdef Entry new_entry(self, list changes):
+        """Return an entry of the current term, for `propose`."""
+        cdef Entry entry = Entry.__new__(Entry)
+        entry.leader, entry.changes = self, changes
+        entry.plan, entry.need, entry.voters = self.plan, self.need, self.voters
+        entry.head.group, entry.head.term, entry.head.since = self.log.group, self.term, self.plan.since
+        return entry
 
     cdef int confirm(self, Proposer proposer, bint has_read_staged) except -1:
         """Tell a proposer that has only read when all that it read is complete, and known to have been the
         newest. Raises StoreError."""
         cdef Entry entry
         if not self.holds_lease():
-            entry = self.append([], b"", 0)
+            entry = self.new_entry([])
             entry.add_reader(proposer)
-            return entry.send()
+            return propose([entry], self.level, 0, None)
         if not has_read_staged or not self.queue:
-            return proposer.decided(COMMITTED, None)
+            return proposer.decided(self, COMMITTED, None)
         return (<Entry>self.queue[-1]).add_reader(proposer)
 
     # -- the entries in flight ----------------------------------------------------------------
 
-    cdef Entry append(self, list changes, bytes body, uint32_t timeout_ms):
-        """Log and stage an entry here. Its time-out is never below the configured one, because a failure
-        affects all later entries. Raises StoreError."""
-        cdef Entry entry = Entry.__new__(Entry)
+    cdef int make_request(self, Entry entry, uint32_t timeout_ms) except -1:
+        """Give an entry the next index, and its request. The time-out is never below the configured one,
+        because a failure affects all later entries."""
         cdef Version change
         cdef Request request = self.writes.make(self.plan, ENTRY_SINK, self.level, max(
             timeout_ms, self.roster.defaults.write_timeout_ms))
-        request.course, request.changes, request.is_logged, request.flags = entry, changes, True, STRICT
-        request.hlc, request.tally.need = greatest_hlc(changes), self.need
-        request.key = (<Version>changes[0]).key if changes else (
+        request.course, request.changes, request.is_logged, request.flags = entry, entry.changes, True, STRICT
+        request.tally.need = self.need
+        request.key = (<Version>entry.changes[0]).key if entry.changes else (
             self.plan.partition << self.roster.slot_shift).to_bytes(2, "big")
-        entry.leader, entry.request, entry.body = self, request, body
-        entry.plan, entry.need, entry.voters = self.plan, self.need, self.voters
-        entry.term, entry.index = self.term, self.complete + len(self.queue) + 1
-        entry.began_ms, entry.frame = self.env.steady_ms(), entry.encode(True)
-        try:
-            self.log.append(self.term, entry.index, self.plan.since, entry.frame if changes else None)
-        except StoreError:
-            entry.is_complete = True
-            self.writes.requests.forget(request)
-            raise
-        for change in changes:
+        for change in entry.changes:
+            request.hlc = max(request.hlc, change.hlc)
+            entry.size += len(change.key) + len(change.value) + VERSION_BYTES
+        entry.request, entry.head.index = request, self.complete + len(self.queue) + 1
+        return 0
+
+    cdef int stage(self, Entry entry) except -1:
+        cdef Version change
+        for change in entry.changes:
             self.staged[change.key] = self.writes.replica.staged[change.key] = change
-        self.writes.count(request, 1)
-        self.writes.begun += bool(changes)
+        self.writes.count(entry.request, 1)
+        self.writes.begun += entry.size != 0
         self.queue.append(entry)
-        self.queued_bytes += len(body)
-        return entry
+        self.queued_bytes += entry.size
+        return 0
 
     cdef int advance(self) except -1:
         """Answer the proposers of all entries that have ended and have none before them."""
@@ -199,11 +198,11 @@ cdef class Leader:
                 self.fail()
                 break
             entry = self.queue.pop(0)
-            self.complete, self.is_recovering = entry.index, False
+            self.complete, self.is_recovering = entry.head.index, False
             self.unstage(entry)
             self.log.trim(self.term, self.complete)
-            if not self.queue:
-                self.notices[self.log.group] = None
+            if not self.queue and not self.has_notice:
+                self.notices[self.log.group], self.has_notice = None, True
             entry.check_level()
             entry.tell_readers(COMMITTED)
         if self.is_draining and self.term and not self.queue:
@@ -215,13 +214,13 @@ cdef class Leader:
     cdef int unstage(self, Entry entry) except -1:
         cdef Version change
         cdef dict everywhere = self.writes.replica.staged
-        self.queued_bytes -= len(entry.body)
-        for change in entry.request.changes:
+        self.queued_bytes -= entry.size
+        for change in entry.changes:
             if self.staged.get(change.key) is change:
                 del self.staged[change.key]
             if everywhere.get(change.key) is change:
                 del everywhere[change.key]
-        entry.is_complete, entry.body, entry.frame, entry.log_frame = True, None, None, None
+        entry.is_complete = True
         return 0
 
     cdef int fail(self) except -1:
@@ -232,7 +231,7 @@ cdef class Leader:
         error = as_failure(first.request.text)
         if not first.exposed and not first.is_chosen and not self.is_recovering:
             try:
-                self.log.retract(self.term, first.index)
+                self.log.retract(self.term, first.head.index)
                 result = DEPOSED if first.met_higher_term else REFUSED
             except StoreError:
                 error = LEADER_LOST
@@ -254,9 +253,12 @@ cdef class Leader:
             return 0
         for entry in self.queue:
             if entry.is_sent and not entry.logged >> position & 1:
-                entry.is_resent, entry.frame, entry.log_frame = True, entry.encode(True), None
-                self.resent[position] = entry.index
-                if entry.send_to(position) and not entry.is_chosen and not entry.is_over:
+                entry.is_resent, self.resent[position] = True, entry.head.index
+                if not self.roster.ask(self.plan.members[position], frame_for(
+                        entry, body_of([entry]), entry.need.met(entry.counted | 1 << position))):
+                    continue
+                entry.exposed |= 1 << position
+                if not entry.is_chosen and not entry.is_over:
                     entry.request.tally.ask(1 << position)
         return 0
 
@@ -266,7 +268,7 @@ cdef class Entry(Course):
 
     cdef bint is_applying(self) noexcept:
         """Return whether it is chosen and has versions, so that its request is a write from here on."""
-        return self.is_chosen and len(self.request.changes) != 0
+        return self.is_chosen and self.size != 0
 
     cdef int add_reader(self, Proposer proposer) except -1:
         self.readers = self.readers or []
@@ -279,61 +281,20 @@ cdef class Entry(Course):
         self.readers = None
         if readers is not None:
             for reader in readers:
-                reader.decided(result, None)
+                reader.decided(self.leader, result, None)
         return 0
 
-    cdef bytes encode(self, bint at_once):
-        cdef Header header
-        cdef Request request = self.request
-        zero(&header)
-        header.request, header.sent_hlc, header.hlc = request.id, self.leader.env.clock.last, request.hlc
-        header.actor, header.annotation, header.deadline_ms = self.term, self.index, self.leader.complete
-        header.since = self.plan.since
-        header.flags = <uint8_t>(AT_ONCE * at_once | LOCAL_LOG * self.leader.log.is_local)
-        return make_frame(APPEND, &header, PyBytes_AS_STRING(request.key), 2,
-                          PyBytes_AS_STRING(self.body), PyBytes_GET_SIZE(self.body))
-
-    cdef int send(self) except -1:
-        """Send it to the followers. They count the leader's copy, so with `appendfsync always` that is
-        synced first.
-
-        Followers that have stopped answering are left out if the others suffice: an entry that they may have
-        logged could not be taken back."""
-        cdef Tally tally = self.request.tally
-        cdef uint32_t mine = 1 << self.plan.mine, asked = 0
-        cdef int position
-        if self.leader.roster.defaults.wait_for_sync and not tally.acks:
-            tally.ask(mine)
-            return self.leader.writes.commits.add(self.request)
-        tally.begin()
-        self.is_sent, self.logged, self.counted = True, mine, mine if self.leader.log.may_vote else 0
-        for position in range(self.plan.count):
-            asked |= self.leader.roster.is_responsive(self.plan.members[position]) << position
-        if not self.need.met(asked & ~mine | self.counted):
-            asked = self.voters
-        for position in range(self.plan.count):
-            if (asked & self.voters & ~mine) >> position & 1 and self.send_to(position):
-                tally.ask(1 << position)
-        return self.judge(self.request)
-
-    cdef bint send_to(self, int position) except -1:
-        cdef Roster roster = self.leader.roster
-        cdef int member = self.plan.members[position]
-        cdef bint at_once = self.need.met(self.counted | 1 << position)
-        if not at_once and self.log_frame is None:
-            self.log_frame = self.encode(False)
-        if not roster.alive[member] or not roster.env.send(member, self.frame if at_once else self.log_frame):
-            return False
-        roster.silence.asked(member, roster.env.monotonic_ms)
-        self.exposed |= 1 << position
-        return True
-
     cdef int receive(self, Request request, int position, const Frame* frame) except -1:
-        if frame.kind == APPENDED:
+        cdef Frame acknowledgement
+        if frame.kind == APPENDED and frame.header.status != STORED:
             if frame.body_bytes and not self.is_chosen and request.result == OPEN:
                 request.text = complaint_in(frame)
             return self.receive_unapplied(position, frame.header.status, frame.header.flags & MAY_HAVE)
-        if frame.kind != ACKNOWLEDGE or not request.changes:
+        if frame.kind == APPENDED:
+            acknowledgement = frame[0]
+            acknowledgement.kind, acknowledgement.header.status = ACKNOWLEDGE, APPLIED
+            acknowledgement.header.hlc, frame = request.hlc, &acknowledgement
+        if frame.kind != ACKNOWLEDGE or not self.size:
             return 0
         if not self.is_chosen:             # the follower has applied it at once
             if request.result != OPEN or not self.exposed >> position & 1:
@@ -352,7 +313,7 @@ cdef class Entry(Course):
         if not self.is_sent or not self.voters & bit:
             return 0
         if status == GAP and not self.is_complete:
-            return leader.resend(position, self.index)
+            return leader.resend(position, self.head.index)
         if status == LOGGED or status == UNCOUNTED:
             self.logged |= bit
             self.counted |= bit if status == LOGGED else 0
@@ -365,7 +326,7 @@ cdef class Entry(Course):
             if self.is_applying() and not request.cold:
                 leader.writes.send_to(request, bit, False)
         self.judge(request)
-        if status == HIGHER_TERM and leader.term == self.term:
+        if status == HIGHER_TERM and leader.term == self.head.term:
             leader.drain()                 # only a new term brings this follower back
         return 0
 
@@ -384,7 +345,7 @@ cdef class Entry(Course):
             if self.is_complete or tally.refused:
                 tally.open = 0
                 return writes.requests.finish(request, NO_QUORUM, refusal(f"MISCONF {request.text}"))
-            return self.send() if tally.acks else 0
+            return send([self], body_of([self])) if tally.acks else 0
         if self.need.met(self.counted) or self.logged == self.voters:
             return self.choose()
         if tally.open:
@@ -396,9 +357,9 @@ cdef class Entry(Course):
     cdef int choose(self) except -1:
         cdef Leader leader = self.leader
         self.is_chosen = True
-        if leader.term == self.term:
+        if leader.term == self.head.term:
             leader.lease_ms = max(leader.lease_ms, self.began_ms + HELD_MS)
-        if not self.request.changes:
+        if not self.size:
             return leader.writes.requests.finish(self.request, SUCCESS, None)
         self.request.touched = self.exposed
         return leader.writes.apply_chosen(self.request)
@@ -429,7 +390,7 @@ cdef class Entry(Course):
         cdef Proposer proposer = self.proposer
         self.proposer = None
         self.check_level()
-        return 0 if proposer is None else proposer.decided(result, error)
+        return 0 if proposer is None else proposer.decided(self.leader, result, error)
 
     cdef int begin_again(self, Request request) except -1:
         return self.leader.writes.begin_again(request)
@@ -446,3 +407,91 @@ cdef class Entry(Course):
         elif request.is_counted:
             self.leader.writes.count(request, -1)
         return self.check_level()
+
+
+cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer) except -1:
+    """Log, stage and send new entries. The proposer, if any, is told of each when the replicas that `level`
+    asks for have applied it. Several entries are not empty and ascend by group, and their leaders `may_share`
+    and have the same replicas. Raises StoreError, and nothing is done then."""
+    cdef Entry entry, first = entries[0]
+    cdef Leader leader = first.leader
+    cdef uint64_t now_ms = leader.env.steady_ms()
+    cdef Py_ssize_t versions = 0
+    cdef int slot = -1
+    for entry in entries:
+        entry.leader.make_request(entry, timeout_ms)
+        entry.proposer, entry.level, entry.began_ms = proposer, level, now_ms
+        versions += len(entry.changes)
+    cdef bytes body = body_of(entries)
+    try:
+        if versions:
+            slot = leader.log.slots.fill(body, versions)
+        for entry in entries:
+            entry.leader.log.append(&entry.head, slot)
+    except StoreError:
+        for entry in entries:
+            entry.is_complete, entry.proposer = True, None
+            leader.writes.requests.forget(entry.request)
+        raise
+    finally:
+        if slot >= 0:
+            leader.log.slots.release(slot)
+    for entry in entries:
+        entry.leader.stage(entry)
+    if not leader.roster.defaults.wait_for_sync:
+        return send(entries, body)
+    for entry in entries:                  # the followers count the leader's copy, so that is synced first
+        entry.request.tally.ask(1 << entry.plan.mine)
+        leader.writes.commits.add(entry.request)
+    return 0
+
+
+cdef int send(list entries, bytes body) except -1:
+    """Send entries to the followers. Those that have stopped answering are left out if the others suffice: an
+    entry that they may have logged could not be taken back."""
+    cdef Entry entry, first = entries[0]
+    cdef Plan plan = first.plan
+    cdef Roster roster = first.leader.roster
+    cdef uint32_t mine = 1 << plan.mine, asked = 0, bit
+    cdef int position
+    cdef bint at_once
+    cdef list frames = [None, None]
+    for entry in entries:
+        entry.request.tally.begin()
+        entry.is_sent, entry.logged = True, 1 << entry.plan.mine
+        entry.counted = entry.logged if entry.leader.log.may_vote else 0
+    for position in range(plan.count):
+        asked |= roster.is_responsive(plan.members[position]) << position
+    if not first.need.met(asked & ~mine | first.counted):
+        asked = first.voters
+    for position in range(plan.count):
+        if not (asked & first.voters & ~mine) >> position & 1:
+            continue
+        at_once = first.need.met(first.counted | 1 << position)
+        frames[at_once] = frames[at_once] or frame_for(first, body, at_once)
+        if roster.ask(plan.members[position], frames[at_once]):
+            for entry in entries:
+                bit = 1 << entry.plan.position(plan.members[position])
+                entry.exposed |= bit
+                entry.request.tally.ask(bit)
+    for entry in entries:
+        entry.judge(entry.request)
+    return 0
+
+
+cdef bytes body_of(list entries):
+    cdef BodyWriter writer = BodyWriter.__new__(BodyWriter)
+    cdef Entry entry
+    for entry in entries:
+        entry.head.complete = entry.leader.complete
+        writer.add(&entry.head, entry.changes)
+    return writer.finish()
+
+
+cdef bytes frame_for(Entry first, bytes body, bint at_once):
+    """Return the APPEND frame of a body. The requests of its entries are numbered from that of the first."""
+    cdef Header header
+    zero(&header)
+    header.request, header.sent_hlc = first.request.id, first.leader.env.clock.last
+    header.flags = AT_ONCE if at_once else 0
+    return make_frame(APPEND, &header, first.request.key, 2, body, len(body))

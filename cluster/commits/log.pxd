@@ -1,3 +1,4 @@
+from cluster.commits.entries cimport EntryHead
 from cluster.storage.store cimport Store
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint64_t
@@ -5,22 +6,26 @@ from libc.stdint cimport uint64_t
 
 cdef struct Slot:
     uint64_t stamp
-    uint64_t index                         # of the entry in it
-    int next                               # the next slot of its log, or of the free ones; -1 for none
-    bint is_stale                          # it is free, and its record still holds an entry
+    int uses                               # entries in it that a log still holds
+    int next                               # the next free slot, or -1
+    bint is_stale                          # it is free, and its record still holds entries
+
+cdef struct Logged:
+    uint64_t index
+    int slot
 
 
 cdef class Slots:
     cdef Store store
     cdef Clock clock
     cdef Slot* table
-    cdef list frames                       # by slot
+    cdef list bodies                       # by slot
     cdef int capacity, first_free, stale_count
-    cdef readonly dict found               # slot -> frame, of the entries that the last process left
-    cdef int add(self, uint64_t stamp, bytes frame) except -1
-    cdef int fill(self, bytes frame) except -1
-    cdef void release(self, int slot, bint is_stale) noexcept
-    cdef int write(self, int slot, bytes frame) except -1
+    cdef dict found                        # group -> [(slot, head), ...]: the entries of the last process
+    cdef int add(self, uint64_t stamp, bytes body) except -1
+    cdef int fill(self, bytes body, Py_ssize_t versions) except -1
+    cdef void release(self, int slot) noexcept
+    cdef int write(self, int slot, bytes body) except -1
 
 
 cdef class ReplicaLog:
@@ -30,7 +35,9 @@ cdef class ReplicaLog:
     cdef readonly uint64_t promised        # no entry of a lower term is accepted
     cdef readonly uint64_t accepted        # the term of `entries`
     cdef readonly uint64_t last            # the last index accepted in that term
-    cdef int oldest, newest                # the slots of the entries that are not known to be complete, or -1
+    cdef Logged* held                      # the entries that are not known to be complete, the oldest first
+    cdef readonly int count
+    cdef int capacity
     cdef bint is_watched                   # CommitLogs looks whether its leader has gone
     cdef readonly bint may_vote            # False after a lost disk, until the replica has settled
     cdef readonly uint64_t settled_since   # the latest epoch under which it has seen an entry complete
@@ -40,8 +47,8 @@ cdef class ReplicaLog:
     cdef uint64_t since                    # the epoch under which `accepted` was elected
     cdef uint64_t stamp
     cdef dict former                       # member -> (term, last index) accepted from it before
-    cdef int append(self, uint64_t term, uint64_t index, uint64_t since, bytes frame) except -1
-    cdef void link(self, int slot, uint64_t index) noexcept
+    cdef int append(self, const EntryHead* head, int slot) except -1
+    cdef int link(self, int slot, uint64_t index) except -1
     cdef void drop_through(self, uint64_t index) noexcept
     cpdef int trim(self, uint64_t term, uint64_t complete) except -1
     cdef int retract(self, uint64_t term, uint64_t index) except -1

@@ -8,13 +8,13 @@ snapshots nor a catch-up protocol.
 Both kinds of record lie in the node's store, so they reach the disk in order with the data:
 
     0x4005 | group u32  ->  promised u64 | accepted u64 | may vote u8     (little-endian)
-    0x4006 | slot u32   ->  the APPEND frame of an entry; empty if the slot is free
+    0x4006 | slot u32   ->  entries that were logged together (entries.pyx); empty if the slot is free
 
     group := 2 * partition + (1 for the log of this data centre, else 0)
     term  := counter (46 bits) | the candidate's member number (16 bits)
 
-A slot is reused by the next entry, so a trimmed entry usually costs no second write. A crash may bring back
-entries that were complete; applying them again changes nothing.
+A slot is free when no log holds an entry of it, and the next entries reuse it, so a trimmed entry usually
+costs no second write. A crash may bring back entries that were complete; applying them again changes nothing.
 
 A replica that has lost its disk has forgotten its promises. It logs entries but is not counted until one of
 them is complete without it, which proves that no higher term had been elected before.
@@ -23,12 +23,15 @@ them is complete without it, which proves that no higher term had been elected b
 from contextlib import suppress
 from struct import Struct
 
-from cluster.bus.wire import split_frame, split_versions
+from cluster.commits.entries import join_entries, split_entries, tail_versions, upgraded
+from cluster.commits.entries cimport open_body, take_entry
 from cluster.errors import StoreError
+from cluster.versions.fields cimport Input
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
 from libc.stdlib cimport free, realloc
+from libc.string cimport memmove
 
 TERMS_PREFIX = b"\x40\x05"
 cdef bytes SLOT_PREFIX = b"\x40\x06"
@@ -38,54 +41,52 @@ cdef Py_ssize_t SMALL_BYTES_MAX = 4096         # a store that takes any write ha
 
 
 cdef class Slots:
-    """The records that hold the entries of all logs of a node. There are as many as entries were ever held at
-    once, and the first absent one is behind the last."""
+    """The records that hold the entries of all logs of a node. There are as many as were ever in use at once,
+    and the first absent one is behind the last."""
 
-    def __init__(self, Store store, Clock clock):
+    def __init__(self, Store store, Clock clock, int slot_shift):
         self.store, self.clock = store, clock
-        self.frames, self.found, self.first_free = [], {}, -1
+        self.bodies, self.found, self.first_free = [], {}, -1
         while True:
-            stamp, frame = store.fetch_stamped(SLOT_PREFIX + len(self.frames).to_bytes(4, "big"))
-            if frame is None:
+            stamp, record = store.fetch_stamped(SLOT_PREFIX + len(self.bodies).to_bytes(4, "big"))
+            if record is None:
                 break
-            slot = self.add(stamp, frame)
-            if frame:
-                self.found[slot] = frame
-            else:
-                self.release(slot, False)
+            slot = self.add(stamp, upgraded(record, slot_shift))
+            for head, _ in split_entries(self.bodies[slot]) if record else ():
+                self.found.setdefault(head["group"], []).append((slot, head))
+                self.table[slot].uses += 1
+            self.release(slot)
 
     def __dealloc__(self):
         free(self.table)
 
-    cdef int add(self, uint64_t stamp, bytes frame) except -1:
-        """Make one more slot, and return it."""
-        cdef int slot = len(self.frames)
-        cdef void* grown
+    cdef int add(self, uint64_t stamp, bytes body) except -1:
+        """Make one more slot, and return it. The caller releases it."""
+        cdef int slot = len(self.bodies)
         if slot == self.capacity:
-            grown = realloc(self.table, (2 * slot + 16) * sizeof(Slot))
-            if grown == NULL:
-                raise MemoryError
-            self.table, self.capacity = <Slot*>grown, 2 * slot + 16
-        self.frames.append(frame)
-        self.table[slot] = Slot(stamp, 0, -1, False)
+            self.table = <Slot*>grown(self.table, &self.capacity, sizeof(Slot))
+        self.bodies.append(body)
+        self.table[slot] = Slot(stamp, 1, -1, False)
         return slot
 
-    cdef int fill(self, bytes frame) except -1:
-        """Store an entry and return its slot. A large one is refused unless there is room to apply it, too.
-        Raises StoreError."""
-        if len(frame) > SMALL_BYTES_MAX:
-            self.store.set_aside(1, 2 * len(frame))
+    cdef int fill(self, bytes body, Py_ssize_t versions) except -1:
+        """Store entries and return their slot, which the caller releases when the logs have linked it. A
+        large body is refused unless there is room to apply its `versions`, too. Raises StoreError."""
+        if len(body) > SMALL_BYTES_MAX:
+            self.store.set_aside(1 + versions, 2 * len(body))
         if self.first_free < 0:
-            self.release(self.add(0, b""), False)
+            self.release(self.add(0, b""))
         cdef int slot = self.first_free
-        self.write(slot, frame)
-        self.first_free = self.table[slot].next
+        self.write(slot, body)
+        self.first_free, self.table[slot].uses = self.table[slot].next, 1
         return slot
 
-    cdef void release(self, int slot, bint is_stale) noexcept:
-        self.table[slot].next, self.table[slot].is_stale = self.first_free, is_stale
-        self.first_free = slot
-        self.stale_count += is_stale
+    cdef void release(self, int slot) noexcept:
+        self.table[slot].uses -= 1
+        if self.table[slot].uses == 0:
+            self.table[slot].next, self.first_free = self.first_free, slot
+            self.table[slot].is_stale = len(<bytes>self.bodies[slot]) != 0
+            self.stale_count += self.table[slot].is_stale
 
     def clear(self):
         """Empty the free slots that no entry has reused, as far as the store takes writes."""
@@ -96,90 +97,77 @@ cdef class Slots:
                     self.write(slot, b"")
                 slot = self.table[slot].next
 
-    cdef int write(self, int slot, bytes frame) except -1:
+    cdef int write(self, int slot, bytes body) except -1:
         """The stamp always grows, so a wrong clock cannot hide a later record. It is also later than the
-        entry's versions, so a restore to an earlier point in time leaves the entry out."""
+        entries' versions, so a restore to an earlier point in time leaves the entries out."""
         cdef uint8_t[6] key = [SLOT_PREFIX[0], SLOT_PREFIX[1],
                                slot >> 24 & 255, slot >> 16 & 255, slot >> 8 & 255, slot & 255]
         cdef Row row
-        row.value, row.value_bytes = PyBytes_AS_STRING(frame), <uint32_t>PyBytes_GET_SIZE(frame)
+        row.value, row.value_bytes = PyBytes_AS_STRING(body), <uint32_t>PyBytes_GET_SIZE(body)
         row.hlc, row.actor, row.tombstone = max(self.table[slot].stamp + 1, self.clock.last), 0, False
         row.deadline_ms = row.annotation = 0
         self.store.write(<const char*>key, 6, &row)
         self.stale_count -= self.table[slot].is_stale
-        self.table[slot].stamp, self.table[slot].is_stale, self.frames[slot] = row.hlc, False, frame
+        self.table[slot].stamp, self.table[slot].is_stale, self.bodies[slot] = row.hlc, False, body
         return 0
 
 
 cdef class ReplicaLog:
-    """One replica's part of the log of a group. `found` lists (slot, frame) of the entries that the last
-    process left; `may_vote` applies if the store has no record of the group."""
+    """One replica's part of the log of a group. `may_vote` applies if the store has no record of it."""
 
-    def __init__(self, Slots slots, int group, list found, bint may_vote):
+    def __init__(self, Slots slots, int group, bint may_vote):
         self.slots, self.group, self.leader = slots, group, -1
         self.partition, self.is_local = group >> 1, group & 1
-        self.oldest, self.newest, self.former, self.may_vote = -1, -1, {}, may_vote
+        self.former, self.may_vote = {}, may_vote
         self.stamp, record = slots.store.fetch_stamped(TERMS_PREFIX + group.to_bytes(4, "big"))
         if record is not None:
             self.promised, self.accepted, self.may_vote = TERMS.unpack(record)
-        headers = [(split_frame(frame)[2], slot) for slot, frame in found]
-        complete = max([header["deadline_ms"] for header, _ in headers
-                        if header["actor"] == self.accepted], default=0)
-        for header, slot in sorted(headers, key=index_in):
-            if header["actor"] == self.accepted and header["annotation"] > complete:
-                self.link(slot, header["annotation"])
-                self.last = header["annotation"]
-            else:
-                slots.release(slot, True)
+        found = slots.found.pop(group, [])
+        complete = max([head["complete"] for _, head in found if head["term"] == self.accepted], default=0)
+        for index, slot, term in sorted([(head["index"], slot, head["term"]) for slot, head in found]):
+            if term == self.accepted and index > complete:
+                self.link(slot, index)
+                self.last = index
+            slots.release(slot)
 
-    @property
-    def entries(self):
-        """(index, slot, frame) of the entries that are not known to be complete, the oldest first."""
-        cdef int slot = self.oldest
-        entries = []
-        while slot >= 0:
-            entries.append((self.slots.table[slot].index, slot, self.slots.frames[slot]))
-            slot = self.slots.table[slot].next
-        return entries
+    def __dealloc__(self):
+        free(self.held)
 
-    cdef void link(self, int slot, uint64_t index) noexcept:
-        """Make the entry in a slot the newest."""
-        self.slots.table[slot].index, self.slots.table[slot].next = index, -1
-        if self.oldest < 0:
-            self.oldest = slot
-        else:
-            self.slots.table[self.newest].next = slot
-        self.newest = slot
+    cdef int link(self, int slot, uint64_t index) except -1:
+        """Make an entry in a slot the newest."""
+        if self.count == self.capacity:
+            self.held = <Logged*>grown(self.held, &self.capacity, sizeof(Logged))
+        self.held[self.count] = Logged(index, slot)
+        self.count += 1
+        self.slots.table[slot].uses += 1
+        return 0
 
     cdef void drop_through(self, uint64_t index) noexcept:
-        cdef int slot
-        while self.oldest >= 0 and self.slots.table[self.oldest].index <= index:
-            slot, self.oldest = self.oldest, self.slots.table[self.oldest].next
-            self.slots.release(slot, True)
+        cdef int dropped = 0
+        while dropped < self.count and self.held[dropped].index <= index:
+            self.slots.release(self.held[dropped].slot)
+            dropped += 1
+        self.count -= dropped
+        if dropped and self.count:
+            memmove(self.held, self.held + dropped, self.count * sizeof(Logged))
 
     def promise(self, uint64_t term):
         """Refuse all lower terms from now on. Raises StoreError."""
         if term > self.promised:
             self.save(term, self.accepted, self.may_vote)
 
-    cdef int append(self, uint64_t term, uint64_t index, uint64_t since, bytes frame) except -1:
-        """Accept the next entry of a term that is at least the promised one; `frame` is None for an empty
-        entry. The first entry of a term replaces all older ones. Raises StoreError, and changes nothing then.
-        """
-        cdef int slot = -1 if frame is None else self.slots.fill(frame)
-        if term != self.accepted:
+    cdef int append(self, const EntryHead* head, int slot) except -1:
+        """Accept the next entry of a term that is at least the promised one; `slot` is -1 for an empty entry.
+        The first entry of a term replaces all older ones. Only that one can raise StoreError, and it changes
+        nothing then."""
+        if head.term != self.accepted:
             before = self.accepted, self.last
-            try:
-                self.save(term, term, self.may_vote)
-            except StoreError:
-                if slot >= 0:
-                    self.slots.release(slot, True)
-                raise
+            self.save(head.term, head.term, self.may_vote)
             self.former[member_in(before[0])], self.first = before, 0
             self.drop_through(ALL_ENTRIES)
         if slot >= 0:
-            self.link(slot, index)
-        self.last, self.first, self.since = index, self.first or index, since
+            self.link(slot, head.index)
+        self.last, self.first, self.since = head.index, self.first or head.index, head.since
         return 0
 
     cpdef int trim(self, uint64_t term, uint64_t complete) except -1:
@@ -199,15 +187,12 @@ cdef class ReplicaLog:
         StoreError."""
         if term != self.accepted:
             return 0
-        entries = self.entries
-        while entries and entries[-1][0] >= index:
-            self.slots.write(entries[-1][1], b"")
-            self.slots.release(entries.pop()[1], False)
-            if entries:
-                self.newest = entries[-1][1]
-                self.slots.table[self.newest].next = -1
-            else:
-                self.oldest = -1
+        while self.count and self.held[self.count - 1].index >= index:
+            slot = self.held[self.count - 1].slot
+            entries = split_entries(self.slots.bodies[slot])
+            self.slots.write(slot, join_entries([one for one in entries if one[0]["group"] != self.group]))
+            self.slots.release(slot)
+            self.count -= 1
         self.last = index - 1
         return 0
 
@@ -218,15 +203,21 @@ cdef class ReplicaLog:
         return self.former.get(member_in(term), (0, 0)) >= (term, index)
 
     def tail(self):
-        """Return the bodies of the entries in order, as one."""
-        return b"".join([split_frame(frame)[4] for _, _, frame in self.entries])
+        """Return the records of the entries in order, as one parcel."""
+        return b"".join([self.records_of(at) for at in range(self.count)])
 
     def oldest_hlc(self):
         """Return the oldest timestamp that the entries may still bring to the data, or 0."""
-        if self.oldest < 0:
-            return 0
-        body = split_frame(self.slots.frames[self.oldest])[4]
-        return min([version.newest_hlc for version in split_versions(body)])
+        return min([version.newest_hlc for version in tail_versions(self.records_of(0))]) if self.count else 0
+
+    def records_of(self, int at):
+        cdef bytes body = self.slots.bodies[self.held[at].slot]
+        cdef Input source = open_body(body, len(body)), records
+        cdef EntryHead head
+        while True:
+            take_entry(&source, &head, &records)
+            if head.group == self.group:
+                return (<const char*>records.at)[:records.end - records.at]
 
     cdef int save(self, uint64_t promised, uint64_t accepted, bint may_vote) except -1:
         self.slots.store.keep(TERMS_PREFIX + self.group.to_bytes(4, "big"), self.stamp + 1,
@@ -236,5 +227,10 @@ cdef class ReplicaLog:
         return 0
 
 
-def index_in(entry):
-    return entry[0]["annotation"]
+cdef void* grown(void* array, int* capacity, size_t item_bytes) except NULL:
+    """Return an array with about twice the capacity, in place of this one."""
+    array = realloc(array, (2 * capacity[0] + 4) * item_bytes)
+    if array == NULL:
+        raise MemoryError
+    capacity[0] = 2 * capacity[0] + 4
+    return array

@@ -4,7 +4,7 @@ from cluster.commits.leader cimport Leader
 from cluster.commits.log cimport ReplicaLog, Slots
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator, FrameHandler
-from libc.stdint cimport uint8_t, uint64_t
+from libc.stdint cimport uint64_t
 
 
 cdef class CommitLogs(FrameHandler):
@@ -12,7 +12,7 @@ cdef class CommitLogs(FrameHandler):
     cdef Roster roster
     cdef Slots slots
     cdef readonly dict leaders             # group -> Leader, which has the ReplicaLog and the Election
-    cdef dict found                        # group -> [(slot, frame), ...] that the last process left
+    cdef list by_group                     # the same, with None for the logs that were never used
     cdef dict notices                      # see Leader
     cdef dict watched                      # group -> (last term and index, since when): it may need a leader
     cdef readonly dict campaigns           # the elections that need ticks
@@ -22,7 +22,4 @@ cdef class CommitLogs(FrameHandler):
     cpdef Leader leader_for(self, Plan plan, int level, bint may_merge=*)
     cpdef bint has_majority(self, Plan plan, int level) except -1
     cdef Leader leader_of(self, int group)
-    cdef int receive_entry(self, int member, object link, const Frame* frame, Plan plan,
-                           Leader leader) except -1
-    cdef int answer(self, object link, const Frame* frame, uint8_t status, ReplicaLog log,
-                    str text) except -1
+    cdef int receive_answers(self, int member, Frame frame) except -1

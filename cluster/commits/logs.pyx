@@ -1,4 +1,4 @@
-"""All commit logs of a node: which one a command uses, this node as a follower, and the regular work.
+"""All commit logs of a node: which one a command uses, their frames, and the regular work.
 
 A partition has one log over all its replicas. If these lie in several data centres, each data centre has one
 more for commands at LOCAL_QUORUM, so that those neither wait for the distance nor need the other side. The
@@ -14,22 +14,17 @@ cases:
 
 from struct import Struct
 
-from cluster.bus.wire cimport (
-    APPEND, APPENDED, AT_ONCE, COMPLETED, GAP, HIGHER_TERM, LOCAL_LOG, LOGGED, MAY_HAVE, UNABLE, UNCOUNTED,
-    VOTE, Header, make_frame, versions_in, zero,
-)
-from cluster.commits.leader cimport LEADER_LEASE_MS
+from cluster.bus.wire cimport APPEND, APPENDED, COMPLETED, LOCAL_LOG, VOTE
+from cluster.commits.follower cimport receive_entries
 from cluster.commits.log cimport group_of, member_in
-from cluster.requests.answers cimport newest_of
-from cluster.storage.replica cimport COLD, TAKEN
+from cluster.requests.request cimport Request
+from cluster.storage.store cimport PREFETCH_MAX, Span
 from libc.stdint cimport uint32_t
 
-from cluster.bus.wire import BadFrame, frame_of, split_frame
+from cluster.bus.wire import BadFrame, frame_of
 from cluster.commits.election import Election
 from cluster.commits.voter import Voter
-from cluster.errors import StoreError
 from cluster.quorum import levels
-from cluster.versions.state import DamagedState
 
 cdef int QUORUM = levels.QUORUM, LOCAL_QUORUM = levels.LOCAL_QUORUM
 
@@ -52,17 +47,13 @@ cdef class CommitLogs(FrameHandler):
         cdef Leader leader
         self.has_lost_disk = has_lost_disk
         if self.slots is None:
-            self.slots, self.found = Slots(self.coordinator.env.store, self.coordinator.clock), {}
-            for slot, frame in self.slots.found.items():
-                _, _, header, key, _ = split_frame(frame)
-                group = group_of(self.roster.plan_for(key).partition, header["flags"] & LOCAL_LOG != 0)
-                self.found.setdefault(group, []).append((slot, frame))
-            self.slots.found.clear()
+            self.slots = Slots(self.coordinator.env.store, self.coordinator.clock, self.roster.slot_shift)
+            self.by_group = [None] * group_of(len(plans), False)
         for plan in plans:
             for group in groups_of(plan) if plan.mine >= 0 else []:
                 if not self.leader_of(group).log.may_vote:
                     self.watched.setdefault(group, None)
-        for group in list(self.found):
+        for group in list(self.slots.found):
             self.leader_of(group)
         for leader in list(self.leaders.values()):
             if leader.term and leader.plan.since != (<Plan>plans[leader.plan.partition]).since:
@@ -91,16 +82,15 @@ cdef class CommitLogs(FrameHandler):
         return is_possible(plan, level, self.roster.expected(plan))
 
     cdef Leader leader_of(self, int group):
-        cdef Leader leader = self.leaders.get(group)
+        cdef Leader leader = <Leader>self.by_group[group]
         cdef Plan plan
         if leader is None:
             plan = self.roster.plans[group >> 1]
-            log = ReplicaLog(self.slots, group, self.found.pop(group, []),
-                             not self.has_lost_disk or self.roster.me in plan.newcomers)
-            leader = self.leaders[group] = Leader(
+            log = ReplicaLog(self.slots, group, not self.has_lost_disk or self.roster.me in plan.newcomers)
+            leader = self.leaders[group] = self.by_group[group] = Leader(
                 self.coordinator.writes, log, LOCAL_QUORUM if log.is_local else QUORUM, self.notices)
             leader.election = Election(self, leader)
-            if log.entries:
+            if log.count:
                 self.watched[group] = None
         return leader
 
@@ -145,6 +135,7 @@ cdef class CommitLogs(FrameHandler):
         cdef Leader leader
         for group, resigned in self.notices.items():
             leader, has_resigned = self.leaders[group], resigned is not None
+            leader.has_notice = False
             plan, term, complete = resigned or (leader.plan, leader.term, leader.complete)
             if has_resigned:               # entries may have stayed behind
                 self.watched.setdefault(group, None)
@@ -169,7 +160,7 @@ cdef class CommitLogs(FrameHandler):
             log, plan = leader.log, self.roster.plans[leader.log.partition]
             if plan.mine < 0 or group not in groups_of(plan):
                 log.trim(log.accepted, log.last)       # the move has settled the log without this node
-            if plan.mine < 0 or (log.may_vote and leader.log.oldest < 0):
+            if plan.mine < 0 or (log.may_vote and not leader.log.count):
                 del self.watched[group]
                 leader.log.is_watched = False
             elif seen is None or seen[0] != (log.accepted, log.last):
@@ -183,7 +174,7 @@ cdef class CommitLogs(FrameHandler):
         """Return counters by name."""
         cdef Leader leader
         return {"commit_logs_led": sum([leader.term != 0 for leader in self.leaders.values()]),
-                "commit_log_entries": sum([len(leader.log.entries) for leader in self.leaders.values()]),
+                "commit_log_entries": sum([leader.log.count for leader in self.leaders.values()]),
                 "commit_log_elections": self.elections}
 
     # -- frames -------------------------------------------------------------------------------
@@ -194,14 +185,16 @@ cdef class CommitLogs(FrameHandler):
             return 0
         if frame.kind == COMPLETED:
             return self.receive_notices(member, frame.body[:frame.body_bytes])
+        if frame.kind == APPEND:
+            return receive_entries(self, member, link, frame)
+        if frame.kind == APPENDED:
+            return self.receive_answers(member, frame[0])
         plan = self.roster.plan_of(frame.key)
-        if (frame.kind == APPEND or frame.kind == VOTE) and member_in(frame.header.actor) != member:
+        if frame.kind == VOTE and member_in(frame.header.actor) != member:
             raise BadFrame("a term of another member")
         if frame.header.since > plan.since:
             return self.coordinator.answers.refuse_plan(member, link, frame)
         leader = self.leader_of(group_of(plan.partition, frame.header.flags & LOCAL_LOG != 0))
-        if frame.kind == APPEND:
-            return self.receive_entry(member, link, frame, plan, leader)
         if frame.kind == VOTE:
             Voter(leader.election, member, link, frame.header.actor, frame.header.since).answer()
         else:
@@ -220,51 +213,25 @@ cdef class CommitLogs(FrameHandler):
                     leader.log.leader = -1
         return 0
 
-    cdef int receive_entry(self, int member, object link, const Frame* frame, Plan plan,
-                           Leader leader) except -1:
-        """Log an entry, and apply it if that makes it chosen. Terms keep former leaders out, so an entry of
-        an older plan is logged, too; only its application needs the current plan."""
-        cdef ReplicaLog log = leader.log
-        cdef uint64_t term = frame.header.actor, index = frame.header.annotation
-        cdef uint64_t complete = frame.header.deadline_ms, last = log.last if term == log.accepted else 0
-        cdef list changes = versions_in(frame.body, frame.body_bytes) if frame.body_bytes else []
-        cdef uint64_t newest_hlc = newest_of(changes)
-        if term < log.promised or plan.mine < 0:
-            return self.answer(link, frame, HIGHER_TERM, log, "")
-        if not self.coordinator.clock.believes(newest_hlc):
-            return self.answer(link, frame, UNABLE, log, self.coordinator.clock.doubt(newest_hlc))
-        if index > max(last, complete) + 1:
-            return self.answer(link, frame, GAP, log, "")
-        if index > last:
-            try:
-                log.append(term, index, frame.header.since, None if not changes else make_frame(
-                    APPEND, &frame.header, frame.key, frame.key_bytes, frame.body, frame.body_bytes))
-            except StoreError as error:
-                return self.answer(link, frame, UNABLE, log, str(error))
-            if not log.is_watched:
-                log.is_watched = True
-                self.watched.setdefault(log.group, None)
-        log.leader, log.lease_ms = member, self.coordinator.env.steady_ms() + LEADER_LEASE_MS
-        log.trim(term, complete)
-        if leader.term:
-            leader.drain()
-        if changes and frame.header.flags & AT_ONCE and log.may_vote and frame.header.since == plan.since:
-            try:
-                if self.coordinator.replica.apply_all(changes) != COLD:
-                    return self.coordinator.answers.stored(member, link, frame, TAKEN)
-            except (StoreError, DamagedState):
-                pass                       # the leader sends it again as a plain write, which reports this
-        return self.answer(link, frame, LOGGED if log.may_vote else UNCOUNTED, log, "")
-
-    cdef int answer(self, object link, const Frame* frame, uint8_t status, ReplicaLog log,
-                    str text) except -1:
-        cdef Header header
-        cdef bytes body = text.encode()
-        zero(&header)
-        header.request, header.sent_hlc = frame.header.request, self.coordinator.clock.last
-        header.since, header.status = frame.header.since, status
-        header.flags = MAY_HAVE if log.may_have(frame.header.actor, frame.header.annotation) else 0
-        return self.coordinator.env.answer(link, make_frame(APPENDED, &header, b"", 0, body, len(body)))
+    cdef int receive_answers(self, int member, Frame frame) except -1:
+        """Take a follower's answer, which holds for `level` requests in a row."""
+        cdef Span[PREFETCH_MAX] keys
+        cdef Request request
+        cdef uint64_t number, stop, first = frame.header.request, end = first + frame.header.level
+        cdef int count
+        while first < end:
+            count, stop = 0, first + min(end - first, <uint64_t>PREFETCH_MAX)
+            for number in range(first, stop):
+                request = self.coordinator.requests.find(number)
+                if request is not None and request.changes and not request.tally.acks:     # applied next
+                    keys[count] = Span(request.key, len(request.key))
+                    count += 1
+            self.coordinator.prefetch_keys(keys, count)
+            for number in range(first, stop):
+                frame.header.request = number
+                self.coordinator.requests.receive(member, &frame)
+            first = stop
+        return 0
 
 
 cdef list groups_of(Plan plan):

@@ -3,7 +3,7 @@
     VOTE    key: the partition's first slot; actor: the term; since; flags: LOCAL_LOG
     VOTED   the same, and a status that says what the other fields mean
 
-    GRANTED     annotation: the term that the voter accepted last; deadline: its last index; body: its entries
+    GRANTED     annotation: the term that the voter accepted last; deadline: its last index; body: its records
     ABSTAINED   the same from a replica that has lost its disk
     LEASED      member: who holds the voter's leader lease, + 1, if the voter reaches it; time-out: how long
     TOO_LOW     annotation: the term that the voter has promised

@@ -17,6 +17,7 @@ cdef class Plan:
     cdef readonly int mine                      # this node's position, -1: not a replica
     cdef readonly uint32_t near                 # those in this node's data centre
     cdef readonly bint may_lease                # one of them may answer reads alone (leases/leases.pyx)
+    cdef int cohort                             # see Roster.use_members
     cdef readonly tuple replicas, places
     cdef object standing_in                     # who may stand in for a replica, or how to find out
     cdef str here

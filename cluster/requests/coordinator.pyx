@@ -179,12 +179,11 @@ cdef class Coordinator:
         cdef char kind = frame.kind
         check_frame(frame)
         self.clock.follow(frame.header.sent_hlc)
-        if (kind == ACKNOWLEDGE or kind == VERSION or kind == OUTCOME or kind == REPLY or kind == CONSULTED
-                or kind == APPENDED):
+        if kind == ACKNOWLEDGE or kind == VERSION or kind == OUTCOME or kind == REPLY or kind == CONSULTED:
             self.roster.silence.answered(member)
             return self.requests.receive(member, frame)
-        if kind == APPEND or kind == COMPLETED or kind == VOTE or kind == VOTED:
-            if kind == VOTED:
+        if kind == APPEND or kind == APPENDED or kind == COMPLETED or kind == VOTE or kind == VOTED:
+            if kind == VOTED or kind == APPENDED:
                 self.roster.silence.answered(member)
             return self.logs.receive(member, link, frame)
         if kind == CONSULT:

@@ -55,7 +55,6 @@ cdef class Writes(Course):
 
 
 cdef bint may_restamp(Request request) noexcept
-cdef uint64_t greatest_hlc(list versions) except? 0
 
 
 cdef inline int place_of(const char* key) noexcept:

@@ -49,7 +49,7 @@ from cluster.versions.head cimport Head, is_head
 from cluster.versions.joining cimport without_late, without_ripe
 from cluster.versions.sibling cimport Sibling, annotated_later
 from cluster.versions.state cimport (
-    State, is_built_on, merge, prune, state_of, state_of_head, supersedes, to_record)
+    State, is_built_on, merge, prune, state_of, state_of_head, supersedes, to_record, unwritten)
 from cluster.versions.successor cimport succeeds
 from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -124,7 +124,7 @@ cdef class Replica:
             return None
         if answer == PENDING or (answer == FOUND and not self.clock.believes(newest_in(&row))):
             return None
-        return state_of(&row) if answer == FOUND else State()
+        return state_of(&row) if answer == FOUND else unwritten()
 
     cdef bint is_swept(self, const char* key, uint64_t hlc, uint64_t actor) noexcept:
         cdef int database = database_of(key)

@@ -34,6 +34,7 @@ Replicated Data Types", 2016 (causal contexts with a dot cloud).
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from binascii import crc32
 
+cimport cython
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport number_bytes, put_dot, put_number, take_byte, take_count, take_dot
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -49,6 +50,7 @@ class BadContext(ValueError):
     """Not a context that this store gave out, or one of an unknown version."""
 
 
+@cython.freelist(512)
 cdef class Context:
     """Immutable. `Context((hlc, actor), [(actor, hlc), ...], [(hlc, actor), ...])`, all optional."""
 
@@ -223,9 +225,13 @@ cdef void join_clouds(Context out, Context one, Context other) noexcept:
 cdef Context with_pair(Context context, Dot dot):
     """Join with all dots of dot.actor up to `dot`."""
     cdef Context single = Context.__new__(Context)
+    cdef bint is_covered = context.stray_count == 0 and (context.pair_count == 0 or (
+        context.pair_count == 1 and context.pairs[0].actor == dot.actor and context.pairs[0].hlc <= dot.hlc))
+    if is_covered:                         # the clock of `context` is, so only its horizon is left
+        single.horizon = context.horizon
     single.reserve(1, 0)
     single.add_pair(dot)
-    return join(context, single)
+    return single if is_covered else join(context, single)
 
 
 cdef Context with_stray(Context context, Dot dot):

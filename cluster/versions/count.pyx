@@ -31,7 +31,6 @@ from cluster.versions.fields cimport (
     Dot, pass_text, put_dot, put_number, put_u64, take_byte, take_count, take_number, take_u64)
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t, uint8_t
-from libc.stdio cimport snprintf
 from libc.string cimport memcpy
 
 cdef enum:
@@ -55,7 +54,9 @@ cpdef bytes count_after(bytes before, bytes count, uint64_t base_hlc, uint64_t b
                         uint64_t actor, bint is_score):
     """The count of `value`, which `actor` got by adding to the number `before` (None: to nothing). That has a
     count itself, or is the base."""
-    cdef bytes counted = count_again(before, count, value, actor) if count and not is_score else None
+    cdef bytes counted = None if is_score else (
+        count_again(before, count, value, actor) if count else
+        count_first(before, Dot(base_hlc, base_actor), value, actor))
     if counted is not None:
         return counted
     cdef Count seen = read_count(count), after = Count.__new__(Count)
@@ -118,6 +119,19 @@ cdef dict further(dict one, dict other):
 
 # -- what is told from the bytes ---------------------------------------------------------------------
 
+cdef bytes count_first(bytes before, Dot base, bytes value, uint64_t actor):
+    """`count_after` where nobody has added yet, and both numbers are small integers; else None."""
+    cdef char[SMALL_COUNT_BYTES] text
+    cdef char* at = text + 1
+    cdef int64_t old = 0, new
+    if not is_small(all_of(value), &new) or (before is not None and not is_small(all_of(before), &old)):
+        return None
+    text[0] = HAS_BASE if base.hlc else 0
+    if base.hlc:
+        at = put_dot(at, base)
+    return text[:put_part(put_number(at, 1), actor, 1, new - old) - text]
+
+
 cdef bytes count_again(bytes before, bytes count, bytes value, uint64_t actor):
     """`count_after` where a writer adds once more, and all numbers are small integers; else None."""
     cdef char[SMALL_COUNT_BYTES] text
@@ -142,9 +156,7 @@ cdef bytes count_again(bytes before, bytes count, bytes value, uint64_t actor):
                 return None
             if part.actor == actor:
                 has_part, part.times, amount = True, part.times + 1, amount + new - old
-            at = put_number(put_u64(at, part.actor), part.times)
-            at[0] = snprintf(at + 1, SMALL_DIGITS + 4, "%lld", <long long>amount)
-            at += 1 + at[0]
+            at = put_part(at, part.actor, part.times, amount)
     except Malformed:
         return None
     return text[:at - text] if has_part else None
@@ -179,6 +191,19 @@ cdef int take_part(Input* source, Part* out) except -1:
     out.actor = take_u64(source)
     out.times = take_number(source)
     return pass_text(source, &out.amount)
+
+
+cdef char* put_part(char* at, uint64_t actor, uint64_t times, int64_t amount) noexcept:
+    cdef uint64_t digits = -amount if amount < 0 else amount, rest = digits
+    cdef int size = 1 + (amount < 0), place
+    while rest > 9:
+        size, rest = size + 1, rest // 10
+    at = put_number(put_number(put_u64(at, actor), times), size)
+    for place in range(size - 1, -1, -1):
+        at[place], digits = 48 + digits % 10, digits // 10
+    if amount < 0:
+        at[0] = c"-"
+    return at + size
 
 
 cdef inline Input all_of(bytes text) noexcept:

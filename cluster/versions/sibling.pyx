@@ -7,6 +7,7 @@
 stand beside each other, each shows what all of them have added.
 """
 
+cimport cython
 from cluster.versions.count cimport is_joined, with_others
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
@@ -22,6 +23,7 @@ cdef enum:
     VALUE_BYTES_MAX = 0xFFFFFFFF
 
 
+@cython.freelist(512)
 cdef class Sibling:
     """One version. Immutable. `annotation` is the hlc that set the deadline, 0: the write itself did. `count`
     is that of a number which came about by adding, else b""."""
@@ -98,7 +100,7 @@ cdef Py_ssize_t sibling_bytes(Sibling sibling):
 cdef char* put_sibling(char* at, Sibling sibling):
     at = put_dot(at, dot_of(sibling))
     at[0] = (TOMBSTONE * sibling.tombstone | HAS_DEADLINE * (sibling.deadline_ms != 0)
-             | HAS_ANNOTATION * (sibling.annotation != 0) | HAS_COUNT * (sibling.count != b""))
+             | HAS_ANNOTATION * (sibling.annotation != 0) | HAS_COUNT * (len(sibling.count) != 0))
     at += 1
     if sibling.deadline_ms != 0:
         at = put_u64(at, sibling.deadline_ms)

@@ -11,6 +11,7 @@ cdef class State:
     cdef readonly Head head            # of a collection, else None
     cpdef bint covers(self, uint64_t hlc, uint64_t actor) noexcept
 
+cdef State unwritten()
 cpdef State merge(State one, State other)
 cpdef State state_of_head(Head head)
 cpdef State blind(uint64_t hlc, uint64_t actor, bytes value, bint tombstone=*,
@@ -34,6 +35,7 @@ cdef bint is_built_on(const Row* row, uint64_t hlc, uint64_t actor) except -1
 cdef State state_of(const Row* row)
 cdef int read_winner(const char* text, Py_ssize_t size, Row* out) except -1
 cpdef tuple to_record(State state)
+cdef bytes record_of(State state, Row* out)
 cpdef State from_record(uint64_t hlc, uint64_t actor, uint64_t deadline_ms, uint64_t annotation,
                         bint tombstone, bytes value)
 

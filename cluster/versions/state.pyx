@@ -42,7 +42,7 @@ for the eye.
 
 cimport cython
 from cluster.versions.context import EMPTY, BadContext, parse_context, trim
-from cluster.versions.count cimport JOINED, adds_up, count_after
+from cluster.versions.count cimport JOINED, adds_up, count_after, is_joined
 from cluster.versions.context cimport context_bytes, join, put_context, take_context, with_pair
 from cluster.errors import StoreError
 from cluster.versions.head import DamagedHead
@@ -68,6 +68,7 @@ cdef enum:
     STATE_VERSION = 1
     SIBLINGS_MAX = 100
     SIBLINGS_BYTES_MAX = 32 << 20      # of their values: all are one record, and travel in one frame
+cdef Context NOTHING_SEEN = EMPTY          # without a lookup by name
 
 
 class DamagedState(ValueError):
@@ -84,6 +85,7 @@ class TooManySiblings(StoreError):
 
 
 @cython.no_gc              # immutable, so it is in no cycle
+@cython.freelist(512)
 cdef class State:
     """All that a replica knows of a key. Immutable; State() is a key that nobody has written."""
 
@@ -130,6 +132,11 @@ cdef inline State make_state(Context seen, tuple siblings):
     cdef State state = State.__new__(State)
     state.seen, state.siblings = seen, siblings
     return state
+
+
+cdef State unwritten():
+    """`State()` without the cost of a Python call."""
+    return make_state(NOTHING_SEEN, ())
 
 
 # -- the algebra -----------------------------------------------------------------------------------
@@ -182,7 +189,7 @@ cpdef State state_of_head(Head head):
     cdef bint empty = lifetime(head, &deadline_ms)
     cdef Dot dot = Dot(head.hlc, head.actor)
     cdef State state = make_state(
-        with_pair(EMPTY, dot), (make_sibling(head.hlc, head.actor, b"", empty, deadline_ms, 0, b""),))
+        with_pair(NOTHING_SEEN, dot), (make_sibling(head.hlc, head.actor, b"", empty, deadline_ms, 0, b""),))
     state.head = head
     return state
 
@@ -213,7 +220,10 @@ cpdef State put(State local, Context context, uint64_t hlc, uint64_t actor, byte
         local = State()                # a younger string takes the place of a collection
     if not below(local.seen.greatest(), dot) or not below(context.greatest(), dot):
         raise ValueError("a causal write needs a dot greater than all that it has seen")
-    cdef list kept = [make_sibling(hlc, actor, value, tombstone, deadline_ms, 0, count)]
+    sibling = make_sibling(hlc, actor, value, tombstone, deadline_ms, 0, count)
+    if context is local.seen and siblings_max > 0 and not is_joined(count):    # it replaces all that is there
+        return make_state(with_pair(context, dot), (sibling,))
+    cdef list kept = [sibling]
     for sibling in local.siblings:
         if not context.has(dot_of(sibling)):
             kept.append(sibling)
@@ -357,7 +367,7 @@ cdef Context implied(list siblings):
     if last is None:
         return EMPTY
     if len(siblings) == 1 and last.actor & 1:
-        return with_pair(EMPTY, dot_of(last))
+        return with_pair(NOTHING_SEEN, dot_of(last))
     # Lowest first, so that the greatest of an actor stays.
     clock = {sibling.actor: sibling.hlc for sibling in reversed(siblings) if sibling.actor & 1}
     horizon = [0, 0] if last.actor & 1 else [last.hlc, last.actor]
@@ -383,6 +393,8 @@ cdef State take_state(const char* text, Py_ssize_t size):
     cdef Py_ssize_t _i, count = take_header(text, size, &source)
     for _i in range(count):
         take_sibling(&source, &row, &counted)
+        if count == 1 and row.actor & 1 and is_nothing(source):        # as most are
+            return make_state(with_pair(NOTHING_SEEN, Dot(row.hlc, row.actor)), (sibling_of(&row, &counted),))
         siblings.append(sibling_of(&row, &counted))
     cdef Context rest = take_context(&source)
     if source.at != source.end:
@@ -453,7 +465,7 @@ cdef bint supersedes(const Row* there, const Row* row, Py_ssize_t entries_max) e
                 new.tombstone or row.tombstone):
             return False
         if there == NULL:
-            return seen.end - seen.at == 3 and not (seen.at[0] | seen.at[1] | seen.at[2])
+            return is_nothing(seen)
         return there.actor == row.actor and there.hlc < row.hlc and take_lone(there, &old, &seen_before) and (
             same_text(seen, seen_before) and seen.end - seen.at < entries_max * <Py_ssize_t>sizeof(Dot))
     except Malformed:
@@ -468,6 +480,11 @@ cdef bint is_built_on(const Row* row, uint64_t hlc, uint64_t actor) except -1:
     cdef State state = state_of(row)
     return (state.head is None and same(state.seen.horizon, Dot(hlc, actor))
             and (<Sibling>state.siblings[-1]).actor & 1)
+
+
+cdef inline bint is_nothing(Input context) noexcept:
+    """Return whether these are the bytes of an empty context."""
+    return context.end - context.at == 3 and not (context.at[0] | context.at[1] | context.at[2])
 
 
 cdef bint take_lone(const Row* row, Row* sibling, Input* rest) except -1:
@@ -510,22 +527,30 @@ cpdef tuple to_record(State state):
     and counts need not look inside: a tombstone if all siblings are, a deadline (the latest) if all
     that are no tombstones have one. The entry's annotation is the caller's: that of the sibling for a
     blind record, a tick of the clock for others, so that of two merges the later one stays."""
-    cdef Sibling first = winner(state)
-    cdef Sibling sibling
-    cdef uint64_t deadline_ms = 0
-    cdef bint buried = True, endless = False
+    cdef Row row
+    cdef bytes value = record_of(state, &row)
+    return row.hlc, row.actor, row.deadline_ms, row.tombstone, value
+
+
+cdef bytes record_of(State state, Row* out):
+    """Return the value of `to_record`, and put the rest into `out`. A blind record gets its annotation."""
+    cdef Sibling first = winner(state), sibling
+    cdef bint endless = False
     if first is None:
         raise ValueError("an empty state is not stored")
+    out.hlc, out.actor, out.annotation = first.hlc, first.actor, 0
     if state.head is not None:
-        return head_record(state.head)
+        out.hlc, out.actor, out.deadline_ms, out.tombstone, value = head_record(state.head)
+        return value
     if not first.actor & 1:
-        return first.hlc, first.actor, first.deadline_ms, first.tombstone, first.value
+        out.deadline_ms, out.tombstone, out.annotation = first.deadline_ms, first.tombstone, first.annotation
+        return first.value
+    out.deadline_ms, out.tombstone = 0, True
     for sibling in state.siblings:
         if not sibling.tombstone:
-            buried = False
-            endless = endless or sibling.deadline_ms == 0
-            deadline_ms = max(deadline_ms, sibling.deadline_ms)
-    return first.hlc, first.actor, 0 if endless else deadline_ms, buried, encode(state)
+            out.tombstone, endless = False, endless or sibling.deadline_ms == 0
+            out.deadline_ms = 0 if endless else max(out.deadline_ms, sibling.deadline_ms)
+    return encode(state)
 
 
 cpdef State from_record(uint64_t hlc, uint64_t actor, uint64_t deadline_ms, uint64_t annotation,

@@ -16,7 +16,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
 
 
-@cython.freelist(256)
+@cython.freelist(1024)
 cdef class Version:
     def __init__(self, bytes key not None, uint64_t hlc, uint64_t actor, uint64_t deadline_ms=0,
                  uint64_t annotation=0, bint tombstone=False, bytes value not None=b""):

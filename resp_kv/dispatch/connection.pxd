@@ -48,7 +48,6 @@ cdef class Connection(Session):
     cdef bint owes_enough(self, ReplyBuffer written) noexcept
     cdef int give_way(self) except -1
     cdef int execute(self) except -1
-    cdef int start_at_replicas(self, Command row) except -1
     cdef bint may_follow(self, Command row) noexcept
     cdef int wait_for_replies(self) except -1
     cdef int general(self, Command row) except -1

@@ -31,12 +31,9 @@ import logging
 
 from cluster.errors import NeedsDisk, Stalled, StoreError
 from cluster.quorum.levels import BadLevel
-from cluster.placement.keys cimport KEY_BYTES_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.stdint cimport int64_t
-from resp_kv.commands.row cimport PLAIN_GET
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
-from resp_kv.dispatch.plain cimport plain_value
+from resp_kv.dispatch.replicated cimport start_at_replicas
 from resp_kv.dispatch.session cimport (
     NOT_WAITING, WAIT_DISK, WAIT_KEYS, WAIT_OUTPUT, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM, WAIT_SHARE,
     WAIT_TURN, Session,
@@ -46,7 +43,6 @@ from resp_kv.node.traffic cimport (
     ALL_PAUSED, BUSY, RUNNING, WRITES_OBSERVED, WRITES_PAUSED, Traffic, monotonic_ns,
 )
 from resp_kv.routing.execute.command_keys cimport names_one_key
-from resp_kv.routing.pipeline.pipeline cimport BEGUN, HELD_BACK
 from resp_kv.routing.pipeline.reply_queue cimport ReplyQueue
 from resp_kv.resp.parser cimport INCOMPLETE, Parser
 from resp_kv.resp.unread cimport Unread
@@ -195,14 +191,14 @@ cdef class Connection(Session):
             if not self.may_follow(row):
                 return self.wait_for_replies()
             self.reply = self.replies.end()
-        if (row is None or row.fast == NULL or (self.gated and not self.may_pass(row))
-                or self.traffic.paused != RUNNING
+        if (row is None or (row.fast == NULL and not self.traffic.replicated)
+                or (self.gated and not self.may_pass(row)) or self.traffic.paused != RUNNING
                 or self.traffic.observed > (0 if row.is_write else <int>WRITES_OBSERVED)
                 or not (self.argc == row.arity or (row.arity < 0 and self.argc >= -row.arity))):
             return self.general(row)
         try:
             if self.traffic.replicated:
-                outcome = self.start_at_replicas(row)
+                outcome = start_at_replicas(self, row)
             else:
                 if row.is_write:
                     if self.keyspace.shared.store.room() == 0:
@@ -258,33 +254,6 @@ cdef class Connection(Session):
             self.node.note_slow(
                 row, nsec // 1000, self.arguments() if args is None else args, self)
         return 1
-
-    cdef int start_at_replicas(self, Command row) except -1:
-        """Plain GET and SET of a cluster, the router has all else. DONE: it has its answer, or a ticket.
-        MUST_WAIT: what it waits for is noted."""
-        cdef Arg* v = self.argv
-        cdef Arg* value
-        cdef int64_t deadline_ms
-        cdef int outcome
-        if not row.plain or self.pipeline is None or self.pipeline.is_serial(row.plain == PLAIN_GET):
-            return USE_HANDLER
-        if row.plain == PLAIN_GET:
-            if self.argc != 2 or v[1].size > KEY_BYTES_MAX:
-                return USE_HANDLER
-            outcome = self.pipeline.get(self.keyspace, v[1].text, v[1].size, self.readonly, self.reply)
-        else:
-            value = plain_value(v, self.argc, <int64_t>self.keyspace.shared.clock.now_ms, &deadline_ms)
-            if value == NULL:
-                return USE_HANDLER
-            if not self.traffic.has_room(self.keyspace.shared.store):
-                self.wait(WAIT_ROOM)
-                return MUST_WAIT
-            outcome = self.pipeline.set(self.keyspace.database, v[1].text, v[1].size,
-                                        value.text, value.size, <uint64_t>deadline_ms)
-        if outcome == HELD_BACK:
-            self.wait(WAIT_REPLICAS)
-            return MUST_WAIT
-        return DONE if outcome == BEGUN else USE_HANDLER
 
     def use_pipeline(self, Pipeline pipeline):
         """This node has become part of a cluster."""

@@ -1,15 +1,14 @@
 """Starts each command of a client on the route that the command table gives it (commands/routes.py).
 
-Plain GET, SET and SETEX do not come here: the connection's Pipeline sends them to the replicas. All other
-commands with keys become a Job, and are answered through a PendingReply of their connection. Nothing waits.
+The most common commands do not come here (dispatch/replicated.pyx). All other commands with keys become a Job
+or join a batch, and are answered through a PendingReply of their connection. Nothing waits.
 """
 
 import logging
 from functools import partial
 
-from cluster.placement.keys cimport KEY_BYTES_MAX, stored_key
+from cluster.placement.keys cimport KEY_BYTES_MAX
 from cluster.requests.remote cimport IncomingCommand
-from cluster.storage.keyspace cimport Keyspace
 from resp_kv.commands.row cimport (
     BLOCKING, EXEC, FLUSH, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, SCRIPT, SORT, WATCH,
     Command,
@@ -18,7 +17,7 @@ from resp_kv.routing.execute.command_keys cimport are_together, is_crossing, is_
 from resp_kv.routing.execute.executor cimport execute_incoming
 from resp_kv.routing.execute.forwarding cimport RoutedJob, route_job
 from resp_kv.routing.execute.job cimport Job, make_job
-from resp_kv.routing.pipeline.batches cimport enqueue, flush_batches, may_join
+from resp_kv.routing.pipeline.batches cimport Batches, enqueue, may_join
 from resp_kv.routing.pipeline.pipeline cimport PendingReply, Pipeline
 
 from cluster.errors import StoreError
@@ -34,7 +33,7 @@ from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import BLOCKED, OK
 from resp_kv.routing.durability import DURABILITY, Durability
 from resp_kv.routing.execute.command_keys import is_on_the_map
-from resp_kv.routing.execute.executor import may_go_without_keys
+from resp_kv.routing.execute.decoding import may_go_without_keys
 from resp_kv.routing.execute.forwarding import ReplySink
 from resp_kv.routing.execute.job import dot_of
 from resp_kv.routing.migrate import ClusterMigration
@@ -63,7 +62,7 @@ class Router:
         self.durability = Durability(node, coordinator)
         self.blocked = None              # the BlockedClients
         self.advised, self.scans = set(), ClusterScans(node, coordinator, self.advise)
-        self.open_batches = {}, {}       # scope -> the Batch that takes more clients, and the blind one
+        self.batches = Batches(self, node.traffic)
         self.services = {SCAN_REQUEST: self.scans.answer,
                          DURABILITY: lambda body, then, _: self.durability.answer(body, then)}
 
@@ -71,6 +70,7 @@ class Router:
         node = self.node
         pipeline = Pipeline(self.coordinator, node.traffic, client, client.replies, self.shared,
                             node.note_replica_error)
+        pipeline.batches = self.batches
         self.redirects.prepare(pipeline)
         return pipeline
 
@@ -94,7 +94,7 @@ class Router:
 
     def depart(self):
         """Send the open batches, because all clients that were ready have been served."""
-        flush_batches(self)
+        (<Batches>self.batches).flush()
 
     def run(self, Job job, then):
         """Run a job whose keys are together, here or at their leader: `then(encoded reply, Failure)`."""
@@ -137,7 +137,7 @@ class Router:
         self.check_map(client, row, stored)
         others = touches_others(row, args, stored)
         if not crosses and may_join(job) and (pipeline.gathering or job.needs_leader()):
-            return STARTED if enqueue(self, pipeline, job, others, silent(client)) else WAIT
+            return STARTED if enqueue(pipeline, job, others, silent(client)) else WAIT
         # MULTI may follow while commands are in flight, and has to know what is watched.
         pending = (pipeline.reserve_exclusive(silent(client)) if others or row.route == WATCH
                    else pipeline.reserve(stored, silent(client)))
@@ -232,7 +232,7 @@ class Router:
             note_writes(pipeline, job.stored, job.levels.write)
         others = any([touches_others(row, args, job.stored) for row, args in job.queued])
         if not (job.watched or job.is_serial() or db != client.db or len(job.queued) > BATCH_COMMANDS_MAX):
-            if not enqueue(self, pipeline, job, others, silent(client)):
+            if not enqueue(pipeline, job, others, silent(client)):
                 return WAIT
             count_queued(client, job)
             end(client)
@@ -332,8 +332,6 @@ class Router:
 cdef object route(router, client, Pipeline pipeline, Command row, list args):
     if is_answered_here(client, pipeline, row, args):
         return HERE
-    if row.route == ONE_KEY:
-        return start_one_key(router, client, pipeline, row, args)
     if row.route == EXEC:
         return router.start_transaction(client)
     if client.transaction is not None:
@@ -345,22 +343,6 @@ cdef object route(router, client, Pipeline pipeline, Command row, list args):
     if stored:
         return router.start_with_keys(client, row, args, stored)
     return router.start_without_keys(client, row, args)
-
-
-cdef object start_one_key(router, client, Pipeline pipeline, Command row, list args):
-    """`start_with_keys` for the route that most commands take."""
-    if len(<bytes>args[1]) > KEY_BYTES_MAX:
-        raise CommandError(KEY_TOO_LONG)
-    cdef bytes stored = stored_key((<Keyspace>client.keyspace).database, args[1])
-    cdef Job job = job_of(client, pipeline, row, args)
-    job.stored = [stored]
-    if job.is_serial() or not (row.is_write or pipeline.gathering):
-        return router.start_with_keys(client, row, args, job.stored)
-    if row.is_write:
-        pipeline.note_write(stored, job.levels.write)
-    if pipeline.moved is not None:
-        router.check_map(client, row, job.stored)
-    return STARTED if enqueue(router, pipeline, job, False, silent(client)) else WAIT
 
 
 cdef int count_queued(client, Job job) except -1:

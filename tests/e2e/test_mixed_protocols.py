@@ -1,4 +1,4 @@
-"""A node without commit logs cannot share a cluster with nodes that have them."""
+"""A node that speaks the bus protocol before today's cannot share a cluster with today's nodes."""
 
 import pytest
 
@@ -14,10 +14,10 @@ def test_an_old_node_is_refused_until_it_is_updated(tmp_path):
         old = cluster[0]
         assert old.client().incr("n") == 1
         assert old.stop() == 0
-        old.module = "tests.e2e.protocol_5"
+        old.module = "tests.e2e.protocol_6"
         old.start()
-        eventually(lambda: "bus protocol 5 is spoken there, 6 here" in cluster[1].log)
-        eventually(lambda: "bus protocol 6 is spoken there, 5 here" in old.log)
+        eventually(lambda: "bus protocol 6 is spoken there, 7 here" in cluster[1].log)
+        eventually(lambda: "bus protocol 7 is spoken there, 6 here" in old.log)
         assert ADVICE in cluster[1].log
         assert cluster[1].client().incr("n") == 2
 

@@ -30,7 +30,8 @@ from cluster.errors import StoreError
 from resp_kv.errors import CommandError
 from resp_kv.routing.blocking.arguments import UNDOING, rewriting_scores, score_query, undo_of
 from resp_kv.routing.blocking.pop_log import PopLog
-from resp_kv.routing.execute.executor import check_keys, decoded_job, known_row
+from resp_kv.routing.execute.decoding import decoded_job, known_row
+from resp_kv.routing.execute.executor import check_keys
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.scatter import ScatterGather
 

@@ -34,7 +34,11 @@ cpdef list named_by(keyspaces, db, Command row, list args):
 
 cpdef bint are_together(stored) except -1:
     """Whether all of them may change as one."""
-    return len(stored) == 1 or len({unit_of(key) for key in stored}) == 1
+    cdef int unit = unit_of(stored[0])
+    for key in stored:
+        if unit_of(key) != unit:
+            return False
+    return True
 
 
 cpdef bint is_crossing(Command row, list stored) except -1:

@@ -10,6 +10,7 @@ node says that it has not begun.
 from cluster.atomic.execution cimport (
     RETRY_AT_LEADER, RETRY_ELSEWHERE, RETRY_LOCKED, RETRY_MOVED, RETRY_UNLOGGED, Levels,
 )
+from cluster.atomic.spanning cimport SpanningExecution
 from cluster.atomic.view cimport View
 from cluster.bus.results cimport DECLINED, MOVED, SUCCESS
 from cluster.bus.roster cimport Roster
@@ -18,7 +19,9 @@ from cluster.commits.logs cimport CommitLogs
 from cluster.requests.request cimport Request, Sink
 from cluster.storage.shared cimport Shared
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
+from resp_kv.routing.execute.decoding cimport unpack
 
+from cluster.atomic.spanning import NOT_TOGETHER
 from cluster.quorum.failure import Cause, Failure, refusal
 from cluster.quorum.levels import LOCAL
 from cluster.quorum.outcome import MOVED_ON, NOT_MERGEABLE
@@ -46,6 +49,8 @@ cdef class RoutedJob(Task):
 
     cdef int start(self) except -1:
         cdef Job job = self.job
+        if job.queued is None or self.sends_texts or (job.home is not None and job.home.restricted):
+            unpack(job, self.node)
         job.prepare(self.node)
         if not job.needs_leader():
             return self.run_here([])
@@ -81,6 +86,7 @@ cdef class RoutedJob(Task):
         """False: that member cannot be reached, and certainly has not got it."""
         cdef Job job = self.job
         if self.member == self.coordinator.roster.me:
+            unpack(job, self.node)
             self.run_here(job.stored)
             return True
         cdef bytes body = job.encoded(self.router.scripts, self.sends_texts)
@@ -126,14 +132,18 @@ cdef class RoutedJob(Task):
     cdef int run_here(self, list locked) except -1:
         cdef Job job = self.job
         cdef Levels levels = job.levels
-        cdef Execution execution = Execution.__new__(Execution)
+        cdef bint spans = job.is_batch and spans_partitions(self.coordinator.roster, locked)
+        cdef Execution execution = (SpanningExecution.__new__(SpanningExecution) if spans
+                                    else Execution.__new__(Execution))
         self.leader = self.leader_of_job() if locked else None
+        if spans and self.leader is None:
+            return self.answer(None, NOT_TOGETHER)
         if self.leader is not None and levels.read != self.leader.level and job.is_blind():
             levels = Levels(self.leader.level, levels.write, levels.read_timeout_ms, levels.write_timeout_ms,
                             levels.flags)      # it reads only to stamp its writes
         self.levels, self.keys, self.reads = levels, locked, job.reads(self.leader is not None)
         self.gathers = type(job) is not Job and job.gathers
-        self.is_impatient, self.is_noted = job.of_many, job.taker is not NOBODY
+        self.is_impatient, self.is_noted = job.of_many or spans, job.taker is not NOBODY
         self.pair_bytes_max = (<Shared?>self.router.shared).pair_bytes_max
         self.siblings_max = self.router.siblings_max
         execution.prepare(self.coordinator, self.router.locks, self)
@@ -159,6 +169,9 @@ cdef class RoutedJob(Task):
     cpdef run(self, View view):
         return self.job.run(self.node, view)
 
+    cpdef bint is_divisible(self) except -1:
+        return not self.job.messages
+
     cpdef before_write(self, reply):
         self.router.blocked.pending_pops.record(self.job, reply)
 
@@ -166,10 +179,12 @@ cdef class RoutedJob(Task):
         if error is None:
             for send in self.job.messages:
                 send()
+            if type(execution) is SpanningExecution and (<SpanningExecution>execution).undone:
+                reply.append(b" ".join([b"%d" % one for one in (<SpanningExecution>execution).undone]))
             self.answer(encoded_reply(reply, self.job.resp == 3), None)
         elif execution.retry == RETRY_AT_LEADER:
             self.redirect(execution.leader_member)
-        elif execution.retry == RETRY_UNLOGGED and not self.leader.log.entries and not any(
+        elif execution.retry == RETRY_UNLOGGED and not self.leader.log.count and not any(
                 [row.is_write for row, _ in self.job.commands()]):
             self.is_unlogged = True
             self.run_here(self.job.stored)
@@ -226,6 +241,14 @@ cdef class ReplySink(Sink):
 
     cdef int done(self, Request request) except -1:
         return pass_on(request, self.then)
+
+
+cdef bint spans_partitions(Roster roster, list stored) except -1:
+    cdef Plan plan = roster.plan_of(<bytes>stored[0])
+    for key in stored:
+        if roster.plan_of(<bytes>key) is not plan:
+            return True
+    return False
 
 
 cdef int pass_on(Request request, then) except -1:

@@ -30,6 +30,10 @@ cdef class Job:
     cdef bint is_batch                 # its commands could also run one by one
     cdef bint of_many                  # they are of several clients, so it waits for no key
     cdef bint is_all_blind             # of a batch
+    cdef bytes text                    # its commands as their clients' node has gathered them, or None
+    cdef object script_texts           # of the EVALs among those
+    cdef bint is_packed                # it has only that, and the first stored key: see decoding.unpack
+    cdef bint has_one_key_each         # `stored` and `queued` go side by side
     cdef Py_ssize_t position           # of the command of a batch that runs
     cpdef prepare(self, node)
     cpdef list commands(self)
@@ -47,5 +51,5 @@ cdef class Job:
 
 
 cdef Job make_job(Command row, list args, int db, int resp, home, Levels job_levels)
-cdef Job batch_job(list jobs, home)
+cdef int traits_of(Command row, list args) except -1
 cdef int database_after(Command row, args, int db, keyspaces) except -1

@@ -3,11 +3,12 @@
 import logging
 
 from cluster.atomic.execution cimport Execution
+from cluster.atomic.keyspace_view cimport KeyspaceView
 from cluster.bus.wire cimport RESP3, STRICT
 from cluster.placement.keys cimport PREFIX_BYTES, stored_key
 from libc.stdint cimport int64_t, uint64_t
 from posix.strings cimport strcasecmp
-from resp_kv.commands.row cimport BLIND, BY_SHA, CONDITIONAL, DECIDES, QUICK, SCRIPT, SORT, WATCH
+from resp_kv.commands.row cimport BLIND, BY_SHA, CONDITIONAL, DECIDES, ONE_KEY, QUICK, SCRIPT, SORT, WATCH
 from resp_kv.resp.encoding cimport text_bytes_in, write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.writer cimport ReplyBuffer
@@ -198,11 +199,14 @@ cdef class Job:
         cdef list replies = [], args
         cdef Py_ssize_t reply_bytes = 0
         cdef Command row
+        cdef KeyspaceView keyspace = context.keyspace
         cdef bint is_late = execution.runs > BATCH_RUNS_MAX
         for row, args in self.queued:
             if is_late:
                 raise StoreError(BATCH_TOO_SLOW)
             self.position = len(replies)
+            if self.has_one_key_each and row.route == ONE_KEY:
+                keyspace.last_key, keyspace.last_stored = args[1], self.stored[self.position]
             reply = context.call(row, args)
             if self.instant.is_given_up:
                 break
@@ -243,6 +247,10 @@ cdef class Job:
             out.bulk(user, len(user))
         for (db, key), dot in self.watched.items():
             write_command(out, [b"%d" % db, key, *dot_words(dot)])
+        if self.is_packed:
+            for text in self.script_texts or ():
+                scripts().spelled_out([b"eval", text])
+            out.raw(self.text, len(self.text))
         for row, args in commands:
             if row.route == SCRIPT and scripts is not None and (with_texts or not row.traits & BY_SHA):
                 args = scripts().spelled_out(args)
@@ -255,25 +263,6 @@ cdef Job make_job(Command row, list args, int db, int resp, home, Levels job_lev
     cdef Job job = Job.__new__(Job)
     job.row, job.args, job.db, job.resp, job.home = row, args, db, resp, home
     job.levels, job.watched, job.taker = job_levels, NOTHING_WATCHED, NOBODY
-    return job
-
-
-cdef Job batch_job(list jobs, home):
-    """Return one Job for the commands of several, those of transactions included. They run one after the
-    other, and its reply is the array of theirs. `home` is their client, or None if there are more."""
-    cdef Job one, first = jobs[0], job = make_job(None, None, first.db, first.resp, home, first.levels)
-    cdef dict keys = {}
-    job.queued, job.is_batch, job.is_all_blind, job.of_many = [], True, True, home is None
-    for one in jobs:
-        if one.queued is None:
-            job.queued.append((one.row, one.args))
-        else:
-            job.queued += one.queued
-        job.is_transaction |= one.is_transaction
-        job.is_all_blind = job.is_all_blind and one.is_blind()
-        for key in one.stored:
-            keys[key] = None
-    job.stored = list(keys)
     return job
 
 

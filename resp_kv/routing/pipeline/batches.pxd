@@ -1,6 +1,22 @@
+from resp_kv.commands.row cimport Command
+from resp_kv.node.traffic cimport Traffic
+from resp_kv.resp.parser cimport Arg
 from resp_kv.routing.execute.job cimport Job
 from resp_kv.routing.pipeline.pipeline cimport Pipeline
 
+cdef struct Words:                     # a command as its connection has parsed it
+    const Arg* argv
+    Py_ssize_t argc
+    int db, resp
+    bint readonly                      # its client has sent READONLY
+
+
+cdef class Batches:
+    cdef object router
+    cdef Traffic traffic
+    cdef tuple shared                  # two dicts: scope -> the Batch that takes more clients; the blind one
+    cdef int flush(self) except -1
+
 cdef bint may_join(Job job) except -1
-cdef bint enqueue(router, Pipeline pipeline, Job job, bint touches_others, bint silent) except -1
-cdef int flush_batches(router) except -1
+cdef bint enqueue(Pipeline pipeline, Job job, bint touches_others, bint silent) except -1
+cdef bint enqueue_words(Pipeline pipeline, Command row, const Words* words, keys) except -1

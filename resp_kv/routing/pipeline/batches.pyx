@@ -1,23 +1,30 @@
-"""The commands of one turn go to their leader in batches, one for each partition or whole database.
+"""The commands of one turn go to their leaders in batches.
 
     client 1: INCR a  HSET h f 1  \\
-    client 2: MULTI .. EXEC        >  one job  ->  the leader runs them in order  ->  one entry of the log
+    client 2: MULTI .. EXEC        >  one job  ->  the leader runs them in order  ->  one entry in each log
     client 3: EVALSHA ..          /
 
 A batch leaves when all clients that are ready were served, so many clients that each wait for their reply
-cost little more than one pipeline. A connection has at most one open batch for a partition, which keeps its
-commands in order.
+cost little more than one pipeline. It holds the commands as bytes, which only the leader takes apart. Its
+*scope* is a whole database, or all partitions that have the same replicas and the same leader, or else one
+partition (Roster.wide_scope_of). A key is in at most one batch of a connection, which keeps its commands in
+order.
 
-Clients that share a batch must not harm each other. A shared batch waits for no key, and if it fails as a
-whole without having done anything, each client's commands go again by themselves, and then one by one.
+Clients that share a batch must not harm each other, and neither must partitions. A shared batch waits for no
+key. If it fails as a whole without having done anything, its commands go again: by partition, then by client,
+then one by one.
 """
 
 import logging
 
-from resp_kv.commands.row cimport KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, TWO_DATABASES, Command
-from resp_kv.node.traffic cimport Traffic
-from resp_kv.routing.execute.job cimport batch_job
-from resp_kv.routing.pipeline.pipeline cimport PendingReply
+cimport cython
+from cluster.atomic.execution cimport Levels
+from cluster.bus.roster cimport Roster
+from resp_kv.commands.row cimport BY_SHA, KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, SORT, TWO_DATABASES
+from resp_kv.resp.encoding cimport write_command
+from resp_kv.resp.writer cimport ReplyBuffer
+from resp_kv.routing.execute.job cimport make_job
+from resp_kv.routing.pipeline.pipeline cimport PendingReply, first_of
 
 from cluster.quorum.failure import Cause, as_failure
 from resp_kv.errors import CommandError
@@ -27,109 +34,195 @@ log = logging.getLogger(__name__)
 
 # A batch takes other clients up to half of the first two limits, so that a pipeline is seldom cut in two.
 cpdef enum:
-    BATCH_COMMANDS_MAX = 128
-    BATCH_SLOW_MAX = 32            # commands that are not QUICK
+    BATCH_COMMANDS_MAX = 256
+    BATCH_SLOW_MAX = 64            # commands that are not QUICK
     BATCH_BYTES_MAX = 256 << 10
     SHARED_BYTES_MAX = 64 << 10
 
+cdef enum:                         # PendingReply.traits
+    IS_BLIND = 1
+    IS_TRANSACTION = 2
+    HAS_SCRIPT = 4
+    TOUCHES_OTHERS = 8             # keys that it does not name
+    IS_PRIVATE = 16                # its leader has to know whose command it is
+    IS_NARROW = 32                 # it may read outside its partition, or do more than to change keys
+    IS_SILENT = 64
 
+
+cdef class Batches:
+    """The batches of a node that have not left yet. They stand in `traffic.departing`."""
+
+    def __init__(self, router, Traffic traffic):
+        self.router, self.traffic, self.shared = router, traffic, ({}, {})
+
+    cdef int flush(self) except -1:
+        """Send them all to their leaders."""
+        cdef list batches = self.traffic.departing
+        cdef Batch batch
+        cdef Pipeline pipeline
+        self.traffic.departing, self.shared = [], ({}, {})
+        for batch in batches:
+            for pipeline in batch.clients:
+                del pipeline.gathering[batch.scope]
+        for batch in batches:
+            if batch.traits & (IS_NARROW | IS_PRIVATE) and batch.spans_partitions():
+                batch.divide_by_partition(None)
+            else:
+                batch.launch()
+        return 0
+
+
+@cython.final
 cdef class Batch:
-    """Commands with the same database, protocol and levels. `pipelines` are those of their connections."""
+    """Commands with the same database, protocol and levels. Each has one of the `replies`, and a transaction
+    has one for all of its commands."""
 
     cdef object router, scope
-    cdef list jobs, replies, pipelines
-    cdef list outcomes                 # (reply, error) of the jobs that went one by one
+    cdef Roster roster
+    cdef Levels levels
+    cdef int db, resp
+    cdef ReplyBuffer text
+    cdef list replies
+    cdef dict clients                  # Pipeline -> its client, which it forgets when the connection ends
+    cdef dict script_texts             # of its EVALs, or None
+    cdef list singles, outcomes        # the Batches that go one by one, and (reply, error) of those that went
     cdef object timeout                # the Failure of a script that had to be ended, or None
-    cdef Py_ssize_t commands, slow, bytes
-    cdef bint is_blind, is_private
+    cdef Py_ssize_t commands, slow
+    cdef int traits                    # IS_BLIND if all commands have it, the others if any has
 
-    cdef bint has_room(self, Job job, int share, Py_ssize_t bytes_max) except -1:
-        cdef Job first = self.jobs[0]
+    cdef bint has_room(self, int db, int resp, Levels levels, int share, Py_ssize_t bytes_max) except -1:
         return (self.commands * share < BATCH_COMMANDS_MAX and self.slow * share < BATCH_SLOW_MAX
-                and self.bytes < bytes_max and job.db == first.db and job.resp == first.resp
-                and (job.levels is first.levels or job.levels.same(first.levels)))
+                and self.text.size < bytes_max and db == self.db and resp == self.resp
+                and (levels is self.levels or levels.same(self.levels)))
 
-    cdef int add(self, Job job, PendingReply pending) except -1:
-        self.jobs.append(job)
+    cdef int add(self, PendingReply pending, Py_ssize_t start, int commands) except -1:
+        """Take in the commands that stand in `text` from `start` on."""
+        pending.text_bytes, pending.commands = self.text.size - start, commands
         self.replies.append(pending)
-        if job.queued is None:
-            return self.count(job.row, job.args)
-        for row, args in job.queued:
-            self.count(row, args)
+        self.commands += commands
+        self.traits = (self.traits | pending.traits & ~IS_BLIND) & (pending.traits | ~IS_BLIND)
         return 0
 
-    cdef int count(self, Command row, list args) except -1:
-        self.commands += 1
-        self.slow += not row.traits & QUICK
-        for word in args:
-            self.bytes += len(<bytes>word)
+    cdef int note_script(self, bytes text) except -1:
+        self.script_texts = self.script_texts or {}
+        self.script_texts[text] = None
         return 0
 
-    cdef int launch(self) except -1:
-        cdef Job first = self.jobs[0]
-        if len(self.jobs) == 1:
-            return send(self.router, first, self.ended)
-        return send(self.router, batch_job(self.jobs, first.home if len(self.pipelines) == 1 else None),
-                    self.ended)
+    cdef int launch(self, then=None) except -1:
+        """Send it as one job. A single command, or transaction, is sent as if there were no batch."""
+        cdef PendingReply first = self.replies[0]
+        cdef Job job = make_job(None, None, self.db, self.resp,
+                                self.clients[first.pipeline] if len(self.clients) == 1 else None, self.levels)
+        job.text, job.is_packed, job.script_texts = self.text.start[:self.text.size], True, self.script_texts
+        job.stored, job.is_batch = [first_of(first.keys)], len(self.replies) > 1
+        job.is_transaction, job.of_many = self.traits & IS_TRANSACTION, len(self.clients) > 1
+        if job.is_batch or job.is_transaction:
+            job.queued, job.is_all_blind = [], self.traits & IS_BLIND
+        then = then or self.ended
+        try:
+            self.router.run(job, then)
+        except CommandError as error:
+            then(None, error.text)
+        except Exception:
+            log.exception("commands of a client could not be sent to their replicas")
+            then(None, "ERR internal error, see the server's log")
+        return 0
 
     def ended(self, bytes reply, error):
         cdef PendingReply pending
-        if len(self.jobs) > 1 and error is not None and may_concern_one(error := as_failure(error)):
-            self.split(error)
-        elif len(self.jobs) > 1 and error is None and reply.startswith(b"*"):
+        if len(self.replies) > 1 and error is None and reply.startswith(b"*"):
             self.answer(elements_of(reply))
-        else:
+        elif len(self.replies) == 1 or error is None or not self.retry(as_failure(error)):
             for pending in self.replies:
                 pending.resolve(reply, error)
 
     cdef int answer(self, list elements) except -1:
-        """Hand out the encoded replies of the commands. Those of a transaction are one array."""
-        cdef Job job
-        cdef Py_ssize_t at = 0, count, i
-        if len(elements) != self.commands:
+        """Hand out the encoded replies of the commands. Those of a transaction are one array. One more
+        element names the partitions whose commands were not done."""
+        cdef PendingReply pending
+        cdef Py_ssize_t at = 0
+        cdef set undone = partitions_in(elements[-1]) if len(elements) == self.commands + 1 else None
+        if len(elements) != self.commands and not undone:
             self.ended(None, "ERR internal error: a node has answered other commands")
             return 0
-        for i in range(len(self.jobs)):
-            job = self.jobs[i]
-            count = 1 if job.queued is None else len(job.queued)
-            (<PendingReply>self.replies[i]).resolve(elements[at] if job.queued is None else
-                                                    b"*%d\r\n" % count + b"".join(elements[at:at + count]))
-            at += count
+        for pending in self.replies:
+            if undone is None or self.partition_of(pending) not in undone:
+                pending.resolve(elements[at] if not pending.traits & IS_TRANSACTION else
+                                b"*%d\r\n" % pending.commands + b"".join(elements[at:at + pending.commands]))
+            at += pending.commands
+        return 0 if undone is None else self.divide_by_partition(undone)
+
+    # -- after a failure that may concern only some of its commands ---------------------------
+
+    cdef bint retry(self, error) except -1:
+        """Send its commands again in smaller batches if that is safe and may help, or return False."""
+        cdef PendingReply pending
+        cdef Pipeline slow_client = None
+        cdef Batch part
+        cdef Py_ssize_t position = 0
+        if not error.definite:
+            return False
+        if error.cause != Cause.SCRIPT_TIMEOUT and self.spans_partitions():
+            self.divide_by_partition(None)
+            return True
+        if error.is_transient and error.cause != Cause.NOT_MERGEABLE:
+            return False
+        for pending in self.replies:
+            if error.cause == Cause.SCRIPT_TIMEOUT and 0 <= error.position - position < pending.commands:
+                slow_client = pending.pipeline
+            position += pending.commands
+        parts = self.divided([pending.pipeline for pending in self.replies])
+        for pipeline, part in parts.items():
+            if pipeline is not slow_client and len(parts) > 1:
+                part.launch()
+                continue
+            part.singles, part.outcomes = list(part.divided(list(range(len(part.replies)))).values()), []
+            part.timeout = error if pipeline is slow_client else None
+            part.send_next()
+        return True
+
+    cdef int partition_of(self, PendingReply pending) except -1:
+        return self.roster.plan_of(first_of(pending.keys)).partition
+
+    cdef bint spans_partitions(self) except -1:
+        return len({self.partition_of(pending) for pending in self.replies}) > 1
+
+    cdef int divide_by_partition(self, set wanted) except -1:
+        """Send the commands of each partition by themselves: of the `wanted` ones, or of all."""
+        cdef Batch part
+        for partition, part in self.divided([self.partition_of(one) for one in self.replies]).items():
+            if wanted is None or partition in wanted:
+                part.launch()
         return 0
 
-    # -- after a failure that may concern only one of its commands ----------------------------
-
-    def split(self, error):
-        """Send the commands of each client by themselves, or those of a single client one by one."""
+    cdef dict divided(self, list labels):
+        """Return {label: the Batch of the commands that have it}, given a label for each of the `replies`."""
+        cdef dict parts = {}
         cdef PendingReply pending
         cdef Batch part
-        cdef dict parts = {pipeline: new_batch(self.router, self.scope) for pipeline in self.pipelines}
-        cdef Py_ssize_t position = 0
-        for job, pending in zip(self.jobs, self.replies):
-            part = parts[pending.pipeline]
-            part.pipelines = [pending.pipeline]
-            part.add(job, pending)
-            first, position = position, position + len(job.commands())
-            if error.cause == Cause.SCRIPT_TIMEOUT and first <= error.position < position:
-                part.timeout = error
-        for part in parts.values():
-            if part.timeout is None and len(parts) > 1:
-                part.launch()
-            else:
-                part.outcomes = []
-                part.send_next()
+        cdef Py_ssize_t at = 0
+        for label, pending in zip(labels, self.replies):
+            part = parts.get(label)
+            if part is None:
+                part = parts[label] = new_batch(self.router, self.roster, self.db, self.resp, self.levels)
+                part.script_texts = self.script_texts
+            part.clients[pending.pipeline] = self.clients[pending.pipeline]
+            part.text.raw(self.text.start + at, pending.text_bytes)
+            at += pending.text_bytes
+            part.add(pending, part.text.size - pending.text_bytes, pending.commands)
+        return parts
 
     def send_next(self):
         """A client's scripts do not run again after one had to be ended, since that stops their node."""
-        cdef Job job = self.jobs[len(self.outcomes)]
-        if self.timeout is not None and has_script(job):
+        cdef Batch single = self.singles[len(self.outcomes)]
+        if self.timeout is not None and single.traits & HAS_SCRIPT:
             self.one_ended(None, self.timeout)
         else:
-            send(self.router, job, self.one_ended)
+            single.launch(self.one_ended)
 
     def one_ended(self, reply, error):
         self.outcomes.append((reply, error))
-        if len(self.outcomes) < len(self.jobs):
+        if len(self.outcomes) < len(self.singles):
             self.send_next()
             return
         for pending, outcome in zip(self.replies, self.outcomes):
@@ -143,78 +236,98 @@ cdef bint may_join(Job job) except -1:
             or (route == KEYS and not job.row.is_generator)) and not job.is_serial()
 
 
-cdef bint enqueue(router, Pipeline pipeline, Job job, bint touches_others, bint silent) except -1:
-    """Put a job into the batch that leaves next for its keys. Return False if it has to wait.
-
-    Blind commands have batches of their own, because those go on without the leader. A batch is private if
-    its leader has to know whose commands these are."""
-    scope = pipeline.coordinator.roster.scope_of(job.stored[0])
-    cdef bint is_blind = job.is_blind()
-    cdef bint is_private = pipeline.traffic.observed or (
-        (touches_others or job.queued is not None) and job.home.restricted)
-    cdef Batch batch = pipeline.gathering.get(scope)
-    cdef bint is_member = batch is not None
-    cdef dict shared
-    if is_member:
-        if not batch.has_room(job, 1, BATCH_BYTES_MAX) or (
-                len(batch.pipelines) > 1 and (is_private or batch.is_blind > is_blind)):
-            return False
-    else:
-        shared = router.open_batches[is_blind]
-        batch = None if is_private else shared.get(scope)
-        if batch is None or batch.is_private or batch.is_blind != is_blind or not batch.has_room(
-                job, 2, SHARED_BYTES_MAX):
-            batch = new_batch(router, scope)
-    cdef PendingReply pending = pipeline.join(batch, job.stored, touches_others, silent)
+cdef bint enqueue(Pipeline pipeline, Job job, bint touches_others, bint silent) except -1:
+    """Put a job into the batch that leaves next for its keys. Return False if it has to wait."""
+    cdef Command row
+    cdef list args, commands = job.commands()
+    cdef int traits = (IS_BLIND * (job.is_blind() != 0) | IS_TRANSACTION * (job.queued is not None)
+                       | TOUCHES_OTHERS * touches_others | IS_SILENT * silent)
+    if (touches_others or job.queued is not None) and job.home.restricted:
+        traits |= IS_PRIVATE
+    for row, _ in commands:
+        traits |= HAS_SCRIPT * (row.route == SCRIPT)
+        traits |= IS_NARROW * (row.route == SORT or not (row.first_key or row.movable_keys))
+    cdef PendingReply pending = reserve(pipeline, job.db, job.resp, job.levels, job.stored, traits)
     if pending is None:
         return False
-    if not batch.jobs:
-        batch.is_blind, shared[scope] = is_blind, batch
-        pipeline.traffic.departing.append(batch)
-    if not is_member:
-        batch.pipelines.append(pipeline)
-        pipeline.gathering[scope] = batch
-    batch.is_blind, batch.is_private = batch.is_blind and is_blind, batch.is_private or is_private
-    batch.add(job, pending)
+    cdef Batch batch = <Batch>pending.batch
+    cdef Py_ssize_t start = batch.text.size
+    for row, args in commands:
+        write_command(batch.text, args)
+        batch.slow += not row.traits & QUICK
+        if has_text(row):
+            batch.note_script(args[1])
+    batch.add(pending, start, len(commands))
     return True
 
 
-cdef int flush_batches(router) except -1:
-    """Send all open batches to their leaders."""
-    cdef Traffic traffic = router.node.traffic
-    cdef list batches = traffic.departing
-    cdef Batch batch
-    cdef Pipeline pipeline
-    traffic.departing, router.open_batches = [], ({}, {})
-    for batch in batches:
-        for pipeline in batch.pipelines:
-            del pipeline.gathering[batch.scope]
-    for batch in batches:
-        batch.launch()
-    return 0
+cdef bint enqueue_words(Pipeline pipeline, Command row, const Words* words, keys) except -1:
+    """`enqueue` for a command that is not blind, of a client that may do everything and wants its reply."""
+    cdef PendingReply pending = reserve(
+        pipeline, words.db, words.resp, pipeline.levels(words.readonly), keys,
+        HAS_SCRIPT | TOUCHES_OTHERS if row.route == SCRIPT else 0)
+    if pending is None:
+        return False
+    cdef Batch batch = <Batch>pending.batch
+    cdef Py_ssize_t start = batch.text.size, i
+    batch.text.header(b"*", words.argc)
+    for i in range(words.argc):
+        batch.text.bulk(words.argv[i].text, words.argv[i].size)
+    batch.slow += not row.traits & QUICK
+    if has_text(row):
+        batch.note_script(words.argv[1].text[:words.argv[1].size])
+    batch.add(pending, start, 1)
+    return True
 
 
-cdef Batch new_batch(router, scope):
+cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, keys, int traits):
+    """Return a command's PendingReply, with the Batch that it joins, or None if it has to wait.
+
+    Blind commands have batches of their own, one for each partition, because those go on without a leader."""
+    cdef Batches batches = <Batches>pipeline.batches
+    cdef Roster roster = pipeline.coordinator.roster
+    cdef Batch batch = <Batch>pipeline.open_batch(first_of(keys))
+    cdef bint is_member = batch is not None, is_blind = traits & IS_BLIND
+    cdef dict shared = batches.shared[is_blind]
+    if batches.traffic.observed:
+        traits |= IS_PRIVATE
+    if is_member:
+        if not batch.has_room(db, resp, levels, 1, BATCH_BYTES_MAX) or (
+                len(batch.clients) > 1 and (traits & IS_PRIVATE or batch.traits & IS_BLIND > is_blind)):
+            return None
+    else:
+        scope = (roster.scope_of(first_of(keys)) if is_blind
+                 else roster.wide_scope_of(first_of(keys), levels.write))
+        batch = None if traits & IS_PRIVATE else shared.get(scope)
+        if (batch is None or batch.traits & IS_PRIVATE or batch.traits & IS_BLIND != is_blind
+                or not batch.has_room(db, resp, levels, 2, SHARED_BYTES_MAX)):
+            batch = new_batch(batches.router, roster, db, resp, levels)
+            batch.scope = scope
+    cdef PendingReply pending = pipeline.join(batch, keys, traits & TOUCHES_OTHERS, traits & IS_SILENT)
+    if pending is None:
+        return None
+    if not batch.replies:
+        shared[batch.scope] = batch
+        batches.traffic.departing.append(batch)
+    if not is_member:
+        batch.clients[pipeline], pipeline.gathering[batch.scope] = pipeline.owner, batch
+    pending.traits = traits
+    return pending
+
+
+cdef Batch new_batch(router, Roster roster, int db, int resp, Levels levels):
     cdef Batch batch = Batch.__new__(Batch)
-    batch.router, batch.scope, batch.jobs, batch.replies, batch.pipelines = router, scope, [], [], []
+    batch.router, batch.roster, batch.db, batch.resp, batch.levels = router, roster, db, resp, levels
+    batch.text, batch.replies, batch.clients = ReplyBuffer.__new__(ReplyBuffer), [], {}
+    batch.traits = IS_BLIND
     return batch
 
 
-cdef bint may_concern_one(error) except -1:
-    """Return whether nothing of a batch was done, for a reason that some of its commands may not share."""
-    return error.definite and (error.cause == Cause.NOT_MERGEABLE or not error.is_transient)
+cdef inline bint has_text(Command row) except -1:
+    """Return whether a command's first argument is the text of a script."""
+    return row.route == SCRIPT and not row.traits & BY_SHA and row.name.startswith("eval")
 
 
-cdef bint has_script(Job job) except -1:
-    return any([row.route == SCRIPT for row, _ in job.commands()])
-
-
-cdef int send(router, Job job, then) except -1:
-    try:
-        router.run(job, then)
-    except CommandError as error:
-        then(None, error.text)
-    except Exception:
-        log.exception("commands of a client could not be sent to their replicas")
-        then(None, "ERR internal error, see the server's log")
-    return 0
+cdef set partitions_in(bytes element):
+    """Return the numbers in an encoded string."""
+    return {int(word) for word in element.split()[1:] if word.isdigit()}

@@ -40,7 +40,10 @@ cdef class PendingReply(Reply):
     cdef object keys                       # stored key, or several
     cdef uint64_t use
     cdef bytes value
-    cdef object batch                      # of JOINED_USE
+    cdef object batch                      # of JOINED_USE, as are the next three
+    cdef Py_ssize_t text_bytes             # that its commands take in the batch
+    cdef int commands                      # how many these are
+    cdef int traits                        # see batches.pyx
     cdef readonly object error
     cdef bint found
     cdef Series series                     # where it is counted when it ends; None without metrics
@@ -60,6 +63,7 @@ cdef class Pipeline:
     cdef readonly Coordinator coordinator
     cdef Traffic traffic
     cdef object owner, note_error
+    cdef public object batches             # the Batches of its node
     cdef Shared shared
     cdef public object moved               # stored key -> error that sends the client elsewhere; None: never
     cdef public int read_level, write_level
@@ -72,7 +76,7 @@ cdef class Pipeline:
     cdef Py_ssize_t window, blind_window   # tickets that may be under way; the same for a GET of unknown size
     cdef int writing                       # commands under way that are no plain reads
     cdef readonly bint alone               # something is under way that may touch any key
-    cdef readonly dict gathering           # Roster.scope_of -> the Batch that has not left yet
+    cdef readonly dict gathering           # scope (Roster.wide_scope_of) -> the Batch that has not left yet
     cdef int expect(self, Py_ssize_t value_bytes) noexcept
     cdef bint may_read(self, bytes stored) except -1
     # What it has written since a WAITAOF last found it on all disks: see durability.py
@@ -94,8 +98,9 @@ cdef class Pipeline:
     cdef Levels levels(self, bint readonly)
     cpdef PendingReply reserve(self, keys, bint silent=*)
     cpdef PendingReply reserve_exclusive(self, bint silent=*)
-    cdef PendingReply join(self, batch, list keys, bint touches_others, bint silent)
-    cdef bint may_join(self, batch, list keys, bint touches_others) except -1
+    cdef PendingReply join(self, batch, keys, bint touches_others, bint silent)
+    cdef bint may_join(self, batch, keys, bint touches_others) except -1
+    cdef object open_batch(self, bytes stored)
     cdef bint is_all_in(self, batch) except -1
     cdef int take(self, PendingReply pending, object key) except -1
     cdef PlainOutcome hold_back(self, bytes stored) except *
@@ -103,3 +108,11 @@ cdef class Pipeline:
     cdef int measure(self, Meter meter, Command row, uint64_t nsec, str error, bint readonly) except -1
     cdef int wake(self) except -1
     cdef int cut(self, error) except -1
+
+
+cdef bytes stored_bytes(int database, const char* key, Py_ssize_t key_bytes)
+
+
+cdef inline bytes first_of(keys):
+    """Return the first stored key of `PendingReply.keys`."""
+    return keys if type(keys) is bytes else keys[0]

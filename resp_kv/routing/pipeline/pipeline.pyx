@@ -285,32 +285,47 @@ cdef class Pipeline:
         self.replies.add(pending)
         return pending
 
-    cdef PendingReply join(self, batch, list keys, bint touches_others, bint silent):
+    cdef object open_batch(self, bytes stored):
+        """Return the connection's Batch for a stored key if that has not left yet, else None."""
+        if not self.gathering:
+            return None
+        return (self.gathering.get(self.coordinator.roster.wide_scope_of(stored, self.write_level))
+                or self.gathering.get(self.coordinator.roster.scope_of(stored)))
+
+    cdef PendingReply join(self, batch, keys, bint touches_others, bint silent):
         """Return the PendingReply for a command that runs behind those of a Batch, or None if it has to wait.
-        One that `touches_others` reserves the slot of its keys, or everything in a whole database."""
+        `keys` is a stored key, or a list of them. A command that `touches_others` reserves the slot of its
+        keys, or everything in a whole database."""
         if not self.may_join(batch, keys, touches_others):
             return None
         cdef PendingReply pending = pending_reply(self, AS_BYTES, JOINED_USE, silent)
         pending.batch, pending.keys = batch, keys
-        for key in keys:
-            self.busy[key] = batch
-        if touches_others and unit_of(keys[0]) < SLOTS:
-            self.slots[unit_of(keys[0])] = batch
+        if type(keys) is bytes:
+            self.busy[keys] = batch
+        else:
+            for key in <list>keys:
+                self.busy[key] = batch
+        if touches_others and unit_of(first_of(keys)) < SLOTS:
+            self.slots[unit_of(first_of(keys))] = batch
         elif touches_others:
             self.exclusive, self.alone = batch, True
         self.writing += 1
         self.replies.add(pending)
         return pending
 
-    cdef bint may_join(self, batch, list keys, bint touches_others) except -1:
-        cdef int unit = unit_of(keys[0])
+    cdef bint may_join(self, batch, keys, bint touches_others) except -1:
+        cdef int unit = unit_of(first_of(keys))
         if self.replies.count >= self.window or (self.alone and self.exclusive is not batch):
             return False
         if self.slots and self.slots.get(unit, batch) is not batch:
             return False
-        for key in keys:
-            if self.busy.get(key, batch) is not batch:
+        if type(keys) is bytes:
+            if self.busy.get(keys, batch) is not batch:
                 return False
+        else:
+            for key in <list>keys:
+                if self.busy.get(key, batch) is not batch:
+                    return False
         if not touches_others or self.alone:
             return True
         if unit >= SLOTS:
@@ -355,8 +370,7 @@ cdef class Pipeline:
 
     cdef PlainOutcome hold_back(self, bytes stored) except *:
         """Say what a plain command does whose key is in use."""
-        is_gathering = self.gathering and self.coordinator.roster.scope_of(stored) in self.gathering
-        return MUST_JOIN if is_gathering else HELD_BACK
+        return HELD_BACK if self.open_batch(stored) is None else MUST_JOIN
 
     cdef int take(self, PendingReply pending, object key) except -1:
         """Stand in the line, if nothing under way is in the way."""
@@ -389,7 +403,7 @@ cdef class Pipeline:
         return 1
 
     cdef int release(self, PendingReply pending) except -1:
-        """Free what a command has reserved. Those of one batch and connection end together."""
+        """Free what a command has reserved. Those of one batch, partition and connection end together."""
         if pending.use == ALONE_USE:
             self.alone = False
             return 0
@@ -397,12 +411,15 @@ cdef class Pipeline:
         if pending.use == JOINED_USE:
             if self.exclusive is pending.batch:
                 self.exclusive, self.alone = None, False
-            if self.slots and self.slots.get(unit_of(pending.keys[0])) is pending.batch:
-                del self.slots[unit_of(pending.keys[0])]
+            if self.slots and self.slots.get(unit_of(first_of(pending.keys))) is pending.batch:
+                del self.slots[unit_of(first_of(pending.keys))]
             pending.batch = None
         if pending.use == SOLE_USE or pending.use == JOINED_USE:
-            for key in pending.keys:
-                self.busy.pop(key, None)
+            if type(pending.keys) is bytes:
+                self.busy.pop(pending.keys, None)
+            else:
+                for key in pending.keys:
+                    self.busy.pop(key, None)
             return 0
         uses = self.busy.get(pending.keys, 0) - pending.use
         if uses > 0:
@@ -448,7 +465,7 @@ cdef inline PendingReply pending_reply(Pipeline pipeline, int form, uint64_t use
     return pending
 
 
-cdef inline bytes stored_bytes(int database, const char* key, Py_ssize_t key_bytes):
+cdef bytes stored_bytes(int database, const char* key, Py_ssize_t key_bytes):
     """The stored key of a key of at most KEY_BYTES_MAX bytes."""
     cdef bytes stored = PyBytes_FromStringAndSize(NULL, PREFIX_BYTES + key_bytes)
     encode_key(<unsigned char*>PyBytes_AS_STRING(stored), database, <const unsigned char*>key,

@@ -11,7 +11,7 @@ from cluster import node as cluster_node
 from tests.resp_kv import faulty
 from tests.resp_kv.faulty import FaultyNodes, transfer
 from tests.resp_kv.rig import ReplyError
-from tests.sim.transactions.canaries import CANARIES
+from tests.sim.transactions.canaries import CANARIES, versions_in
 
 TEN, ONE = transfer("a", "b", 10), transfer("b", "c", 1)
 NEITHER, ONLY_TEN, ONLY_ONE, BOTH = (100, 100, 100), (90, 110, 100), (100, 99, 101), (90, 109, 101)
@@ -52,9 +52,9 @@ class Nodes(FaultyNodes):
     def log_only_at(self, followers, leader, command):
         """Begin a command whose entry reaches only these followers, none of which is told to apply it."""
         self.lose_frames(lambda frame: frame.source == leader and (frame.kind == APPLY or (
-            frame.kind == APPEND and frame.body and frame.target not in followers)))
+            frame.kind == APPEND and versions_in(frame.body) and frame.target not in followers)))
         pending = self.begin(leader, command)
-        self.wait_until(lambda: any(one.log.entries and one.queue for one in self[leader].leaders))
+        self.wait_until(lambda: any(one.log.count and one.queue for one in self[leader].leaders))
         return pending
 
 

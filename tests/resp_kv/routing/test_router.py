@@ -11,7 +11,7 @@ from cluster.placement.keys import slot_of, stored_key
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_commands, encoded_reply
-from resp_kv.routing.execute.executor import decoded_job
+from resp_kv.routing.execute.decoding import decoded_job
 from resp_kv.routing.execute.job import dot_of, dot_words
 from resp_kv.routing.redirects import MOVED_MAX
 from resp_kv.routing.scatter import ScatterGather, joined

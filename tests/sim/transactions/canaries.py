@@ -12,10 +12,16 @@
     no-log           commands go without the commit log
 """
 
-from cluster.bus.wire import HIGHER_TERM, LOGGED, frame_of, split_frame
+from cluster.bus.wire import HIGHER_TERM, LOGGED, QUIET, TOMBSTONE, frame_of, split_frame
+from cluster.commits.entries import join_entries, split_entries, tail_versions
 from cluster.commits.logs import CommitLogs
 from cluster.commits.votes import Vote
 from tests.sim import canaries
+
+
+def versions_in(body):
+    """Return the Versions of all entries in the body of an APPEND frame."""
+    return [version for _, records in split_entries(body) for version in tail_versions(records)]
 
 
 class Honest(canaries.Honest):
@@ -66,8 +72,8 @@ class Gap(Rewriting):
     kind = "a"
 
     def rewrite(self, header, body):
-        header["deadline_ms"] = header["annotation"] - 1       # all earlier entries seem complete
-        return body
+        return join_entries([({**head, "complete": head["index"] - 1}, records)    # all earlier ones seem so
+                             for head, records in split_entries(body)])
 
 
 class NoLease(Honest):
@@ -81,11 +87,11 @@ class NoLease(Honest):
 class EarlyApply(Honest):
     def sends(self, node, member, frame):
         if frame[8:9] == b"a":
-            body = split_frame(frame)[4]
-            while body:
-                length = split_frame(body)[0]
-                node.deliver(node.coordinator.receive_bytes, member, None, body[:length])
-                body = body[length:]
+            for version in versions_in(split_frame(frame)[4]):
+                node.deliver(node.coordinator.receive_bytes, member, None, frame_of(
+                    "W", version.key, version.value, hlc=version.hlc, actor=version.actor,
+                    deadline_ms=version.deadline_ms, annotation=version.annotation,
+                    flags=QUIET | TOMBSTONE * version.tombstone))
 
 
 class LostDisk(Honest):

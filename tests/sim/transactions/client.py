@@ -91,7 +91,7 @@ class Client:
         machines = [machine for machine in world.in_service if not bank.nodes or machine.number in bank.nodes]
         if self.machine not in machines or random.random() < world.options.roaming:
             self.machine = random.choice(machines)
-        for _ in range(random.choice((0, 0, 0, 0, 0, 1, 3))):      # these arrive in the same turn
+        for _ in range(random.choice(world.options.bursts)):       # these arrive in the same turn
             self.fill(Call(world, bank, self.machine), self.workload.add_quick).send()
         call = self.awaited = Call(world, bank, self.machine, lambda: self.think(call))
         world.loop.call_later(PATIENCE_MS, self.think, call)

@@ -11,7 +11,8 @@ Seeds take the layouts in turn:
     centres    two data centres that lose each other; each has a bank of its own at LOCAL_QUORUM. In
                every other run replicas move from one to the other meanwhile
 
-Banks of database 0 may have a neighbour, in another slot of the same partition.
+Banks of database 0 may have a neighbour, in another slot of the same partition. In half of those runs they
+also have two in other partitions that go to the same leader, so that batches span partitions.
 """
 
 from dataclasses import dataclass, fields
@@ -35,6 +36,7 @@ FIRST_MS, HEAL_MS = 700, 5000              # clients begin when the nodes have m
 class BankOptions(Options):
     layout: str = ""
     banks: tuple = ()                      # the arguments of each Bank
+    bursts: tuple = (0, 0, 0, 0, 0, 1, 3)  # a client's call has one of these numbers of others beside it
     dcs: tuple = ()                        # the data centre of each node, if there are several
 
     def __str__(self):
@@ -55,6 +57,8 @@ def transactions(seed, layout=None):
     if options.banks[0][1] == 0:
         options.banks = options.banks[0], neighbour_of(*options.banks[0])
     draw_layout(options, random)
+    if options.banks[0][1] == 0 and (spreading := stream(seed, "spreading")).random() < 0.5:
+        spread_banks(options, spreading)
     if layout == "calm":
         options.loss = options.doubles = options.stragglers = options.slow_syncs = 0
         options.ordered, options.gossip = True, False
@@ -63,12 +67,23 @@ def transactions(seed, layout=None):
     return options
 
 
-def neighbour_of(tag, database, level):
+def neighbour_of(tag, database, level, nodes=(), distance=0):
+    """Return a bank like this one, so many partitions further."""
     def partition(name):
         return partition_of(slot_of(name.encode()), PARTITIONS)
 
-    other = next(name for number in count() if partition(name := f"u{number}") == partition(tag))
-    return other, database, level
+    wanted = (partition(tag) + distance) % PARTITIONS
+    other = next(name for number in count() if partition(name := f"u{number}") == wanted)
+    return other, database, level, nodes
+
+
+def spread_banks(options, random):
+    """All partitions begin with the same replicas and the same first one, unless members come and go."""
+    options.banks += tuple(neighbour_of(*options.banks[0], distance=distance) for distance in (1, 2))
+    options.bursts = 0, 3, 5
+    if not options.changes:
+        first, *others = options.places[0] if options.places else range(options.replicas)
+        options.places = [[first, *random.sample(others, len(others))] for _ in range(PARTITIONS)]
 
 
 def draw_layout(options, random):

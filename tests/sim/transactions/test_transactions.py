@@ -4,11 +4,15 @@ tests/cluster/commits/test_rules.py scripts every rule, also those that random s
 """
 
 from dataclasses import replace
+from itertools import count
 
 import pytest
 
+from cluster.bus.wire import split_frame
+from cluster.commits.entries import split_entries
 from tests.sim.history import OK
 from tests.sim.run import digest_of, failure_of, world_of
+from tests.sim.transactions import canaries
 from tests.sim.transactions.leaders import Ambush, lost_entry, uninformed_successor
 from tests.sim.transactions.scenario import LAYOUTS, transactions
 
@@ -54,6 +58,18 @@ def test_a_canary_is_caught(canary, layout, ambushes, changes):
             assert failure_of(options) is None
             return
     pytest.fail("16 seeds did not catch it")
+
+
+def test_batches_span_partitions(monkeypatch):
+    sizes = []
+
+    def sends(canary, node, member, frame):
+        if frame[8:9] == b"a":
+            sizes.append(len(split_entries(split_frame(frame)[4])))
+
+    monkeypatch.setattr(canaries.Honest, "sends", sends)
+    spread = (options for seed in count() if len((options := transactions(seed, "three")).banks) == 4)
+    assert failure_of(next(spread)) is None and max(sizes) > 1
 
 
 def test_a_seed_is_a_history():

@@ -91,7 +91,7 @@ class BankWorld(World):
     def busy_logs(self):
         """Return (node, group) of the logs that hold entries, or in which a replica may not vote yet."""
         return [(node.number, leader.log.group) for node in self.agreement.nodes for leader in node.leaders
-                if leader.queue or leader.log.entries or (
+                if leader.queue or leader.log.count or (
                     not leader.log.may_vote and leader.election.plan.mine >= 0)]
 
     def judge(self):

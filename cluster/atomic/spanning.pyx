@@ -1,0 +1,118 @@
+"""One Execution for a batch whose keys lie in several partitions with the same replicas and the same leader.
+
+Each command of the batch stays within one partition, and each partition's writes are one entry of its own
+commit log. So the batch does what one batch for each partition would do, and pays once for the view, the
+locks, the frame and the record of the store.
+
+It never waits for an election or for a key, and never begins again. It is refused instead, and its sender
+divides it by partition. Where some logs commit and others certainly do not, the reply stands for the former,
+and `undone` names the latter.
+"""
+
+from cluster.bus.roster cimport Roster
+from cluster.commits.leader cimport COMMITTED, DEPOSED, UNKNOWN, Entry, Leader, Outcome, propose
+from cluster.commits.log cimport group_of
+from cluster.commits.logs cimport CommitLogs
+from cluster.quorum.plan cimport Plan
+from cluster.versions.version cimport Version
+from libc.stdint cimport uint32_t, uint64_t
+
+from cluster.errors import StoreError
+from cluster.quorum.failure import Failure, refusal
+
+NOT_TOGETHER = refusal("ERR the partitions of these commands do not have one leader now")
+PARTLY_DONE = Failure("NOQUORUM the leader of some keys of this batch changed while it was in flight; "
+                      "the write may still take effect")
+
+
+cdef class SpanningExecution(Execution):
+    """The `leader` of its Task is that of the first key."""
+
+    cdef bint has_leader(self) except -1:
+        cdef CommitLogs logs = <CommitLogs>self.coordinator.logs
+        cdef Leader leader
+        cdef Plan plan
+        cdef bytes key
+        self.entries = self.view.entries = {}
+        for key in self.keys:
+            plan = logs.roster.plan_of(key)
+            if plan.partition in self.entries:
+                continue
+            leader = logs.leader_of(group_of(plan.partition, self.leader.log.is_local))
+            if not (plan.cohort and plan.cohort == self.plan.cohort and leader.may_share()):
+                self.end(NOT_TOGETHER)
+                return False
+            self.entries[plan.partition] = leader.new_entry(None)
+        return True
+
+    cdef bint still_leads(self, Py_ssize_t size) except -1:
+        cdef Entry entry
+        for entry in self.entries.values():
+            if not entry.leader.accepts(entry.head.term, size):
+                return False
+        return True
+
+    cdef int restart(self) except -1:
+        return self.end(NOT_TOGETHER)
+
+    cdef int count_running(self, int change) except -1:
+        for partition in self.entries:
+            self.locks.count(partition, change)
+        return 0
+
+    cdef uint64_t purge_before_hlc(self) except? 0:
+        cdef uint64_t least = ~<uint64_t>0
+        cdef int partition
+        for partition in self.entries:
+            least = min(least, self.coordinator.replica.lines[partition])
+        return least
+
+    cdef int hand_over(self, list changes, uint32_t timeout_ms) except -1:
+        """Propose the entries that have writes. The other partitions were only read."""
+        cdef Roster roster = self.coordinator.roster
+        cdef list written = [], read = []
+        cdef Version change
+        cdef Entry entry
+        for change in changes or ():
+            entry = self.entries[roster.plan_of(change.key).partition]
+            entry.changes = entry.changes or []
+            entry.changes.append(change)
+        for partition in sorted(self.entries):
+            entry = self.entries[partition]
+            (read if entry.changes is None else written).append(entry)
+        self.undecided = len(self.entries)
+        self.view.entries, self.entries = None, dict.fromkeys(self.entries)    # they refer to this proposer
+        try:
+            if written:
+                propose(written, self.levels.write, timeout_ms, self)
+        except StoreError:
+            return self.end(NOT_TOGETHER)
+        for entry in read:
+            if entry.leader.accepts(entry.head.term, 0):
+                entry.leader.confirm(self, self.view.has_read_staged)
+            else:                          # an earlier entry of it has failed meanwhile
+                self.decided(entry.leader, DEPOSED, None)
+        return 0
+
+    cdef int decided(self, Leader leader, Outcome result, object error) except -1:
+        if self.task is None:
+            return 0
+        if result == UNKNOWN:
+            self.open_error = error
+        elif result != COMMITTED:
+            self.undone = [*(self.undone or ()), leader.log.partition]
+        self.undecided -= 1
+        if self.undecided:
+            return 0
+        if self.open_error is not None:
+            return self.end(self.open_error)
+        if self.undone is None:
+            return Execution.decided(self, leader, COMMITTED, None)
+        plan_for = self.coordinator.roster.plan_for
+        if all([plan_for(change.key).partition in self.undone for change in self.changes or ()]):
+            return self.end(NOT_TOGETHER)
+        if not self.task.is_divisible():
+            return self.end(PARTLY_DONE)
+        self.view.overruled = [(key, sibling) for key, sibling in self.view.overruled or ()
+                               if plan_for(key).partition not in self.undone]
+        return Execution.decided(self, leader, COMMITTED, None)

@@ -11,8 +11,8 @@ Seeds take the layouts in turn:
     centres    two data centres that lose each other; each has a bank of its own at LOCAL_QUORUM. In
                every other run replicas move from one to the other meanwhile
 
-Banks of database 0 may have a neighbour, in another slot of the same partition. In half of those runs they
-also have two in other partitions that go to the same leader, so that batches span partitions.
+Banks of database 0 may have a neighbour, in another slot of the same partition. Below SERIAL they
+may also have two in other partitions that go to the same leader, so that batches span partitions.
 """
 
 from dataclasses import dataclass, fields
@@ -43,7 +43,7 @@ class BankOptions(Options):
         return f"{Options.__str__(self)}, layout {self.layout}, banks {self.banks}, {self.ambushes}"
 
 
-def transactions(seed, layout=None):
+def transactions(seed, layout=None, may_spread=True):
     random, layout = stream(seed, "transactions"), layout or LAYOUTS[seed % len(LAYOUTS)]
     drawn = draw_options(
         seed, scenario="transactions", weather="calm" if layout == "calm" else "storm", schedule=[],
@@ -57,7 +57,8 @@ def transactions(seed, layout=None):
     if options.banks[0][1] == 0:
         options.banks = options.banks[0], neighbour_of(*options.banks[0])
     draw_layout(options, random)
-    if options.banks[0][1] == 0 and (spreading := stream(seed, "spreading")).random() < 0.5:
+    if may_spread and options.banks[0][1] == 0 and options.banks[0][2] != "SERIAL" and (
+            spreading := stream(seed, "spreading")).random() < 0.7:
         spread_banks(options, spreading)
     if layout == "calm":
         options.loss = options.doubles = options.stragglers = options.slow_syncs = 0

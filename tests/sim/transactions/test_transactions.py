@@ -23,7 +23,7 @@ MOMENTS_MS = (800, 1700)
 
 def staged(seed, layout, ambushes, **changes):
     """A short run in which nothing goes wrong but the ambushes."""
-    options = transactions(seed, layout)
+    options = transactions(seed, layout, may_spread=False)
     return replace(options, **{
         "schedule": [], "ambushes": ambushes, "heal_ms": 2600, "banks": options.banks[:1], "clients": 4,
         "think_ms": 40, "loss": 0, "doubles": 0, "stragglers": 0, "slow_syncs": 0, "resent": 0, "delay_ms": 1,

@@ -18,6 +18,7 @@ cdef class Roster:
     cdef uint8_t[MEMBERS_MAX] alive          # requests can be sent there
     cdef uint8_t[MEMBERS_MAX] gone           # known to be down, not merely not met yet
     cdef uint64_t[MEMBERS_MAX] retires_ms    # until then it is about to stop, as it has said
+    cdef int last_origin                     # the member whose command this node has got last
     cdef Silence silence
     cdef dict standing                       # partition -> who stands in for replicas that are down
     cdef int scope_of(self, bytes stored) except -1
@@ -26,7 +27,7 @@ cdef class Roster:
     cpdef int preferred(self, Plan plan, int level)
     cpdef int responsive(self, Plan plan, int level)
     cpdef bint is_responsive(self, int member) except -1
-    cpdef bint ask(self, int member, bytes frame) except -1
+    cpdef bint ask(self, int member, bytes frame, bint may_wait=*) except -1
     cpdef int quickest(self, Plan plan, int level)
     cpdef int next_answering(self, Plan plan, int level)
     cdef uint32_t living(self, Plan plan) noexcept

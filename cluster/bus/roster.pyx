@@ -210,9 +210,11 @@ cdef class Roster:
         return self.alive[member] and (since_ms == 0 or self.env.monotonic_ms < since_ms + max(
             UNRESPONSIVE_MS * (1 + self.silence.far[member]), self.defaults.write_timeout_ms // 2))
 
-    cpdef bint ask(self, int member, bytes frame) except -1:
-        """Send a frame that is answered at once. Return False if the member cannot be reached."""
-        if not self.alive[member] or not self.env.send(member, frame):
+    cpdef bint ask(self, int member, bytes frame, bint may_wait=False) except -1:
+        """Send a frame that is answered at once. Return False if the member cannot be reached. A frame that
+        `may_wait` leaves with the next one, or in a few milliseconds."""
+        if not self.alive[member] or not (
+                self.env.send_soon(member, frame) if may_wait else self.env.send(member, frame)):
             return False
         self.silence.asked(member, self.env.monotonic_ms)
         return True

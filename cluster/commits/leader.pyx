@@ -464,12 +464,13 @@ cdef int send(list entries, bytes body) except -1:
         asked |= roster.is_responsive(plan.members[position]) << position
     if not first.need.met(asked & ~mine | first.counted):
         asked = first.voters
+    cdef int urgent = urgent_follower(entries, asked & first.voters & ~mine)
     for position in range(plan.count):
         if not (asked & first.voters & ~mine) >> position & 1:
             continue
         at_once = first.need.met(first.counted | 1 << position)
         frames[at_once] = frames[at_once] or frame_for(first, body, at_once)
-        if roster.ask(plan.members[position], frames[at_once]):
+        if roster.ask(plan.members[position], frames[at_once], urgent >= 0 and position != urgent):
             for entry in entries:
                 bit = 1 << entry.plan.position(plan.members[position])
                 entry.exposed |= bit
@@ -477,6 +478,27 @@ cdef int send(list entries, bytes body) except -1:
     for entry in entries:
         entry.judge(entry.request)
     return 0
+
+
+cdef int urgent_follower(list entries, uint32_t followers) except -2:
+    """Return the position of one of the `followers` that is enough for entries with many versions, or -1.
+
+    More such entries will follow, so the frames for the other followers may wait for those. The node whose
+    commands came last is preferred, since it is awake anyway."""
+    cdef Entry entry, first = entries[0]
+    cdef Writes writes = first.leader.writes
+    cdef int position, found = -1, origin = first.plan.position(writes.roster.last_origin)
+    if len(entries) + len(first.changes) <= 2 or first.level != first.leader.level:
+        return -1
+    for entry in entries:
+        if writes.leases.given[entry.plan.partition].shared_ms:    # all who read alone have to hear of it
+            return -1
+    for position in range(first.plan.count):
+        if followers >> position & 1 and (found < 0 or position == origin) and (
+                first.need.met(first.counted | 1 << position)) and not writes.roster.silence.is_silent(
+                    first.plan.members[position], writes.env.monotonic_ms):
+            found = position
+    return found
 
 
 cdef bytes body_of(list entries):

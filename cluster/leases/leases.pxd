@@ -44,6 +44,7 @@ cdef struct Held:              # by this node, of one partition, from each of it
     uint32_t since             # the epoch of the plan under which they were given
     bint used                  # by a command since the last request
     uint64_t wanted_ms         # until then it is asked for
+    uint64_t asked_ms          # when it was asked for last
     Promises alone             # as the holder
     Promises beside            # for reading only, beside the holder
     bint shares                # that is what it asks for
@@ -66,6 +67,8 @@ cdef class Leases:
     cdef uint32_t last_number
     cdef public uint64_t free_ms           # until then it may have promised what it has forgotten; 0: no more
     cdef uint64_t renew_ms
+    cdef uint32_t unasked_reads            # since the last renewal: those that a new request would serve
+    cdef int uses_marks                    # for so many more renewals, marks are worth prefetching
     cdef uint64_t seen_writes              # the replica's count of them at the last renewal
     cdef uint64_t[MEMBERS_MAX] barred_ms   # until then a member gets no lease for reads
     cdef public uint32_t reads_a_write     # so many more are read at a node that shares a lease ...
@@ -83,7 +86,7 @@ cdef class Leases:
     cdef uint32_t next_number(self) noexcept
     cdef int end(self, Given* given, uint64_t now_ms) noexcept
     cdef int next_beat(self) noexcept
-    cdef bint covers(self, Plan plan, const char* key, Py_ssize_t key_bytes, uint64_t now_ms) noexcept
+    cdef bint covers(self, Plan plan, const char* key, Py_ssize_t key_bytes, uint64_t now_ms) except -1
     cdef bint suffice(self, Promises* promises, Plan plan, const char* key, Py_ssize_t key_bytes,
                       uint64_t now_ms) noexcept
     cdef bint reaches_back(self, Promises* promises, int partition, int position) noexcept
@@ -100,6 +103,7 @@ cdef class Leases:
     cdef int begin_anew(self, Promises* promises) noexcept
     cdef int bar(self, Plan plan, uint32_t silent) noexcept
     cdef int tick(self) except -1
+    cdef int let_counts_fade(self) except -1
     cdef int grant_own(self, Plan plan, uint64_t now_ms) except -1
     cdef int receive(self, int member, object link, const Frame* frame) except -1
     cdef int receive_request(self, int member, object link, const Frame* frame) except -1

@@ -48,6 +48,7 @@ cdef enum:
     RENEW_MS = 120
     WANTED_MS = 1500           # after the last command a lease is renewed for so long
     BARRED_MS = 10_000         # for a holder that somebody had to wait for
+    UNASKED_READS_MAX = 32     # cost about as much as one round of requests
     PAIR_BYTES = 8
     DOUBTED_MAX = 10_000
 
@@ -245,7 +246,7 @@ cdef class Leases:
 
     # -- the holder ---------------------------------------------------------------------------
 
-    cdef bint covers(self, Plan plan, const char* key, Py_ssize_t key_bytes, uint64_t now_ms) noexcept:
+    cdef bint covers(self, Plan plan, const char* key, Py_ssize_t key_bytes, uint64_t now_ms) except -1:
         """Whether this node has all of a stored key that was acknowledged until now."""
         cdef Held* held = &self.held[plan.partition]
         if not self.wanted or self.given_back or not plan.may_lease or plan.mine < 0:
@@ -254,6 +255,8 @@ cdef class Leases:
         held.reads += 1
         if not (self.suffice(&held.alone, plan, key, key_bytes, now_ms)
                 or self.suffice(&held.beside, plan, key, key_bytes, now_ms)):
+            self.unasked_reads += held.asked_ms + RENEW_MS < now_ms and (
+                self.roster.preferred(plan, QUORUM) == self.roster.me or self.is_worth_sharing(plan))
             return False
         self.reads += 1
         return True
@@ -271,7 +274,7 @@ cdef class Leases:
         if 2 * proved <= plan.count:
             if 2 * given <= plan.count:
                 return False
-            mark = self.marks.of(key, key_bytes)
+            mark, self.uses_marks = self.marks.of(key, key_bytes), 2
             beat, given = beat_of(mark), 1
             for i in range(plan.count):
                 given += i != plan.mine and (mark >> i & 1) != 0 and promises.until_ms[i] > now_ms and (
@@ -324,7 +327,7 @@ cdef class Leases:
         self.held[plan.partition].used = True
         if self.held[plan.partition].wanted_ms and not self.is_proved(plan):
             self.marks.put(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), beat, replicas)
-            self.marked += 1
+            self.marked, self.uses_marks = self.marked + 1, 2
         return 0
 
     cdef int mark_written(self, Plan plan, const Frame* frame) except -1:
@@ -399,21 +402,24 @@ cdef class Leases:
 
     cdef int tick(self) except -1:
         """Ask for what is wanted: of partitions whose writes this node coordinates, and of those that are
-        hardly written."""
+        hardly written. Between two renewals it asks for more as soon as that would spare many reads."""
         cdef uint64_t now_ms = self.env.steady_ms()
         cdef Plan plan
         cdef Held* held
         cdef uint32_t[2] pair
         cdef int i
         cdef dict asked = {}
-        if now_ms < self.renew_ms or not self.partitions or self.given_back:
+        cdef bint is_due = now_ms >= self.renew_ms
+        if not (is_due or self.unasked_reads >= UNASKED_READS_MAX) or not self.partitions or self.given_back:
             return 0
-        cdef bint is_calm = self.seen_writes == self.replica.writes        # a burst of writes is over
-        self.renew_ms, self.seen_writes = now_ms + RENEW_MS, self.replica.writes
+        self.unasked_reads = 0
+        if is_due:
+            self.renew_ms = now_ms + RENEW_MS
+            self.let_counts_fade()
         for plan in self.roster.plans:
             held = &self.held[plan.partition]
-            held.reads -= (held.reads + 7) >> 3        # fades within a second
-            held.writes -= held.writes if is_calm else (held.writes + 7) >> 3
+            if not is_due and now_ms <= held.asked_ms + RENEW_MS:
+                continue
             if held.used:
                 held.used, held.wanted_ms = False, now_ms + WANTED_MS
             if held.wanted_ms <= now_ms or not self.wanted or not plan.may_lease or plan.mine < 0:
@@ -423,7 +429,7 @@ cdef class Leases:
                 self.grant_own(plan, now_ms)
             elif not self.is_worth_sharing(plan):
                 continue
-            pair[0], pair[1] = plan.partition, plan.since
+            pair[0], pair[1], held.asked_ms = plan.partition, plan.since, now_ms
             flags = SHARED if held.shares else 0
             for i in range(plan.count):
                 if i != plan.mine and self.roster.alive[plan.members[i]]:
@@ -431,6 +437,17 @@ cdef class Leases:
         for (member, flags), pairs in asked.items():
             self.env.send(member, frame_of(chr(LEASE), body=b"".join(pairs), flags=flags, annotation=now_ms,
                                            sent_hlc=self.env.clock.last))
+        return 0
+
+    cdef int let_counts_fade(self) except -1:
+        cdef bint is_calm = self.seen_writes == self.replica.writes        # a burst of writes is over
+        cdef Held* held
+        cdef int partition
+        self.seen_writes, self.uses_marks = self.replica.writes, max(self.uses_marks, 1) - 1
+        for partition in range(self.partitions):
+            held = &self.held[partition]
+            held.reads -= (held.reads + 7) >> 3        # within a second
+            held.writes -= held.writes if is_calm else (held.writes + 7) >> 3
         return 0
 
     cdef int grant_own(self, Plan plan, uint64_t now_ms) except -1:

@@ -152,7 +152,7 @@ cdef class Coordinator:
                 keys[wanted] = Span(PyBytes_AS_STRING(request.key), <uint32_t>len(request.key))
                 if frames[i].kind == OUTCOME:              # of a pair: this node stores the write next
                     wanted += 1
-                elif self.leases.marked:
+                elif self.leases.uses_marks:
                     self.leases.marks.prefetch(keys[wanted].at, keys[wanted].size)
         self.prefetch_keys(keys, wanted)
         return 0
@@ -170,7 +170,7 @@ cdef class Coordinator:
                 prefetch_line(&self.leases.held[partition].writes)
                 prefetch_line(&self.replica.dirty[slot])
                 prefetch_line(&self.writes.under_way[place_of(keys[i].at)])
-                if self.leases.marked:
+                if self.leases.uses_marks:
                     self.leases.marks.prefetch(keys[i].at, keys[i].size)
         self.replica.store.prefetch(keys, count)
 

@@ -202,6 +202,7 @@ cdef class RemoteCommands(Course):
         if command.hops:
             command.origin = frame.header.member
         command.due_ms = self.env.steady_ms() + command.timeout_ms
+        self.roster.last_origin = member
         self.executor.execute(command)
         return 0
 

@@ -1,6 +1,7 @@
 """The commands that a connection on a cluster starts straight from its parser, without the router.
 
     plain GET, SET, SETEX       go to the replicas (routing/pipeline/pipeline.pyx)
+    HGET, HMGET, HGETALL        of a small hash are read like a GET (hash_reads.pyx)
     one key, and not blind      join a batch for their leader (routing/pipeline/batches.pyx); reads only if
                                 the connection has a batch open
     scripts with keys           the same
@@ -13,6 +14,7 @@ from libc.stdint cimport int64_t, uint64_t
 from posix.strings cimport strncasecmp
 from resp_kv.commands.row cimport BLIND, ONE_KEY, PLAIN_GET, PLAIN_SET, SCRIPT
 from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
+from resp_kv.dispatch.hash_reads cimport is_hash_read, read_hash
 from resp_kv.dispatch.plain cimport plain_value
 from resp_kv.dispatch.session cimport WAIT_REPLICAS, WAIT_ROOM
 from resp_kv.resp.numbers cimport parse_integer
@@ -32,6 +34,8 @@ cdef int start_at_replicas(object connection, Command row) except -1:
     cdef int outcome
     if c.pipeline is None:
         return USE_HANDLER
+    if not row.is_write and not row.plain and is_hash_read(row) and read_hash(c, row) == DONE:
+        return DONE
     if not row.plain:
         return USE_HANDLER if row.traits & BLIND else join_batch(c, row)
     if c.pipeline.is_serial(row.plain == PLAIN_GET):

@@ -22,6 +22,7 @@ cdef class Run:
     cdef object instant                 # on a cluster; else None
     cdef bint commands_seeded           # the generator that SPOP and its like draw from
     cdef uint64_t began_ns, looked_ns, steps
+    cdef int prepare(self, client, run_row, bint read_only, slots, name) except -1
     cdef int begin(self, ScriptClient client, node, Traffic traffic, run_row, bint read_only, name) except -1
     cdef bint is_plain(self) except -1
     cdef Command row_of(self, list words)

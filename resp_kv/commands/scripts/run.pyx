@@ -13,7 +13,7 @@ import random
 import secrets
 
 from cluster.errors import NeedsDisk, StoreError
-from cluster.placement.keys import slot_of
+from cluster.placement.keys cimport key_slot
 from cluster.versions.causal import LateContext
 
 from libc.stdint cimport uint64_t
@@ -32,7 +32,8 @@ READ_ONLY = "ERR Write commands are not allowed from read-only scripts."
 OTHER_SLOT = ("ERR Script attempted to access a key outside the slot of its KEYS: give them one {tag}, or "
               "use a database that keeps its keys together (directive cluster-whole-databases)")
 ENDED = "ERR the script has ended"
-RANDOM_COMMANDS = frozenset(("spop", "srandmember", "hrandfield", "zrandmember", "randomkey"))
+cdef dict lower_names = {}             # of the commands that scripts have named, in upper or lower case
+cdef frozenset RANDOM_COMMANDS = frozenset(("spop", "srandmember", "hrandfield", "zrandmember", "randomkey"))
 
 
 @cython.final
@@ -59,11 +60,15 @@ cdef class Run:
     any."""
 
     def __init__(self, client, run_row, bint read_only=False, slots=None, name=""):
+        self.prepare(client, run_row, read_only, slots, name)
+
+    cdef int prepare(self, client, run_row, bint read_only, slots, name) except -1:
         seen = client.node
         node = getattr(seen, "real", seen)        # (its clock goes on)
-        self.begin(script_client(client, seen, client.db, seen.keyspaces[client.db], client.restricted),
+        self.begin(script_client(client, seen, client.db, client.keyspace, client.restricted),
                    node, node.traffic, run_row, read_only, name)
         self.slots, self.instant = slots, getattr(client, "instant", None)
+        return 0
 
     cdef int begin(self, ScriptClient client, node, Traffic traffic, run_row, bint read_only, name) except -1:
         self.client, self.node, self.traffic, self.run_row = client, node, traffic, run_row
@@ -121,7 +126,11 @@ cdef class Run:
             or self.traffic.replicated or monotonic_ns() - self.looked_ns > LOOK_NS)
 
     cdef Command row_of(self, list words):
-        cdef Command row = self.node.commands.get((<bytes>words[0]).lower())
+        cdef dict commands = self.node.commands
+        cdef bytes name = words[0], lower = lower_names.get(name)
+        cdef Command row = commands.get(lower or name.lower())
+        if lower is None and row is not None and name.isupper() | name.islower():
+            lower_names[name] = name.lower()
         if row is not None and row.is_container and len(words) > 1:
             return row.subcommands.get((<bytes>words[1]).lower())
         return row
@@ -140,19 +149,22 @@ cdef class Run:
             return "ERR Wrong number of args calling Redis command from script"
         if row.no_script:
             return "ERR This Redis command is not allowed from script"
-        if row.name in ("xread", "xreadgroup") and b"BLOCK" in [word.upper() for word in words[1:6]]:
+        if row.movable_keys and row.name in ("xread", "xreadgroup") and (
+                b"BLOCK" in [word.upper() for word in words[1:6]]):
             return f"ERR {row.name} command is not allowed with BLOCK option from scripts"
         if self.read_only and (row.is_write or row.name in ("publish", "spublish")):
             return READ_ONLY
         return None if self.slots is None else self.refusal_on_a_cluster(row, words)
 
     cdef object refusal_on_a_cluster(self, Command row, list words):
-        keys = row.keys_of(words)
+        cdef bytes key
+        cdef list keys = row.keys_of(words)
         if row.is_write and not keys:
             return (f"ERR '{row.name}' is not possible in a script on a cluster: it runs at the "
                     "coordinator of its keys")
-        if not self.slots.issuperset(map(slot_of, keys)):
-            return OTHER_SLOT
+        for key in keys:
+            if key_slot(key, len(key)) not in self.slots:
+                return OTHER_SLOT
         return None
 
     # -- time ---------------------------------------------------------------------------------

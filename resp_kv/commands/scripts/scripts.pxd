@@ -22,4 +22,5 @@ cdef class Scripts:
     cdef Script at_hand(self, const char* word, Py_ssize_t size, bint by_sha)
     cpdef Script load(self, bytes text)
     cpdef Script find(self, bytes sha)
+    cpdef bytes evaluate(self, client, Script script, list keys, list argv, bint read_only, slots)
     cpdef bytes execute_now(self, Run run, client, function, list keys, list argv, int resp, bint of_library)

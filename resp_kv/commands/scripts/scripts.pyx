@@ -1,14 +1,13 @@
 """The scripts of a node: their texts by SHA-1, compiled once, and the one that runs."""
 
 cimport cython
+from cluster.placement.keys cimport WHOLE, key_slot
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t
 from libc.string cimport memcmp
 from resp_kv.resp.numbers cimport parse_integer
 
 from cluster.errors import NeedsDisk
-from cluster.placement.databases import is_whole
-from cluster.placement.keys import slot_of
 from resp_kv.commands.scripts.shelf import NO_SCRIPTS
 from resp_kv.errors import CommandError, NotAnInteger
 from resp_kv.resp.values import Encoded
@@ -50,7 +49,8 @@ cdef class Scripts:
     def answer(self, client, list args, bint by_sha, bint read_only):
         """Return the reply to EVAL or one of its variants. Raises CommandError, NeedsDisk."""
         keys, argv = keys_and_arguments(args)
-        script = self.find(args[1]) if by_sha else self.load(args[1])
+        script = self.at_hand(args[1], len(args[1]), by_sha) or (
+            self.find(args[1]) if by_sha else self.load(args[1]))
         if keys:
             client.keyspace.need(keys)
         return answered(self.evaluate(client, script, keys, argv, read_only, slots_for(client, keys)))
@@ -106,8 +106,11 @@ cdef class Scripts:
         self.known[script.sha] = self.latest = script
         return script
 
-    def evaluate(self, client, Script script, list keys, list argv, bint read_only, slots):
-        run = Run(client, self.run_row, read_only or script.read_only, slots, script.name)
+    cpdef bytes evaluate(self, client, Script script, list keys, list argv, bint read_only, slots):
+        cdef Run run = Run.__new__(Run)
+        run.prepare(client, self.run_row, read_only or script.read_only, slots, script.name)
+        if run.instant is not None:        # on a cluster no read waits for the disk
+            return self.execute_now(run, client, script.function, keys, argv, client.resp, False)
         return self.execute(run, client, script.function, keys, argv)
 
     def execute(self, Run run, client, function, list keys, list argv, bint of_library=False):
@@ -161,7 +164,7 @@ cdef class Scripts:
         self.latest = None
 
 
-def keys_and_arguments(list args):
+cpdef tuple keys_and_arguments(list args):
     """([key, ...], [argument, ...]) behind their number. Raises CommandError."""
     cdef bytes text = args[2]
     cdef int64_t count
@@ -174,17 +177,17 @@ def keys_and_arguments(list args):
     return args[3:3 + count], args[3 + count:]
 
 
-def answered(bytes reply):
+cpdef answered(bytes reply):
     """A reply that a script has encoded. Raises the CommandError that it is."""
     if reply.startswith(b"-"):
         raise CommandError(reply[1:-2].decode(errors="surrogateescape"))
     return Encoded(reply)
 
 
-def slots_for(client, list keys):
+cpdef slots_for(client, list keys):
     """The slots whose keys a script may touch; None: any."""
-    if client.node.traffic.replicated and not is_whole(client.keyspace.database):
-        return frozenset(map(slot_of, keys[:1]))
+    if client.node.traffic.replicated and client.keyspace.database < WHOLE:
+        return frozenset([key_slot(<bytes>key, len(key)) for key in keys[:1]])
     return None
 
 

@@ -31,7 +31,7 @@ cdef class Job:
     cdef bint of_many                  # they are of several clients, so it waits for no key
     cdef bint is_all_blind             # of a batch
     cdef bytes text                    # its commands as their clients' node has gathered them, or None
-    cdef object script_texts           # of the EVALs among those
+    cdef list script_texts             # of the EVALs among those
     cdef bint is_packed                # it has only that, and the first stored key: see decoding.unpack
     cdef bint has_one_key_each         # `stored` and `queued` go side by side
     cdef Py_ssize_t position           # of the command of a batch that runs

@@ -1,4 +1,4 @@
-"""Compiled forms of the commands that counters, locks and sessions send to a leader.
+"""Compiled forms of the commands that counters, locks, sessions and job queues send to a leader.
 
 They are to a cluster what dispatch/hot.pyx is to a single node. Each takes the plain form of its command, and
 returns NotImplemented, before it has written anything, for every other form and for every error. The general
@@ -7,8 +7,9 @@ handlers stay complete.
 
 from cluster.atomic.keyspace_view cimport deadline_of
 from cluster.atomic.view cimport View
+from cluster.storage.keyspace cimport Keyspace
 from cluster.storage.shared cimport Shared
-from cluster.versions.head cimport live_items
+from cluster.versions.head cimport Item, cover_at, is_covered, items_in, live_items
 from cluster.versions.joining cimport change
 from cluster.versions.sibling cimport Sibling
 from cluster.versions.state cimport State, live
@@ -21,11 +22,15 @@ from resp_kv.commands import load
 from resp_kv.resp.values import OK
 
 cdef enum Shortcut:
-    NONE, INCR, DECR, INCRBY, GET, SET, EXISTS, EXPIRE, PEXPIRE, PTTL, HSET, HGET
+    NONE, INCR, DECR, INCRBY, GET, SET, EXISTS, EXPIRE, PEXPIRE, PTTL, HSET, HMSET, HINCRBY, HGET, HMGET,
+    HGETALL, COUNT, REMOVE
 
 cdef dict by_handler = {load()[name].handler: shortcut for name, shortcut in {
     b"incr": INCR, b"decr": DECR, b"incrby": INCRBY, b"get": GET, b"set": SET, b"exists": EXISTS,
-    b"expire": EXPIRE, b"pexpire": PEXPIRE, b"pttl": PTTL, b"hset": HSET, b"hget": HGET}.items()}
+    b"expire": EXPIRE, b"pexpire": PEXPIRE, b"pttl": PTTL, b"hset": HSET, b"hmset": HMSET,
+    b"hincrby": HINCRBY, b"hget": HGET, b"hmget": HMGET, b"hgetall": HGETALL,
+    b"hlen": COUNT, b"llen": COUNT, b"scard": COUNT, b"zcard": COUNT,          # of a key that is not there
+    b"hdel": REMOVE, b"srem": REMOVE, b"zrem": REMOVE}.items()}
 
 
 cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args):
@@ -38,19 +43,22 @@ cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args):
         return add(keyspace, args[1], step)
     if shortcut == SET:
         return set_string(keyspace, args)
-    if shortcut == HSET:
-        return set_fields(keyspace, args)
+    if shortcut == HSET or shortcut == HMSET:
+        reply = set_fields(keyspace, args)
+        return reply if shortcut == HSET or reply is NotImplemented else OK
+    if shortcut == HINCRBY:
+        return add_to_field(keyspace, args)
     if shortcut == EXPIRE or shortcut == PEXPIRE:
         return expire(keyspace, args, b"ex" if shortcut == EXPIRE else b"px")
     reply = read(keyspace, shortcut, args)
-    if reply is not NotImplemented:
+    if reply is not NotImplemented and shortcut != REMOVE:
         count_lookup(keyspace, args[1])
     return reply
 
 
 cdef int count_lookup(KeyspaceView keyspace, bytes key) except -1:
     """As commands/lookups.pyx does for the general handlers."""
-    cdef Shared shared = keyspace.local.shared
+    cdef Shared shared = (<Keyspace?>keyspace.local).shared
     if live(keyspace.view.state(keyspace.stored(key)), keyspace.view.clock.now_ms) is None:
         shared.misses += 1
     else:
@@ -71,9 +79,15 @@ cdef object read(KeyspaceView keyspace, int shortcut, list args):
             return -2
         deadline_ms = deadline_of(state)
         return max(0, deadline_ms - <int64_t>view.clock.now_ms) if deadline_ms else -1
-    if shortcut == HGET:
-        fields = fields_in(state, view)
-        return NotImplemented if fields is None else fields.get(args[2])
+    if shortcut == COUNT or shortcut == REMOVE:
+        return 0 if shown is None else NotImplemented
+    if shortcut != GET:
+        if not is_small_hash(state, view):
+            return NotImplemented
+        if shortcut == HGETALL:
+            return {} if shown is None else live_items(state.head, view.clock.now_ms)
+        values = [field_in(state, view, field) for field in args[2:]]
+        return values if shortcut == HMGET else values[0]
     if shown is not None and state.head is not None:
         return NotImplemented
     note_read(view, stored)
@@ -90,7 +104,7 @@ cdef object add(KeyspaceView keyspace, bytes key, int64_t step):
     if shown is not None and (
             state.head is not None or not parse_integer(shown.value, len(shown.value), &number)):
         return NotImplemented
-    if (step > 0 and number > INT64_MAX - step) or (step < 0 and number < INT64_MIN - step):
+    if overflows(number, step):
         return NotImplemented
     cdef bytes value = digits[:write_number(digits, number + step)]
     if len(key) + len(value) > view.pair_bytes_max:
@@ -153,27 +167,58 @@ cdef object set_fields(KeyspaceView keyspace, list args):
     cdef View view = keyspace.view
     cdef bytes key = args[1], stored = keyspace.stored(key), field, value
     cdef State state = view.state(stored)
-    cdef dict fields = fields_in(state, view), changes = {}
+    cdef dict changes = {}
     cdef Py_ssize_t at, added = 0
-    if fields is None or len(args) % 2:
+    if not is_small_hash(state, view) or len(args) % 2:
         return NotImplemented
     for at in range(2, len(args), 2):
         field, value = args[at], args[at + 1]
         if len(key) + len(field) + len(value) > view.pair_bytes_max:
             return NotImplemented
-        added += field not in fields and field not in changes
+        added += field not in changes and field_in(state, view, field) is None
         changes[field] = value
     view.write_head(stored, state, change(state.head, c"h", list(changes.items()), view.clock.now_ms,
                                           view.stamp_above(state), view.actor))
     return added
 
 
-cdef dict fields_in(State state, View view):
-    """Return the fields of a small hash without field deadlines, or {} for a missing key, else None."""
+cdef object add_to_field(KeyspaceView keyspace, list args):
+    cdef View view = keyspace.view
+    cdef bytes key = args[1], field = args[2], stored = keyspace.stored(key)
+    cdef int64_t step, number = 0
+    cdef char[24] digits
+    if not parse_integer(args[3], len(args[3]), &step):
+        return NotImplemented
+    cdef State state = view.state(stored)
+    if not is_small_hash(state, view):
+        return NotImplemented
+    cdef bytes value = field_in(state, view, field)
+    if (value is not None and not parse_integer(value, len(value), &number)) or overflows(number, step):
+        return NotImplemented
+    value = digits[:write_number(digits, number + step)]
+    if len(key) + len(field) + len(value) > view.pair_bytes_max:
+        return NotImplemented
+    view.write_head(stored, state, change(state.head, c"h", [(field, value)], view.clock.now_ms,
+                                          view.stamp_above(state), view.actor, (field,)))
+    return number + step
+
+
+cdef bint is_small_hash(State state, View view) except -1:
+    """Return whether a key is missing, or a small hash without field deadlines."""
     if state.head is not None and (state.head.spread or may_have_summary(state.head)):
-        return None
+        return False
+    return live(state, view.clock.now_ms) is None or (state.head is not None and state.head.tag == c"h")
+
+
+cdef bytes field_in(State state, View view, bytes field):
+    """Return the value of a field of a key that `is_small_hash`, or None."""
     if live(state, view.clock.now_ms) is None:
-        return {}
-    if state.head is None or state.head.tag != c"h":
         return None
-    return live_items(state.head, view.clock.now_ms)
+    cdef Item item = items_in(state.head).get(field)
+    if item is None or item.gone or is_covered(cover_at(state.head, view.clock.now_ms), item.hlc, item.actor):
+        return None
+    return item.value
+
+
+cdef inline bint overflows(int64_t number, int64_t step) noexcept:
+    return (step > 0 and number > INT64_MAX - step) or (step < 0 and number < INT64_MIN - step)

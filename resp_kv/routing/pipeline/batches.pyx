@@ -20,6 +20,7 @@ import logging
 cimport cython
 from cluster.atomic.execution cimport Levels
 from cluster.bus.roster cimport Roster
+from libc.string cimport memcmp
 from resp_kv.commands.row cimport BY_SHA, KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, SORT, TWO_DATABASES
 from resp_kv.resp.encoding cimport write_command
 from resp_kv.resp.writer cimport ReplyBuffer
@@ -84,7 +85,7 @@ cdef class Batch:
     cdef ReplyBuffer text
     cdef list replies
     cdef dict clients                  # Pipeline -> its client, which it forgets when the connection ends
-    cdef dict script_texts             # of its EVALs, or None
+    cdef list script_texts             # of its EVALs, or None
     cdef list singles, outcomes        # the Batches that go one by one, and (reply, error) of those that went
     cdef object timeout                # the Failure of a script that had to be ended, or None
     cdef Py_ssize_t commands, slow
@@ -103,9 +104,12 @@ cdef class Batch:
         self.traits = (self.traits | pending.traits & ~IS_BLIND) & (pending.traits | ~IS_BLIND)
         return 0
 
-    cdef int note_script(self, bytes text) except -1:
-        self.script_texts = self.script_texts or {}
-        self.script_texts[text] = None
+    cdef int note_script(self, const char* text, Py_ssize_t size) except -1:
+        if self.script_texts is None:
+            self.script_texts = []
+        cdef bytes last = self.script_texts[-1] if self.script_texts else None
+        if last is None or len(last) != size or memcmp(<char*>last, text, size):
+            self.script_texts.append(text[:size])
         return 0
 
     cdef int launch(self, then=None) except -1:
@@ -256,7 +260,7 @@ cdef bint enqueue(Pipeline pipeline, Job job, bint touches_others, bint silent) 
         write_command(batch.text, args)
         batch.slow += not row.traits & QUICK
         if has_text(row):
-            batch.note_script(args[1])
+            batch.note_script(args[1], len(args[1]))
     batch.add(pending, start, len(commands))
     return True
 
@@ -275,7 +279,7 @@ cdef bint enqueue_words(Pipeline pipeline, Command row, const Words* words, keys
         batch.text.bulk(words.argv[i].text, words.argv[i].size)
     batch.slow += not row.traits & QUICK
     if has_text(row):
-        batch.note_script(words.argv[1].text[:words.argv[1].size])
+        batch.note_script(words.argv[1].text, words.argv[1].size)
     batch.add(pending, start, 1)
     return True
 

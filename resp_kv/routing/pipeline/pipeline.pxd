@@ -97,6 +97,7 @@ cdef class Pipeline:
     cdef bint is_here(self, Keyspace keyspace, bytes key, int level) except -1
     cdef Levels levels(self, bint readonly)
     cpdef PendingReply reserve(self, keys, bint silent=*)
+    cdef PendingReply reserve_read(self, bytes stored)
     cpdef PendingReply reserve_exclusive(self, bint silent=*)
     cdef PendingReply join(self, batch, keys, bint touches_others, bint silent)
     cdef bint may_join(self, batch, keys, bint touches_others) except -1

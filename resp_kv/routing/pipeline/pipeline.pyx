@@ -275,6 +275,11 @@ cdef class Pipeline:
         cdef PendingReply pending = pending_reply(self, AS_BYTES, SOLE_USE, silent)
         return pending if self.take(pending, tuple(dict.fromkeys(keys))) else None
 
+    cdef PendingReply reserve_read(self, bytes stored):
+        """Return the PendingReply for a command that only reads one stored key, or None if it has to wait."""
+        cdef PendingReply pending = pending_reply(self, AS_BYTES, READ_USE, False)
+        return pending if self.may_read(stored) and self.take(pending, stored) else None
+
     cpdef PendingReply reserve_exclusive(self, bint silent=False):
         """Return the PendingReply for a command that may use any key, or None while others are in flight.
         Nothing starts before it has ended."""

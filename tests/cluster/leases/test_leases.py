@@ -70,6 +70,17 @@ def test_a_partition_that_was_proved_needs_no_marks(nodes):
     assert not asked(nodes)
 
 
+@pytest.mark.parametrize(("reads", "held"), [(3, 0), (40, 1)])
+def test_many_reads_do_not_wait_for_the_next_renewal(nodes, reads, held):
+    nodes.pass_ms(10)
+    for _ in range(reads):
+        nodes.read(0, b"a")
+    nodes.pass_ms(10)
+    assert nodes[0].coordinator.stats()["leases_held"] == held
+    nodes.pass_ms(120)
+    assert nodes[0].coordinator.stats()["leases_held"] == 1
+
+
 def test_a_write_beside_the_holder_waits_for_it(nodes):
     with_holder(nodes, b"a")
     nodes.down(0, seen_by=[1, 2])

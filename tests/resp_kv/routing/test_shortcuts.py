@@ -8,11 +8,14 @@ from cluster.placement.keys import stored_key
 from resp_kv.commands import load
 from tests.resp_kv.replicated import Replicated
 
-NAMES = "incr decr incrby get set exists expire pexpire pttl hset hget".split()
+NAMES = "incr decr incrby get set exists expire pexpire pttl hset hget".split() + (
+    "hmset hincrby hmget hgetall hlen llen scard zcard hdel srem zrem".split())
 COMMANDS = """
 INCR K, DECR K, INCRBY K N, GET K, SET K N, SET K N NX, SET K N nx PX N, SET K N EX N NX, SET K N EX N PX N,
 SET K N XX, SET K N EX, EXISTS K, EXISTS K K, EXPIRE K N, PEXPIRE K N, PEXPIRE K N NX, PTTL K, HSET K F N,
-HSET K F N F N, HSET K F N F, HGET K F, HDEL K F, HGETALL K, HPEXPIRE K 40 FIELDS 1 F, DEL K, RPUSH K N
+HSET K F N F N, HSET K F N F, HGET K F, HDEL K F, HGETALL K, HPEXPIRE K 40 FIELDS 1 F, DEL K, RPUSH K N,
+HMSET K F N F N, HMSET K F N F, HINCRBY K F N, HINCRBY K F N, HMGET K F F, HLEN K, LLEN K, SCARD K, ZCARD K,
+SREM K F, ZREM K F, DEL K
 """.replace("\n", " ").strip().split(", ")
 WORDS = {"K": ["{t}a", "{t}b"], "F": ["f", "g", "h"],
          "N": ["1", "30", "70", "70", "0", "-5", "007", "x", "9223372036854775807", "-9223372036854775808"]}
@@ -29,7 +32,10 @@ def history(folder, seed):
             state = nodes[2].coordinator.replica.known(stored_key(0, key.encode()))
             seen.append([(one.value, one.deadline_ms, one.actor & 1, bool(one.count))
                          for one in state.siblings])
+            seen.append(state.head and [(name, item.value, bool(item.count))
+                                        for name, item in state.head.parts[state.head.tag].items()])
         nodes.pass_ms(rng.choice((0, 20)))
+    seen.append([nodes.clients[0].run("INFO", "stats").partition(b"keyspace_hits")[2].split()[:2]])
     nodes.close()
     return seen
 

@@ -42,7 +42,8 @@ def test_a_run_with_the_same_seed_draws_the_same(rig):
 
     def reply(seed):
         instant = SimpleNamespace(seed=lambda: seed)
-        client = SimpleNamespace(node=rig.node, db=0, restricted=False, instant=instant,
+        client = SimpleNamespace(node=rig.node, keyspace=connection.keyspace, db=0, restricted=False,
+                                 instant=instant,
                                  run_for_script=lambda client, row, words: row.handler(client, words))
         return scripts.execute(Run(client, scripts.run_row), connection, function, [], [])
 

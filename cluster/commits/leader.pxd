@@ -75,6 +75,7 @@ cdef class Entry(Course):
     cdef uint64_t began_ms
     cdef Proposer proposer
     cdef int level                         # that the proposer waits for
+    cdef list companions                   # where it waits for a sync: all that were proposed with it
     cdef list readers                      # proposers that have only read what it staged, or None
     cdef uint32_t voters                   # positions, as are the next three
     cdef uint32_t logged                   # have logged it
@@ -85,6 +86,8 @@ cdef class Entry(Course):
     cdef int add_reader(self, Proposer proposer) except -1
     cdef int tell_readers(self, Outcome result) except -1
     cdef int receive_unapplied(self, int position, int status, bint may_have) except -1
+    cdef bint is_unsent(self) except -1
+    cdef int send_synced(self) except -1
     cdef int choose(self) except -1
     cdef int check_level(self) except -1
     cdef int tell(self, Outcome result, object error) except -1

@@ -220,7 +220,7 @@ cdef class Leader:
                 del self.staged[change.key]
             if everywhere.get(change.key) is change:
                 del everywhere[change.key]
-        entry.is_complete = True
+        entry.is_complete, entry.companions = True, None
         return 0
 
     cdef int fail(self) except -1:
@@ -345,7 +345,7 @@ cdef class Entry(Course):
             if self.is_complete or tally.refused:
                 tally.open = 0
                 return writes.requests.finish(request, NO_QUORUM, refusal(f"MISCONF {request.text}"))
-            return send([self], body_of([self])) if tally.acks else 0
+            return self.send_synced() if tally.acks else 0
         if self.need.met(self.counted) or self.logged == self.voters:
             return self.choose()
         if tally.open:
@@ -353,6 +353,24 @@ cdef class Entry(Course):
         tally.acks, request.touched = self.logged, self.exposed
         failure = outcome.no_quorum(request, True)
         return writes.requests.finish(request, NO_QUORUM, failure if self.exposed else refusal(failure))
+
+    cdef bint is_unsent(self) except -1:
+        return not self.is_sent and not self.is_complete and self.request.result == OPEN
+
+    cdef int send_synced(self) except -1:
+        """Send it now that the leader's copy is synced. One sync covers all its companions, and they hear of
+        that in order, so the last one sends them together."""
+        cdef Entry entry, last = self.companions[-1]
+        if last is not self and last.is_unsent():
+            return 0
+        cdef list synced = [entry for entry in self.companions
+                            if entry.is_unsent() and entry.request.tally.acks]
+        if len(synced) == len(self.companions):
+            return send(synced, body_of(synced))
+        for entry in synced:               # their requests are not numbered in a row
+            if entry.is_unsent():
+                send([entry], body_of([entry]))
+        return 0
 
     cdef int choose(self) except -1:
         cdef Leader leader = self.leader
@@ -442,6 +460,7 @@ cdef int propose(list entries, int level, uint32_t timeout_ms, Proposer proposer
         return send(entries, body)
     for entry in entries:                  # the followers count the leader's copy, so that is synced first
         entry.request.tally.ask(1 << entry.plan.mine)
+        entry.companions = entries
         leader.writes.commits.add(entry.request)
     return 0
 

@@ -64,6 +64,14 @@ def test_the_partitions_of_one_leader_share_a_job_a_frame_and_an_answer(nodes):
             for number in range(3)] == [[b"3", b"2"]] * 3
 
 
+def test_entries_that_wait_for_a_sync_leave_together_after_it(nodes):
+    nodes[0].coordinator.defaults.wait_for_sync = True
+    nodes.begin(0, *INCRS)
+    assert (0, 1, "a") not in nodes.delivered
+    nodes[0].coordinator.commits.synced(nodes[0].engine.written_position)
+    assert nodes.run().delivered.count((0, 1, "a")) == 1 and nodes.value(1, C.encode()) == b"2"
+
+
 def test_reads_transactions_and_scripts_take_part(nodes):
     script = "EVAL", "return redis.call('incrby', KEYS[1], 5)", 1, C
     found = replies(nodes, 2, f"INCR {A}", f"STRLEN {B}", "MULTI", f"INCR {A}", f"GET {A}", "EXEC", script)

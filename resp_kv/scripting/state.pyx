@@ -16,8 +16,9 @@ Source: Lua 5.1 reference manual, section 3.
 import logging
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from libc.stdio cimport snprintf
-from libc.stdlib cimport free, realloc, srand, strtoll
+from libc.stdlib cimport srand, strtoll
 from libc.string cimport strchr
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.parser cimport Arg
@@ -80,12 +81,12 @@ cdef void* allocate(void* memory, void* block, size_t old_bytes, size_t new_byte
     if new_bytes == 0:
         if known.interner != NULL and (<Interner>known.interner).buckets != NULL:
             (<Interner>known.interner).forget(block)
-        free(block)
+        PyMem_Free(block)
         known.used -= old_bytes
         return NULL
     if new_bytes > old_bytes and not known.unlimited and known.used + new_bytes - old_bytes > known.bytes_max:
         return NULL
-    found = realloc(block, new_bytes)
+    found = PyMem_Realloc(block, new_bytes)        # quicker than malloc for the small blocks that most are
     if found != NULL:
         known.used = known.used + new_bytes - old_bytes
     return found

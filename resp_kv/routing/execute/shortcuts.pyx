@@ -14,7 +14,7 @@ from cluster.versions.joining cimport change
 from cluster.versions.sibling cimport Sibling
 from cluster.versions.state cimport State, live
 from cluster.versions.summary cimport may_have_summary
-from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t
+from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint8_t
 from posix.strings cimport strcasecmp
 from resp_kv.resp.numbers cimport parse_integer, relative_deadline, write_number
 
@@ -23,14 +23,15 @@ from resp_kv.resp.values import OK
 
 cdef enum Shortcut:
     NONE, INCR, DECR, INCRBY, GET, SET, EXISTS, EXPIRE, PEXPIRE, PTTL, HSET, HMSET, HINCRBY, HGET, HMGET,
-    HGETALL, COUNT, REMOVE
+    HGETALL, DEL, ZADD, COUNT, REMOVE, BY_SCORE
 
 cdef dict by_handler = {load()[name].handler: shortcut for name, shortcut in {
     b"incr": INCR, b"decr": DECR, b"incrby": INCRBY, b"get": GET, b"set": SET, b"exists": EXISTS,
     b"expire": EXPIRE, b"pexpire": PEXPIRE, b"pttl": PTTL, b"hset": HSET, b"hmset": HMSET,
-    b"hincrby": HINCRBY, b"hget": HGET, b"hmget": HMGET, b"hgetall": HGETALL,
-    b"hlen": COUNT, b"llen": COUNT, b"scard": COUNT, b"zcard": COUNT,          # of a key that is not there
-    b"hdel": REMOVE, b"srem": REMOVE, b"zrem": REMOVE}.items()}
+    b"hincrby": HINCRBY, b"hget": HGET, b"hmget": HMGET, b"hgetall": HGETALL, b"del": DEL, b"zadd": ZADD,
+    # Only for a key that is not there:
+    b"hlen": COUNT, b"llen": COUNT, b"scard": COUNT, b"zcard": COUNT, b"hdel": REMOVE, b"srem": REMOVE,
+    b"zrem": REMOVE, b"zrangebyscore": BY_SCORE}.items()}
 
 
 cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args):
@@ -46,6 +47,10 @@ cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args):
     if shortcut == HSET or shortcut == HMSET:
         reply = set_fields(keyspace, args)
         return reply if shortcut == HSET or reply is NotImplemented else OK
+    if shortcut == DEL:
+        return delete(keyspace, args[1]) if len(args) == 2 else NotImplemented
+    if shortcut == ZADD:
+        return put_score(keyspace, args) if len(args) == 4 else NotImplemented
     if shortcut == HINCRBY:
         return add_to_field(keyspace, args)
     if shortcut == EXPIRE or shortcut == PEXPIRE:
@@ -81,8 +86,10 @@ cdef object read(KeyspaceView keyspace, int shortcut, list args):
         return max(0, deadline_ms - <int64_t>view.clock.now_ms) if deadline_ms else -1
     if shortcut == COUNT or shortcut == REMOVE:
         return 0 if shown is None else NotImplemented
+    if shortcut == BY_SCORE:
+        return [] if shown is None and is_plain_range(args) else NotImplemented
     if shortcut != GET:
-        if not is_small_hash(state, view):
+        if not is_small(state, view, c"h"):
             return NotImplemented
         if shortcut == HGETALL:
             return {} if shown is None else live_items(state.head, view.clock.now_ms)
@@ -169,7 +176,7 @@ cdef object set_fields(KeyspaceView keyspace, list args):
     cdef State state = view.state(stored)
     cdef dict changes = {}
     cdef Py_ssize_t at, added = 0
-    if not is_small_hash(state, view) or len(args) % 2:
+    if not is_small(state, view, c"h") or len(args) % 2:
         return NotImplemented
     for at in range(2, len(args), 2):
         field, value = args[at], args[at + 1]
@@ -190,7 +197,7 @@ cdef object add_to_field(KeyspaceView keyspace, list args):
     if not parse_integer(args[3], len(args[3]), &step):
         return NotImplemented
     cdef State state = view.state(stored)
-    if not is_small_hash(state, view):
+    if not is_small(state, view, c"h"):
         return NotImplemented
     cdef bytes value = field_in(state, view, field)
     if (value is not None and not parse_integer(value, len(value), &number)) or overflows(number, step):
@@ -203,15 +210,52 @@ cdef object add_to_field(KeyspaceView keyspace, list args):
     return number + step
 
 
-cdef bint is_small_hash(State state, View view) except -1:
-    """Return whether a key is missing, or a small hash without field deadlines."""
+cdef object put_score(KeyspaceView keyspace, list args):
+    """ZADD of one member with an integer score."""
+    cdef View view = keyspace.view
+    cdef bytes key = args[1], member = args[3], stored = keyspace.stored(key)
+    cdef int64_t number
+    if not parse_integer(args[2], len(args[2]), &number) or (
+            len(key) + len(member) + <Py_ssize_t>sizeof(double) > view.pair_bytes_max):
+        return NotImplemented
+    cdef State state = view.state(stored)
+    if not is_small(state, view, c"z"):
+        return NotImplemented
+    cdef double score = number
+    cdef bytes old = field_in(state, view, member), value = (<char*>&score)[:sizeof(double)]
+    if old != value:
+        view.write_head(stored, state, change(state.head, c"z", [(member, value)], view.clock.now_ms,
+                                              view.stamp_above(state), view.actor))
+    return int(old is None)
+
+
+cdef object delete(KeyspaceView keyspace, bytes key):
+    if keyspace.shown(key) is None:
+        return 0
+    keyspace.delete(key)
+    return 1
+
+
+cdef bint is_plain_range(list args) except -1:
+    """Return whether a ZRANGEBYSCORE has only integers as its bounds and in its LIMIT."""
+    cdef int64_t number
+    if len(args) != 4 and not (len(args) == 7 and (<bytes>args[4]).lower() == b"limit"):
+        return False
+    for word in args[2:4] + args[5:]:
+        if not parse_integer(word, len(word), &number):
+            return False
+    return True
+
+
+cdef bint is_small(State state, View view, uint8_t tag) except -1:
+    """Return whether a key is missing, or a small collection of this type without field deadlines."""
     if state.head is not None and (state.head.spread or may_have_summary(state.head)):
         return False
-    return live(state, view.clock.now_ms) is None or (state.head is not None and state.head.tag == c"h")
+    return live(state, view.clock.now_ms) is None or (state.head is not None and state.head.tag == tag)
 
 
 cdef bytes field_in(State state, View view, bytes field):
-    """Return the value of a field of a key that `is_small_hash`, or None."""
+    """Return the value of a field or member of a key that `is_small`, or None."""
     if live(state, view.clock.now_ms) is None:
         return None
     cdef Item item = items_in(state.head).get(field)

@@ -3,6 +3,8 @@
 Partitions 0 to 2 have the same replicas and node 0 first. Partition 3 has node 1 first.
 """
 
+import random
+from contextlib import suppress
 from itertools import count
 
 import pytest
@@ -179,3 +181,15 @@ def test_nothing_of_a_damaged_frame_is_logged(nodes, damage):
     assert nodes[1].logs.stats()["commit_log_entries"] == 0
     nodes.arrive(0, 1, frame_of("a", key, body, **header))
     assert nodes[1].logs.stats()["commit_log_entries"] == 3
+
+
+def test_a_frame_with_any_byte_changed_is_refused_or_taken(nodes):
+    lose_entries(nodes, *INCRS)
+    _, _, header, key, body = split_frame(nodes.lost[0][3])
+    rng, taken = random.Random(1), 0
+    for at in range(len(body)):
+        for byte in 0, 0x7F, 0xFF, rng.randrange(256):
+            with suppress(BadFrame):
+                nodes.arrive(0, 1, frame_of("a", key, body[:at] + bytes([byte]) + body[at + 1:], **header))
+                taken += 1
+    assert 0 < taken < 4 * len(body)

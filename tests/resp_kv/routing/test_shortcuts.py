@@ -9,13 +9,14 @@ from resp_kv.commands import load
 from tests.resp_kv.replicated import Replicated
 
 NAMES = "incr decr incrby get set exists expire pexpire pttl hset hget".split() + (
-    "hmset hincrby hmget hgetall hlen llen scard zcard hdel srem zrem".split())
+    "hmset hincrby hmget hgetall hlen llen scard zcard hdel srem zrem del zadd zrangebyscore".split())
 COMMANDS = """
 INCR K, DECR K, INCRBY K N, GET K, SET K N, SET K N NX, SET K N nx PX N, SET K N EX N NX, SET K N EX N PX N,
 SET K N XX, SET K N EX, EXISTS K, EXISTS K K, EXPIRE K N, PEXPIRE K N, PEXPIRE K N NX, PTTL K, HSET K F N,
 HSET K F N F N, HSET K F N F, HGET K F, HDEL K F, HGETALL K, HPEXPIRE K 40 FIELDS 1 F, DEL K, RPUSH K N,
 HMSET K F N F N, HMSET K F N F, HINCRBY K F N, HINCRBY K F N, HMGET K F F, HLEN K, LLEN K, SCARD K, ZCARD K,
-SREM K F, ZREM K F, DEL K
+SREM K F, ZREM K F, DEL K, DEL K K, UNLINK K, ZADD K N F, ZADD K N F, ZADD K NX N F, ZINCRBY K 1 F,
+ZRANGEBYSCORE K N N, ZRANGEBYSCORE K N N limit N N, ZRANGEBYSCORE K N N WITHSCORES N N
 """.replace("\n", " ").strip().split(", ")
 WORDS = {"K": ["{t}a", "{t}b"], "F": ["f", "g", "h"],
          "N": ["1", "30", "70", "70", "0", "-5", "007", "x", "9223372036854775807", "-9223372036854775808"]}
@@ -24,7 +25,7 @@ WORDS = {"K": ["{t}a", "{t}b"], "F": ["f", "g", "h"],
 def history(folder, seed):
     """Return each reply, and the shape of what is stored after each batch."""
     nodes, rng, seen = Replicated(folder), random.Random(seed), []
-    for _ in range(150):
+    for _ in range(300):
         lines = [" ".join(rng.choice(WORDS.get(word, [word])) for word in rng.choice(COMMANDS).split())
                  for _ in range(rng.randint(1, 5))]
         seen.append((lines, repr(nodes.clients[1].pipeline("MULTI", *lines, "EXEC")[-1])))

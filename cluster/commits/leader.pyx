@@ -483,7 +483,7 @@ cdef int send(list entries, bytes body) except -1:
         asked |= roster.is_responsive(plan.members[position]) << position
     if not first.need.met(asked & ~mine | first.counted):
         asked = first.voters
-    cdef int urgent = urgent_follower(entries, asked & first.voters & ~mine)
+    cdef int urgent = urgent_follower(entries, asked & plan.near & ~mine)
     for position in range(plan.count):
         if not (asked & first.voters & ~mine) >> position & 1:
             continue
@@ -500,7 +500,7 @@ cdef int send(list entries, bytes body) except -1:
 
 
 cdef int urgent_follower(list entries, uint32_t followers) except -2:
-    """Return the position of one of the `followers` that is enough for entries with many versions, or -1.
+    """Return the position of one of the `followers` that is enough for entries with several versions, or -1.
 
     More such entries will follow, so the frames for the other followers may wait for those. The node whose
     commands came last is preferred, since it is awake anyway."""

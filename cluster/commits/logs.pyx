@@ -102,13 +102,15 @@ cdef class CommitLogs(FrameHandler):
                    for group in (group_of(partition, False), group_of(partition, True))]
         return min(filter(None, [leader.log.oldest_hlc() for leader in leaders if leader]), default=0)
 
-    def settle(self, Plan plan, dead):
+    def settle(self, Plan plan, dead, bint only_local=False):
         """Return whether the logs of a moving partition have completed an entry under its plan, and work
-        towards that if not. A log whose majority is among the `dead` members is not waited for."""
+        towards that if not. A log whose majority is among the `dead` members is not waited for. With
+        `only_local`, the log over all replicas is left to another node: two candidates could split the votes
+        for ever."""
         cdef Leader leader
         cdef bint is_settled = True
         left = sum([1 << position for position, member in enumerate(plan.replicas) if member not in dead])
-        for group in groups_of(plan):
+        for group in groups_of(plan)[only_local:]:
             leader = self.leader_of(group)
             if leader.log.settled_since < plan.since and is_possible(plan, leader.level, left):
                 leader.election.establish()

@@ -183,7 +183,7 @@ class Moves:
         return [centre for centre in centres if centre]
 
     def settles_centre(self, partition, since):
-        """Return whether the logs of this node are settled under an epoch of a partition, and work towards
+        """Return whether this data centre's log is settled under an epoch of a partition, and work towards
         that. Only the first live replica of a data centre does, so that they do not compete."""
         if self.document is None or partition >= len(self.document.assignments):
             return False
@@ -191,7 +191,7 @@ class Moves:
         dcs = {self.document.members[member].dc for member in where.written}
         return (where.since == since and where.stage == FILLING and len(dcs) > 1
                 and any(map(self.leads, self.changing_centres(where)))
-                and self.settle_logs(self.repairer.plans[partition], self.document.dead))
+                and self.settle_logs(self.repairer.plans[partition], self.document.dead, only_local=True))
 
     def keeps_majority(self, partition, where):
         return not loses_majority(where) or self.shrinking.prepare(

@@ -8,7 +8,7 @@ consulting.pyx.
 """
 
 cimport cython
-from cluster.bus.results cimport DECLINED, MOVED, NO_QUORUM, OVERTAKEN, SUCCESS
+from cluster.bus.results cimport DECLINED, NO_QUORUM, OVERTAKEN, SUCCESS
 
 
 cdef class Sink:
@@ -80,10 +80,6 @@ cdef class Request:
     @property
     def was_declined(self):
         return self.result == DECLINED
-
-    @property
-    def was_moved(self):
-        return self.result == MOVED
 
     @property
     def not_begun(self):

@@ -102,7 +102,7 @@ class LostDisk(Honest):
 
 class UnsettledMove(Honest):
     def started(self, node):
-        node.whole.moves.settle_logs = lambda plan, dead: True
+        node.whole.moves.settle_logs = lambda plan, dead, only_local=False: True
 
 
 class OneCentre(Honest):

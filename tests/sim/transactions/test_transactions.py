@@ -72,5 +72,11 @@ def test_batches_span_partitions(monkeypatch):
     assert failure_of(next(spread)) is None and max(sizes) > 1
 
 
+@pytest.mark.parametrize("seed", [1162, 1999])
+def test_two_data_centres_do_not_compete_to_settle_a_move(seed):
+    """Their candidates for the log over all replicas once split the votes for ever."""
+    assert failure_of(transactions(seed)) is None
+
+
 def test_a_seed_is_a_history():
     assert digest_of(staged(1, "three", twice("kill"))) == digest_of(staged(1, "three", twice("kill")))

@@ -59,11 +59,11 @@ class ObservedNode(ServingNode):
 
     def watch_get(self, call):
         """It is answered from this replica, or by a quorum. If it is left to another node, only its reply
-        tells."""
+        tells. Questions of earlier clients may leave for that node now; their request has no key."""
         requests, operation = self.coordinator.requests, call.operation
         last = max(requests.pending, default=0)
         super().request_arrives(call)
-        made = [request for number, request in requests.pending.items() if number > last]
+        made = [request for number, request in requests.pending.items() if number > last and request.key]
         if made:
             self.reading[operation] = made[0]
         else:

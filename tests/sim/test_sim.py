@@ -98,6 +98,10 @@ def test_a_member_that_was_declared_dead_and_still_runs_ends_its_move():
     assert failure_of(SCENARIOS["tempest"](2000430)) is None
 
 
+def test_a_get_is_not_judged_by_the_forwarded_reads_of_other_clients():
+    assert failure_of(SCENARIOS["hedged"](37)) is None
+
+
 def test_a_hedged_set_is_not_acknowledged_as_the_older_sibling_of_an_earlier_write():
     assert failure_of(SCENARIOS["tempest"](3002605)) is None
 

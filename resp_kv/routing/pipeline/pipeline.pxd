@@ -91,6 +91,7 @@ cdef class Pipeline:
                     ReplyBuffer out) except -1
     cdef int get(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
                  ReplyBuffer out) except -1
+    cdef int read_flags(self) except -1
     cdef bint is_serial(self, bint reading) noexcept
     cdef int set(self, int database, const char* key, Py_ssize_t key_bytes, const char* value,
                  Py_ssize_t value_bytes, uint64_t deadline_ms) except -1

@@ -17,6 +17,7 @@ import logging
 
 cimport cython
 from cluster.bus.results cimport SUCCESS
+from cluster.bus.wire cimport STRICT
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, SLOTS, encode_key, unit_of
 from cluster.requests.request cimport OTHER_TYPE, lend
 from cluster.storage.keyspace cimport Keyspace
@@ -83,7 +84,7 @@ cdef class PendingReply(Reply):
         cdef Pipeline pipeline = self.pipeline
         try:
             pipeline.coordinator.read(self.keys, pipeline.read_level, pipeline.read_timeout_ms, self,
-                                      pipeline.flags)
+                                      pipeline.read_flags())
         except level_codes.BadLevel as error:      # its replicas have become others
             self.resolve(None, f"ERR {error}")
         return 0
@@ -169,6 +170,13 @@ cdef class Pipeline:
         """Whether plain commands go the way of all others."""
         return (self.read_level if reading else self.write_level) == SERIAL
 
+    cdef int read_flags(self) except -1:
+        """Return the flags for a command that reads. No fallback serves a client that watches keys: its
+        transaction would be built on an old value, although its keys have not changed since WATCH."""
+        if self.coordinator.defaults.sloppy and self.owner is not None and self.owner.watched:
+            return self.flags | STRICT
+        return self.flags
+
     # -- the plain commands -------------------------------------------------------------------
 
     cdef int look(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
@@ -227,8 +235,9 @@ cdef class Pipeline:
         if not self.may_read(stored) or not self.take(pending, stored):
             return self.hold_back(stored)
         if level or not self.coordinator.consulting.ask(
-                stored, self.read_level, self.read_timeout_ms, self.flags, pending):
-            self.coordinator.read(stored, level or self.read_level, self.read_timeout_ms, pending, self.flags)
+                stored, self.read_level, self.read_timeout_ms, self.read_flags(), pending):
+            self.coordinator.read(stored, level or self.read_level, self.read_timeout_ms, pending,
+                                  self.read_flags())
         return BEGUN
 
     cdef int set(self, int database, const char* key, Py_ssize_t key_bytes, const char* value,
@@ -260,13 +269,13 @@ cdef class Pipeline:
     cdef Levels levels(self, bint readonly):
         """Return the Levels of a command that names none. READONLY lets any one replica answer."""
         cdef Levels usual = self.usual
-        cdef int read_level = 1 if readonly else self.read_level
+        cdef int read_level = 1 if readonly else self.read_level, flags = self.read_flags()
         if usual is None or not (
-                usual.read == read_level and usual.write == self.write_level and usual.flags == self.flags
+                usual.read == read_level and usual.write == self.write_level and usual.flags == flags
                 and usual.read_timeout_ms == self.read_timeout_ms
                 and usual.write_timeout_ms == self.write_timeout_ms):
             self.usual = Levels(read_level, self.write_level, self.read_timeout_ms, self.write_timeout_ms,
-                                self.flags)
+                                flags)
         return self.usual
 
     cpdef PendingReply reserve(self, keys, bint silent=False):

@@ -37,6 +37,7 @@ FLAGS = ["-g0", "-fno-plt", "-Wno-sign-compare", "-Wno-all"]
 # Where every command passes, each optimization counts. Elsewhere the compiler takes half the time for code
 # that measures the same.
 HOT = ("engine.", "cluster.bus.wire", "cluster.collections.tree", "cluster.paging.paged_tree",
+       "cluster.items.layout", "cluster.items.staged_tree",
        "cluster.storage.item_records", "cluster.versions.fields", "cluster.versions.opened",
        "cluster.versions.packed", "resp_kv.commands.strings.registers", "resp_kv.dispatch.", "resp_kv.resp.",
        "resp_kv.shell.")
@@ -47,7 +48,9 @@ LEAN = ["-O1", "-finline-small-functions", "-finline-functions", "-fpartial-inli
 NONE_CHECKS = {"nonecheck": True}
 WITHOUT_NONE_CHECKS = (
     "engine.", "cluster.repair.merkle", "cluster.storage.ahead", "cluster.storage.due_hashes",
-    "resp_kv.shell.expiry.", "resp_kv.shell.storage.dead_items", "resp_kv.shell.sockets.driver")
+    "cluster.items.liveness", "cluster.items.listing", "resp_kv.shell.storage.cluster_items",
+    "resp_kv.shell.storage.walking", "resp_kv.shell.expiry.", "resp_kv.shell.storage.dead_items",
+    "resp_kv.shell.sockets.driver")
 
 
 def extension(module, source):

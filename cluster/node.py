@@ -21,9 +21,9 @@ cluster/repair/moves.py.
 from functools import partial
 from typing import NamedTuple
 
-from cluster.atomic.late_leaves import WatchedReplica
 from cluster.atomic.locks import Locks
 from cluster.commits.logs import CommitLogs
+from cluster.items.replica import IndexedReplica
 from cluster.members import membership
 from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
@@ -34,6 +34,7 @@ from cluster.quorum import levels
 from cluster.quorum.plan import Plan
 from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.repair.anti_entropy import Repairer
+from cluster.repair.fetch import Fetch
 from cluster.repair.hints import Hints
 from cluster.repair.moves import Moves
 from cluster.repair.origin import has_data, was_member
@@ -78,15 +79,16 @@ class ClusterNode(membership.Events):
         self.env, self.events = env, events or membership.Events()
         self.is_sure, self.is_asking = document is not None, False
         self.timekeeper = Timekeeper(0, -1, env.clock.drift_ms_max)
-        self.replica = WatchedReplica(env.store, env.clock)
+        self.replica = IndexedReplica(env)
         self.coordinator = Coordinator(env, self.replica)
         self.logs = self.coordinator.logs = CommitLogs(self.coordinator)
-        self.locks = self.replica.locks = Locks(self.coordinator)
+        self.locks = Locks(self.coordinator)
         self.hints = Hints(self.coordinator, window_ms=0, bytes_max=0)
         self.repairer = Repairer(self.coordinator, self.oldest_undelivered)
         self.moves = Moves(self.repairer, self.change_topology, self.logs.settle,
                            meet_ms=2 * (gossip or membership.Options()).period_ms)
         self.journal = Journal(0)
+        self.replica.fetch_items = partial(Fetch, self.repairer)
         self.repairer.runs_commands = self.coordinator.remote.running.__contains__
         self.repairer.settles_centre = self.moves.settles_centre
         self.repairer.saved_epoch = 0 if document is None else document.epoch
@@ -156,10 +158,10 @@ class ClusterNode(membership.Events):
         self.coordinator.go_on()
 
     def oldest_undelivered(self, partition):
-        """Return the oldest timestamp that a hint, or an entry of a partition's commit logs, may still bring
-        to a replica, or 0."""
+        """Return the oldest timestamp that a hint, an entry of a partition's commit logs or a long copy may
+        still bring to a replica, or 0."""
         logged_hlc = 0 if partition is None else self.logs.oldest_hlc(partition)
-        return min(filter(None, (self.hints.oldest_hlc(), logged_hlc)), default=0)
+        return min(filter(None, (self.hints.oldest_hlc(), logged_hlc, *self.replica.copying)), default=0)
 
     def change_topology(self, change, done):
         """See Register.change."""
@@ -175,11 +177,10 @@ class ClusterNode(membership.Events):
         """Every 10 ms or so, in a turn; less often while nothing is under way."""
         now_ms = self.env.monotonic_ms
         self.coordinator.tick(now_ms)
-        self.locks.known.tick(now_ms)
+        self.replica.indexes.tick()
         if self.membership.document is None:
             return
         self.register.tick()
-        self.replica.tick()
         if not self.is_sure:
             return
         self.upkeep.tick(now_ms)
@@ -223,7 +224,7 @@ class ClusterNode(membership.Events):
         the tombstone."""
         if self.document is None:
             return 0, 0
-        if self.is_alone:
+        if self.is_alone and not self.replica.has_items:       # a head has to outlast them up to the line
             return self.env.clock.now_ms, self.env.clock.last + 1
         return self.repairer.garbage()
 

@@ -19,6 +19,7 @@ from engine.memory.bucket_order import MemtableOrder
 from engine.reading.level_cursor import greatest_key
 
 READAHEAD_BYTES = 64 << 10
+MISSING = object()
 
 
 cdef class RangeReader:
@@ -30,16 +31,20 @@ cdef class RangeReader:
     def __init__(self, Engine engine):
         self.engine, self.orders = engine, []
 
-    def read(self, bytes start, bytes end, Py_ssize_t skip, bint wait):
+    def read(self, bytes start, bytes end, Py_ssize_t skip, bint wait, bint dots=False,
+             Py_ssize_t limit=0):
         """Return [key, value, ...] of the records with start <= key < end, each key without its first `skip`
-        bytes. Both bounds must begin with the same two bytes. Raises NeedsDisk unless it may `wait`."""
+        bytes. Both bounds must begin with the same two bytes. Raises NeedsDisk unless it may `wait`.
+
+        With `dots`, hlc and actor follow each value. With a `limit`, return None where more entries than that
+        lie in the range, tombstones included."""
         self.engine.check_open()
         cdef MergeCursor cursor = self.cursor(start, end, self.engine.loads)
-        cdef list found = records_in(cursor, start, end, skip)
-        if found is not None:
+        found = records_in(cursor, start, end, skip, dots, limit)
+        if found is not MISSING:
             return found
         if wait:
-            return records_in(self.cursor(start, end, None), start, end, skip)
+            return records_in(self.cursor(start, end, None), start, end, skip, dots, limit)
         cursor.hold(self.engine.loads)
         raise NeedsDisk("a range of records")
 
@@ -66,14 +71,22 @@ cdef class RangeReader:
         return self.orders
 
 
-cdef list records_in(MergeCursor cursor, bytes start, bytes end, Py_ssize_t skip):
-    """None if a block is missing."""
+cdef object records_in(MergeCursor cursor, bytes start, bytes end, Py_ssize_t skip, bint dots,
+                       Py_ssize_t limit):
+    """MISSING if a block is missing."""
+    cdef Py_ssize_t passed = 0
     cdef Entry* entry = &cursor.entry
     cdef list found = []
     cdef int step = cursor.seek(start, len(start))
     while cursor.valid and compare_keys(entry.key, entry.key_bytes, end, len(end)) < 0:
+        passed += 1
+        if 0 < limit < passed:
+            return None
         if entry.kind == PUT:
             found.append(entry.key[skip:entry.key_bytes])
             found.append(entry.value[:entry.value_bytes])
+            if dots:
+                found.append(entry.hlc)
+                found.append(entry.actor)
         step = cursor.advance()
-    return None if step == NEEDS_DISK else found
+    return MISSING if step == NEEDS_DISK else found

@@ -40,7 +40,7 @@ cdef class Task(Sink):
 cdef class Execution(Proposer):
     cdef readonly Coordinator coordinator
     cdef Locks locks
-    cdef Task task                     # None once it has ended
+    cdef readonly Task task            # None once it has ended
     cdef readonly dict keys            # the stored keys that it locks
     cdef bytes key                     # the first of them
     cdef readonly Levels levels
@@ -64,7 +64,6 @@ cdef class Execution(Proposer):
     cdef bint is_its_place(self) except -1
     cdef bint has_leader(self) except -1
     cdef int count_running(self, int change) except -1
-    cdef uint64_t purge_before_hlc(self) except? 0
     cdef bint still_leads(self, Py_ssize_t size) except -1
     cdef int restart(self) except -1
     cdef int end_reading(self, failure) except -1

@@ -27,7 +27,7 @@ time of a turn stands still while a script runs; a run that outlasts it asks for
 
 from functools import partial
 
-from cluster.atomic.leaves import MustLock
+from cluster.atomic.large import LargeCollections, MustLock
 from cluster.atomic.renewal import Renewal
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.wire cimport SOLE, STRICT
@@ -95,7 +95,7 @@ cdef class Task(Sink):
     keys            the stored keys that it locks; this node has a replica of their partition
     reads           those that it will certainly ask for: they are read before its first run
     leader          this node's Leader of the commit log that it goes through, or None (CommitLogs.leader_for)
-    gathers         it may put large collections together without their lock
+    gathers         it is a dry run, to which large collections look empty
     is_impatient    it fails at once where others use one of its keys
     is_noted        `before_write` is to be called
     """
@@ -135,7 +135,7 @@ cdef class Execution(Proposer):
         self.view = View.__new__(View)
         self.view.prepare(coordinator.clock, coordinator.roster.actor, task.leader)
         self.view.pair_bytes_max, self.view.siblings_max = task.pair_bytes_max, task.siblings_max
-        self.view.known, self.view.locked = locks.known, None if task.gathers else self.keys
+        self.view.large_class, self.view.locked = LargeCollections, None if task.gathers else self.keys
         return 0
 
     cpdef start(self):
@@ -198,9 +198,6 @@ cdef class Execution(Proposer):
 
     cdef int count_running(self, int change) except -1:
         return self.locks.count(self.plan.partition, change)
-
-    cdef uint64_t purge_before_hlc(self) except? 0:
-        return self.coordinator.replica.lines[self.plan.partition] if self.keys else 0
 
     # -- the commit log -----------------------------------------------------------------------
 
@@ -357,12 +354,8 @@ cdef class Execution(Proposer):
     cdef run_once(self):
         cdef View view = self.view
         cdef uint64_t read_ms = self.coordinator.env.steady_ms() - self.began_ms, took_ms
-        if view.used is not None:
-            if view.used.loading is not None:
-                self.load()
-                return
-            if view.used.has_loaded:
-                read_ms = 0                # that counts as a long run
+        if view.used is not None and view.used.has_loaded:
+            read_ms = 0                    # that counts as a long run
         if not self.has_run():
             return
         cdef list changes = None if self.failure is not None else view.changes()
@@ -396,10 +389,9 @@ cdef class Execution(Proposer):
         try:
             self.reply = self.task.run(view)
             if view.used is not None and not view.lacks():
-                view.finish(self.purge_before_hlc())
+                view.finish()
         except NeedsDisk:
-            if view.used is not None and view.used.loading is not None:
-                view.begin()
+            if view.used is not None and view.used.is_loading:
                 self.load()
             else:
                 self.read_wanted()
@@ -495,8 +487,7 @@ cdef class Execution(Proposer):
                 or self.coordinator.env.steady_ms() - self.began_ms > self.levels.write_timeout_ms):
             self.end(TOO_MANY_RUNS)
             return
-        if self.keys and not self.lock_more(       # the lock of a head is that of its leaves
-                [key for key in (*self.view.alone, *wanted) if key not in self.view.follows]):
+        if self.keys and not self.lock_more((*self.view.alone, *wanted)):
             return                         # (what this node had was read without a lock: others come next)
         if self.reader is None:
             self.reader = KeyReader(self.coordinator, self.view, self.keys, self.read_level,
@@ -505,19 +496,16 @@ cdef class Execution(Proposer):
         self.reader.read(wanted, copied, self.read_ended)
 
     def load(self):
-        """One step of reading a large collection (loading.pyx); the next one has a turn of its own."""
+        """Wait for the items of a large collection (large.pyx), and then run again."""
+        if self.task is None:
+            return
         try:
-            self.view.used.load()
-        except NeedsDisk:
-            self.read_wanted()
+            is_ready = self.view.used.load(self.load)
         except (StoreError, ValueError) as error:
             self.end(refusal_for(error))
         else:
-            self.coordinator.env.call_later(0, self.go_on)
-
-    def go_on(self):
-        if self.task is not None:
-            self.step()
+            if is_ready:
+                self.step()
 
     def read_ended(self, error, not_begun):
         """The KeyReader has everything that was wanted, or has failed."""

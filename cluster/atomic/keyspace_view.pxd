@@ -17,7 +17,7 @@ cdef class KeyspaceView:
     cdef int store(self, bytes key, bytes value, uint64_t deadline_ms, bint adds) except -1
     cpdef object record(self, key)
     cpdef list _items(self, stored, Head head)
-    cpdef check_items(self, key, changes)
+    cpdef check_items(self, bytes key, dict changes)
     cpdef check_size(self, Py_ssize_t key_bytes, value_bytes)
 
 

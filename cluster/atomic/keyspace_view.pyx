@@ -3,6 +3,7 @@ on one node and on a cluster."""
 
 from functools import partial
 
+from cluster.atomic.large cimport LargeCollections
 from cluster.collections.collection cimport Collection
 from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
 from cluster.collections.hash import Hash
@@ -15,7 +16,7 @@ from cluster.versions.causal import LateContext
 from cluster.versions.head import EVERYBODY, has_fields_ended, is_field_due, key_deadline_ms, summary_of
 from cluster.versions.head cimport live_items
 from cluster.versions.joining import dead_at, under, with_summary
-from cluster.versions.joining cimport change, delete, expire
+from cluster.versions.joining cimport change, delete, expire, join
 from cluster.versions.state import parse_context
 from cluster.versions.state cimport live, merge, state_of_head, winner
 from cluster.versions.summary cimport may_have_summary
@@ -30,6 +31,7 @@ cdef class Seen:
     cdef readonly uint64_t deadline_ms, hlc, actor, annotation
     cdef readonly Head head
     cdef readonly object items
+    cdef bytes stored
 
     @property
     def type(self):
@@ -88,12 +90,14 @@ cdef class KeyspaceView:
         if state.head is None:
             self.view.valued[stored] = True
             return record_of(state, None)
-        return record_of(state, partial(self._items, stored, state.head))
+        cdef Seen record = record_of(state, partial(self._items, stored, state.head))
+        record.stored = stored
+        return record
 
     cpdef list _items(self, stored, Head head):
         """[(subkey, value), ...] of a collection."""
         if head.spread:
-            return self.view.leaves.items(stored, head)
+            return self.view.large.items(stored, head)
         return list(live_items(head, self.view.clock.now_ms).items())
 
     def type(self, key):
@@ -146,7 +150,7 @@ cdef class KeyspaceView:
         cdef State state = view.state(stored) if stored in view.states else None
         if state is not None and state.head is not None:
             if state.head.spread:
-                view.leaves.delete(stored, state.head)
+                view.large.delete(stored, state.head)
             else:
                 view.write_head(stored, state, delete(
                     state.head, view.clock.now_ms, view.stamp_above(state), view.actor))
@@ -161,7 +165,7 @@ cdef class KeyspaceView:
         if record.head is None:
             view.annotate(stored, record.hlc, record.actor, deadline_ms)
         elif record.head.spread:
-            view.leaves.expire(stored, record.head, deadline_ms)
+            view.large.expire(stored, record.head, deadline_ms)
             if summary := summary_of(record.head):         # that may have changed its witness
                 self.put_summary(key, summary)
         else:
@@ -171,14 +175,14 @@ cdef class KeyspaceView:
             if (summary := summary_of(head)) is not None and view.state(stored).head.spread:
                 self.put_summary(key, summary)             # it was too large, and spreading drops that
 
-    def put_copy(self, key, record, *, moves=False):
+    def put_copy(self, key, Seen record, *, moves=False):
         if record.head is None:
             exempt = len(record.value) > self.view.pair_bytes_max
             self.put(key, record.value, record.deadline_ms, exempt=exempt)
             return
-        if record.head.spread:
-            self.view.leaves.prepare(self.stored(key))
-        self.replace_items(key, record.head.tag, record.items(), record.deadline_ms)
+        if not (record.head.spread and self.view.large.copy_in_steps(
+                record.stored, record.head, self.stored(key), record.deadline_ms)):
+            self.replace_items(key, record.head.tag, record.items(), record.deadline_ms)
         if (summary := summary_of(record.head)) is not None:
             copy_summary(self, key, summary)
 
@@ -186,6 +190,8 @@ cdef class KeyspaceView:
         view, stored = self.view, self.stored(key)
         state = view.state(stored)
         if state.head is not None and live(state, view.clock.now_ms) is not None:
+            if state.head.spread:          # the head gets a new witness
+                view.large.draft(stored, state.head)
             view.written[stored] = state_of_head(
                 with_summary(state.head, summary, view.stamp_above(state), view.actor))
 
@@ -194,8 +200,8 @@ cdef class KeyspaceView:
         return head is not None and has_fields_ended(head, self.view.clock.now_ms)
 
     def collection(self, key, kind, names=None):
-        stored = self.stored(key)
-        state = self.view.state(stored)
+        cdef bytes stored = self.stored(key)
+        cdef State state = self.view.state(stored)
         if live(state, self.view.clock.now_ms) is None:
             return kind()
         if state.head is None or state.head.tag != kind.tag[0]:
@@ -205,7 +211,7 @@ cdef class KeyspaceView:
         elif may_have_summary(state.head) and (summary := summary_of(state.head)) is not None:
             return ExpiringHash(self, key, summary, names)
         if state.head.spread:
-            return self.view.leaves.value(stored, state.head, kind)
+            return large_of(self.view).value(stored, state.head)
         return self.load(stored, state.head, kind)
 
     cdef object load(self, bytes stored, Head head, kind):
@@ -222,27 +228,31 @@ cdef class KeyspaceView:
         cdef Seen record = self.record(key)
         if record is None or record.head is None or not record.head.spread:
             return None if record is None else len(record.value)
-        return self.view.leaves.of(self.stored(key)).bytes
+        return self.view.large.stored_bytes(self.stored(key), record.head)
 
     def keep(self, key, Collection value):
-        """A value whose changes are refused still has them noted: see leaves.Large.take_back_refused."""
-        added, changes, stored = value.added or (), list(value.changed.items()), self.stored(key)
-        if not changes:
+        """A value whose changes are refused still has them noted, so a large one is made again."""
+        cdef bytes stored = self.stored(key)
+        cdef View view = self.view
+        cdef State state
+        added = value.added or ()
+        if not value.changed:
             return value.commit() if type(value) is ExpiringHash else None
-        self.check_items(key, changes)
-        view, state = self.view, self.view.state(stored)
+        self.check_items(key, value.changed)
+        state = view.state(stored)
         if state.head is not None and state.head.spread:
-            view.leaves.write(stored, value, changes, added)
+            large_of(view).write(stored, value, value.changed, added)
         else:
-            view.write_head(stored, state, change(state.head, value.tag[0], changes, view.clock.now_ms,
-                                                  view.stamp_above(state), view.actor, added))
+            view.write_head(stored, state, change(
+                state.head, value.tag[0], list(value.changed.items()), view.clock.now_ms,
+                view.stamp_above(state), view.actor, added))
             if self.loaded and self.loaded.get(stored) == (state.head, value):
                 self.loaded[stored] = view.state(stored).head, value
         value.changed, value.added = {}, None
 
     def replace(self, key, value, deadline_ms=0):
+        self.check_items(key, value.changed)
         changes = value.changes()
-        self.check_items(key, changes)
         self.replace_items(key, value.tag[0], changes, deadline_ms)
 
     def replace_items(self, key, tag, items, deadline_ms):
@@ -253,15 +263,20 @@ cdef class KeyspaceView:
         view, stored = self.view, self.stored(key)
         state = view.state(stored)
         if state.head is not None and state.head.spread:
-            view.leaves.delete(stored, state.head)
+            view.large.delete(stored, state.head)
             state = view.state(stored)
         hlc = view.stamp_above(state)
         head = change(None, tag, items, view.clock.now_ms, hlc, view.actor)
         head.cover = {EVERYBODY: hlc - 1}
-        view.write_head(stored, state, expire(head, deadline_ms, hlc, view.actor) if deadline_ms else head)
+        if deadline_ms:
+            head = expire(head, deadline_ms, hlc, view.actor)
+        if state.head is not None and state.head.spread:       # replicas keep a large one large
+            view.large.spread(stored, join(state.head, head))
+        else:
+            view.write_head(stored, state, head)
 
     def stamp(self):
-        return self.view.clock.stamp(), self.view.actor | 1       # (odd: see leaf_numbers.pyx)
+        return self.view.clock.stamp(), self.view.actor | 1
 
     def rank(self, key):
         if self.view.coordinator is None:
@@ -273,8 +288,9 @@ cdef class KeyspaceView:
             return max(0, plan.mine)
         return max(0, plan.mine) + 10 * (1 + plan.since % 9)
 
-    cpdef check_items(self, key, changes):
-        for subkey, value in changes:
+    cpdef check_items(self, bytes key, dict changes):
+        cdef bytes subkey, value
+        for subkey, value in changes.items():
             if value is not None:
                 self.check_size(len(key), len(subkey) + len(value))
 
@@ -352,3 +368,7 @@ cdef KeyspaceView keyspace_view(View view, local, int database):
     cdef KeyspaceView keyspace = KeyspaceView.__new__(KeyspaceView)
     keyspace.view, keyspace.local, keyspace.database = view, local, database
     return keyspace
+
+
+cdef inline LargeCollections large_of(View view):
+    return <LargeCollections>(view.large if view.used is None else view.used)

@@ -2,18 +2,15 @@
 
 from collections import deque
 
-from cluster.atomic.known import Known
-
 WAITERS_MAX = 10_000
 OVERDUE_LOOK_MS = 100
 
 
 cdef class Locks:
-    """Keys in use, and who waits for them. An Execution gets all its keys or none. `known`: large collections
-    that belong to such keys."""
+    """Keys in use, and who waits for them. An Execution gets all its keys or none."""
 
     def __init__(self, coordinator):
-        self.env, self.known = coordinator.env, Known()
+        self.env = coordinator.env
         self.held, self.waiting = {}, 0                     # key -> those who wait, None for nobody
         self.running = coordinator.remote.running           # partition -> executions that have had their keys
 

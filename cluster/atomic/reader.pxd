@@ -11,8 +11,7 @@ cdef class KeyReader:
     cdef uint32_t timeout_ms
     cdef uint8_t flags
     cdef dict staged                   # stored key -> what was staged when its read began
-    cdef dict answered                 # stored key -> bits of the replicas that were read
     cdef object then, error
     cdef int outstanding
-    cdef bint not_begun, reads_anew, has_read_anew
+    cdef bint not_begun
     cdef int read(self, list wanted, list copied, then) except -1

@@ -2,7 +2,6 @@
 
 from cluster.atomic.view import state_of_nothing
 from cluster.bus.wire cimport SOLE
-from cluster.placement.keys cimport is_leaf
 from cluster.quorum.failure import Failure
 from cluster.requests.request cimport Sink
 from cluster.versions.causal import Copy
@@ -16,7 +15,7 @@ cdef class KeyReader:
                  uint8_t flags):
         self.coordinator, self.view, self.keys = coordinator, view, keys
         self.level, self.timeout_ms, self.flags = level, timeout_ms, flags
-        self.staged, self.answered = {}, {}
+        self.staged = {}
 
     cdef int read(self, list wanted, list copied, then) except -1:
         """Read the `wanted` keys from a quorum, and the `copied` ones from each replica. Call `then(error or
@@ -43,33 +42,13 @@ cdef class KeyReader:
             self.not_begun = request.not_begun
             self.read_failed(request.text)
             return
-        more = [request.plan.replicas[position] for position in self.to_ask_besides(key, request)]
-        if not more:
-            self.take_state(key, state_in(request))
-            return
-        sink = MoreSink(self, key, state_in(request), len(more))
-        for member in more:
-            self.coordinator.read_at(member, key, self.timeout_ms, sink)
-
-    def to_ask_besides(self, key, request):
-        """Replicas that a quorum did without: this node's own, of a key that it locks; and, of a leaf, those
-        that gave the head. They have stored both as one, while a write of another coordinator that is
-        still under way may have reached no others: its head would be taken for all that there is."""
         plan = request.plan
-        cdef uint32_t seen = request.tally.acks, wanted = 0
-        cdef int position
-        head = self.view.follows.get(key)
-        if (head or key) in self.keys and plan.mine >= 0 and not (
+        if key in self.keys and plan.mine >= 0 and not request.tally.acks >> plan.mine & 1 and not (
                 self.view.leader is not None and self.coordinator.replica.refilling[plan.partition]):
-            wanted = 1 << plan.mine
-        if head is None:
-            self.answered[key] = seen | wanted
+            self.coordinator.read_at(plan.replicas[plan.mine], key, self.timeout_ms,
+                                     OwnSink(self, key, state_in(request)))
         else:
-            wanted |= 1 << plan.mine if head in self.view.alone else <uint32_t>self.answered.get(head, 0)
-        wanted &= ~seen
-        if not wanted:
-            return ()
-        return [position for position in range(len(plan.replicas)) if wanted >> position & 1]
+            self.take_state(key, state_in(request))
 
     def read_copies(self, key):
         members = self.coordinator.roster.plan_for(key).replicas
@@ -89,22 +68,10 @@ cdef class KeyReader:
         self.error = self.error or text
         self.one_read()
 
-    def more_failed(self, key, text):
-        """If a replica has gone since it gave the head of a leaf, all is read anew, maybe of others; once."""
-        if self.has_read_anew or key not in self.view.follows:
-            self.read_failed(text)
-            return
-        self.reads_anew = True
-        self.one_read()
-
     def one_read(self):
         self.outstanding -= 1
         if self.outstanding:
             return
-        if self.reads_anew:
-            self.reads_anew, self.has_read_anew = False, True
-            self.view.forget_read()
-            self.answered.clear()
         if self.error is None:
             self.catch_up()
         then, self.then = self.then, None
@@ -115,8 +82,7 @@ cdef class KeyReader:
         else the command would replace it under a newer dot."""
         cdef State read, own
         for key, read in self.view.states.items():
-            is_named = key in self.keys and not is_leaf(key[3])
-            own = self.coordinator.replica.known(key) if is_named else None
+            own = self.coordinator.replica.known(key) if key in self.keys else None
             if own is not None and own.head is None and own.seen.horizon.hlc > (
                     read.seen.horizon.hlc if read.head is None else read.head.hlc):
                 self.coordinator.clock.follow(own.seen.hlc_max)
@@ -134,28 +100,21 @@ cdef class ReadSink(Sink):
         self.reader.read_done(self.key, request)
 
 
-cdef class MoreSink(Sink):
-    """Single replicas of a key, `count` of them, beside the `state` that a quorum gave."""
+cdef class OwnSink(Sink):
+    """This node's replica of a key that the command has locked, beside the `state` that a quorum gave."""
 
     cdef KeyReader reader
     cdef object key
     cdef State state
-    cdef int count
-    cdef object error
 
-    def __init__(self, reader, key, state, count):
-        self.reader, self.key, self.state, self.count = reader, key, state, count
+    def __init__(self, reader, key, state):
+        self.reader, self.key, self.state = reader, key, state
 
     def finished(self, request):
-        self.count -= 1
         if request.succeeded:
-            self.state = merge(self.state, state_in(request))
+            self.reader.take_state(self.key, merge(self.state, state_in(request)))
         else:
-            self.error = request.text
-        if self.count == 0 and self.error is None:
-            self.reader.take_state(self.key, self.state)
-        elif self.count == 0:
-            self.reader.more_failed(self.key, self.error)
+            self.reader.read_failed(request.text)
 
 
 class CopySink(Sink):

@@ -2,7 +2,7 @@
 
 Its node was silent meanwhile, so another one may have taken its place. To run it again would take as long
 again. Instead its keys are read once more: if nothing new is there it is as if it had read them only now.
-Leaves are left out, since an equal head means equal leaves.
+Items are left out, since an equal head means equal items.
 """
 
 from cluster.requests.request import Sink
@@ -15,7 +15,7 @@ class Renewal(Sink):
     def __init__(self, execution, flags, then):
         view = execution.view
         self.coordinator, self.levels, self.then = execution.coordinator, execution.levels, then
-        self.states = {key: state for key, state in view.states.items() if key not in view.follows}
+        self.states = dict(view.states)
         self.flags, self.holds = flags, True
 
     def start(self):

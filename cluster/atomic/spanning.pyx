@@ -15,7 +15,7 @@ from cluster.commits.log cimport group_of
 from cluster.commits.logs cimport CommitLogs
 from cluster.quorum.plan cimport Plan
 from cluster.versions.version cimport Version
-from libc.stdint cimport uint32_t, uint64_t
+from libc.stdint cimport uint32_t
 
 from cluster.errors import StoreError
 from cluster.quorum.failure import Failure, refusal
@@ -59,13 +59,6 @@ cdef class SpanningExecution(Execution):
         for partition in self.entries:
             self.locks.count(partition, change)
         return 0
-
-    cdef uint64_t purge_before_hlc(self) except? 0:
-        cdef uint64_t least = ~<uint64_t>0
-        cdef int partition
-        for partition in self.entries:
-            least = min(least, self.coordinator.replica.lines[partition])
-        return least
 
     cdef int hand_over(self, list changes, uint32_t timeout_ms) except -1:
         """Propose the entries that have writes. The other partitions were only read."""

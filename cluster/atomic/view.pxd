@@ -21,7 +21,6 @@ cdef class View:
     cdef public bint builds_on_value
     cdef readonly dict states, wanted, written, valued
     cdef readonly dict copies, wanted_copies       # None until a command asks for one
-    cdef dict heads                        # `follows`, or None
     cdef readonly dict alone               # of `states`: those that no other node was asked for
     cdef Coordinator coordinator           # who may have them, or None
     cdef object execution                  # which locks more keys, or None
@@ -30,7 +29,8 @@ cdef class View:
     cdef readonly list late, overruled     # None while they would be empty
     cdef Replica guessing
     cdef public bint whole                 # its reads are of a majority of the replicas
-    cdef object known, locked, used        # `used`: the Leaves, None as long as nobody has asked for them
+    cdef dict locked
+    cdef object large_class, used          # `used` is one of that class, once a command has asked for it
     cpdef State state(self, key)
     cdef State look(self, key)
     cdef Leader leader_of(self, bytes key)
@@ -52,5 +52,5 @@ cdef class View:
     cpdef settle(self, changes)
     cdef int drop_states(self) except -1
     cdef int close(self) except -1
-    cdef int finish(self, uint64_t line_hlc) except -1
+    cdef int finish(self) except -1
     cdef int end(self, list changes) except -1

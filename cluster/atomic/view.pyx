@@ -15,11 +15,8 @@ and EXPIRE annotates the version it saw (versions.annotate). Dots are given at o
 that has seen everything that was read, so later commands of a transaction see the earlier ones.
 """
 
-from cluster.atomic.known import Known
-from cluster.atomic.leaves import PACKED_BYTES_MAX, PACKED_ITEMS_MAX, Leaves
 from cluster.commits.leader cimport Entry
 from cluster.errors import NeedsDisk
-from cluster.placement.keys cimport is_leaf
 from cluster.quorum.levels import ALL
 from cluster.storage.store cimport PREFETCH_MAX, Span
 from cluster.versions.causal import observe, observe_annotations, observe_state
@@ -32,13 +29,11 @@ from cluster.versions.state cimport (
     annotate as annotated, blind, count_on, merge, put, record_of, state_of_head, winner)
 from cluster.versions.version cimport Version
 
+PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
+
 # An actor's causal version covers all its earlier ones. Commands of different logs, or of none, do not see
 # what the others have staged, so each kind writes as an actor of its own: the top bits of the generation.
 cdef uint64_t LOG_ACTOR = <uint64_t>1 << 31, LOCAL_LOG_ACTOR = <uint64_t>1 << 30
-
-
-cdef class BuiltVersion(Version):
-    """A Version that a command has made at this node, so the node's copy of its collection has it already."""
 
 
 cdef class View:
@@ -46,14 +41,14 @@ cdef class View:
 
     `copies` and `wanted_copies` are the same for what each single replica has (causal.Copy). `guessing` is a
     Replica whose States are gone on with until their keys are read: so a script that finds its keys one by
-    one names many of them in one run. What came of that run is thrown away. `known` and `locked` are those of
-    leaves.Leaves. With a `leader` the command also sees what that has staged."""
+    one names many of them in one run. What came of that run is thrown away. `locked` are the stored keys that
+    nobody else uses meanwhile, None in a dry run. With a `leader` the command also sees what that has
+    staged."""
 
-    def __init__(self, clock, actor, pair_bytes_max, siblings_max, known=None, locked=None,
-                 Leader leader=None):
+    def __init__(self, clock, actor, pair_bytes_max, siblings_max, large_class=None, Leader leader=None):
         self.prepare(clock, actor, leader)
         self.pair_bytes_max, self.siblings_max = pair_bytes_max, siblings_max
-        self.known, self.locked = known, locked
+        self.large_class = large_class
 
     cdef int prepare(self, Clock clock, uint64_t actor, Leader leader) except -1:
         self.clock, self.actor, self.leader, self.whole = clock, actor, leader, True
@@ -64,17 +59,10 @@ cdef class View:
         return 0
 
     @property
-    def follows(self):
-        """{leaf: its head}: both have to come from the same replicas."""
-        if self.heads is None:
-            self.heads = {}
-        return self.heads
-
-    @property
-    def leaves(self):
-        """Those of large collections; most commands meet none."""
+    def large(self):
+        """Its LargeCollections (large.pyx); most commands meet none."""
         if self.used is None:
-            self.used = Leaves(self, self.known or Known(), self.locked)
+            self.used = self.large_class(self)
         return self.used
 
     @property
@@ -90,16 +78,16 @@ cdef class View:
             self.used.begin()
         return 0
 
-    cdef int finish(self, uint64_t line_hlc) except -1:
-        """After each run: write into leaves what it has changed. Raises StoreError."""
+    cdef int finish(self) except -1:
+        """After each run: make Versions of the items that it has changed. Raises StoreError."""
         if self.used is not None:
-            self.used.finish(line_hlc)
+            self.used.finish()
         return 0
 
     cdef int end(self, list changes) except -1:
         """The command has ended, and writes these Versions."""
         if self.used is not None:
-            self.used.end(changes)
+            self.used.end(len(changes) != 0)
         return 0
 
     cdef int drop_states(self) except -1:
@@ -115,7 +103,7 @@ cdef class View:
     cdef int close(self) except -1:
         """Nothing runs any more. Without cycles its memory is free at once, and warm for the next command."""
         if self.used is not None:
-            self.used.end([])
+            self.used.close()
         self.used = self.execution = None
         return 0
 
@@ -125,16 +113,15 @@ cdef class View:
         return 0
 
     cdef State look(self, key):
-        """What this node has, if it answers reads of the key alone; else None. A large collection is put
-        together by those who have its lock."""
+        """What this node has, if it answers reads of the key alone; else None. A command that writes
+        needs the lock of a large collection."""
         cdef State state
-        head = None if self.heads is None else self.heads.get(key)
-        if self.coordinator is None or (head is not None and head not in self.alone):
+        if self.coordinator is None:
             return None
         state = self.coordinator.alone(key, self.level, self.building)
         if state is not None and key in self.coordinator.replica.staged:
             state = merge(self.staged_state(key) or state, state)
-        if state is None or (state.head is not None and state.head.spread and self.locked is not None
+        if state is None or (state.head is not None and state.head.spread and self.locked
                              and key not in self.locked and not self.execution.lock_at_once(key)):
             return None
         self.clock.follow(state.seen.greatest().hlc)
@@ -179,32 +166,18 @@ cdef class View:
                 self.wanted[key] = True
         return 0
 
-    def certain(self, key):
-        """As `state`, without guesses."""
-        return self.all_certain((key,))[0]
-
     def forget_read(self):
-        """All is to be read anew, leaves after their heads."""
-        self.wanted = {key: True for key in (*self.wanted, *self.states) if key not in self.follows}
+        """All is to be read anew."""
+        self.wanted = dict.fromkeys((*self.wanted, *self.states), True)
         self.states.clear()
         self.alone.clear()
         if self.used is not None:
             self.used.forget_read()
 
-    def forget(self, leaves):
-        """The States of these stored keys are not needed any more."""
-        for key in leaves:
-            for noted in (self.states, self.alone, self.wanted, self.follows):
-                noted.pop(key, None)
-
-    def all_certain(self, keys):
-        """[State, ...]. Raises NeedsDisk, with all that are missing wanted."""
-        states = [self.written.get(key) or self.states.get(key) or self.look(key) for key in keys]
-        missing = [key for key, state in zip(keys, states) if state is None]
-        if missing:
-            self.wanted.update(dict.fromkeys(missing, True))
-            raise NeedsDisk
-        return states
+    def forget(self, key):
+        """A stored key is to be read anew, if the next run asks for it."""
+        for noted in (self.states, self.alone, self.wanted):
+            noted.pop(key, None)
 
     cpdef State state(self, key):
         """The State of a stored key, own writes included. Raises NeedsDisk until it is read."""
@@ -266,7 +239,7 @@ cdef class View:
     cpdef State put_blind(self, key, bytes value, bint tombstone=False, uint64_t deadline_ms=0):
         """An entry of a log is never stamped again, so the key is read first, to be later than all of it."""
         cdef State state
-        if self.leader is not None and key not in self.written and not is_leaf((<bytes>key)[3]):
+        if self.leader is not None and key not in self.written:
             state = self.states.get(key) or self.look(key)
             if state is None:
                 self.wanted[key] = True
@@ -299,7 +272,7 @@ cdef class View:
         self.written[key] = state_of_head(head)
         is_full = packed_bytes(head) > PACKED_BYTES_MAX or len(items_in(head)) > PACKED_ITEMS_MAX
         if is_full and exists(head, self.clock.now_ms):    # spreading is a birth
-            self.leaves.spread(key, head)
+            self.large.spread(key, head)
         return 0
 
     def copies_of(self, key):
@@ -320,9 +293,8 @@ cdef class View:
 
     cpdef list changes(self):
         """What there is to write, as Versions."""
-        versions = [filled(BuiltVersion.__new__(BuiltVersion), key, state)
-                    for key, state in self.written.items()]
-        return versions if self.used is None else versions + self.used.edited()
+        versions = [version_of(key, state) for key, state in self.written.items()]
+        return versions if self.used is None else versions + self.used.versions()
 
 
 cdef int prefetch(Replica replica, list keys) except -1:
@@ -342,10 +314,7 @@ cdef int prefetch(Replica replica, list keys) except -1:
 
 cpdef Version version_of(bytes key, State state):
     """A State as a Version for replicas."""
-    return filled(Version.__new__(Version), key, state)
-
-
-cdef Version filled(Version version, bytes key, State state):
+    cdef Version version = Version.__new__(Version)
     cdef Row row
     version.key, version.value = key, record_of(state, &row)
     version.hlc, version.actor, version.tombstone = row.hlc, row.actor, row.tombstone

@@ -5,7 +5,7 @@ its items have changed, and which of these are numbers that were `added` to: a c
 of a cut have done (versions/count.pyx). It may be dropped at any time: what `changes` has not given out is
 lost then.
 
-A large collection on a single node is the same value over paged trees (cluster/paging/), which `attach`
+A large collection is the same value over paged trees (cluster/paging/), which `attach`
 gives it. Any of its methods may raise NeedsDisk then.
 """
 
@@ -14,7 +14,6 @@ cdef class Collection:
     """`name` is what TYPE says, `tag` stands before the subkeys of this type in stored keys."""
 
     name = tag = None
-    can_restore = False
 
     def __cinit__(self):
         self.changed = {}
@@ -54,36 +53,3 @@ cdef class Collection:
             self.added.discard(subkey)
         self.changed[subkey] = value
         return 0
-
-    cdef int remember(self, bytes subkey, bytes old) except -1:
-        """An item is about to change."""
-        if subkey not in self.originals:
-            self.originals[subkey] = old
-        return 0
-
-    cdef int give_back(self, bytes subkey, bytes old) except -1:
-        """Put an item back as it was, without a note."""
-        raise NotImplementedError
-
-    def begin(self):
-        """From now on note what was there before each change, if this type can."""
-        self.originals = {} if self.can_restore else None
-
-    def was_missing(self, bytes subkey):
-        """Whether it is known that there was no such item at `begin`."""
-        return self.originals is not None and self.originals.get(subkey, b"") is None
-
-    def restore(self):
-        """Take back all changes since `begin`. False: nobody has noted what was there."""
-        originals, self.originals = self.originals, None
-        if originals is None:
-            return False
-        for subkey, old in originals.items():
-            self.give_back(subkey, old)
-        self.changed, self.added = {}, None
-        return True
-
-    def shed(self, Py_ssize_t count):
-        """Give back the memory of about `count` items of a value that nobody will use again; False once there
-        are few left. All at once, a million would stop everybody else for a tenth of a second."""
-        return False

@@ -26,3 +26,6 @@ cdef class Fields:
     cdef int take(self, items) except -1
     cdef tuple scan_few(self, list pairs, uint64_t cursor, Py_ssize_t count)
     cdef list items(self, int part)
+
+
+cdef uint64_t name_hash(bytes name) noexcept

@@ -12,8 +12,6 @@ cdef class Hash(Named):
 
     cpdef bint set(self, bytes field, bytes value, bint adds=False) except -1:
         """Whether the field is new. `adds`: the value is the number that was there and something more."""
-        if self.originals is not None:
-            self.remember(field, self.fields.get(field))
         self.note(field, value, adds)
         return self.fields.put(field, value)
 

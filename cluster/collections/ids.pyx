@@ -80,7 +80,3 @@ cdef class Ids:
         if count >= 0:
             size = min(size, count)
         return self.slice(end - 1 if backwards else start, size, backwards) if size else []
-
-    def shed(self, Py_ssize_t count):
-        """Free about `count` of them: False once it is empty."""
-        return self.tree.shed(count)

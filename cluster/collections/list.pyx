@@ -55,7 +55,7 @@ def between(bytes low, bytes high):
 
 
 cdef class List(Collection):
-    name, tag, can_restore = "list", b"l", True
+    name, tag = "list", b"l"
 
     def __cinit__(self):
         self.tree = Tree()
@@ -74,8 +74,6 @@ cdef class List(Collection):
         return self.tree.size
 
     cdef int store(self, bytes position, bytes value) except -1:
-        if self.originals is not None:
-            self.remember(position, None)
         self.tree.put(number_in(PyBytes_AS_STRING(position)), position, value)
         self.changed[position] = value
         return 0
@@ -97,19 +95,9 @@ cdef class List(Collection):
         """The value at an index, which is gone then."""
         cdef Item* item = item_at(self.tree.at(index))
         cdef bytes position = <bytes>item.text, value = <bytes>item.value
-        if self.originals is not None:
-            self.remember(position, value)
         self.tree.remove(item.number, position)
         self.changed[position] = None
         return value
-
-    cdef int give_back(self, bytes subkey, bytes old) except -1:
-        cdef uint64_t number = number_in(PyBytes_AS_STRING(subkey))
-        if old is not None:
-            self.tree.put(number, subkey, old)
-        else:
-            self.tree.remove(number, subkey)
-        return 0
 
     def cut(self, start, end):
         """Remove the values from `start` up to, but not, `end`."""
@@ -180,6 +168,3 @@ cdef class List(Collection):
                 index += 1
             left -= 1
         return found
-
-    def shed(self, Py_ssize_t count):
-        return self.tree.shed(count)

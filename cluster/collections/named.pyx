@@ -4,8 +4,6 @@
 cdef class Named(Collection):
     """A name is a field or a member."""
 
-    can_restore = True
-
     def __cinit__(self):
         self.fields = Fields()
 
@@ -23,19 +21,10 @@ cdef class Named(Collection):
 
     cpdef bint remove(self, bytes name) except -1:
         """Whether it was there."""
-        if self.originals is not None:
-            self.remember(name, self.fields.get(name))
         if not self.fields.remove(name):
             return False
         self.changed[name] = None
         return True
-
-    cdef int give_back(self, bytes subkey, bytes old) except -1:
-        if old is None:
-            self.fields.remove(subkey)
-        else:
-            self.fields.put(subkey, old)
-        return 0
 
     def at(self, Py_ssize_t index):
         """(name, what belongs to it) number `index`, for drawing lots."""
@@ -44,6 +33,3 @@ cdef class Named(Collection):
     def scan(self, cursor, count):
         """(next cursor, [(name, what belongs to it), ...]): see Fields.scan."""
         return self.fields.scan(cursor, count)
-
-    def shed(self, Py_ssize_t count):
-        return self.fields.many is not None and self.fields.many.shed(count)

@@ -15,8 +15,6 @@ cdef class Set(Named):
         """Whether it is new."""
         if self.fields.has(member):
             return False
-        if self.originals is not None:
-            self.remember(member, None)
         self.changed[member] = b""
         return self.fields.put(member, b"")
 

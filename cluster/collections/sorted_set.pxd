@@ -1,5 +1,6 @@
 from cluster.collections.named cimport Named
 from cluster.collections.tree cimport Tree
+from libc.stdint cimport uint64_t
 
 
 cdef class SortedSet(Named):       # its fields: member -> score, a float
@@ -8,3 +9,7 @@ cdef class SortedSet(Named):       # its fields: member -> score, a float
     cdef Tree ordered(self)
     cpdef object score(self, bytes member)
     cpdef bint put(self, bytes member, double score, bint adds=*) except -1
+
+
+cdef uint64_t number_of(double score) noexcept
+cdef double stored_score(bytes text) except? -1

@@ -7,7 +7,6 @@ when a small one is first asked for its order: ZADD and ZSCORE do without.
 from cluster.collections.fields cimport FEW, PAIRS
 from cluster.collections.tree cimport Place, item_at, reach, step, step_back
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.stdint cimport uint64_t
 from libc.string cimport memcpy
 
 cdef enum:
@@ -79,8 +78,6 @@ cdef class SortedSet(Named):
                 return False
             if self.order is not None:
                 self.order.remove(number_of(old), member)
-        if self.originals is not None:
-            self.remember(member, as_stored(old))
         self.note(member, as_stored(score), adds)
         return self.place(member, score)
 
@@ -91,18 +88,9 @@ cdef class SortedSet(Named):
             return False
         if self.order is not None:
             self.order.remove(number_of(old), member)
-        if self.originals is not None:
-            self.remember(member, as_stored(old))
         self.fields.remove(member)
         self.changed[member] = None
         return True
-
-    cdef int give_back(self, bytes subkey, bytes old) except -1:
-        if old is None:
-            self.remove(subkey)
-        else:
-            self.put(subkey, stored_score(old))
-        return 0
 
     def items(self):
         """[(member, score), ...] in any order."""
@@ -149,6 +137,3 @@ cdef class SortedSet(Named):
                 step(&place)
             rank += -1 if backwards else 1
         return found
-
-    def shed(self, Py_ssize_t count):
-        return (self.order is not None and self.order.shed(count)) or Named.shed(self, count)

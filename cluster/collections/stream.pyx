@@ -115,7 +115,7 @@ cdef class Stream(Collection):
     cdef public bytes last_id, deleted_id
     cdef public uint64_t entries_added
     cdef readonly object entries, groups
-    cdef object before, replaced
+    cdef public tuple first_pack       # what trimming with "~" has found out last, or None
     cdef dict orphans                  # name -> Receipts of a group that is not loaded yet, or was destroyed
 
     name, tag = "stream", b"x"
@@ -125,7 +125,6 @@ cdef class Stream(Collection):
         self.last_id = self.deleted_id = LEAST
         self.entries_added = 0
         self.entries, self.groups, self.orphans = Entries(), {}, {}
-        self.before, self.replaced = None, None
 
     def __len__(self):
         return len(self.entries)
@@ -137,37 +136,6 @@ cdef class Stream(Collection):
     def count_loose(self):
         """Return the number of its items that are not entries."""
         return 1 + sum([1 + len(group.consumers) + len(group.pending) for group in self.groups.values()])
-
-    def shed(self, count):
-        return self.entries.shed(count)
-
-    # -- changes that are taken back ----------------------------------------------------------
-
-    def begin(self):
-        """Those of entries can be, those of groups cannot."""
-        self.before = self.exists, self.last_id, self.deleted_id, self.entries_added
-        self.replaced = {}                 # id -> words of an entry before it changed; None: there was none
-
-    def was_missing(self, bytes subkey):
-        return self.before is not None and subkey.startswith(b"x") and subkey[1:] > self.before[1]
-
-    def restore(self):
-        replaced, self.replaced = self.replaced, None
-        if replaced is None:
-            return False
-        for id, words in replaced.items():
-            if words is None:
-                self.entries.remove(id)
-            else:
-                self.entries.put(id, packed(words))
-        self.exists, self.last_id, self.deleted_id, self.entries_added = self.before
-        self.changed = {}
-        return True
-
-    cdef replace(self, id, words):
-        """An entry is about to come or go."""
-        if self.replaced is not None:
-            self.replaced.setdefault(id, words)
 
     # -- stored items -------------------------------------------------------------------------
 
@@ -232,17 +200,14 @@ cdef class Stream(Collection):
         self.changed[b"i"] = state[:40]
 
     def note_group(self, group):
-        self.replaced = None
         floor = b"" if group.floor == group.last_id else group.floor
         self.changed[b"g" + group.name] = READ.pack(group.last_id, group.entries_read) + floor
 
     def note_receipts(self, group, dict changes):
-        self.replaced = None
         for name, receipt in changes.items():
             self.changed[b"r" + packed([group.name]) + name] = receipt
 
     def note_consumer(self, group, consumer):
-        self.replaced = None
         self.changed[b"c" + packed([group.name]) + consumer.name] = SEEN.pack(
             consumer.seen_ms, consumer.active_ms)
 
@@ -264,7 +229,6 @@ cdef class Stream(Collection):
 
     cpdef add(self, bytes id, words):
         """An entry behind all others."""
-        self.replace(id, None)
         self.changed[b"x" + id] = text = packed(words)
         self.entries.put(id, text)
         self.last_id = id
@@ -273,11 +237,8 @@ cdef class Stream(Collection):
 
     def remove(self, id):
         """Whether it was there."""
-        words = self.entries.get(id)
-        if words is None:
+        if not self.entries.remove(id):
             return False
-        self.replace(id, words)
-        self.entries.remove(id)
         self.changed[b"x" + id] = None
         if id > self.deleted_id:
             self.deleted_id = id
@@ -286,8 +247,7 @@ cdef class Stream(Collection):
 
     def trim(self, count):
         """Remove the first `count` entries. They do not count as deleted one by one."""
-        for id, words in self.entries.slice(0, count):
-            self.replace(id, words)
+        for id, _ in Ids.slice(self.entries, 0, count):
             self.entries.remove(id)
             self.changed[b"x" + id] = None
 
@@ -296,6 +256,7 @@ cdef class Stream(Collection):
             if max(group.floor, last_id) < group.last_id:      # as in Redis, it skips what is added there
                 self.move_group(group, group.last_id, group.entries_read)
         self.last_id = last_id
+        self.first_pack = None
         if entries_added is not None:
             self.entries_added = entries_added
         if deleted_id is not None:
@@ -311,7 +272,6 @@ cdef class Stream(Collection):
             self.note_receipts(self.groups[name], self.orphans.pop(name).clear())
 
     def destroy_group(self, name):
-        self.replaced = None
         group = self.groups.pop(name)
         for consumer in list(group.consumers.values()):
             self.remove_consumer(group, consumer)
@@ -343,7 +303,6 @@ cdef class Stream(Collection):
             if id in self.entries and id not in group.pending:
                 found.append((id, self.entries.get(id)))
             else:
-                self.replaced = None
                 group.missed.remove(id)
         return found
 
@@ -356,7 +315,7 @@ cdef class Stream(Collection):
         """In steps, as `prepare`. Once is enough: what another node has written comes with a new load."""
         cdef bytearray finished = bytearray(len(self.entries))         # by rank
         cdef Py_ssize_t start, rank, end = self.entries.rank(group.last_id, True)
-        self.replaced, group.missed = None, Ids()
+        group.missed = Ids()
         for ids in group.receipts.portions(count):
             for id in ids:
                 if id in self.entries:
@@ -389,13 +348,11 @@ cdef class Stream(Collection):
         """With all that it has not acknowledged."""
         for id, _ in consumer.pending.slice(0, len(consumer.pending)):
             self.acknowledge(group, id)
-        self.replaced = None
         del group.consumers[consumer.name]
         self.changed[b"c" + packed([group.name]) + consumer.name] = None
 
     def deliver(self, group, id, consumer, delivered_ms, count):
         """A consumer has this entry from now on, whoever had it before."""
-        self.replaced = None
         before = group.pending.get(id)
         if before is not None:
             before.consumer.pending.remove(id)
@@ -410,7 +367,6 @@ cdef class Stream(Collection):
         pending = group.pending.get(id)
         if pending is None:
             return False
-        self.replaced = None
         group.pending.remove(id)
         pending.consumer.pending.remove(id)
         self.changed[b"p" + packed([group.name]) + id] = None

@@ -32,7 +32,6 @@ cdef class Tree:
     cdef Py_ssize_t rank(self, uint64_t number, object text, bint inclusive) except -1
     cdef Place at(self, Py_ssize_t rank) except *
     cdef int expect(self, Py_ssize_t count) except -1
-    cdef bint shed(self, Py_ssize_t count)
 
 
 cdef inline Item* item_at(Place place) noexcept:

@@ -115,15 +115,6 @@ cdef class Tree:
         """Called before so many items are collected. A paged tree raises StoreError if they do not fit."""
         return 0
 
-    cdef bint shed(self, Py_ssize_t count):
-        """Free about `count` items from the end of a tree that nobody uses again: False once it is empty."""
-        cdef int freed
-        while count > 0 and self.size > 0:
-            freed = free_last_leaf(self.root)
-            self.size -= freed
-            count -= freed
-        return self.size > 0
-
 
 cdef inline void prefetch_node(const Node* node) noexcept:
     """Ask for all of a node at once. A binary search would wait for one cache line after the other."""
@@ -186,25 +177,6 @@ cdef void free_node(Node* node) noexcept:
         else:
             free_node(node.children[i])
     free(node)
-
-
-cdef int free_last_leaf(Node* node):
-    """The number of its items. Nodes above it that are empty then go as well, all but `node`."""
-    cdef int freed, i
-    cdef Node* child
-    if node.is_leaf:
-        freed, node.count = node.count, 0
-        for i in range(freed):
-            Py_XDECREF(node.items[i].text)
-            Py_XDECREF(node.items[i].value)
-        return freed
-    child = node.children[node.count - 1]
-    freed = free_last_leaf(child)
-    if child.count == 0:
-        node.count -= 1
-        Py_XDECREF(node.items[node.count].text)
-        free(child)
-    return freed
 
 
 cdef int add(Node* node, uint64_t number, PyObject* text, PyObject* value, Node** sibling) except -1:

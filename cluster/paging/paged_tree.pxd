@@ -35,6 +35,9 @@ cdef class PagedTree(Tree):
     cdef object look_up(self, Page segment, uint64_t number, bytes text)
     cdef int change(self, Page segment, uint64_t number, bytes text, object value, int64_t count,
                     int64_t gained_bytes) except -1
+    cdef int adjust(self, uint64_t number, bytes text, object old, object new) except -1
+    cdef int enter(self, Page segment, uint64_t number, bytes text, object value, int64_t count,
+                   int64_t gained_bytes) except -1
     cdef int resize(self, Page segment, int64_t count, int64_t gained_bytes) except -1
     cdef int undo(self, Change change) except -1
     cdef int load_branch(self, Page branch) except -1
@@ -43,3 +46,4 @@ cdef class PagedTree(Tree):
 
 
 cdef int64_t item_bytes(bytes text, object value) noexcept
+cdef bytes encoded(object value)

@@ -170,9 +170,19 @@ cdef class PagedTree(Tree):
         if segment.items is None:
             segment.overlay = segment.overlay or {}
             segment.overlay[number, text] = value
-        elif value is None:
+        return self.enter(segment, number, text, value, count, gained_bytes)
+
+    cdef int adjust(self, uint64_t number, bytes text, object old, object new) except -1:
+        """Follow a change of a record that somebody else writes. None stands for no item."""
+        return self.enter(self.segment_for(number, text, NULL), number, text, new,
+                          (new is not None) - (old is not None),
+                          item_bytes(text, new) - item_bytes(text, old))
+
+    cdef int enter(self, Page segment, uint64_t number, bytes text, object value, int64_t count,
+                   int64_t gained_bytes) except -1:
+        if segment.items is not None and value is None:
             segment.items.remove(number, text)
-        else:
+        elif segment.items is not None:
             segment.items.put(number, text, value)
         if count > 0:
             segment.least, segment.most = min(segment.least, number), max(segment.most, number)
@@ -240,7 +250,7 @@ cdef class PagedTree(Tree):
         return score
 
 
-cdef inline bytes encoded(object value):
+cdef bytes encoded(object value):
     cdef double score
     if type(value) is not float:
         return value

@@ -20,17 +20,20 @@ it. So one partition has all of them, and everything that goes by stored keys ne
 
 databases.py gives the numbers: w fits the run into the partitions that a cluster has.
 
-**Leaves.** The items of a large collection lie in records of their own beside it (cluster/atomic/leaves.pyx).
-Such a record has the collection's stored key with another database, so that nothing takes it for a key, and
-two bytes more:
+**Items.** The items of a large collection are records of their own (cluster/items/layout.pyx). Their keys
+begin with the collection's stored key, but in another database, so that nothing takes them for keys:
 
-    database 0000 d d d d -> 0001 d d d d      1 w w w d d d d -> that less 96      and the number of the leaf
+    database 0000 d d d d -> 0001 d d d d      1 w w w d d d d -> that less 96
+
+The leaves of earlier releases (cluster/items/leaves.py) have such a key, too, with two bytes behind it.
 
 Prefixes from 0x4000 up belong to no slot: the node keeps its own records there, hints among them
 (cluster/repair/hints.py says why they look so):
 
     hint key:    0x50 | lane u8 | target u16 | stored key          (lane: the stored key's bucket)
 """
+
+from zlib import crc32
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.string cimport memchr, memcpy
@@ -85,8 +88,8 @@ cdef uint16_t key_slot(const uint8_t* key, Py_ssize_t key_bytes) noexcept nogil:
 
 
 cdef int owner_of(int database) noexcept nogil:
-    """The physical database whose records have this number: another one for leaves."""
-    if not is_leaf(database):
+    """The physical database whose records have this number: another one for items."""
+    if not is_item_database(database):
         return database
     return database - 16 if database < 32 else database + 96
 
@@ -122,11 +125,15 @@ cdef uint32_t encode_key(
 
 
 cdef bint is_stored_key(const uint8_t* stored, Py_ssize_t size) noexcept nogil:
-    """Whether `encode_key`, or `leaf_key`, may have made these bytes."""
-    cdef Py_ssize_t key_bytes = size - PREFIX_BYTES - LEAF_BYTES * is_leaf(stored[3]), i
+    """Whether `encode_key` may have made these bytes, or they may be the key of an item or a leaf."""
+    if size < PREFIX_BYTES:
+        return False
+    cdef Py_ssize_t key_bytes = stored[4] << 8 | stored[5], rest = size - PREFIX_BYTES - key_bytes, i
     cdef const uint8_t* key = stored + PREFIX_BYTES
     cdef uint64_t hash64 = FNV_OFFSET
-    if key_bytes < 0 or key_bytes > KEY_BYTES_MAX or ((stored[4] << 8) | stored[5]) != key_bytes:
+    if key_bytes > KEY_BYTES_MAX or size > PREFIX_BYTES + KEY_BYTES_MAX or not (
+            rest == LEAF_BYTES or (rest >= KIND_BYTES + PLACE_BYTES and key[key_bytes] in b"hlsxz")
+            if is_item_database(stored[3]) else rest == 0):
         return False
     for i in range(key_bytes):
         hash64 = (hash64 ^ key[i]) * FNV_PRIME
@@ -179,33 +186,24 @@ cpdef int unit_of(bytes stored) except -1:
     return 1 << 16 | database if database >= WHOLE else <uint8_t>stored[0] << 8 | <uint8_t>stored[1]
 
 
-def leaves_of(int database):
-    """The number that leaves have in place of their physical database. Raises ValueError where a cluster has
+def items_database(int database):
+    """The number that items have in place of their physical database. Raises ValueError where a cluster has
     so many partitions that there is none."""
     cdef int number = database + 16 if database < WHOLE else database - 96
-    if not is_leaf(number):
+    if not is_item_database(number):
         raise ValueError("collections this large need fewer partitions (cluster-partitions)")
     return number
 
 
-def can_have_leaves(int database):
+def can_have_items(int database):
     """Whether a physical database can have large collections."""
-    return not is_leaf(database) and is_leaf(database + 16 if database < WHOLE else database - 96)
+    return not is_item_database(database) and is_item_database(
+        database + 16 if database < WHOLE else database - 96)
 
 
-cpdef bytes leaf_key(bytes stored, uint16_t number):
-    """The stored key of leaf 0..65535 of a collection. Raises ValueError."""
-    cdef uint8_t database = leaves_of(<uint8_t>stored[3])
-    cdef bytes key = PyBytes_FromStringAndSize(NULL, len(stored) + LEAF_BYTES)
-    cdef uint8_t* at = <uint8_t*>PyBytes_AS_STRING(key)
-    memcpy(at, PyBytes_AS_STRING(stored), len(stored))
-    at[3], at[len(stored)], at[len(stored) + 1] = database, number >> 8, number & 255
-    return key
-
-
-def head_key(bytes leaf):
-    """The stored key of the collection that a leaf belongs to: the reverse of `leaf_key`."""
-    return b"%b%c%b" % (leaf[:3], owner_of(<uint8_t>leaf[3]), leaf[4:len(leaf) - LEAF_BYTES])
+def head_key(bytes key):
+    """The stored key of the collection that an item, a leaf or a prefix of items belongs to."""
+    return b"%b%c%b" % (key[:3], owner_of(<uint8_t>key[3]), key[4:head_key_bytes(key)])
 
 
 HINTS_FIRST, LANES = 0x50, 256
@@ -218,5 +216,7 @@ def lane_start(lane, target):
 
 
 def hint_key(target, stored_key):
-    """Where the version of a stored key is kept that member `target` has missed."""
-    return lane_start(stored_key[2], target) + stored_key
+    """Where the version of a stored key is kept that member `target` has missed. The items of a collection
+    share their bucket, and are spread over the lanes."""
+    is_item = is_item_database(stored_key[3]) and is_item_key(stored_key, len(stored_key))
+    return lane_start(crc32(stored_key) % LANES if is_item else stored_key[2], target) + stored_key

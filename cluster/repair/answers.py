@@ -5,6 +5,7 @@ down.
 """
 
 from cluster.errors import StoreError
+from cluster.repair.fetch import items_since
 from cluster.repair.format import (
     ALL,
     ANSWER,
@@ -12,6 +13,7 @@ from cluster.repair.format import (
     DONE,
     EQUAL,
     EXCHANGE,
+    FETCH,
     HELD,
     KNOWN,
     LEAVES,
@@ -25,6 +27,7 @@ from cluster.repair.format import (
     STOPPED,
     SWEPT,
     decode_exchange,
+    decode_fetch,
     decode_known,
     decode_mark,
     decode_root,
@@ -45,7 +48,7 @@ class Answers:
     def __init__(self, repairer):
         self.repairer = repairer
         self.steps = {ROOT: self.root, LEAVES: self.leaves, EXCHANGE: self.exchange,
-                      PUSH: self.push, MARK: self.mark}
+                      PUSH: self.push, MARK: self.mark, FETCH: self.fetch}
 
     def receive(self, member, link, token, message):
         """Answer, now or later; a question that cannot be answered is refused with a sentence."""
@@ -65,7 +68,8 @@ class Answers:
         part, step = question.part, self.steps.get(message.step)
         if not self.repairer.compare_epochs(member, message):
             question.refuse(OTHER_EPOCH)
-        elif part is None or (member not in part.others and message.status != PARTING):
+        elif part is None or not (
+                member in part.others or message.status == PARTING or message.step == FETCH):
             question.refuse("does not hold this partition as it should")
         elif step is None:
             question.refuse("does not know this question")
@@ -111,10 +115,11 @@ class Answers:
     # -- records ------------------------------------------------------------------------------
 
     def exchange(self, question):
-        full, ranges, digests = decode_exchange(question.content, question.part.bounds)
+        full, ranges, digests, since_hlc = decode_exchange(question.content, question.part.bounds)
         is_offered = question.message.status == PARTING       # who leaves needs nothing
         gather = Gather(ranges, question.part.line_hlc, known=digests, holds_back=not full,
-                        parcel_bytes_max=0 if is_offered else PARCEL_BYTES, digests_max=FOUND_MAX)
+                        parcel_bytes_max=0 if is_offered else PARCEL_BYTES, digests_max=FOUND_MAX,
+                        since_hlc=since_hlc)
         self.repairer.env.walk(gather, lambda _: self.gathered(question, gather))
 
     def gathered(self, question, gather):
@@ -129,6 +134,18 @@ class Answers:
         else:
             question.answer(HELD if gather.held else DONE,
                             encode_records(gather.missing(), gather.parcel))
+
+    def fetch(self, question):
+        gather = items_since(question.part, *decode_fetch(question.content, question.part.bounds))
+        self.repairer.env.walk(gather, lambda _: self.fetched(question, gather))
+
+    def fetched(self, question, gather):
+        if gather.error is not None:
+            question.refuse(str(gather.error))
+        elif gather.stopped_at is not None:
+            question.answer(STOPPED, encode_stopped(gather.stopped_at, gather.parcel))
+        else:
+            question.answer(DONE, gather.parcel)
 
     def push(self, question):
         part = question.part
@@ -166,7 +183,10 @@ class Question:
     def answer(self, status, content=b""):
         frame = self.repairer.frame(ANSWER, self.message.partition, self.token, self.message.step, status,
                                     content)
-        self.repairer.rate.spend(len(frame), lambda: self.repairer.reply(self.link, frame))
+        if self.message.step == FETCH:     # a command waits for it
+            self.repairer.reply(self.link, frame)
+        else:
+            self.repairer.rate.spend(len(frame), lambda: self.repairer.reply(self.link, frame))
 
     def refuse(self, sentence):
         self.answer(REFUSED, sentence.encode())

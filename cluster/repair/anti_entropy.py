@@ -41,7 +41,6 @@ from cluster.repair.format import (
 from cluster.repair.part import Part
 from cluster.repair.questions import Questions
 from cluster.repair.rate import Rate
-from cluster.repair.reaper import Reaper
 from cluster.repair.round import OTHER_REPLICAS, Round
 from cluster.repair.tenures import Tenures
 from cluster.repair.watermarks import Watermarks
@@ -85,7 +84,7 @@ class Repairer:
         self.marks, self.parts, self.assignments, self.dead = None, {}, (), frozenset()
         self.rate = Rate(coordinator, self.options.rate_bytes)
         self.questions, self.answers = Questions(self), Answers(self)
-        self.tenures, self.reaper = Tenures(self), Reaper(self)
+        self.tenures = Tenures(self)
         self.saved_epoch = 0                    # of the topology document that is on the disk
         self.runs_commands = lambda partition: False
         self.settles_centre = lambda partition, since: False
@@ -346,7 +345,6 @@ class Repairer:
         interval_ms = self.options.interval_ms * (0.9 + 0.2 * self.env.random.random())
         if ended.error is None:
             self.verified_rounds += 1
-            self.reaper.visit(part)
             part.due_ms = now_ms + interval_ms
         else:
             part.source += 1

@@ -19,6 +19,10 @@ Of a key that both have in different versions the other side holds its own back 
 version, which most often settles it, and asks again. Where leaves hold many keys a second list costs more
 than the record, and both send theirs at once.
 
+All items of a large collection lie in one leaf, which differs whenever a write is under way. So a routine
+session leaves out the items below the line, which only a damaged store can lack. It compares these as well if
+the others were equal, and now and then by chance.
+
 A leaf that one side lacks is not compared but sent. An exchange is cut at DIGESTS_MAX digests and
 PARCEL_BYTES of records; ranges that were cut on the other side are gone over once more at the end if
 this side had something there, since what the other lacks is known only of whole ranges.
@@ -53,6 +57,7 @@ PARCEL_BYTES = 64 << 10
 FEW = 8                    # digests in a range, on average: listing them twice costs less than a record
 RESTARTS_MAX = 3
 PASSES_MAX = 4
+THOROUGH_SHARE = 1 / 16    # of the routine sessions
 
 
 class Session:
@@ -66,6 +71,7 @@ class Session:
         self.records_in = self.records_out = self.disbelieved = 0
         self.their_verified = self.their_limit = 0
         self.todo, self.owed, self.sent = [], [], []
+        self.since_hlc = 0
 
     def start(self):
         self.part.refresh(self.refreshed)
@@ -135,10 +141,17 @@ class Session:
         if not self.slots:
             self.part.differing = sum([count for _, count in self.leaves])
             self.todo = runs(sorted(self.leaves))
+            self.since_hlc = self.part.line_hlc if self.is_routine() else 0
             self.next_ranges()
             return
         self.asked, self.slots = self.slots[:SLOTS_MAX], self.slots[SLOTS_MAX:]
         self.ask(LEAVES, encode_slots(self.asked), self.leaves_came)
+
+    def is_routine(self):
+        part = self.part
+        return self.repairer.replica.has_items and self.trusted and not (
+            part.asked or part.refilling or part.parting
+            or self.repairer.env.random.random() < THOROUGH_SHARE)
 
     def leaves_came(self, message):
         self.leaves += [(leaf, 1) for leaf in self.part.tree.differing_leaves(self.asked, message.content)]
@@ -150,6 +163,8 @@ class Session:
         if not self.todo:
             self.todo, self.owed = self.owed, []
             self.passes += 1
+            if not self.todo and self.since_hlc and not self.records_in + self.records_out:
+                self.todo, self.since_hlc, self.passes = runs(sorted(self.leaves)), 0, 0
             if not self.todo:
                 self.end()
                 return
@@ -157,7 +172,7 @@ class Session:
                 self.end("the partition changes too fast")
                 return
         batch, self.todo = self.todo[:RANGES_MAX], self.todo[RANGES_MAX:]
-        gather = Gather(batch, self.part.line_hlc, digests_max=DIGESTS_MAX)
+        gather = Gather(batch, self.part.line_hlc, digests_max=DIGESTS_MAX, since_hlc=self.since_hlc)
         self.repairer.env.walk(gather, self.gathered)
 
     def gathered(self, gather):
@@ -170,7 +185,8 @@ class Session:
             self.todo = rest + self.todo
         self.had_some = len(gather.digests) > 0
         full = self.passes > 0 or len(gather.digests) > 8 * FEW * len(self.sent)
-        self.ask(EXCHANGE, encode_exchange(full, self.sent, gather.digests), self.records_came)
+        self.ask(EXCHANGE, encode_exchange(full, self.sent, gather.digests, self.since_hlc),
+                 self.records_came)
 
     def records_came(self, message):
         self.everything = message.status == ALL
@@ -201,7 +217,7 @@ class Session:
             self.next_ranges()
             return
         gather = Gather(ranges, self.part.line_hlc, known=self.wanted, wants_known=True,
-                        wants_all=self.everything, parcel_bytes_max=PARCEL_BYTES)
+                        wants_all=self.everything, parcel_bytes_max=PARCEL_BYTES, since_hlc=self.since_hlc)
         self.repairer.env.walk(gather, self.packed)
 
     def packed(self, gather):

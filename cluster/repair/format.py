@@ -13,7 +13,8 @@
                                            SWEPT, sweeps: the other knows later ones. Follow them, ask again
     LEAVES     slot:u16 *                  DONE, for each: a bit for each leaf that is not empty, then 4
                                              bytes of the sum of each of those
-    EXCHANGE   full:u8 ranges digests      DONE, wanted, parcel: records that the asker lacks, and the
+    EXCHANGE   since:u64 full:u8           Items of collections that are older than `since` are left out.
+               ranges digests              DONE, wanted, parcel: records that the asker lacks, and the
                                              digests of those that it has and the other lacks
                                            HELD, the same: records are missing of whose keys the asker
                                              has a version. Push that, then ask in full
@@ -26,6 +27,8 @@
                                              is on the other's disk; IDLE, it runs no command of it;
                                              COMPLETE, it knows that and has copied all of the partition;
                                              SETTLED, so are the commit logs of its data centre (moves.py)
+    FETCH      since:u64 start:text        DONE, parcel: the items from `start` on that were written since
+               end:text                    STOPPED, stop key, parcel: not all of them
 
     ranges := count:u16 (start:text end:text)*        text := length:u32 bytes
     sweeps := (database:u8 hlc:u64 actor:u64)*        the last FLUSHALL or FLUSHDB of each database
@@ -43,11 +46,11 @@ from struct import error as struct_error
 from typing import NamedTuple
 
 QUESTION, ANSWER = "M", "N"
-ROOT, LEAVES, EXCHANGE, PUSH, MARK, KNOWN = range(1, 7)
+ROOT, LEAVES, EXCHANGE, PUSH, MARK, KNOWN, FETCH = range(1, 8)
 DONE, REFUSED = 0, 2
 EQUAL, DIFFERENT, ALL, STOPPED, REFILLING, HELD, SOME, PARTING, SWEPT = range(10, 19)
 ANSWERS = {ROOT: (EQUAL, DIFFERENT, SWEPT), LEAVES: (DONE,), EXCHANGE: (DONE, HELD, ALL, STOPPED),
-           PUSH: (DONE, SOME), MARK: (DONE,), KNOWN: (DONE,)}
+           PUSH: (DONE, SOME), MARK: (DONE,), KNOWN: (DONE,), FETCH: (DONE, STOPPED)}
 ENDLESS = (1 << 64) - 1
 KNOWS, IDLE, COMPLETE, SETTLED = 1, 2, 4, 8
 HEAD = Struct("<BBHIQQQ")
@@ -56,7 +59,7 @@ SWEEP = Struct("<BQQ")
 
 SLOTS_MAX = 64             # of one question
 RANGES_MAX = 64
-DIGESTS_MAX = 8192
+DIGESTS_MAX = 32_768
 KNOWN_MAX = 64
 SENTENCE_MAX = 200
 
@@ -160,19 +163,20 @@ def decode_known(content):
     return list(PLACE.iter_unpack(content))
 
 
-def encode_exchange(full, ranges, digests):
-    parts = [pack("<BH", full, len(ranges))]
+def encode_exchange(full, ranges, digests, since_hlc=0):
+    parts = [pack("<QBH", since_hlc, full, len(ranges))]
     for start, end in ranges:
         parts += [encode_text(start), encode_text(end)]
     return b"".join([*parts, digests])
 
 
 def decode_exchange(content, bounds):
-    """(full, ranges, digests); `bounds` are the partition's first key and the one behind its last."""
-    full, count = first_of("<BH", content)
+    """(full, ranges, digests, since_hlc); `bounds` are the partition's first key and the one behind its
+    last."""
+    since_hlc, full, count = first_of("<QBH", content)
     if count > RANGES_MAX:
         raise BadRepair(f"a question asks for {RANGES_MAX} ranges at the most")
-    at, ranges, (before, last) = 3, [], bounds
+    at, ranges, (before, last) = 11, [], bounds
     for _ in range(count):
         start, at = decode_text(content, at)
         end, at = decode_text(content, at)
@@ -180,7 +184,20 @@ def decode_exchange(content, bounds):
             raise BadRepair("a range that is empty, out of order, or of another partition")
         before = end
         ranges.append((start, end))
-    return bool(full), ranges, checked_digests(content[at:])
+    return bool(full), ranges, checked_digests(content[at:]), since_hlc
+
+
+def encode_fetch(since_hlc, start, end):
+    return pack("<Q", since_hlc) + encode_text(start) + encode_text(end)
+
+
+def decode_fetch(content, bounds):
+    """(since_hlc, start, end); `bounds` as for an exchange."""
+    start, at = decode_text(content, 8)
+    end, at = decode_text(content, at)
+    if at != len(content) or not bounds[0] <= start < end <= bounds[1]:
+        raise BadRepair("a range that is empty, or of another partition")
+    return first_of("<Q", content)[0], start, end
 
 
 # -- answers ---------------------------------------------------------------------------------------

@@ -118,7 +118,7 @@ class Hints:
         tally.count += len(versions)
         tally.bytes += size
         for version in versions:
-            tally.date(version.hlc)
+            tally.date(version.newest_hlc)
             tally.partitions[self.partition_of(version.key)] += 1
         if target in self.replays:
             self.replays[target].overtaken = True
@@ -174,7 +174,7 @@ class Hints:
                     tally = self.tallies[target]
                     tally.count += 1
                     tally.bytes += version.size - HINT_PREFIX_BYTES
-                    tally.date(version.hlc)
+                    tally.date(version.newest_hlc)
                     tally.partitions[self.partition_of(version.key[HINT_PREFIX_BYTES:])] += 1
             self.counting = following
 
@@ -258,11 +258,11 @@ class Replay:
 
     def send(self, found):
         oldest_ms = self.env.clock.now_ms - self.hints.window_ms
-        late = [version for version in found if version.hlc >> 16 < oldest_ms]
+        late = [version for version in found if version.newest_hlc >> 16 < oldest_ms]
         if late:
             self.hints.drop(self.target, [as_written(version) for version in late])
             self.handed_over(late)
-        young = [version for version in found if version.hlc >> 16 >= oldest_ms]
+        young = [version for version in found if version.newest_hlc >> 16 >= oldest_ms]
         # No target takes a version from the future: it stays until its time has come.
         found = [version for version in young if self.env.clock.is_credible(version.newest_hlc)]
         self.overtaken = self.overtaken or len(found) < len(young)

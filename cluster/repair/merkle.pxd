@@ -9,8 +9,7 @@ cdef enum:
 
 cdef class Summary(Walk):
     cdef int first_slot, slots
-    cdef readonly uint64_t line_hlc, records
-    cdef readonly dict large       # stored keys of collections of which it has met leaves (reaper.py)
+    cdef readonly uint64_t records
     cdef uint64_t* leaves
     cdef uint64_t* ripe
     cdef uint64_t* found           # one bit a leaf: it has records
@@ -29,7 +28,6 @@ cdef class Tree:
 
 
 cdef class Gather(Walk):
-    cdef uint64_t line_hlc
     cdef uint64_t* known           # ascending
     cdef uint64_t* known_keys      # their bits of the key, ascending
     cdef Py_ssize_t known_count

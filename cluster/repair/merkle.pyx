@@ -29,8 +29,6 @@ on, finer leaves would send less (docs/decisions/0011-anti-entropy.md has the nu
 Sources: DeCandia et al., "Dynamo", 2007, section 4.7; Riak's hashtree (digests of clocks, not of values).
 """
 
-from cluster.placement.keys cimport is_leaf
-from cluster.placement.keys import head_key
 from cluster.versions.digest cimport KEY_BITS, Digested, digest_row
 from cluster.versions.fields cimport fold
 from cluster.versions.parcels cimport pack, reserve
@@ -42,7 +40,6 @@ cdef uint64_t NEVER = ~<uint64_t>0
 cdef uint64_t ALL_LEAVES = ~<uint64_t>0
 
 LEAVES_OF_SLOT = LEAVES
-LARGE_MAX = 10_000             # large collections of a partition that are kept in mind
 GAP_LEAVES = 4                 # clean leaves that a walk rather reads than seeks over
 
 
@@ -260,7 +257,7 @@ cdef class Summary(Walk):
 
     def __cinit__(self, int first_slot, int slots, uint64_t line_hlc):
         self.first_slot, self.slots, self.line_hlc = first_slot, slots, line_hlc
-        self.large = {}
+        self.sees_items = True
         self.leaves = <uint64_t*>malloc(slots * LEAVES * 8)    # only those in `found` are set
         self.found = <uint64_t*>calloc(slots, 8)
         self.ripe = <uint64_t*>calloc(slots, 8)
@@ -281,9 +278,6 @@ cdef class Summary(Walk):
         cdef Digested found
         digest_row(key, key_bytes, row, self.line_hlc, &found)
         self.records += 1
-        if is_leaf(<uint8_t>key[3]) and not row.tombstone and not row.deadline_ms:
-            with gil:
-                note_large(self.large, key[:key_bytes])
         if found.ripe_hlc >= self.line_hlc:
             if not self.found[slot] >> leaf & 1:
                 self.found[slot] |= <uint64_t>1 << leaf
@@ -291,12 +285,6 @@ cdef class Summary(Walk):
             self.leaves[slot * LEAVES + leaf] += found.digest
             self.ripe[slot] = min(self.ripe[slot], found.ripe_hlc, found.next_hlc)
         return 1
-
-
-cdef int note_large(dict large, bytes leaf) except -1:
-    if len(large) < LARGE_MAX:
-        large[head_key(leaf)] = None
-    return 0
 
 
 cdef class Gather(Walk):
@@ -314,10 +302,10 @@ cdef class Gather(Walk):
 
     def __cinit__(self, ranges, uint64_t line_hlc, *, known=b"", bint wants_known=False,
                   bint wants_all=False, bint holds_back=False, parcel_bytes_max=0,
-                  digests_max=1 << 20):
+                  digests_max=1 << 20, uint64_t since_hlc=0):
         cdef bytes text = known
         cdef Py_ssize_t i
-        self.ranges, self.line_hlc = ranges, line_hlc
+        self.ranges, self.line_hlc, self.since_hlc, self.sees_items = ranges, line_hlc, since_hlc, True
         self.wants_known, self.wants_all = wants_known, wants_all
         self.packs = parcel_bytes_max > 0
         self.parcel_bytes_max, self.digests_max = parcel_bytes_max, digests_max

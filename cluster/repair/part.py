@@ -2,7 +2,7 @@
 
 from cluster.placement.assignment import FILLING
 from cluster.placement.partitions import slots_of
-from cluster.repair.merkle import LARGE_MAX, LEAVES_OF_SLOT, Tree, leaf_start
+from cluster.repair.merkle import LEAVES_OF_SLOT, Tree, leaf_start
 
 
 class Part:
@@ -31,7 +31,6 @@ class Part:
         self.insists = False           # on its own rounds: the first replica need not know why
         self.proved_ms = 0             # wall clock
         self.scanned = 0               # records, for the tree
-        self.large = {}                # stored keys that have leaves -> what the reaper did there last
         self.walking, self.waiting = None, []      # the scan that brings the tree up to date, and for whom
         self.hurries = False                       # one of them is a replica that is not whole
 
@@ -101,19 +100,11 @@ class Part:
         summary.gentle = not (self.asked or hurries)       # nobody waits for a round that nobody asked for
         self.env.walk(summary, lambda _: self.refreshed(summary, waiting))
 
-    def note_large(self, keys):
-        """Those that were met least recently make room. A scan meets them again when their key changes."""
-        for stored in keys:
-            self.large[stored] = self.large.pop(stored, None)
-        for stored in list(self.large)[:-LARGE_MAX]:
-            del self.large[stored]
-
     def refreshed(self, summary, waiting):
         self.walking = None
         self.scanned += summary.records
         if summary.error is None and not summary.aborted:
             self.tree.put(summary)
-            self.note_large(summary.large)
             error = None
         else:
             self.tree.cancel(summary)

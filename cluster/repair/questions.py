@@ -18,12 +18,20 @@ class Questions:
 
     def ask(self, member, part, step, content, then):
         """`then(message or None, error or None)`, once."""
-        self.next_token += 1
-        token = self.next_token
         status = PARTING if part.parting else REFILLING if part.refilling else 0
-        frame = self.repairer.frame(QUESTION, part.partition, token, step, status, content)
-        self.open[token] = (self.env.monotonic_ms + self.answer_ms, member, step, part.partition, then)
+        token, frame = self.register(member, part.partition, step, status, content, then)
         self.repairer.rate.spend(len(frame), lambda: self.send(token, member, frame))
+
+    def ask_at_once(self, member, partition, step, content, then):
+        """Ask for a command that waits, and therefore not at the pace of repair."""
+        token, frame = self.register(member, partition, step, 0, content, then)
+        self.send(token, member, frame)
+
+    def register(self, member, partition, step, status, content, then):
+        self.next_token += 1
+        self.open[self.next_token] = (self.env.monotonic_ms + self.answer_ms, member, step, partition, then)
+        token = self.next_token
+        return token, self.repairer.frame(QUESTION, partition, token, step, status, content)
 
     def send(self, token, member, frame):
         if token in self.open and not self.repairer.send(member, frame):

@@ -152,6 +152,7 @@ class Tenures:
                 self.dropped(partition)
         if self.doomed and not self.dropping and (not self.leaving or now_ms >= self.drop_by_ms):
             try:
+                self.replica.forget_ranges(self.doomed.values())
                 self.store.drop(list(self.doomed.values()))
             except StoreError:
                 return                     # it takes no writes now: again with the next tick

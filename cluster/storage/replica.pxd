@@ -30,7 +30,7 @@ cdef class Replica:
     cdef readonly int refilling_count
     cdef int slot_shift                    # slot >> slot_shift is the partition
     cdef bint trusting, absorbing
-    cdef bint[256] has_leaves              # by physical database: there may be some
+    cdef bint[256] may_have_items          # by physical database: there may be some
     cdef readonly dict staged              # stored key -> Version that this node has proposed as a leader
     cdef dict heeded                       # stored key -> how many want to hear when it changes
     cdef uint32_t[256] heeds               # how many such keys there are, by their bucket
@@ -53,7 +53,14 @@ cdef class Replica:
     cdef int check_key(self, int partition, const char* key, uint32_t key_bytes) except -1
     cdef int note_change(self, bytes key, const Row* row) except -1
     cdef int store_row(self, const char* key, uint32_t key_bytes, const Row* row) except -1
+    cdef void note_stored(self, const char* key) noexcept
     cdef int store_state(self, const char* key, uint32_t key_bytes, object state) except -1
     cdef int check_annotations(self, object state) except -1
 
 cdef bint handed_over(const Row* row) noexcept
+
+
+cdef inline int slot_of(const char* key) noexcept nogil:
+    """Of a stored key; SLOTS for the node's own records, which lie behind the last slot."""
+    cdef int slot = (<uint8_t>key[0] << 8) | <uint8_t>key[1]
+    return slot if slot < SLOTS else SLOTS

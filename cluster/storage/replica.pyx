@@ -40,8 +40,8 @@ Every write sets the bit of its Merkle leaf, which is all that anti-entropy cost
 
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX, Span
 from cluster.versions.digest cimport Digested, digest_row
-from cluster.placement.keys import can_have_leaves, leaves_of
-from cluster.placement.keys cimport is_leaf, is_stored_key, owner_of
+from cluster.placement.keys import can_have_items, items_database
+from cluster.placement.keys cimport is_item_database, is_stored_key, owner_of
 from cluster.versions.fields cimport Input
 from cluster.versions.parcels cimport unpack
 from cluster.versions.row cimport newest_in
@@ -79,7 +79,7 @@ cdef class Replica:
         self.clock_entries_max = clock_entries_max
         self.heeded, self.changed, self.staged = {}, {}, {}
         for database in range(DATABASES):
-            self.has_leaves[database] = can_have_leaves(database)
+            self.may_have_items[database] = can_have_items(database)
         memset(self.heeds, 0, sizeof(self.heeds))
         self.use_partitions(1)
         self.make_dirty()
@@ -329,17 +329,21 @@ cdef class Replica:
 
     cdef int store_row(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
         self.store.write(key, key_bytes, row)
-        self.dirty[slot_of(key)] |= <uint64_t>1 << (<uint8_t>key[2] >> 2)
-        self.stored += 1
-        if is_leaf(<uint8_t>key[DATABASE_AT]) and slot_of(key) != SLOTS:
-            self.has_leaves[database_of(key)] = True
+        self.note_stored(key)
         if self.heeds[<uint8_t>key[BUCKET_AT]]:
             self.note_change(key[:key_bytes], row)
-        if self.touched is not None and slot_of(key) != SLOTS and not is_leaf(<uint8_t>key[DATABASE_AT]):
+        if self.touched is not None and slot_of(key) != SLOTS and (
+                not is_item_database(<uint8_t>key[DATABASE_AT])):
             self.touched[key[:key_bytes]] = None
             if len(self.touched) > TOUCHED_MAX:
                 self.touched = {EVERYTHING: None}
         return 0
+
+    cdef void note_stored(self, const char* key) noexcept:
+        self.dirty[slot_of(key)] |= <uint64_t>1 << (<uint8_t>key[2] >> 2)
+        self.stored += 1
+        if is_item_database(<uint8_t>key[DATABASE_AT]) and slot_of(key) != SLOTS:
+            self.may_have_items[database_of(key)] = True
 
     # -- for those who wait for changes -------------------------------------------------------
 
@@ -438,15 +442,18 @@ cdef class Replica:
         if (hlc, actor) <= (self.swept_hlc[database], self.swept_actor[database]):
             return
         self.store.flush(database, hlc, actor)
-        if self.has_leaves[database]:
-            self.has_leaves[database] = False
-            self.store.flush(leaves_of(database), hlc, actor)
+        if self.may_have_items[database]:
+            self.may_have_items[database] = False
+            self.store.flush(items_database(database), hlc, actor)
         self.store.keep(SWEPT + bytes([database]), hlc, actor.to_bytes(8, "little"))
         self.note_sweep(database, hlc, actor)
         self.make_dirty()
         self.changed.update({key: (hlc, True) for key in self.heeded if key[DATABASE_AT] == database})
         if self.touched is not None:
             self.touched[EVERYTHING] = None
+
+    def forget_ranges(self, ranges):
+        """The store is about to drop these ranges of keys."""
 
     def note_sweep(self, int database, uint64_t hlc, uint64_t actor):
         self.swept_hlc[database], self.swept_actor[database] = hlc, actor
@@ -522,12 +529,6 @@ class Refilling(StoreError):
 
     def __init__(self):
         super().__init__("REFILLING this replica has lost its data and is being refilled")
-
-
-cdef inline int slot_of(const char* key) noexcept nogil:
-    """Of a stored key; SLOTS for the node's own records, which lie behind the last slot."""
-    cdef int slot = (<uint8_t>key[0] << 8) | <uint8_t>key[1]
-    return slot if slot < SLOTS else SLOTS
 
 
 cdef uint64_t least_hlc(const Row* row) except? 0:

@@ -29,6 +29,7 @@ cdef class Store:
 cdef class Walk:
     cdef public list ranges
     cdef public object error, stopped_at
-    cdef public bint gentle, aborted
+    cdef public bint gentle, aborted, sees_items
+    cdef public uint64_t line_hlc, since_hlc
     cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil
     cdef int end(self) except -1 nogil

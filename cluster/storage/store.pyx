@@ -4,6 +4,7 @@ Keys are stored keys (placement/keys.pyx). The shell puts the engine behind this
 its own; nothing here knows which.
 """
 
+from cluster.versions.version cimport version_from
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 
@@ -55,6 +56,11 @@ cdef class Store:
         two bytes. Keys lack their first `skip` bytes. Raises NeedsDisk unless it may `wait`."""
         raise NotImplementedError
 
+    def read_dots(self, bytes start, bytes end, limit, wait):
+        """Return [key, value, hlc, actor, ...] as `read_range` does. With a `limit`, return None if there are
+        more records than that, tombstones included."""
+        raise NotImplementedError
+
     def scan(self, bytes start, bytes end):
         """Yield (key, value) of any number of live records with start <= key < end. Waits for the disk."""
         raise NotImplementedError
@@ -74,8 +80,9 @@ cdef class Store:
         raise NotImplementedError
 
     def drop(self, ranges):
-        """Forget what is stored in [(first key, the one behind the last), ...], without a trace. Until none
-        of it is `dropping` nothing may be written there. Raises WriteRefused."""
+        """Forget what is stored in [(first key, the one behind the last), ...], without a trace, with the
+        items of its collections. Until none of it is `dropping` nothing may be written there. Raises
+        WriteRefused."""
         raise NotImplementedError
 
     def dropping(self, bytes start, bytes end):
@@ -103,6 +110,14 @@ cdef class Store:
                 self.load()
         return (0, None) if answer == ABSENT or row.tombstone else (row.hlc, row.value[:row.value_bytes])
 
+    def fetch_version(self, bytes key):
+        """Return the Version under a key, a tombstone too, or None. Waits for the disk."""
+        cdef Row row
+        cdef int answer
+        while (answer := self.read(key, <uint32_t>len(key), &row)) == PENDING:
+            self.load()
+        return None if answer == ABSENT else version_from(key, &row)
+
     def keep(self, bytes key, uint64_t hlc, bytes value):
         """Store a record of the node's own: the one with the greatest hlc stays."""
         cdef Row row
@@ -121,6 +136,8 @@ cdef class Walk:
 
     ranges       [(start, end), ...] of stored keys, ascending
     gentle       nobody waits for it: leave the machine to others most of the time
+    sees_items   it is also shown the items of large collections (items/layout.pyx): not those that
+                 `line_hlc` lets go (items/liveness.pyx), and only those written at `since_hlc` or later
     aborted      set from anywhere: end early
     stopped_at   where a walk would go on that ended early of its own accord; else None
     """

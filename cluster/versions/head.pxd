@@ -1,5 +1,6 @@
+from cluster.versions.fields cimport Input
 from cluster.versions.row cimport Row
-from libc.stdint cimport uint8_t, uint64_t
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 cdef enum:
     HEAD_VERSION = 2           # the first byte of a head; an encoded state begins with 1
@@ -10,6 +11,7 @@ cdef enum:
     LEVEL_AT = 3               # from this bit on: spread - 1
     LEVELS_MAX = 4
     COUNTED = 32
+    CHECKED = 128
 
 
 cdef class Item:
@@ -23,7 +25,9 @@ cdef class Head:
     cdef public uint8_t tag
     cdef public dict adds, cover
     cdef public uint64_t ttl_hlc, ttl_actor, ttl_birth_hlc, ttl_birth_actor, deadline_ms
-    cdef public uint8_t spread                 # 0: its items are in the head; else the level of its leaves
+    cdef public uint8_t spread                 # 0: its items are in the head; else they are records
+    cdef public uint64_t generation, checksum  # of those on a cluster (items/layout.pyx)
+    cdef public uint32_t witness
     cdef public dict parts                     # tag -> {subkey: Item}
 
 
@@ -38,7 +42,7 @@ cdef inline bint is_spread(const Row* head) noexcept nogil:
 
 
 cdef inline bint is_alone(Head head):
-    """Whether its items are records as a node without others has them (storage/keyspace.pyx), not leaves."""
+    """Whether its items are records as a node without others has them (storage/keyspace.pyx)."""
     return head.spread and not head.adds
 
 
@@ -52,6 +56,9 @@ cdef bint is_covered(dict cover, uint64_t hlc, uint64_t actor) except -1
 cdef bint is_timed(Head head, dict cover) except -1
 cdef dict cover_at(Head head, uint64_t now_ms)
 cdef bint exists(Head head, uint64_t now_ms)
+cdef Py_ssize_t clock_bytes(dict clock)
+cdef char* put_clock(char* at, dict clock)
+cdef dict take_clock(Input* source)
 cdef Head read_head(const Row* row)
 cpdef tuple head_record(Head head)
 cdef bint lifetime(Head head, uint64_t* deadline_ms)

@@ -7,6 +7,8 @@ small one is *packed*: its items are in the head. Of two versions the merge (`jo
     adds           {node: hlc of its last add to this key}                   the greater for each node
     cover          {node: hlc up to which its adds are dead}; ALL: of all    the greater for each node
     birth, tag     dot and type of the write that created the key            those of the greater birth
+    generation     names the records of a large one (items/layout.pyx)       that of the greater birth
+    checksum       of these records, with its witness                        that of the last write
     ttl            when EXPIRE was, the birth that it saw, the deadline      the one that was set later
     an item        a value, or gone                                          the greater (dot, gone)
 
@@ -20,9 +22,9 @@ A node without others needs none of this: its items carry the dot of the birth, 
 covers all that is older.
 
     head   := 2:u8 flags:u8 tag:u8 birth:dot  adds:clock  [cover:clock]  [set:dot birth:dot deadline:u64]
-              actors:number u64*  part*
+              [generation:number witness:number checksum:u64]  actors:number u64*  part*
     flags  := 1 SPREAD | 2 HAS_TTL | 4 FRESH: the cover is ALL up to just below the birth
-              | 8, 16: level of leaves | 32 COUNTED: some items have a count | 64 SUMMARIZED
+              | 8, 16: SPREAD's level | 32 COUNTED: some items have a count | 64 SUMMARIZED | 128 CHECKED
     clock  := number (node:u32 hlc:u64)*                     ascending
     part   := tag:u8 items:number item*
     item   := actor << 1 | gone : number   age:number   [gone:u64]   subkey:text   [value:text]
@@ -49,7 +51,6 @@ from cluster.versions.fields cimport (
     take_number, take_text, take_u64, text_bytes)
 from cluster.versions.summary cimport SUMMARIES, SUMMARIZED
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.stdint cimport uint32_t
 
 cdef enum:
     ITEM_BYTES_MIN = 3
@@ -204,7 +205,7 @@ cdef dict cover_at(Head head, uint64_t now_ms):
 
 
 cdef bint exists(Head head, uint64_t now_ms):
-    """Whether it shows anything; a stream may be empty. Of one with leaves: whether anything was written
+    """Whether it shows anything; a stream may be empty. Of a large one: whether anything was written
     that no delete has seen."""
     cdef dict cover = cover_at(head, now_ms)
     cdef Item item
@@ -233,23 +234,6 @@ cdef dict live_items(Head head, uint64_t now_ms):
 def shown(Head head, now_ms):
     """`live_items`, for Python."""
     return live_items(head, now_ms)
-
-
-def gathered(Head head, leaves, uint64_t now_ms):
-    """{subkey: value} of a collection with leaves, [Head, ...]. Some items may still be in its own head,
-    where two sides have written it; of two that live under one subkey the later counts."""
-    cdef dict cover = cover_at(head, now_ms), own, latest = {}
-    cdef Head one
-    cdef Item item, known
-    for one in (head, *leaves):
-        own = cover_at(one, now_ms)
-        for subkey, item in one.parts.get(head.tag, {}).items():
-            if item.gone or is_covered(cover, item.hlc, item.actor) or is_covered(own, item.hlc, item.actor):
-                continue
-            known = latest.get(subkey)
-            if known is None or (known.hlc, known.actor) < (item.hlc, item.actor):
-                latest[subkey] = item
-    return {subkey: item.value for subkey, item in latest.items()}
 
 
 # -- field deadlines ---------------------------------------------------------------------------------
@@ -433,6 +417,7 @@ cdef bytes encode_head(Head head):
     cdef bytes subkey
     cdef dict items, actors = {head.birth_actor: 0}
     cdef bint timed = head.deadline_ms != 0 or head.ttl_hlc != 0
+    cdef bint checked = head.generation != 0 or head.witness != 0
     cdef bint fresh = len(head.cover) == 1 and head.cover.get(ALL) == head.birth_hlc - 1
     cdef Py_ssize_t size = 19 + clock_bytes(head.adds)
     cdef uint64_t actor, last_actor = head.birth_actor, last_index = 0       # most items have one writer
@@ -448,18 +433,22 @@ cdef bytes encode_head(Head head):
     size += number_bytes(len(actors) - 1) + 8 * (len(actors) - 1)
     size += 0 if fresh else clock_bytes(head.cover)
     size += 40 * timed
+    size += (number_bytes(head.generation) + number_bytes(head.witness) + 8) * checked
     cdef bytes text = PyBytes_FromStringAndSize(NULL, size)
     cdef char* at = PyBytes_AS_STRING(text)
     at[0], at[2] = HEAD_VERSION, head.tag
     at[1] = HAS_TTL * timed | FRESH * fresh | COUNTED * counted | SUMMARIZED * (summary_of(head) is not None)
     if head.spread:
         at[1] |= SPREAD | (head.spread - 1) << LEVEL_AT
+    at[1] |= <char>(CHECKED * checked)
     at = put_clock(put_dot(at + 3, Dot(head.birth_hlc, head.birth_actor)), head.adds)
     if not fresh:
         at = put_clock(at, head.cover)
     if timed:
         at = put_dot(at, Dot(head.ttl_hlc, head.ttl_actor))
         at = put_u64(put_dot(at, Dot(head.ttl_birth_hlc, head.ttl_birth_actor)), head.deadline_ms)
+    if checked:
+        at = put_u64(put_number(put_number(at, head.generation), head.witness), head.checksum)
     at = put_number(at, len(actors) - 1)
     for actor in actors:
         if actor != head.birth_actor:
@@ -515,7 +504,7 @@ cdef Head take_head(Input* source, uint64_t hlc, uint64_t actor):
     if version != HEAD_VERSION:
         raise Malformed(f"version {version}, known is {HEAD_VERSION}")
     flags, head.tag = take_byte(source), take_byte(source)
-    if flags & ~(SPREAD | HAS_TTL | FRESH | COUNTED | SUMMARIZED | (LEVELS_MAX - 1) << LEVEL_AT):
+    if flags & CHECKED and not flags & SPREAD:
         raise Malformed(f"unknown flags {flags}")
     head.hlc, head.actor, head.spread, head.parts = hlc, actor, 0, {}
     if flags & SPREAD:
@@ -530,6 +519,9 @@ cdef Head take_head(Input* source, uint64_t hlc, uint64_t actor):
         take_dot(source, &dot)
         head.ttl_birth_hlc, head.ttl_birth_actor = dot.hlc, dot.actor
         head.deadline_ms = take_u64(source)
+    if flags & CHECKED:
+        head.generation, head.witness = take_number(source), <uint32_t>take_number(source)
+        head.checksum = take_u64(source)
     actors = [head.birth_actor]
     for _i in range(take_count(source, 8)):
         actors.append(take_u64(source))

@@ -84,6 +84,7 @@ cdef Head copy_of(Head head):
     copy.hlc, copy.actor, copy.tag, copy.spread = head.hlc, head.actor, head.tag, head.spread
     copy.birth_hlc, copy.birth_actor = head.birth_hlc, head.birth_actor
     copy.adds, copy.cover, copy.parts = head.adds, head.cover, head.parts
+    copy.generation, copy.witness, copy.checksum = head.generation, head.witness, head.checksum
     take_ttl(copy, head)
     return copy
 
@@ -99,8 +100,10 @@ cpdef Head join(Head one, Head other):
     cdef bint is_newer = is_later(other.hlc, other.actor, one.hlc, one.actor)
     if is_newer:
         joined.hlc, joined.actor = other.hlc, other.actor
+        joined.witness, joined.checksum = other.witness, other.checksum
     if is_later(other.birth_hlc, other.birth_actor, one.birth_hlc, one.birth_actor):
         joined.birth_hlc, joined.birth_actor, joined.tag = other.birth_hlc, other.birth_actor, other.tag
+        joined.generation = other.generation
     if is_later(other.ttl_hlc, other.ttl_actor, one.ttl_hlc, one.ttl_actor):
         take_ttl(joined, other)
     joined.adds, joined.cover = join_clocks(one.adds, other.adds), join_clocks(one.cover, other.cover)
@@ -121,8 +124,8 @@ cpdef Head join(Head one, Head other):
 
 
 cdef int keep_expired(Head joined, Head old, Head new) except -1:
-    """A collection with leaves has expired, and a replica that had purged its head has created the key anew.
-    That makes the expiry final, as `born` does: a later deadline must not bring back what lies in leaves."""
+    """A large collection has expired, and a replica that had purged its head has created the key anew.
+    That makes the expiry final, as `born` does: a later deadline must not bring back its items."""
     if old.spread and not new.spread and 0 < old.deadline_ms <= new.birth_hlc >> 16:
         joined.cover = join_clocks(joined.cover, cover_at(old, old.deadline_ms))
     return 0
@@ -137,7 +140,7 @@ cdef int keep_fields_expired(Head joined, Head old, Head new) except -1:
 
 
 cdef int drop_covered(Head head) except -1:
-    """Of a collection with leaves: what is covered was written anew there, or is dead."""
+    """Of a large collection: what is covered was written anew as a record, or is dead."""
     cdef Item item
     head.parts = {tag: {subkey: item for subkey, item in items.items()
                         if not is_covered(head.cover, item.hlc, item.actor)}
@@ -183,7 +186,7 @@ cdef Head born(Head before, uint8_t tag, uint64_t now_ms, uint64_t hlc, uint64_t
     head.adds, head.cover, head.parts = {}, {}, {}
     if before is not None:
         head.cover, head.spread, head.parts = cover_at(before, now_ms), before.spread, before.parts
-        head.adds = before.adds
+        head.adds, head.generation = before.adds, before.generation
         if is_timed(before, head.cover):
             head.ttl_hlc, head.ttl_actor = hlc, actor
             head.ttl_birth_hlc, head.ttl_birth_actor = head.birth_hlc, head.birth_actor
@@ -195,13 +198,6 @@ cpdef Head change(Head head, uint8_t tag, list changes, uint64_t now_ms, uint64_
     """`head` (or None) after [(subkey, value, or None for gone), ...], written with that dot. The values of
     the subkeys in `added` are numbers that came about by adding. Who removes the last item has deleted the
     key, unless it is a stream."""
-    head = change_items(head, tag, changes, now_ms, hlc, actor, added)
-    return head if exists(head, now_ms) else delete(head, now_ms, hlc, actor)
-
-
-cpdef Head change_items(Head head, uint8_t tag, list changes, uint64_t now_ms, uint64_t hlc, uint64_t actor,
-                        added):
-    """The same without deleting the key, so that the marks of removals stay up to the line: for leaves."""
     cdef Item seen, item
     cdef dict items
     cdef bint adds = False, removes = False
@@ -228,7 +224,7 @@ cpdef Head change_items(Head head, uint8_t tag, list changes, uint64_t now_ms, u
         head.adds = join_clocks(head.adds, {actor >> 32: hlc})
     if tag == c"l" and removes:
         settle_list(head, tag)
-    return head
+    return head if exists(head, now_ms) else delete(head, now_ms, hlc, actor)
 
 
 cdef bytes count_on(Head head, uint8_t tag, Item seen, bytes value, uint64_t actor):
@@ -292,11 +288,11 @@ cpdef Head begun(Head head, uint8_t tag, uint64_t now_ms, uint64_t hlc, uint64_t
     return head if exists(head, now_ms) else born(head, tag, now_ms, hlc, actor)
 
 
-cpdef Head spread(Head head, uint8_t level):
-    """A collection whose items were all written to leaves of a level just now, with its own dot. Whatever is
+cpdef Head spread(Head head):
+    """A collection whose items were all written as records just now, with its own dot. Whatever is
     older than that is dead, on replicas that have it still in their head, too; so it is born anew."""
     cdef Head emptied = copy_of(head)
-    emptied.spread, emptied.parts = level, {head.tag: {}}
+    emptied.spread, emptied.parts = max(head.spread, 1), {head.tag: {}}
     emptied.birth_hlc, emptied.birth_actor = head.hlc, head.actor
     if is_timed(head, head.cover):
         emptied.ttl_hlc, emptied.ttl_actor = head.hlc, head.actor
@@ -307,28 +303,22 @@ cpdef Head spread(Head head, uint8_t level):
     return emptied
 
 
-def at_level(Head head, uint8_t level):
-    """The same collection, whose new items go to leaves of this level."""
-    cdef Head grown = copy_of(head)
-    grown.spread = level
-    return grown
-
-
-cpdef Head without(Head head, subkeys, uint64_t hlc):
-    """A collection with leaves of which another side has written some items into the head, without these."""
+cpdef Head without_items(Head head):
+    """A large collection without the items that another side has written into its head."""
     cdef Head left = copy_of(head)
-    cdef Item item
-    cdef dict items = dict(head.parts[head.tag])
-    for subkey in subkeys:
-        item = items[subkey]
-        items[subkey] = make_item(item.hlc, item.actor, item.gone or hlc, b"")
-    left.parts = {**head.parts, head.tag: items}
+    left.parts = {**head.parts, head.tag: {}}
     return left
 
 
-cpdef Head with_leaves(Head head, uint64_t hlc, uint64_t actor):
-    """A collection after items of its leaves were written with that dot. `adds` tells of every write, so that
-    whoever has an equal head has seen the same leaves."""
+cpdef Head with_checksum(Head head, uint32_t witness, uint64_t checksum):
+    cdef Head checked = copy_of(head)
+    checked.witness, checked.checksum = witness, checksum if witness or head.generation else 0
+    return checked
+
+
+cpdef Head with_items(Head head, uint64_t hlc, uint64_t actor):
+    """A large collection after some of its items were written with that dot. `adds` tells of every write, a
+    removal too."""
     cdef Head written = copy_of(head)
     written.hlc, written.actor = hlc, actor | 1
     written.adds = join_clocks(head.adds, {actor >> 32: hlc})
@@ -338,7 +328,7 @@ cpdef Head with_leaves(Head head, uint64_t hlc, uint64_t actor):
 def with_summary(Head head, bytes summary, uint64_t hlc, uint64_t actor):
     """Return a hash with another summary of its field deadlines, None for none, written with that dot. Each
     node has an item of its own, so the hash stays SUMMARIZED as long as any deadline item may live."""
-    cdef Head written = with_leaves(head, hlc, actor)
+    cdef Head written = with_items(head, hlc, actor)
     cdef Item item
     cdef dict items = {subkey: make_item(item.hlc, item.actor, item.gone or hlc, b"")
                        for subkey, item in head.parts.get(SUMMARIES, {}).items()}
@@ -387,22 +377,6 @@ cpdef Head without_ripe(Head head, uint64_t line_hlc):
     if head.hlc < line_hlc and not is_alone(head) and not exists(purged, line_hlc >> 16):
         return None
     return purged
-
-
-def reaped(Head leaf, dict cover, uint64_t line_hlc, uint64_t hlc, uint64_t actor):
-    """A leaf under the cover of its head, written with that dot. None where this gives no space back, and
-    while a dead item is not ripe yet: it would be stored once more."""
-    cdef Head left = copy_of(under(leaf, cover))
-    cdef Item item
-    cdef bint is_ripe = False
-    left.hlc, left.actor = hlc, actor | 1
-    for items in leaf.parts.values():
-        for item in items.values():
-            if is_covered(left.cover, item.hlc, item.actor):
-                if item.hlc >= line_hlc:
-                    return None
-                is_ripe = True
-    return without_ripe(left, line_hlc) if is_ripe or not exists(left, 0) else None
 
 
 cdef uint64_t next_ripe_hlc(Head head, uint64_t line_hlc):

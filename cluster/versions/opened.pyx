@@ -6,7 +6,8 @@ finds bytes left has met items of another type. Bytes that break the grammar rai
 
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport pass_text, take_byte, take_count, take_dot, take_number, take_u64
-from cluster.versions.head cimport COUNTED, FRESH, HAS_TTL, HEAD_VERSION, LEVEL_AT, LEVELS_MAX, SPREAD
+from cluster.versions.head cimport (
+    CHECKED, COUNTED, FRESH, HAS_TTL, HEAD_VERSION, LEVEL_AT, LEVELS_MAX, SPREAD)
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
 from libc.string cimport memcpy, memset
@@ -15,7 +16,7 @@ cdef extern from "<endian.h>" nogil:
     uint64_t le64toh(uint64_t number)
 
 cdef enum:
-    KNOWN_FLAGS = SPREAD | HAS_TTL | FRESH | COUNTED | (LEVELS_MAX - 1) << LEVEL_AT
+    KNOWN_FLAGS = SPREAD | HAS_TTL | FRESH | COUNTED | CHECKED | (LEVELS_MAX - 1) << LEVEL_AT
 
 
 cdef bint open_head(const Row* row, Opened* out) except -1:
@@ -45,6 +46,12 @@ cdef bint open_head(const Row* row, Opened* out) except -1:
         take_dot(&source, &out.ttl)
         take_dot(&source, &birth_seen)
         out.deadline_ms = take_u64(&source)
+    if flags & CHECKED:
+        if not flags & SPREAD:
+            return False
+        take_number(&source)
+        take_number(&source)
+        take_u64(&source)
     actors_bytes = 8 * take_count(&source, 8)
     out.actors.at = source.at
     out.actors.end = source.at = source.at + actors_bytes

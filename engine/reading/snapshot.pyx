@@ -50,6 +50,11 @@ cdef class Snapshot:
         self.check_open()
         return self.merged(self.readahead_bytes)
 
+    def cursor_between(self, bytes start, bytes end, uint64_t since_hlc=0):
+        """A cheaper cursor for start <= key < end. It may miss or misjudge what is older than `since_hlc`."""
+        self.check_open()
+        return self.view.between(self.sequence, start, end, since_hlc, self.readahead_bytes)
+
     def get(self, key):
         """The Record that the key had, or None."""
         cdef bytes name = as_bytes(key)

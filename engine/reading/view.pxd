@@ -19,4 +19,6 @@ cdef class View:
                            Loads loads) except -1
     cdef int lookup_from(self, const char* key, uint32_t key_bytes, uint64_t floor_hlc, Entry* out,
                          Loads loads) except -1
+    cdef MergeCursor between(self, uint64_t sequence, bytes start, bytes end, uint64_t since_hlc,
+                             object readahead_bytes)
     cdef MergeCursor merged(self, uint64_t sequence, Loads loads, object readahead_bytes, bint fills=*)

@@ -7,7 +7,8 @@ who must not see them brings the sequence of its moment, and pins the memtables.
 
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport ABSENT, FOUND, NEEDS_DISK, newer
-from engine.memory.cursor cimport walk
+from engine.memory.cursor cimport MemtableCursor, walk
+from engine.memory.nodes cimport prefix_of
 from engine.reading.level_cursor cimport LevelCursor
 from engine.tables.cursor cimport FILL, PEEK, TableCursor
 
@@ -87,3 +88,23 @@ cdef class View:
             if level:
                 cursors.append(LevelCursor(level, loads, readahead_bytes, cached))
         return MergeCursor(cursors, self.range_deletes, shows_covered=loads is not None)
+
+    cdef MergeCursor between(self, uint64_t sequence, bytes start, bytes end, uint64_t since_hlc,
+                             object readahead_bytes):
+        """A cursor as `merged` makes for any thread, that is good only for start <= key < end. It leaves out
+        the tables with nothing as young as `since_hlc`, so it may show a version that one of them replaces.
+        """
+        cdef MemtableCursor cursor
+        cdef list cursors = [walk(one, sequence) for one in (self.active, self.sealed) if one is not None]
+        for cursor in cursors:
+            cursor.last_prefix = prefix_of(end, len(end))
+        for number, level in enumerate(self.version.levels):
+            tables = [table for table in level
+                      if table.properties.least_key < end and table.properties.greatest_key >= start
+                      and since_hlc <= max(table.properties.greatest_hlc,
+                                           table.properties.greatest_annotation)]
+            if number == 0:
+                cursors += [TableCursor(table, None, readahead_bytes, PEEK) for table in tables]
+            elif tables:
+                cursors.append(LevelCursor(tables, None, readahead_bytes, PEEK))
+        return MergeCursor(cursors, self.range_deletes, shows_covered=False)

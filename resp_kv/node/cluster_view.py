@@ -96,8 +96,8 @@ class LiveView(ClusterView):
 
     @property
     def collection_copies(self):
-        known = self.cluster_node.locks.known
-        return known.bytes, len(known.larges)
+        residents = self.cluster_node.replica.indexes.residents
+        return residents.bytes, len(residents)
 
     @property
     def document(self):

@@ -125,7 +125,7 @@ class Key:
         self.name, self.stored, self.mode, self.where = name, stored, mode, where
         self.writes, self.reads, self.annotations = [], [], []
         self.judged = 0                      # so many of the reads
-        self.grown_us = []                   # when all fields of a hash were written anew, to more leaves
+        self.grown_us = []                   # when all fields of a hash were written anew, as records
         self.rewritten = []                  # by which commands, of the other collections
         self.ran = {}                        # their commands -> a number that grows with each run
         self.endings = []                    # the DELs, EXPIREs and PERSISTs among them

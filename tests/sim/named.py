@@ -19,7 +19,7 @@
     untold    no hint is ever kept, frames are lost, doubled and late, nodes are cut off and killed: only
               anti-entropy can make replicas equal, and it must
     elements  lists, sets, sorted sets and streams in any weather: see elements/
-    growth    the same, and hashes, through all levels of leaves
+    growth    the same, and hashes, large and with tiny pages
     transactions   banks and locks, which must be strictly serializable: see transactions/
     twins     two coordinators of a key do not hear each other, their clocks show the same in steps of 50 ms,
               and clients give the same versions deadlines at both: at times in the same moment

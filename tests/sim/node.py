@@ -19,6 +19,7 @@ from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.repair.watermarks import note_lost_disk
 from cluster.topology.voter import FILE as VOTES
 from cluster.versions.hlc import Clock
+from resp_kv.shell.storage.cluster_items import ClusterItemFilter
 from resp_kv.shell.storage.store import EngineStore
 from tests.sim.clock import Timer
 from tests.sim.stored import record_of
@@ -68,6 +69,7 @@ class Node(Environment, membership.Events):
             seeds=list(self.world.numbers)[:options.founders] if options.changes else (),
             gossip=membership.Options(period_ms=options.gossip_ms), events=self)
         self.replica, self.coordinator = self.whole.replica, self.whole.coordinator
+        self.engine.schedule.make_filter = self.make_filter
         self.hints, self.repairer, self.locks = self.whole.hints, self.whole.repairer, self.whole.locks
         if options.sharing:
             self.coordinator.leases.reads_a_write = self.coordinator.leases.reads_min = 0
@@ -78,6 +80,9 @@ class Node(Environment, membership.Events):
             part.due_ms = self.monotonic_ms + self.random.uniform(0, options.repair_interval_ms)
         if options.gossip:
             self.whole.membership.start()
+
+    def make_filter(self, probe, now_ms):
+        return ClusterItemFilter(probe, len(self.whole.plans))
 
     def note_lost_disk(self):
         self.store.has_room()
@@ -202,7 +207,7 @@ class Node(Environment, membership.Events):
     def end_turn(self):
         engine = self.engine
         self.coordinator.depart()
-        engine.commit()
+        self.store.commit()
         self.coordinator.commits.committed(engine.written_position, engine.synced_position)
         if engine.dirty():                 # a write that was stamped again: the next turn's
             self.deliver(self.nothing)

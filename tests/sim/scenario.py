@@ -33,8 +33,8 @@ class Options:
     modes: tuple = ("single", "plain", "causal", "causal", "mixed", "counter")     # of keys, see client.py
     first_mode: str = ""                   # of the first key, if it is not to be drawn
     elements_max: int = 0                  # that one command adds, where keys are those of elements/
-    items_per_leaf: int = 0                # see elements/growth.py
-    leaf_level: int = 0                    # to which these go early; they are deleted and expire, too
+    segment_items: int = 0                 # see elements/growth.py
+    packed_items: int = 0                  # that these have in their head; they are deleted and expire, too
     script: tuple = ()                     # the kinds of their clients' commands, if these are not drawn
     fault_count: tuple = (1, 12)
     weather: str = "calm"

@@ -189,7 +189,7 @@ def counter_failures(canary, count):
 
 @pytest.mark.parametrize("seed", [153, long(272), long(333)])
 def test_hashes(seed):
-    """Up to some hundred fields, so that they go to leaves; each seed once found a fault."""
+    """Up to some hundred fields, so that they become large; each seed once found a fault."""
     assert failure_of(draw_options(seed, modes=("bag",), annotating=0.0)) is None
 
 

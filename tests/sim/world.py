@@ -28,7 +28,7 @@ from tests.sim.client import Client
 from tests.sim.clock import Loop, stream
 from tests.sim.elements.checkers import check_elements
 from tests.sim.elements.client import ElementClient
-from tests.sim.elements.growth import tiny_levels
+from tests.sim.elements.growth import tiny_pages
 from tests.sim.epochs import Epochs
 from tests.sim.faults import Faults
 from tests.sim.history import NOWHERE, OK, Key, Operation
@@ -158,7 +158,7 @@ class World:
 
     def run(self):
         """Raises Violation."""
-        with tiny_levels(self.options.items_per_leaf), self.watching():
+        with tiny_pages(self.options.segment_items), self.watching():
             return self.run_phases()
 
     def watching(self):

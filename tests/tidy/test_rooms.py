@@ -9,8 +9,8 @@ from tests.tidy.test_arrows import ROOT, imports_of, sources
 
 FLOORS = {
     "cluster": (
-        "errors", "versions", "placement quorum collections", "paging", "storage", "environment", "members",
-        "topology", "bus", "leases", "requests", "commits", "atomic", "repair", "node",
+        "errors", "versions", "placement quorum collections", "paging", "storage", "items", "environment",
+        "members", "topology", "bus", "leases", "requests", "commits", "atomic", "repair", "node",
     ),
     "engine": (
         "errors options", "coding", "entries", "files", "log memory", "tables", "reading",

@@ -18,6 +18,7 @@ cdef enum:
     PACK_BYTES = 15                # of a pack beside its fields and entries
     ENTRY_BYTES = 4                # of an entry beside its id and words
     COUNT_BYTES = 2                # of the number of its fields
+    LOOKED_AHEAD_MAX = 128         # entries, to know where the first pack ends before any of it may go
     LENGTH_BYTES = 4               # before each word of a stored entry
 
 cdef struct Sizes:
@@ -27,9 +28,14 @@ cdef struct Sizes:
 
 def in_whole_packs(stream, Py_ssize_t surplus, Py_ssize_t entries_max, uint64_t bytes_max):
     """How many of the first `surplus` entries, which are not all, fill packs. A bound of 0 is none."""
-    cdef list entries = Ids.slice(stream.entries, 0, surplus + 1)
-    cdef Py_ssize_t gone = (stream.entries_added - len(stream)) % entries_max if entries_max else 0
-    cdef Py_ssize_t start = 0, end = end_of_pack(entries, 0, gone, entries_max, bytes_max)
+    cdef uint64_t removed = stream.entries_added - len(stream)
+    cdef Py_ssize_t gone = removed % entries_max if entries_max else 0, start = 0, end
+    known = stream.first_pack
+    if known is not None and surplus < known[0] and known[1:] == (removed, entries_max, bytes_max):
+        return 0
+    cdef list entries = Ids.slice(stream.entries, 0, max(surplus, min(entries_max, LOOKED_AHEAD_MAX)) + 1)
+    end = end_of_pack(entries, 0, gone, entries_max, bytes_max)
+    stream.first_pack = end, removed, entries_max, bytes_max
     while end <= surplus:
         start, end = end, end_of_pack(entries, end, 0, entries_max, bytes_max)
     return start

@@ -24,7 +24,6 @@ from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
 from cluster.repair.anti_entropy import Options as RepairOptions
-from cluster.storage.swap import SwapArea
 from cluster.topology.format import decode_answer
 from cluster.topology.news import news
 from cluster.topology.redundancy import redundancy_of
@@ -52,6 +51,7 @@ from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import cannot_listen
 from resp_kv.shell.sentinel.heartbeats import Heartbeats
 from resp_kv.shell.sockets.link import Link
+from resp_kv.shell.storage.cluster_items import ClusterItemFilter
 from resp_kv.shell.storage.walker import Walker
 
 log = logging.getLogger("resp_kv.cluster")
@@ -105,11 +105,10 @@ class ClusterShell(Events):
             gossip=GossipOptions(period_ms=period_of(config.get("cluster-node-timeout"))), events=self)
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
-        self.founder = Founder(self.server, self.shared, self.membership.founding)
+        self.founder = Founder(self.server, self.shared, self.membership)
         self.router = Router(self.node, self.coordinator, self.cluster_node.locks,
                                      siblings_max=config.get("siblings-max"))
         self.blocked = self.router.blocked = BlockedClients(self.router)
-        self.cluster_node.locks.known.swap = SwapArea(self.shared)
         config.subscribe("collection-cache-bytes", self.limit_collections)
         self.limit_collections(config.get("collection-cache-bytes"))
         self.router.redirects.use_mode(config.get("cluster-redirect"))
@@ -269,7 +268,11 @@ class ClusterShell(Events):
                 and self.driver.send_link(links[member], frame))
 
     def limit_collections(self, bytes_max):
-        self.cluster_node.locks.known.bytes_max = bytes_max
+        cache = self.cluster_node.replica.indexes.residents.cache
+        cache.bytes_max, cache.whole_bytes_max = bytes_max, self.shared.residents.cache.whole_bytes_max
+
+    def make_filter(self, probe, now_ms):
+        return ClusterItemFilter(probe, len(self.cluster_node.plans))
 
     # -- what the membership tells ------------------------------------------------------------
 
@@ -285,6 +288,8 @@ class ClusterShell(Events):
             # The log must not get ahead of the first document: after a crash, the records of a member
             # without a document would count as data that this node brings to a new cluster.
             self.environment.keeper.wait()
+            self.founder.joined()
+            self.server.engine.schedule.make_filter = self.make_filter
             self.use_databases(document.databases)
             self.node.cluster = LiveView(self.cluster_node, self.shared, self.peers)
             self.node.use_router(self.router, True)

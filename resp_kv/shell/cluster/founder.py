@@ -9,12 +9,11 @@ import logging
 from typing import Any
 
 from cluster.errors import StoreError
-from cluster.members.founding import Founding
 from cluster.storage.keyspace import Keyspace
 from cluster.storage.shared import Shared
 from engine.errors import EngineError
 from resp_kv.errors import CommandError
-from resp_kv.shell.storage.conversion import conversion, give_leaves, needs_leaves
+from resp_kv.shell.storage.conversion import Conversion, mark_converted, needs_conversion
 
 log = logging.getLogger("resp_kv.cluster")
 
@@ -26,16 +25,18 @@ class Founder:
 
     `server` is the Server. Set `is_running` when its event loop takes over."""
 
-    def __init__(self, server: Any, shared: Shared, founding: Founding) -> None:
+    def __init__(self, server: Any, shared: Shared, membership: Any) -> None:
+        founding, document = membership.founding, membership.document
         self.server, self.store, self.founding = server, shared.store, founding
         self.is_running = self.is_converting = False
         # All databases, also those beyond the directive `databases`, which may be raised again.
         self.keyspaces = [Keyspace(shared, number) for number in server.identity.databases]
         if founding.was_member:
-            give_leaves(server.engine, self.keyspaces)
+            Conversion(server.engine, self.keyspaces, was_member=True,
+                       is_alone=document is not None and len(document.present) == 1).run()
         founding.databases = tuple(server.identity.databases)
         founding.has_data = founding.has_data or self.has_functions()
-        founding.is_prepared = not needs_leaves(server.engine)
+        founding.is_prepared = not needs_conversion(server.engine)
 
     def has_functions(self) -> bool:
         """Libraries are data, too: of two with the same name, the cluster would keep only the later one."""
@@ -44,10 +45,17 @@ class Founder:
         except CommandError:
             return True            # the file is damaged, which FUNCTION commands report
 
+    def joined(self) -> None:
+        """The node is a member, so all that it writes from now on has today's form."""
+        try:
+            mark_converted(self.store)
+        except StoreError as error:
+            log.warning("the next start will look for collections of an earlier release: %s", error.text)
+
     def prepare(self) -> None:
         """Convert the data, at once or in the background; then `founding.is_prepared`."""
         if not self.is_running:
-            give_leaves(self.server.engine, self.keyspaces)
+            Conversion(self.server.engine, self.keyspaces, was_member=False).run()
             self.founding.is_prepared = True
         elif not self.is_converting:
             self.is_converting = True
@@ -56,7 +64,7 @@ class Founder:
     async def convert(self) -> None:
         server = self.server
         try:
-            for _ in conversion(server.engine, self.keyspaces):
+            for _ in Conversion(server.engine, self.keyspaces, was_member=False).steps():
                 await asyncio.sleep(0)
                 while not server.stopping.is_set() and not self.store.has_room():
                     server.background.step_soon()

@@ -1,90 +1,183 @@
-"""A node that was alone becomes one of a cluster, and its large collections get leaves.
+"""Gives a member's large collections today's records (cluster/items/layout.pyx), before it serves.
 
-Alone, each item of a large collection is a record outside of all partitions (storage/item_records.pyx),
-where other nodes would never see it. On a cluster the items lie in leaves (cluster/atomic/leaves.pyx). So
-before such a node serves anybody, all collections that have such records are written anew. Items keep their
-dots. A head gets the next timestamp, or the store could take the old one for just as new.
+There are two other forms. A node that was alone has its items where no other node would look for them
+(cluster/storage/item_records.pyx). A member of an earlier release has leaves (cluster/items/leaves.py).
 
-A single node cannot read leaves, so there is no way back. The conversion therefore waits until the founders
-have agreed, and its first write marks the store as a member's. A node that is refused stays as it was.
+Items keep their dots, so replicas that convert the same data get the same records, and doing it twice changes
+nothing. ITEMS_FORMAT_KEY is written last. So a crash at any point only makes the next start begin again.
+The indexes are made when a collection is first used, and compaction drops the leaves.
+
+A single node cannot read the result, so there is no way back. Its conversion therefore waits until the
+founders have agreed, and the first write marks the store as a member's. A refused node stays as it was.
 """
 
 import logging
+import time
+from collections.abc import Iterator
+from itertools import islice
+from typing import Any
 
-from cluster.atomic.leaf_numbers import by_leaves
-from cluster.atomic.leaves import MARK, bytes_in, level_for
-from cluster.placement.keys import leaf_key, stored_key
+from cluster.items.layout import prefix_of, put_version, stored_at
+from cluster.items.leaves import versions_of_items, versions_of_leaf
+from cluster.items.listing import Listing
+from cluster.items.replica import merge_items
+from cluster.placement.keys import head_key, stored_key
 from cluster.repair.origin import mark_as_member
 from cluster.storage.residents import location_of
-from cluster.versions.head import change_alone, create_alone, decode_head, head_record
+from cluster.versions.head import decode_head, head_record
+from cluster.versions.joining import without_items
+from cluster.versions.state import from_record
 from engine.entries.record import DELETE, PUT, Record
 
 log = logging.getLogger("resp_kv.server")
 
-PAGE_KEYS = 1000
-FIRST_ITEM, END_OF_ITEMS = b"\x80", b"\xc0"
+PAGE_KEYS = ITEMS_PER_PORTION = 1000
+FIRST_ITEM, END_OF_ITEMS, END_OF_SLOTS = b"\x80", b"\xc0", b"\x40"
+ITEMS_FORMAT_KEY = b"\xc0items"    # exists once no collection of another form is left
+SWAP_AREA = b"\xd0", b"\xe0"       # where an earlier release kept working copies
+CLOCK_ENTRIES_MAX = 1 << 20
+REPORT_EVERY_S = 5.0
 
 
-def needs_leaves(engine):
-    return next(iter(engine.scan(FIRST_ITEM, END_OF_ITEMS)), None) is not None
+def needs_conversion(engine: Any) -> bool:
+    """Return whether a node that was alone has large collections to convert."""
+    return engine.get(ITEMS_FORMAT_KEY) is None and any(True for _ in engine.scan(FIRST_ITEM, END_OF_ITEMS))
 
 
-def give_leaves(engine, keyspaces):
-    """Convert all at once, before the node runs. What was not finished is done at the next start."""
-    for _ in conversion(engine, keyspaces):
-        engine.run_steps()
+def mark_converted(store: Any) -> None:
+    """Note that the store holds no collection of another form. Raises WriteRefused."""
+    if store.fetch(ITEMS_FORMAT_KEY) is None:
+        store.has_room()
+        store.keep(ITEMS_FORMAT_KEY, store.greatest_hlc() or 1, b"")
 
 
-def conversion(engine, keyspaces):
-    """Convert in portions: yields after each, so that the caller can have it flushed."""
-    if not needs_leaves(engine):
-        return
-    log.info("this node was alone: writing its large collections so that other nodes can have them")
-    store, count = keyspaces[0].shared.store, 0
-    mark_as_member(store)
-    for keyspace in keyspaces:
-        count += yield from convert(engine, keyspace)
-    above_hlc = engine.greatest_hlc + 1        # the newest record may be an item
-    for keyspace in keyspaces:
-        store.delete_range(FIRST_ITEM, END_OF_ITEMS, keyspace.database, above_hlc, 0)
-    engine.commit()
-    log.info("%d large collections were written anew", count)
+class Conversion:
+    """Converts the `keyspaces` of an engine. Leaves are looked for only if the node `was_member`. If it
+    `is_alone` in its cluster, leaves without a head are dead, since no head can be on its way."""
 
+    def __init__(self, engine: Any, keyspaces: list[Any], *, was_member: bool,
+                 is_alone: bool = False) -> None:
+        self.engine, self.keyspaces, self.store = engine, keyspaces, keyspaces[0].shared.store
+        self.was_member, self.is_alone = was_member, is_alone
+        self.collections = self.items = 0
+        self.reported_s = time.monotonic()
 
-def convert(engine, keyspace):
-    """How many there were in a database."""
-    on_the_spot, cursor, count = keyspace.shared.on_the_spot, 0, 0
-    while True:
-        cursor, keys = on_the_spot(keyspace.page, cursor, PAGE_KEYS)
-        for key in keys:
-            record = on_the_spot(keyspace.record, key)
-            if record is not None and record.type != "string":
-                head = decode_head(record.hlc, record.actor, record.value)
-                if head.spread and not head.adds:
-                    write_anew(engine, keyspace, stored_key(keyspace.database, key), head)
-                    count += 1
-                    keyspace.shared.store.commit()
+    def run(self) -> None:
+        """Convert all at once, before the node runs. Raises StoreError and EngineError."""
+        for _ in self.steps():
+            self.engine.run_steps()
+
+    def steps(self) -> Iterator[None]:
+        """Yield after each portion has been committed, so that the caller can have it flushed."""
+        has_own_items = needs_conversion(self.engine)
+        if not has_own_items and not (self.was_member and self.engine.get(ITEMS_FORMAT_KEY) is None):
+            return
+        mark_as_member(self.store)
+        for source in [self.from_leaves()] * self.was_member + [self.from_single_node()] * has_own_items:
+            for _ in source:
+                self.store.commit()
+                self.report_progress()
+                yield
+        if any(True for _ in self.engine.scan(*SWAP_AREA)):
+            self.engine.drop(*SWAP_AREA)
+        mark_converted(self.store)
+        self.store.commit()
+        if self.collections:
+            log.info("%d large collections with %d items were converted", self.collections, self.items)
+
+    def report_progress(self) -> None:
+        if time.monotonic() - self.reported_s >= REPORT_EVERY_S:
+            self.reported_s = time.monotonic()
+            log.info("converted so far: %d items of %d large collections", self.items, self.collections)
+
+    # -- a member of an earlier release -------------------------------------------------------
+
+    def from_leaves(self) -> Iterator[None]:
+        start, stored, is_wanted = b"", None, True
+        while start is not None:
+            found = Listing(start, END_OF_SLOTS, leaves=True)
+            work = self.store.walk(found)
+            work.run()
+            work.close()
+            if found.error is not None:
+                raise found.error
+            for leaf in found.versions:
+                if head_key(leaf.key) != stored:
+                    stored = head_key(leaf.key)
+                    is_wanted = self.convert_head(stored) or not self.is_alone
+                if is_wanted:
+                    self.merge_in(versions_of_leaf(leaf.key, from_record(*leaf.fields)))
                     yield
+            start = found.stopped_at
+            yield
+
+    def convert_head(self, stored: bytes) -> bool:
+        """Make records of the items that another side has left in a head. Return whether it is large."""
+        if not self.collections:
+            log.info("converting the large collections of an earlier release; clients are served afterwards")
+        self.collections += 1
+        version = self.store.fetch_version(stored)
+        head = None if version is None else from_record(*version.fields).head
+        if head is None or not head.spread:
+            return False
+        if head.parts.get(head.tag):
+            self.merge_in(versions_of_items(prefix_of(stored, head), head.parts[head.tag]))
+            self.put_head(stored, without_items(head), version.annotation + 1)
+        return True
+
+    def merge_in(self, versions: list[Any]) -> None:
+        """An item may be in a leaf of each level. The engine itself keeps the later of two blind versions."""
+        for version in versions:
+            there = self.store.fetch_version(stored_at(version.key)) if version.actor & 1 else None
+            if there is not None:
+                version = merge_items(there.under(version.key), version, CLOCK_ENTRIES_MAX)
+            is_merged = there is not None and version.actor & 1
+            self.put_item(version, there.annotation + 1 if is_merged else version.annotation)
+
+    # -- a node that was alone ----------------------------------------------------------------
+
+    def from_single_node(self) -> Iterator[None]:
+        for keyspace in self.keyspaces:
+            on_the_spot, cursor = keyspace.shared.on_the_spot, None
+            while cursor != 0:
+                cursor, keys = on_the_spot(keyspace.page, cursor or 0, PAGE_KEYS)
+                for key in keys:
+                    record = on_the_spot(keyspace.record, key)
+                    if record is not None and record.type != "string":
+                        head = decode_head(record.hlc, record.actor, record.value)
+                        yield from self.share(keyspace, key, head)
+                yield
+        above_hlc = self.engine.greatest_hlc + 1       # the newest record may be an item
+        for keyspace in self.keyspaces:
+            self.store.delete_range(FIRST_ITEM, END_OF_ITEMS, keyspace.database, above_hlc, 0)
+
+    def share(self, keyspace: Any, key: bytes, head: Any) -> Iterator[None]:
+        """The head gets the next timestamp, or the store could take the old one for just as new."""
+        if not head.spread or head.adds:
+            return
+        if not self.collections:
+            log.info("this node was alone: writing its large collections so that other nodes can have them")
+        self.collections += 1
+        shared, stored = keyspace.shared, stored_key(keyspace.database, key)
+        resident, prefix = shared.on_the_spot(shared.residents.at, location_of(head)), prefix_of(stored, head)
+        items = resident.items()
+        while portion := list(islice(items, ITEMS_PER_PORTION)):
+            for subkey, value in portion:
+                self.put_item(put_version(prefix, subkey, value, head.birth_hlc, head.birth_actor), 0)
+            yield
+        head.adds, head.spread, head.parts[head.tag] = {head.birth_actor >> 32: head.birth_hlc}, 1, {}
+        head.hlc += 1
+        self.put_head(stored, head, 0)
         yield
-        if cursor == 0:
-            return count
 
+    # -- the engine ---------------------------------------------------------------------------
 
-def write_anew(engine, keyspace, stored, head):
-    shared, birth = keyspace.shared, (head.birth_hlc, head.birth_actor)
-    items = list(shared.on_the_spot(shared.residents.at, location_of(head)).items())
-    level = level_for(len(items), bytes_in(dict(items)))
-    for number, some in by_leaves(items, level, head.tag).items():
-        leaf = create_alone(bytes([head.tag]), *birth)
-        change_alone(leaf, some, *birth)
-        put(engine, leaf_key(stored, number), leaf)
-    hlc, actor = birth
-    engine.put_record(Record(leaf_key(stored, MARK), b"*" * level, hlc, actor & ~1))
-    head.adds, head.spread, head.parts[head.tag] = {actor >> 32: hlc}, level, {}
-    head.hlc += 1
-    put(engine, stored, head)
+    def put_item(self, version: Any, annotation: int) -> None:
+        self.items += not version.tombstone
+        self.engine.put_record(Record(stored_at(version.key), version.value, version.hlc, version.actor, 0,
+                                      annotation, DELETE if version.tombstone else PUT))
 
-
-def put(engine, stored, head):
-    hlc, actor, deadline_ms, empty, value = head_record(head)
-    engine.put_record(Record(stored, value, hlc, actor, deadline_ms, 0, DELETE if empty else PUT))
+    def put_head(self, stored: bytes, head: Any, annotation: int) -> None:
+        hlc, actor, deadline_ms, is_empty, value = head_record(head)
+        self.engine.put_record(
+            Record(stored, value, hlc, actor, deadline_ms, annotation, DELETE if is_empty else PUT))

@@ -10,8 +10,7 @@ key of its own head, and that head is written before the log is next committed.
 The items of a renamed collection stay under its first name. So before they are dropped, their `owner` record
 (cluster/storage/item_records.pyx) is looked up, and the head that it names.
 
-Only a node without others has such items. A cluster's leaves are compared between replicas, so they are
-deleted by writes (cluster/repair/reaper.py).
+This is the filter of a node without others. That of a cluster is in cluster_items.pyx.
 """
 
 from cluster.placement.keys cimport PREFIX_BYTES

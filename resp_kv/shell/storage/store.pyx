@@ -5,18 +5,19 @@ countings that DBSIZE asked for, into one piece of work for a reader thread.
 """
 
 from cluster.placement.keys cimport BUCKET_PREFIX_BYTES, PREFIX_BYTES, SLOTS
-from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX, Span, Walk
+from cluster.storage.store cimport PREFETCH_MAX, Span
 from engine.coding.murmur cimport key_hash
-from engine.entries.cursor cimport Cursor
-from engine.entries.entry cimport DELETE, NEEDS_DISK, PUT, RANGE_DELETE, Entry
+from engine.entries.entry cimport DELETE, PUT, RANGE_DELETE, Entry
 from libc.stdint cimport uint32_t, uint64_t
-from libc.string cimport memcmp
+from resp_kv.shell.storage.rows cimport give_row
 
 from cluster.errors import BeingCounted, DamagedStore, NeedsDisk, WriteRefused
+from cluster.items.layout import stored_at
 from cluster.versions.version import Version
 from engine import errors as engine_errors
 from engine.entries.range_deletes import DROP
 from engine.short_ranges import RangeReader
+from resp_kv.shell.storage.walking import Walking
 
 DATABASE_OFFSET = 3           # where a stored key has its database number (cluster/placement/keys.pyx)
 COUNTED_AT_ONCE = 20_000      # records that may be counted on the loop
@@ -24,7 +25,6 @@ RECORD_BYTES = 64             # of a table: they take as long as one more record
 
 cdef enum:
     DEAD_BYTES_MAX = 4 << 20           # in a memtable after FLUSHALL
-    WALKED_AT_ONCE = 8192     # records between two looks at whether a walk should pause or end
 
 cdef bytes END_OF_SLOTS = bytes([SLOTS >> 8, SLOTS & 255])
 # The items of large collections: their stored keys with the top bit set (cluster/storage/item_records.pyx).
@@ -63,74 +63,6 @@ class Counting:
         counts = self.snapshot.census(DATABASE_OFFSET, first.to_bytes(2, "big"),
                                       (last + 1).to_bytes(2, "big"), self.now_ms)
         return counts.get(self.database, (0, 0, 0))[0]
-
-
-cdef class Walking:
-    """A Walk on its way through a snapshot. `pause(records)`, if there is one, is called now and
-    then, in the thread of `run`."""
-
-    cdef object snapshot
-    cdef Walk walk
-    cdef public object pause
-
-    def __init__(self, snapshot, Walk walk):
-        self.snapshot, self.walk = snapshot, walk
-
-    def run(self):
-        try:
-            self.go()
-        except Exception as error:
-            self.walk.error = error
-
-    def close(self):
-        self.snapshot.close()
-
-    def go(self):
-        cdef Cursor cursor = self.snapshot.cursor()
-        for start, end in self.walk.ranges:
-            if not self.pass_range(cursor, start, end):
-                return
-        with nogil:
-            self.walk.end()
-
-    cdef bint pass_range(self, Cursor cursor, bytes start, bytes end) except -1:
-        """False: the walk has ended."""
-        cdef const char* first = start
-        cdef const char* bound = end
-        cdef uint32_t first_bytes = <uint32_t>len(start), bound_bytes = <uint32_t>len(end)
-        cdef int going = 1
-        cdef bint inside = True
-        cdef int seen
-        with nogil:
-            cursor.seek(first, first_bytes)
-        while going and inside and not self.walk.aborted:
-            seen = 0
-            with nogil:
-                while seen < WALKED_AT_ONCE:
-                    inside = cursor.valid and is_below(&cursor.entry, bound, bound_bytes)
-                    if not inside:
-                        break
-                    going = self.show(&cursor.entry)
-                    if not going:
-                        break
-                    cursor.advance()
-                    seen += 1
-            if self.pause is not None and seen:
-                self.pause(seen)
-        if not going:
-            self.walk.stopped_at = cursor.entry.key[:cursor.entry.key_bytes] + b"\0"
-        return going and not self.walk.aborted
-
-    cdef int show(self, const Entry* entry) except -1 nogil:
-        cdef Row row
-        give_row(FOUND, entry, &row)
-        return self.walk.take(entry.key, entry.key_bytes, &row)
-
-
-cdef inline bint is_below(const Entry* entry, const char* bound, uint32_t bound_bytes) noexcept nogil:
-    cdef uint32_t shared = min(entry.key_bytes, bound_bytes)
-    cdef int order = memcmp(entry.key, bound, shared)
-    return order < 0 or (order == 0 and entry.key_bytes < bound_bytes)
 
 
 cdef class EngineStore(Store):
@@ -261,9 +193,12 @@ cdef class EngineStore(Store):
         return [Version(r.key, r.hlc, r.actor, r.deadline_ms, r.annotation, r.deleted, r.value)
                 for r in records], following
 
-    def read_range(self, bytes start, bytes end, skip, wait):
+    def read_dots(self, bytes start, bytes end, limit, wait):
+        return self.read_range(start, end, 0, wait, True, limit)
+
+    def read_range(self, bytes start, bytes end, skip, wait, dots=False, limit=0):
         try:
-            return self.ranges.read(start, end, skip, wait)
+            return self.ranges.read(start, end, skip, wait, dots, limit)
         except engine_errors.NeedsDisk:
             raise NeedsDisk from None
         except (engine_errors.EngineError, OSError) as error:
@@ -299,7 +234,7 @@ cdef class EngineStore(Store):
         return Walking(self.engine.snapshot(), walk)
 
     def drop(self, ranges):
-        *others, last = ranges
+        *others, last = with_items(ranges)
         try:
             for start, end in others:
                 self.engine.delete_range(start, end, DROP, DROP)
@@ -308,7 +243,7 @@ cdef class EngineStore(Store):
             raise refused(error) from None
 
     def dropping(self, bytes start, bytes end):
-        return self.engine.dropping(start, end)
+        return any([self.engine.dropping(*bounds) for bounds in with_items([(start, end)])])
 
     def flush(self, database, hlc, actor):
         if self.room() == 0:
@@ -332,17 +267,9 @@ cdef class EngineStore(Store):
             raise refused(error) from None
 
 
-cdef inline int give_row(int answer, const Entry* entry, Row* out) noexcept nogil:
-    """The engine's answer as the cluster's."""
-    if answer == NEEDS_DISK:
-        return PENDING
-    if answer != FOUND:
-        return ABSENT
-    out.value, out.value_bytes = entry.value, entry.value_bytes
-    out.hlc, out.actor = entry.hlc, entry.actor
-    out.deadline_ms, out.annotation = entry.deadline_ms, entry.annotation
-    out.tombstone = entry.kind == DELETE
-    return FOUND
+cdef list with_items(ranges):
+    """Return ranges of keys, and those of the items that belong to them."""
+    return [*ranges, *[(stored_at(start), stored_at(end)) for start, end in ranges if start < END_OF_SLOTS]]
 
 
 cdef refused(error):

@@ -11,7 +11,6 @@ from cluster.atomic.execution import (
     Levels,
 )
 from cluster.atomic.keyspace_view import KeyspaceView
-from cluster.atomic.known import Known
 from cluster.atomic.locks import WAITERS_MAX, Locks
 from cluster.collections.hash import Hash
 from cluster.errors import StoreError
@@ -209,14 +208,14 @@ def add_fields(view):
 
 
 @pytest.mark.parametrize("dying", [1, 2])
-def test_a_replica_dies_between_head_and_leaves(nodes, dying):
+def test_a_replica_dies_between_head_and_items(nodes, dying):
     def count(view):
         if view.states:
             nodes.down(dying)
         return len(KeyspaceView(view, SimpleNamespace(database=0)).collection(b"a", Hash))
 
     assert nodes.command(0, add_fields, b"a") == [(None, None)]
-    nodes[0].locks.known = Known()
+    nodes[0].coordinator.replica.indexes.close_where(lambda _: True)
     assert nodes.command(0, count, b"a") == [(100, None)]
 
 

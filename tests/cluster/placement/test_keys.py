@@ -4,7 +4,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from cluster.placement.keys import head_key, leaf_key, slot_of, stored_key
+from cluster.placement.keys import head_key, is_sound, items_database, slot_of, stored_key
 
 
 @pytest.mark.parametrize(("key", "slot"), [
@@ -85,7 +85,11 @@ def test_the_longest_key():
 
 
 @pytest.mark.parametrize("database", [0, 15, 128, 223])
-@pytest.mark.parametrize("key, number", [(b"", 0), (b"large", 65535)])
-def test_a_leaf_leads_back_to_its_head(database, key, number):
+@pytest.mark.parametrize("key", [b"", b"large"])
+@pytest.mark.parametrize("rest, is_valid", [
+    (b"\0\7", True), (b"h" + bytes(17), True), (b"h" + bytes(16), False), (b"?" + bytes(17), False),
+    (b"", False)])
+def test_an_item_or_a_leaf_leads_back_to_its_head(database, key, rest, is_valid):
     stored = stored_key(database, key)
-    assert head_key(leaf_key(stored, number)) == stored
+    item = stored[:3] + bytes([items_database(database)]) + stored[4:] + rest
+    assert head_key(item) == stored and is_sound(item) == is_valid

@@ -20,6 +20,7 @@ from cluster.repair.format import (
     BadRepair,
     Message,
     decode_exchange,
+    decode_fetch,
     decode_known,
     decode_mark,
     decode_message,
@@ -49,8 +50,8 @@ def test_questions_and_answers_are_read_as_they_were_written():
     assert decode_root(encode_root(1 << 63, [(0, 1, 2)])) == (1 << 63, [(0, 1, 2)])
     assert decode_mark(encode_mark(5, 6)) == (5, 6)
     assert decode_slots(encode_slots([0, 3, 63]), 64) == (0, 3, 63)
-    assert decode_exchange(encode_exchange(True, RANGES, b"digests."), BOUNDS) == (
-        True, RANGES, b"digests.")
+    assert decode_exchange(encode_exchange(True, RANGES, b"digests.", 7), BOUNDS) == (
+        True, RANGES, b"digests.", 7)
     assert decode_records(encode_records(b"digests.", b"parcel")) == (b"digests.", b"parcel")
     assert decode_stopped(encode_stopped(b"\x11\0\0key", b"parcel"), RANGES) == (b"\x11\0\0key", b"parcel")
 
@@ -116,6 +117,7 @@ def test_a_refusal_is_a_line_that_a_log_can_take():
 
 DECODERS = [decode_message, decode_root, decode_mark, decode_records,
             lambda text: decode_slots(text, 64), lambda text: decode_exchange(text, BOUNDS),
+            lambda text: decode_fetch(text, BOUNDS),
             lambda text: decode_stopped(text, RANGES), decode_known]
 WHOLE = [Message(*range(7), b"x").encode(), encode_root(1, [(0, 2, 3), (1, 2, 3)]), encode_mark(1, 2),
          encode_records(b"8 bytes.", b"p"),
@@ -136,4 +138,4 @@ def test_garbage_is_bad_repair_and_nothing_else(seed):
             DECODERS[seed](text)
         except BadRepair:
             refused += 1
-    assert refused > 100 and set(ANSWERS) == {1, 2, 3, 4, 5, 6}
+    assert refused > 100 and set(ANSWERS) == {1, 2, 3, 4, 5, 6, 7}

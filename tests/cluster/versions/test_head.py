@@ -30,13 +30,15 @@ def test_bytes_tell_everything():
 
 
 @pytest.mark.parametrize("level", [1, 2, 3])
-def test_bytes_tell_the_level_of_leaves_beside_a_number(level):
-    above = spread(some_head(), level)
+def test_bytes_tell_level_generation_and_checksum_beside_a_number(level):
+    above = spread(some_head())
+    above.spread, above.generation, above.witness, above.checksum = level, 1 << 60, 7, (1 << 64) - 1
     counted = change(above, ord("h"), [(b"hits", b"3")], 1, 1003, 4, {b"hits"})
     assert counted.spread == level
     hlc, actor, _, _, value = head_record(counted)
     decoded = decode_head(hlc, actor, value)
     assert decoded.spread == level and state_of_head(decoded) == state_of_head(counted)
+    assert (decoded.generation, decoded.witness, decoded.checksum) == (1 << 60, 7, (1 << 64) - 1)
 
 
 def test_a_small_hash_costs_little_beside_its_text():

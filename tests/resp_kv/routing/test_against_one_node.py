@@ -8,12 +8,10 @@ from random import Random
 
 import pytest
 
-from cluster.placement.keys import stored_key
+from tests.resp_kv.large import forget, purge, repair
 from tests.resp_kv.replicated import Replicated
 from tests.resp_kv.rig import Rig
-from tests.resp_kv.routing.test_dead_leaves import purge
-from tests.resp_kv.routing.test_large_collections import known, repair
-from tests.sim.elements.growth import tiny_levels
+from tests.sim.elements.growth import tiny_pages
 
 KEYS, NAMES = ("{a}1", "{a}2"), 16
 # K and O: the two keys; N: a number; ID: a growing one; SOME, PAIRS, ALL: several numbers.
@@ -44,7 +42,7 @@ def test_with_one_node_away_at_a_time(tmp_path, seed):
 
 def difference(folder, steps):
     """The first one, or None. A step is an event, or the lines of a transaction."""
-    with tiny_levels(2), closing(Replicated(folder)) as nodes, closing(Rig(folder / "one")) as one:
+    with tiny_pages(2), closing(Replicated(folder)) as nodes, closing(Rig(folder / "one")) as one:
         away = None
         for step in steps:
             before_ms = nodes[0].clock.now_ms
@@ -67,8 +65,7 @@ def happen(nodes, event, away):
     elif event == "purge":
         purge(nodes)
     elif event == "forget":
-        for key in KEYS:
-            known(nodes, int(away == 0)).forget(stored_key(0, key.encode()))
+        forget(nodes, int(away == 0))
     else:
         nodes.up(0, 1, 2)
         away = int(event[-1]) if event.startswith("lose") else None

@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from cluster.atomic import execution, leaves, view
+from cluster.atomic import execution, large, view
 from cluster.quorum import levels
 from resp_kv.routing.pipeline import batches
 from tests.resp_kv.replicated import nodes, parsed
@@ -163,7 +163,7 @@ def test_what_several_clients_send_at_once_leaves_in_one_piece(whole, number, mo
 
 def test_one_that_cannot_be_done_harms_no_other(whole, monkeypatch):
     monkeypatch.setattr(view, "PACKED_ITEMS_MAX", 3)
-    monkeypatch.setattr(leaves, "COMMAND_BYTES_MAX", 50)
+    monkeypatch.setattr(large, "COMMAND_BYTES_MAX", 50)
     texts = [encode("INCR", "a"), encode("SADD", "s", *[f"{n:20}" for n in range(10)]), encode("INCR", "a")]
     replies, _ = at_once(whole, 0, texts, monkeypatch)
     assert [replies[0], replies[2]] == [[1], [2]] and "at most" in str(replies[1][0])

@@ -10,9 +10,9 @@ from resp_kv.commands.table import row_of
 from resp_kv.routing.blocking import key_queues as queues
 from resp_kv.routing.blocking.pending_pops import RETURNED
 from resp_kv.routing.blocking.waiters import RENEW_MS
+from tests.resp_kv.large import repair
 from tests.resp_kv.replicated import Replicated, nodes, parsed
 from tests.resp_kv.rig import ReplyError
-from tests.resp_kv.routing.test_large_collections import repair
 from tests.resp_kv.routing.test_two_sides import cut
 
 __all__ = ["nodes"]

@@ -2,12 +2,9 @@
 
 import pytest
 
-from cluster.bus.wire import split_frame
-from cluster.placement.keys import leaf_key, stored_key
 from tests.resp_kv.replicated import nodes, parsed
 
 __all__ = ["nodes"]
-LEAVES = 16                          # of the smallest large collection
 ENTRY = [b"500-0", [b"f", b"v"]]
 
 
@@ -15,42 +12,32 @@ def fill(nodes):
     nodes.clients[0].pipeline(*[f"XADD x {number}-0 f v" for number in range(1, 100)], "XGROUP CREATE x g $")
 
 
-def frames_about_leaves(nodes, monkeypatch, key):
-    """A list that gets the frames between nodes whose key is one of the leaves."""
-    def deliver(source, target, frame):
-        if split_frame(frame)[3] in leaves:
-            frames.append(frame)
-        usual(source, target, frame)
-
-    leaves = {leaf_key(stored_key(0, key), number) for number in range(LEAVES)}
-    frames, usual = [], nodes.deliver
-    monkeypatch.setattr(nodes, "deliver", deliver)
-    return frames
+def fetches(nodes):
+    return [kind for _, _, kind in nodes.delivered].count("M")
 
 
 @pytest.mark.parametrize("number", [0, 1])
 @pytest.mark.parametrize("command", [
     "XREAD BLOCK 0 STREAMS x $", "XREAD BLOCK 0 STREAMS none x $ 99",
     "XREADGROUP GROUP g c BLOCK 0 STREAMS x >"])
-def test_a_reader_of_a_long_stream(nodes, monkeypatch, number, command):
+def test_a_reader_of_a_long_stream(nodes, number, command):
     fill(nodes)
-    client, frames = nodes.clients[number], frames_about_leaves(nodes, monkeypatch, b"x")
+    client = nodes.clients[number]
     assert client.send(*command.split()) == b""
     nodes.pass_ms(6000)
     nodes.clients[2].pipeline("XDEL x 99-0", "XADD x 500-0 f v")
     assert parsed(client.output()) == [[[b"x", [ENTRY]]]]
-    assert len(frames) < LEAVES
+    assert not fetches(nodes)
 
 
-def test_a_pop_from_several_slots(nodes, monkeypatch):
+def test_a_pop_from_several_slots(nodes):
     client = nodes.clients[1]
     client.run("RPUSH", "long", *range(100))
     client.run("RPUSH", "short", "s")
-    frames = frames_about_leaves(nodes, monkeypatch, b"long")
     assert client.run("BLPOP", "none", "long", "short", 0) == [b"long", b"0"]
     assert client.run("BLPOP", "short", "long", 0) == [b"short", b"s"]
     assert str(client.run("BZPOPMIN", "none", "long", 0)).startswith("WRONGTYPE")
-    assert len(frames) < LEAVES
+    assert not fetches(nodes)
 
 
 def test_a_stream_becomes_long_while_a_reader_waits(nodes):

@@ -42,7 +42,7 @@ def test_their_fields_expire(rig, nodes):
     assert client.run("EXISTS", "k") == 0
 
 
-def test_fields_keep_their_deadlines_when_expire_moves_them_to_leaves(rig, nodes):
+def test_fields_keep_their_deadlines_when_expire_makes_them_records(rig, nodes):
     rig.node.keyspaces[0].shared.packed_bytes_max = 1 << 16
     rig.run("HSETEX", "k", "PX", 100, "FIELDS", 3, *[word for name in "abc" for word in (name, "v" * 9000)])
     client = move_in(rig, nodes)

@@ -5,54 +5,13 @@ import random
 
 import pytest
 
-from cluster.atomic import leaves, view
-from cluster.atomic.keyspace_view import KeyspaceView
-from cluster.atomic.leaf_numbers import by_leaves, leaf_of
-from cluster.placement.keys import leaf_key, stored_key, unit_of
-from cluster.versions.state import from_record
-from resp_kv.shell.storage.conversion import END_OF_ITEMS, FIRST_ITEM, give_leaves
+from cluster.atomic import large
+from cluster.placement.keys import stored_key, unit_of
+from tests.resp_kv.large import forget, indexes, items_start, items_there, purge, repair, small
 from tests.resp_kv.replicated import nodes
-from tests.resp_kv.rig import ReplyError, Rig
+from tests.resp_kv.rig import ReplyError
 
-__all__ = ["nodes"]
-
-
-@pytest.fixture(autouse=True)
-def small(monkeypatch):
-    """Few items are too many."""
-    monkeypatch.setattr(view, "PACKED_BYTES_MAX", 200)
-    monkeypatch.setattr(leaves, "ITEMS_PER_LEAF", 8)
-
-
-def leaves_there(nodes, number, key):
-    """The leaves of a collection that have something, on one node."""
-    stored, node = stored_key(0, key), nodes[number]
-
-    def state_of(leaf):
-        while (state := node.coordinator.replica.known(leaf_key(stored, leaf))) is None:
-            node.store.load()
-        return state
-
-    states = [state_of(leaf) for leaf in range(leaves.FIRST[3])]
-    return sum(bool(state.siblings) and not state.siblings[0].tombstone for state in states)
-
-
-def repair(nodes, rounds=1):
-    """Each with the clean-up behind it. After two the line is above all that was written before."""
-    repairer = nodes[0].whole.repairer
-    for _ in range(rounds):
-        nodes.pass_ms(10_000)
-        repairer.repair()
-        for _ in range(1000):
-            for node in nodes:
-                node.whole.repairer.tick()
-            nodes.pass_ms(100)
-            if not repairer.parts[0].asked and repairer.reaper.work is None:
-                break
-
-
-def known(nodes, number):
-    return nodes[number].locks.known
+__all__ = ["nodes", "small"]
 
 
 def test_a_long_list(nodes):
@@ -65,25 +24,22 @@ def test_a_long_list(nodes):
     assert first.run("LREM", "l", 0, 7) == 1
     assert nodes.clients[2].run("LPOP", "l", 998) == [b"%d" % at for at in range(999) if at != 7]
     assert first.run("EXISTS", "l") == other.run("LLEN", "l") == 0
-    assert [leaves_there(nodes, number, b"l") for number in range(3)] == [0] * 3
+    repair(nodes, 2)
+    purge(nodes)
+    assert [items_there(nodes, number, b"l") for number in range(3)] == [0] * 3
     assert other.run("RPUSH", "l", "again") == 1 and first.run("LRANGE", "l", 0, -1) == [b"again"]
 
 
-def test_values_that_are_pushed_together_share_their_leaves(nodes):
-    nodes.clients[0].run("RPUSH", "l", *range(320))
-    assert 5 < leaves_there(nodes, 0, b"l") < 25
-
-
-def test_nobody_takes_leaves_for_keys(nodes):
+def test_nobody_takes_items_for_keys(nodes):
     client = nodes.clients[0]
     client.run("SADD", "s", *range(500))
-    assert leaves_there(nodes, 1, b"s") > 200
+    assert items_there(nodes, 1, b"s") == 500
     assert client.run("KEYS", "*") == [b"s"] and client.run("DBSIZE") == 1
     assert client.run("SCAN", "0", "COUNT", "1000")[1] == [b"s"] and client.run("TYPE", "s") == b"set"
     stored = stored_key(0, b"s")
-    assert unit_of(leaf_key(stored, 9)) == unit_of(stored)
+    assert unit_of(items_start(b"s")) == unit_of(stored)
     assert client.run("FLUSHALL") == b"OK"
-    assert [leaves_there(nodes, number, b"s") for number in range(3)] == [0] * 3
+    assert [items_there(nodes, number, b"s") for number in range(3)] == [0] * 3
     client.run("SADD", "s", *range(1000, 1400))
     assert client.run("SCARD", "s") == 400
 
@@ -168,10 +124,13 @@ def test_a_command_costs_one_read_of_the_head(nodes):
     assert [kind for _, _, kind in nodes.delivered].count("R") <= 2
     nodes.delivered.clear()
     assert client.run("LLEN", "l") == 1002 and len(nodes.delivered) < 10
-    assert known(nodes, 0).bytes > 0
-    known(nodes, 0).bytes_max = 0
+    residents = indexes(nodes, 0).residents
+    assert residents.bytes > 0
+    residents.cache.bytes_max = 0
     client.run("RPUSH", "l", "z")
-    assert known(nodes, 0).larges == {} and known(nodes, 0).bytes == 0
+    while residents.end_turn():
+        pass
+    assert len(residents) == residents.bytes == 0
     assert client.run("LLEN", "l") == 1003
 
 
@@ -198,10 +157,8 @@ def test_a_read_at_all_finds_what_a_single_replica_has(nodes):
     nodes.lose(0)
     assert other.run_patiently("SCARD", "s") == 301
     nodes.up(0)
-    stored = stored_key(0, b"s")
-    known(nodes, 0).give_back(stored, known(nodes, 1).take(stored))    # as if that node still ran the key
-    first.run("KV.CONSISTENCY", "READ", "ALL", "WRITE", "ALL")
-    assert first.run("SCARD", "s") == 302
+    other.run("KV.CONSISTENCY", "READ", "ALL", "WRITE", "ALL")
+    assert other.run_patiently("SCARD", "s") == 302
 
 
 def test_both_sides_of_a_cut_add(nodes):
@@ -244,7 +201,7 @@ def test_any_history_shows_the_same_as_a_dictionary(nodes, seed):
             pairs = client.run("HGETALL", "h")
             assert dict(zip(pairs[::2], pairs[1::2], strict=True)) == twin
         elif kind < 0.98:
-            known(nodes, 0).larges.clear()
+            forget(nodes, 0)
         elif kind < 0.99:
             client.run(*rng.choice([("DEL", "h"), ("FLUSHALL",), ("SET", "h", "x")]))
             client.run("DEL", "h")
@@ -269,39 +226,17 @@ def test_any_history_of_a_queue(nodes, seed):
             expected = [twin.pop(0 if left else -1) for _ in range(min(some, len(twin)))]
             assert list(map(int, client.run("LPOP" if left else "RPOP", "l", some) or [])) == expected
         else:
-            known(nodes, 0).larges.clear()
+            forget(nodes, 0)
             assert list(map(int, client.run("LRANGE", "l", 0, -1))) == twin
 
 
 def test_one_command_has_an_end(nodes, monkeypatch):
-    monkeypatch.setattr(leaves, "COMMAND_BYTES_MAX", 2000)
+    monkeypatch.setattr(large, "COMMAND_BYTES_MAX", 2000)
     client = nodes.clients[0]
     client.run("SADD", "s", *range(300))
     refused = client.run("SADD", "s", *[b"%d" % i + b"x" * 90 for i in range(300)])
     assert isinstance(refused, ReplyError) and "nothing was stored" in str(refused)
     assert client.run("SCARD", "s") == 300
-
-
-@pytest.mark.slow
-def test_levels(nodes):
-    """More leaves where there is more, and each member stays at the level at which it came."""
-    client = nodes.clients[1]
-    for end, level in (110, 1), (1000, 2), (5000, 3):
-        client.run("SADD", "s", *range(end))
-        assert client.run("SADD", "s", "x", end) >= 1
-        assert client.run("SREM", "s", end) == 1
-        state = nodes[0].coordinator.replica.known(stored_key(0, b"s"))
-        assert state.head.spread == level and client.run("SCARD", "s") == end + 1
-    ranges = range(110), range(110, 1000), range(1000, 5000)
-    assert leaves_there(nodes, 2, b"s") == len({
-        leaf_of(b"%d" % i, level, ord("s")) for level, some in enumerate(ranges, 1) for i in some})
-    assert nodes.clients[2].run("SREM", "s", "x", *range(1, 5000)) == 5000
-    assert client.run("SMEMBERS", "s") == [b"0"]
-    for node in nodes:
-        node.rig.flush_to_tables()
-    assert client.run("DEL", "s") == 1
-    repair(nodes, 2)
-    assert leaves_there(nodes, 2, b"s") == 0
 
 
 def test_field_deadlines_hold_where_a_large_collection_of_another_type_was(nodes, small):
@@ -313,75 +248,3 @@ def test_field_deadlines_hold_where_a_large_collection_of_another_type_was(nodes
     assert (client.run("HGETALL", "k"), client.run("HPTTL", "k", "FIELDS", 1, "f")) == ([b"f", b"v"], [100])
     nodes.pass_ms(100)
     assert client.run("EXISTS", "k") == 0
-
-
-@pytest.mark.parametrize("name", ["h", "renamed"])
-def test_the_conversion_removes_even_the_newest_record_of_a_single_node(tmp_path, name):
-    rig = Rig(tmp_path)
-    rig.run("HSET", "h", *range(1000))
-    rig.run("RENAME", "h", name)
-    rig.run("HSET", name, "newest", "v")
-    give_leaves(rig.engine, rig.node.keyspaces)
-    assert next(iter(rig.engine.scan(FIRST_ITEM, END_OF_ITEMS)), None) is None
-    rig.close()
-
-
-@pytest.mark.parametrize("is_flushed", [True, False])
-def test_what_a_node_has_collected_alone_can_be_shared(tmp_path, is_flushed):
-    """Its items are where no other node would look for them."""
-    rig = Rig(tmp_path)
-    rig.run("HSET", "h", *[word for i in range(500) for word in (i, f"v{i}")])
-    rig.run("ZADD", "z", *[word for i in range(500) for word in (i, i)])
-    rig.run("EXPIRE", "z", 1000)
-    rig.run("SET", "text", "x")
-    rig.run("SADD", "few", "a")
-    if is_flushed:
-        rig.flush_to_tables()
-    give_leaves(rig.engine, rig.node.keyspaces)
-    assert next(iter(rig.engine.scan(FIRST_ITEM, END_OF_ITEMS)), None) is None
-    made = view.View(rig.clock, 2, pair_bytes_max=10_000, siblings_max=100)
-    shown = KeyspaceView(made, rig.node.keyspaces[0])
-    replica = rig.store
-
-    def state_of(stored):
-        record = rig.engine.get(stored)
-        return view.state_of_nothing() if record is None else from_record(
-            record.hlc, record.actor, record.deadline_ms, 0, record.deleted, record.value)
-
-    def value(key, kind):
-        while True:
-            try:
-                while made.leaves.loading:
-                    made.leaves.load()
-                return shown.collection(key, kind)
-            except view.NeedsDisk:
-                made.states.update({stored: state_of(stored) for stored in made.unread})
-                made.begin()
-
-    from cluster.collections.hash import Hash
-    from cluster.collections.sorted_set import SortedSet
-    assert replica is not None
-    assert dict(value(b"h", Hash).items()) == {b"%d" % i: b"v%d" % i for i in range(500)}
-    assert len(value(b"z", SortedSet)) == 500 and shown.deadline(b"z") > 0
-    rig.close()
-
-
-def former_leaves(items, level, tag):
-    """Places each item by its whole subkey, as 4d75ed3 did with the entries of a stream."""
-    return by_leaves(items, level, ord("s"))
-
-
-@pytest.mark.parametrize("count", [100, 400])
-def test_entries_of_a_stream_are_removed_wherever_a_release_has_put_them(nodes, monkeypatch, count):
-    client, ids = nodes.clients[1], [f"5-{number}" for number in range(1, count + 61)]
-    client.pipeline("MULTI", *[f"XADD source {id} f v" for id in ids[:count]], "EXEC")
-    with monkeypatch.context() as patch:
-        patch.setattr(leaves, "by_leaves", former_leaves)
-        assert client.run("RESTORE", "x", 0, client.run("DUMP", "source")) == b"OK"
-    before = leaves_there(nodes, 2, b"x")
-    assert before > 15
-    client.pipeline(*[f"XADD x {id} f v" for id in ids[count:]])
-    assert leaves_there(nodes, 2, b"x") <= before + 4
-    assert client.run("XDEL", "x", ids[-1]) == 1 and client.run("XTRIM", "x", "MAXLEN", 30) == count + 29
-    nodes[0].locks.known.forget(stored_key(0, b"x"))
-    assert [entry[0].decode() for entry in client.run("XRANGE", "x", "-", "+")] == ids[-31:-1]

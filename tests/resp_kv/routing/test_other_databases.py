@@ -7,7 +7,8 @@ from itertools import count
 
 import pytest
 
-from cluster.atomic import known, leaves
+from cluster.atomic import opening
+from cluster.repair import fetch
 from tests.resp_kv.routing.test_whole_databases import nodes
 
 __all__ = ["nodes"]
@@ -46,14 +47,15 @@ def test_a_copy_is_of_one_instant(nodes, monkeypatch, loads):
     client, steps = nodes.clients[0], count()
     values = filled(client, 1, 1500)
 
-    class Disturbed(known.Loading):
-        def step(self, read):
-            if next(steps) == 3:
-                nodes.clients[1].send("EVAL", ROTATE, 0, go=False)
-            return super().step(read)
+    def ask(self, *arguments, usual=fetch.Fetch.ask):
+        if next(steps) == 8:
+            nodes.clients[1].send("EVAL", ROTATE, 0, go=False)
+            nodes.depart()
+        usual(self, *arguments)
 
-    monkeypatch.setattr(known, "Loading", Disturbed)
-    monkeypatch.setattr(leaves, "LOADS_MAX", loads)
+    monkeypatch.setattr(fetch, "PARCEL_BYTES", 2000)
+    monkeypatch.setattr(fetch.Fetch, "ask", ask)
+    monkeypatch.setattr(opening, "TRIES_MAX", loads)
     reply, _, copied = client.pipeline("COPY k c DB 2", "SELECT 2", "LRANGE c 0 -1")
     if loads == 1:
         assert "nothing was done" in str(reply) and copied == []

@@ -2,7 +2,8 @@
 
 import pytest
 
-from cluster.atomic import leaves
+from cluster.atomic import large
+from tests.resp_kv.large import forget
 from tests.resp_kv.replicated import nodes
 
 __all__ = ["nodes"]
@@ -38,8 +39,7 @@ def test_among_other_commands_of_a_pipeline(nodes, before, refused, after):
     for _ in "in memory", "stored":
         assert client.run("LRANGE", "{a}ll", 0, -1) == VALUES + pushed
         assert client.run("LLEN", "{a}m") == 100
-        for stored in list(nodes[0].locks.known.larges):
-            nodes[0].locks.known.forget(stored)
+        forget(nodes, 0)
 
 
 @pytest.mark.parametrize("commands", [
@@ -49,6 +49,6 @@ def test_a_new_collection_that_is_too_large_replaces_nothing(nodes, monkeypatch,
     client = nodes.clients[0]
     client.run("SADD", "{a}k", *VALUES)
     client.run("SET", "{a}old", "kept")
-    monkeypatch.setattr(leaves, "COMMAND_BYTES_MAX", 100)
+    monkeypatch.setattr(large, "COMMAND_BYTES_MAX", 100)
     assert "nothing was stored" in str(client.pipeline(*commands)[-1])
     assert client.pipeline("GET {a}old", "SCARD {a}k") == [b"kept", 100]

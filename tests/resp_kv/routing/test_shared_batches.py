@@ -55,7 +55,8 @@ def test_a_transaction_creates_many_large_collections(whole, monkeypatch):
 
 
 def test_a_script_that_needs_too_many_rounds_harms_no_other_client(whole, monkeypatch):
-    new_large_hashes(monkeypatch)
+    monkeypatch.setattr(execution, "RUNS_MAX", 0)
+    monkeypatch.setattr(execution, "RUNS_PER_KEY", 0)
     whole.lose(2)
     script = encode("EVAL", "for i = 1, 50 do redis.call('hset', 'h' .. i, 'a', 1, 'b', 2) end", "0")
     [refused], other = at_once(whole, 0, [script, encode("INCR", "n")], monkeypatch)[0]

@@ -7,7 +7,6 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.atomic import leaves
 from cluster.placement.databases import numbers_of
 from tests.resp_kv.replicated import Replicated
 from tests.resp_kv.rig import ReplyError
@@ -254,36 +253,17 @@ def test_the_node_that_runs_them_is_lost(nodes):
     assert nodes.clients[1].run("EVAL", UNDECLARED, "0", "20") == 60
 
 
-def test_a_script_that_comes_to_its_keys_one_by_one_reads_no_large_one_anew(nodes, monkeypatch):
+def test_a_script_that_comes_to_its_keys_one_by_one_fetches_no_large_one(nodes):
     """It runs again for each of them, and what it had changed is taken back."""
-    client, loaded = nodes.clients[0], []
+    client = nodes.clients[0]
     client.run("HSET", "h", *[word for number in range(300) for word in (number, "v")])
     client.run("RPUSH", "l", *range(300))
     client.run("SADD", "s", *range(300))
     script = ("redis.call('hset', 'h', ARGV[1], 'x') redis.call('rpush', 'l', ARGV[1]) "
               "redis.call('srem', 's', ARGV[1]) return redis.call('hlen', 'h')")
     assert client.run("EVAL", script, 0, "first") == 301
-    monkeypatch.setattr(leaves, "gathered", lambda *arguments: loaded.append(arguments))
+    nodes.delivered.clear()
     assert [client.run("EVAL", script, 0, number) for number in ("second", 7, 8)] == [302] * 3
-    assert loaded == []
-    monkeypatch.undo()
+    assert "M" not in [kind for _, _, kind in nodes.delivered]
     assert client.run("LLEN", "l") == 304 and client.run("SCARD", "s") == 298
     assert client.run("LRANGE", "l", -4, -1) == [b"first", b"second", b"7", b"8"]
-
-
-def test_leaves_that_were_read_of_too_few_replicas_are_read_anew(nodes, monkeypatch):
-    """Also by a script that comes to their key on a guess."""
-    client, loaded, gathered = nodes.clients[0], [], leaves.gathered
-
-    def noted(*arguments):
-        loaded.append(arguments)
-        return gathered(*arguments)
-
-    client.run("HSET", "h", *[word for number in range(300) for word in (number, "v")])
-    script = "redis.call('set', 'a', '1') redis.call('get', 'b') return redis.call('hset', 'h', 'f', ARGV[1])"
-    assert client.run("EVAL", script, 0, "1") == 1
-    for large in nodes[1].locks.known.larges.values():
-        large.until_ms = 1 << 60
-    monkeypatch.setattr(leaves, "gathered", noted)
-    assert client.run("EVAL", script, 0, "2") == 0
-    assert loaded

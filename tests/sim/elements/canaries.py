@@ -49,7 +49,7 @@ class Skipping(KeyspaceView):
 
 
 class Shallow(KeyspaceView):
-    """DEL of a collection in leaves writes nothing."""
+    """DEL of a large collection writes nothing."""
 
     def delete(self, key):
         if not self.record(key).head.spread:
@@ -57,7 +57,7 @@ class Shallow(KeyspaceView):
 
 
 class Sticky(KeyspaceView):
-    """A collection in leaves keeps its deadline after PERSIST."""
+    """A large collection keeps its deadline after PERSIST."""
 
     def annotate(self, key, record, deadline_ms):
         if deadline_ms or not record.head.spread:

@@ -6,7 +6,7 @@
                    end each is in one of its two lists, or a client that was given it has finished it. Nor
                    has a group: each entry is still to be delivered, pending, or acknowledged
     removed        what was removed is neither read nor popped afterwards, unless a coordinator that had not
-                   seen the removal has written all elements anew (cluster/atomic/leaves.pyx)
+                   seen the removal has written all elements anew (cluster/atomic/large.pyx)
     ended          the same two rules hold for DEL and for deadlines, unless PERSIST came in time (endings.py)
     order          in a list or stream an element stands behind those that were acknowledged before its
                    command began; a sorted set is in the order of its scores

@@ -1,10 +1,8 @@
 """Clients of the keys in requests.py. An element is a number: that of its command, and a digit."""
 
-from tests.sim.client import PATIENCE_MS, Client
+from tests.sim.client import Client
 from tests.sim.elements.requests import CONFIRMED, ENDINGS, POPPED, commands_of, elements_in
 from tests.sim.history import Operation
-
-LOADING_MS = 6000                  # two levels of leaves are read in six steps, each with its own time-out
 
 
 class ElementClient(Client):
@@ -12,13 +10,9 @@ class ElementClient(Client):
         super().__init__(world, number)
         self.ids, self.with_group = {}, set()
 
-    @property
-    def patience_ms(self):
-        return PATIENCE_MS + (LOADING_MS if self.world.options.leaf_level > 1 else 0)
-
     def draw(self, key):
         kind = self.random.choice(("GET", "ADD", "ADD", "POP", "POP", "TAKE"))
-        if self.world.options.leaf_level and self.random.random() < 0.08:
+        if self.world.options.packed_items and self.random.random() < 0.08:
             kind = self.random.choice(ENDINGS)
         if self.world.options.script:
             kind = self.world.options.script[-1 - self.left]

@@ -1,12 +1,15 @@
-"""`python -m tests.sim --scenario growth --seeds 1000`: collections that go through all levels of leaves.
+"""`python -m tests.sim --scenario growth --seeds 1000`: large collections, whose indexes split and shrink.
 
-The levels are tiny here, so a few dozen elements are enough. No checker makes an exception for a new level.
+Heads and pages are tiny here, so a few dozen elements are enough.
 """
 
 from contextlib import contextmanager
 from unittest.mock import patch
 
-from cluster.atomic import leaf_numbers, leaves, view
+from cluster.atomic import view
+from cluster.items import listing, scan
+from cluster.paging import directory
+from cluster.repair import fetch
 from tests.sim.clock import stream
 from tests.sim.scenario import draw_options
 
@@ -17,17 +20,19 @@ def growth(seed):
     random, mode = stream(seed, "growth"), TURNS[seed % len(TURNS)]
     return draw_options(seed, scenario="growth", modes=(mode,), annotating=0.0, key_count=1,
                         elements_max=0 if mode == "bag" else random.choice((3, 6)),
-                        leaf_level=int(mode in ("queue", "set", "ranking") and random.random() < 0.4),
-                        items_per_leaf=random.choice((2, 6, 16)))
+                        packed_items=4 * int(mode in ("queue", "set", "ranking") and random.random() < 0.4),
+                        segment_items=random.choice((2, 6, 16)))
 
 
 @contextmanager
-def tiny_levels(items_per_leaf):
+def tiny_pages(segment_items):
     """0: they stay as they are."""
-    if not items_per_leaf:
+    if not segment_items:
         yield
         return
-    tiny = {"COUNTS": (2, 4, 8, 16), "FIRST": (0, 2, 6, 14, 30)}
-    with (patch.multiple(leaves, **tiny), patch.multiple(leaf_numbers, **tiny),
-          patch.object(leaves, "ITEMS_PER_LEAF", items_per_leaf), patch.object(view, "PACKED_ITEMS_MAX", 2)):
+    with (patch.multiple(directory, SEGMENT_ITEMS=segment_items, BRANCH_CHILDREN=2),
+          patch.multiple(scan, KEYS_AT_ONCE=segment_items, KEYS_PER_STEP=8),
+          patch.object(listing, "RECORDS_PER_WALK", 20),
+          patch.object(fetch, "PARCEL_BYTES", 200 * segment_items),
+          patch.object(view, "PACKED_ITEMS_MAX", 2)):
         yield

@@ -3,7 +3,7 @@ elements anew, what a pop took whose reply was lost, and what a group has not fi
 
 from types import SimpleNamespace
 
-from cluster.atomic import leaves, view
+from cluster.atomic import view
 from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.collections.stream import Stream
 from cluster.versions.head import shown
@@ -13,7 +13,6 @@ from tests.sim.elements.requests import CONFIRMED, ENDINGS
 
 WATCHED = (b"rpush", b"lpop", b"lmove", b"lrem", b"sadd", b"srem", b"zadd", b"zpopmin", b"zrem", b"xadd",
            b"xdel", b"xreadgroup", b"xack", b"xlen")
-EARLY = {1: 4, 2: 16}              # level of leaves -> so many items stay in a head
 HANDLERS = commands.load()[b"xreadgroup"].handler, commands.load()[b"xgroup"].subcommands[b"create"].handler
 
 
@@ -28,7 +27,7 @@ def observe(operation, node, client, call):
     key.ran[operation] = max(key.ran.values(), default=0) + 1
     if operation.kind in ENDINGS and operation not in key.endings:
         key.endings.append(operation)
-    reply = with_early_leaves(call, key.options.leaf_level) if key.options.leaf_level else call()
+    reply = with_small_heads(call, key.options.packed_items) if key.options.packed_items else call()
     after = states.state(key.stored).head
     if after is not None and after.spread > (before.spread if before is not None else 0):
         key.rewritten.append(operation)
@@ -37,13 +36,12 @@ def observe(operation, node, client, call):
     return reply
 
 
-def with_early_leaves(call, level):
-    usual = view.PACKED_ITEMS_MAX, leaves.ITEMS_PER_LEAF
-    view.PACKED_ITEMS_MAX, leaves.ITEMS_PER_LEAF = EARLY[level], 1
+def with_small_heads(call, items_max):
+    usual, view.PACKED_ITEMS_MAX = view.PACKED_ITEMS_MAX, items_max
     try:
         return call()
     finally:
-        view.PACKED_ITEMS_MAX, leaves.ITEMS_PER_LEAF = usual
+        view.PACKED_ITEMS_MAX = usual
 
 
 def items_of(node, keyspace, key):

@@ -43,8 +43,8 @@ def violation_of(seed, mode, canary, **changes):
     ("skipping", "group", {**SPLIT, "clock_step_ms": 200, "delay_ms": 5, "think_ms": 5, "operations": 25},
      "is lost"),
     ("uniform", "stream", {**SPLIT, "clock_step_ms": 200}, "is lost"),
-    ("shallow", "set", {"leaf_level": 1, "elements_max": 4}, "outlives its key"),
-    ("sticky", "set", {"leaf_level": 1, "elements_max": 6, "clients": 1, "operations": 6,
+    ("shallow", "set", {"packed_items": 4, "elements_max": 4}, "outlives its key"),
+    ("sticky", "set", {"packed_items": 4, "elements_max": 6, "clients": 1, "operations": 6,
                        "script": ("ADD",) * 4 + ("LIMIT", "KEEP")}, "is lost"),
 ], ids=lambda value: value if isinstance(value, str) else "")
 def test_a_canary_is_caught(canary, mode, changes, what):

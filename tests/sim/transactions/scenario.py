@@ -48,7 +48,7 @@ def transactions(seed, layout=None, may_spread=True):
     drawn = draw_options(
         seed, scenario="transactions", weather="calm" if layout == "calm" else "storm", schedule=[],
         key_count=0, documents=0, first_ms=FIRST_MS, heal_ms=HEAL_MS, clients=random.randint(3, 5),
-        think_ms=random.choice((80, 150, 300)), items_per_leaf=random.choice((0, 2, 6)),
+        think_ms=random.choice((80, 150, 300)), segment_items=random.choice((0, 2, 6)),
         idle_tick_ms=(20, 200), repair_interval_ms=random.choice((1500, 60_000)),
         gossip=random.random() < 0.1)
     options = BankOptions(*[getattr(drawn, field.name) for field in fields(drawn)], layout=layout)

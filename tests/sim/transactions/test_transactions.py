@@ -27,7 +27,7 @@ def staged(seed, layout, ambushes, **changes):
     return replace(options, **{
         "schedule": [], "ambushes": ambushes, "heal_ms": 2600, "banks": options.banks[:1], "clients": 4,
         "think_ms": 40, "loss": 0, "doubles": 0, "stragglers": 0, "slow_syncs": 0, "resent": 0, "delay_ms": 1,
-        "break_ms": (50, 150), "gossip": False, "always": False, "items_per_leaf": 0, "cold_disks": False,
+        "break_ms": (50, 150), "gossip": False, "always": False, "segment_items": 0, "cold_disks": False,
         **changes})
 
 

@@ -1,49 +1,34 @@
-"""DEL and deadlines of large collections change the head alone; leaves are read and cleaned in steps."""
+"""DEL and deadlines of large collections change the head alone; compaction drops the items later."""
 
 import pytest
 
-from cluster.atomic import leaves, loading
-from cluster.atomic.execution import LEASE_MS
-from cluster.placement.keys import leaf_key, stored_key
-from cluster.versions.head import gathered
-from cluster.versions.joining import change, expire, join, spread
-from cluster.versions.state import live
+from cluster.versions.joining import change, dead_at, expire, join, spread
+from tests.resp_kv.large import forget, index_records, items_there, purge, repair, small
 from tests.resp_kv.replicated import nodes
-from tests.resp_kv.routing.test_large_collections import known, leaves_there, repair, small
 from tests.resp_kv.routing.test_two_sides import cut
 
 __all__ = ["nodes", "small"]
 
-KEY = stored_key(0, b"s")
 ENDINGS = ["DEL s", "PEXPIRE s 50", "SET s text"]
 
 
 @pytest.fixture
 def client(nodes):
     nodes.clients[0].run("SADD", "s", *range(300))
-    assert leaves_there(nodes, 0, b"s") > 100
+    assert items_there(nodes, 0, b"s") == 300
     return nodes.clients[0]
 
 
 def members(nodes):
-    """As the leaves have them."""
-    known(nodes, 0).take(KEY)
+    """As the store has them."""
+    forget(nodes, 0)
     return sorted(map(int, nodes.clients[0].run("SMEMBERS", "s")))
 
 
-def purge(nodes):
-    for node in nodes:
-        for count in range(5):             # enough tables for a compaction
-            node.store.keep(b"\x40\x02%d" % count, node.clock.stamp(), b"")
-            node.engine.commit()
-            node.engine.flush()
-        node.engine.run_steps(*node.whole.garbage())
-
-
-def test_no_leaves_are_read_or_written_but_that_of_a_new_item(nodes, client):
+def test_no_items_are_read_or_written_but_a_new_one(nodes, client):
     replica = nodes[1].coordinator.replica
     for line in ("EXPIRE s 100", "PERSIST s", "DEL s", "SADD s 7"):
-        known(nodes, 0).take(KEY)
+        forget(nodes, 0)
         nodes.delivered.clear()
         before = replica.stored
         assert client.pipeline(line) == [1]
@@ -54,15 +39,25 @@ def test_no_leaves_are_read_or_written_but_that_of_a_new_item(nodes, client):
 @pytest.mark.parametrize("line", ENDINGS)
 def test_the_space_comes_back(nodes, client, line):
     client.pipeline(line)
-    repair(nodes, 2)
+    purge(nodes)
+    assert items_there(nodes, 0, b"s") == 300      # until the line has passed them
+    repair(nodes, 3)
+    purge(nodes)
     for node in nodes:
-        assert leaves_there(nodes, node.number, b"s") == 0
-        assert live(node.coordinator.replica.known(leaf_key(KEY, leaves.MARK)), node.clock.now_ms) is None
-    assert not nodes[0].whole.repairer.parts[0].large
+        assert items_there(nodes, node.number, b"s") == index_records(nodes, node.number, b"s") == 0
+
+
+def test_repair_does_not_bring_back_what_one_replica_has_dropped(nodes, client):
+    client.run("DEL", "s")
+    repair(nodes, 2)
+    purge(nodes[:1])
+    repair(nodes, 2)
+    assert [items_there(nodes, number, b"s") for number in range(3)] == [0, 300, 300]
+    assert sum(node.whole.repairer.records_out for node in nodes) == 0
 
 
 @pytest.mark.parametrize("line", ENDINGS)
-def test_a_new_key_over_dead_leaves(nodes, client, line):
+def test_a_new_key_over_dead_items(nodes, client, line):
     client.pipeline(line)
     nodes.pass_ms(100)
     client.run("DEL", "s")
@@ -70,42 +65,30 @@ def test_a_new_key_over_dead_leaves(nodes, client, line):
     assert members(nodes) == list(range(250, 500))
     repair(nodes, 2)
     assert members(nodes) == list(range(250, 500))
-    heads = [nodes[2].coordinator.replica.known(leaf_key(KEY, n)) for n in range(leaves.FIRST[2])]
-    assert sum(len(state.head.parts[ord("s")]) for state in heads if live(state, 0)) == 250
-
-
-def test_the_clean_up_does_not_make_a_node_load_the_key_again(nodes, client):
-    client.pipeline("DEL s", "SADD s 7")
-    assert members(nodes) == [7]
-    large = known(nodes, 0).look(KEY)
-    repair(nodes, 2)
-    assert leaves_there(nodes, 0, b"s") == 1
-    assert large is not None and known(nodes, 0).look(KEY) is large
+    purge(nodes)
+    assert items_there(nodes, 2, b"s") == 250 and members(nodes) == list(range(250, 500))
 
 
 @pytest.mark.parametrize("is_created", [False, True])
-def test_leaves_whose_head_was_purged_first(nodes, client, monkeypatch, is_created):
+def test_items_whose_head_was_purged_first(nodes, client, is_created):
     client.run("DEL", "s")
-    with monkeypatch.context() as stopped:
-        for node in nodes:
-            stopped.setattr(node.whole.repairer.reaper, "visit", lambda part: None)
-        repair(nodes, 2)
-    purge(nodes)
-    assert nodes.state(0, b"s") is None and leaves_there(nodes, 0, b"s") > 100
+    repair(nodes, 2)
+    purge(nodes, items=False)
+    assert nodes.state(0, b"s") is None and items_there(nodes, 0, b"s") == 300
     if is_created:
         client.run("SADD", "s", *range(1000, 1300))
         assert members(nodes) == list(range(1000, 1300))
     else:
-        repair(nodes)
-        assert leaves_there(nodes, 1, b"s") == 0
+        purge(nodes)
+        assert items_there(nodes, 1, b"s") == 0
 
 
 def test_an_expired_head_that_only_some_have_purged_stays_expired():
     tag = ord("s")
-    leaf = change(None, tag, [(b"old", b"")], 1, 1 << 16, 2)
-    old = expire(spread(leaf, 1), 5, 2 << 16, 2)
+    old = expire(spread(change(None, tag, [(b"old", b"")], 1, 1 << 16, 2)), 5, 2 << 16, 2)
     new = expire(change(None, tag, [(b"new", b"")], 9, 9 << 16, 2), 100, 10 << 16, 2)
-    assert gathered(join(old, new), [leaf], 11) == gathered(join(new, old), [leaf], 11) == {b"new": b""}
+    for head in join(old, new), join(new, old):
+        assert 1 << 16 <= max(dead_at(head, 11).values()) < 9 << 16
 
 
 @pytest.mark.parametrize("here, there, left", [
@@ -130,39 +113,15 @@ def test_a_dead_number_is_not_added_to_a_new_one(nodes):
     assert client.run("HINCRBY", "h", "n", 5) == 5 and client.run("DEL", "h") == 1
     nodes.lose(0)
     assert client.run_patiently("HINCRBY", "h", "n", 1) == 1
-    known(nodes, 1).larges.clear()
+    forget(nodes, 1)
     assert client.run("HGETALL", "h") == [b"n", b"1"]
 
 
-def test_a_transaction_that_changes_the_head_before_it_needs_the_leaves(nodes, client):
-    known(nodes, 0).take(KEY)
+def test_a_transaction_that_changes_the_head_before_it_needs_the_items(nodes, client):
+    forget(nodes, 0)
     lines = "MULTI", "EXPIRE s 9", "SCARD s", "DEL s", "SADD s 1", "EXPIRE s 7", "EXEC"
     assert client.pipeline(*lines)[-1] == [1, 300, 1, 1, 1]
     assert members(nodes) == [1] and client.run("TTL", "s") == 7
-
-
-def test_leaves_are_loaded_in_steps_for_however_long_it_takes(nodes, client, monkeypatch):
-    steps, call_later = [], nodes[0].call_later
-
-    def slowly(delay_ms, callback):
-        steps.append(callback)
-        nodes[0].monotonic_ms += LEASE_MS // 10
-        call_later(delay_ms, callback)
-
-    monkeypatch.setattr(loading, "ITEMS_PER_STEP", 5)
-    monkeypatch.setattr(nodes[0], "call_later", slowly)
-    known(nodes, 0).take(KEY)
-    assert client.run("SADD", "s", 299, 300) == 1
-    assert len(steps) > 40
-
-
-def test_memory_is_freed_in_steps(nodes, client, monkeypatch):
-    monkeypatch.setattr("cluster.atomic.known.SHED_ITEMS", 50)
-    assert client.run("SCARD", "s") == 300 and client.run("DEL", "s") == 1
-    assert known(nodes, 0).dropped and known(nodes, 0).bytes == 0
-    for _ in range(10):
-        known(nodes, 0).shed()
-    assert not known(nodes, 0).dropped
 
 
 def adding(first, end):
@@ -179,7 +138,7 @@ def test_a_stream_keeps_the_entries_of_the_other_side(nodes, lines, length):
         near.pipeline(*lines)
     repair(nodes, 4)
     purge(nodes)
-    known(nodes, 0).take(KEY)
+    forget(nodes, 0)
     assert near.run("XLEN", "s") == length
 
 
@@ -213,6 +172,7 @@ def test_the_clean_up_writes_no_dead_item_again(nodes, line):
     nodes.clients[0].pipeline(line)
     before = [node.engine.written_position for node in nodes]
     repair(nodes, 3)
+    purge(nodes)
     for node, position in zip(nodes, before, strict=True):
-        assert leaves_there(nodes, node.number, b"s") == 0
+        assert items_there(nodes, node.number, b"s") == 0
         assert node.engine.written_position - position < 50_000

@@ -1,9 +1,10 @@
-"""The head of a large collection is repaired before the leaf that was written with it."""
+"""The head of a large collection is repaired before the item that was written with it."""
 
 import pytest
 
-from cluster.atomic.view import version_of
-from cluster.placement.keys import leaf_key, stored_key
+from cluster.items.layout import item_key, prefix_of, stored_at
+from cluster.placement.keys import stored_key
+from tests.resp_kv.large import indexes
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.routing.test_two_sides import cut
 
@@ -25,29 +26,18 @@ def client(nodes):
     return near
 
 
-def repair_leaves(nodes):
-    for leaf in [leaf_key(STORED, number) for number in range(16)]:
-        nodes[0].coordinator.replica.apply_all([version_of(leaf, nodes[2].coordinator.replica.known(leaf))])
+def repair_item(nodes):
+    key = item_key(prefix_of(STORED, nodes.state(2, b"s").head), b"late")
+    nodes[0].coordinator.replica.apply_all([nodes[2].store.fetch_version(stored_at(key)).under(key)])
 
 
-def test_a_read_at_all_finds_the_leaf(client):
+def test_a_read_at_all_finds_the_item(client):
     client.run("KV.CONSISTENCY", "READ", "ALL")
     assert client.run("SCARD", "s") == 101
 
 
-def test_the_leaf_shows_when_it_is_repaired(nodes, client):
-    repair_leaves(nodes)
-    assert client.run("SCARD", "s") == 101
-
-
-def test_the_leaf_is_repaired_while_a_command_has_the_copy(nodes, client):
-    locks = nodes[0].locks
-    assert locks.acquire({STORED: None})
-    large = locks.known.take(STORED)
-    repair_leaves(nodes)
-    locks.known.give_back(STORED, large)
-    locks.release({STORED: None})
-    nodes[0].coordinator.replica.tick()
+def test_the_item_shows_when_it_is_repaired(nodes, client):
+    repair_item(nodes)
     assert client.run("SCARD", "s") == 101
 
 
@@ -56,7 +46,8 @@ def test_its_own_writes_leave_a_node_its_copy(nodes, level):
     client = nodes.clients[0]
     client.run("KV.CONSISTENCY", "READ", level)
     client.run("SADD", "s", *range(100))
-    large = nodes[0].locks.known.look(STORED)
+    [index] = indexes(nodes, 0).held.values()
+    copy = index.watcher
     for command in ("SADD s a", "SREM s 1", "EXPIRE s 100", "SCARD s"):
         client.pipeline(command)
-    assert large is not None and nodes[0].locks.known.look(STORED) is large
+    assert copy is not None and index.watcher is copy

@@ -1,7 +1,7 @@
-"""Commands that write a whole key, where dead leaves lie: three nodes against one that is alone.
+"""Commands that write a whole key, where dead items lie: three nodes against one that is alone.
 
-Meanwhile time passes, leaves are cleaned up, heads are purged, and the coordinator forgets what it knew.
-DEAD_LEAVES_SEEDS sets how many histories are run.
+Meanwhile time passes, items are dropped, heads are purged, and the coordinator forgets what it knew.
+DEAD_ITEMS_SEEDS sets how many histories are run.
 """
 
 import os
@@ -9,13 +9,12 @@ import random
 
 import pytest
 
-from cluster.atomic import leaves, view
+from cluster.atomic import view
+from tests.resp_kv.large import forget, purge, repair
 from tests.resp_kv.replicated import nodes
-from tests.resp_kv.routing.test_dead_leaves import purge
-from tests.resp_kv.routing.test_large_collections import known, repair
 
 __all__ = ["nodes"]
-SEEDS = int(os.environ.get("DEAD_LEAVES_SEEDS", "2"))
+SEEDS = int(os.environ.get("DEAD_ITEMS_SEEDS", "2"))
 KEYS = ("{k}a", "{k}b")
 READS = {b"set": "SORT_RO A ALPHA", b"zset": "ZRANGE A 0 -1 WITHSCORES", b"list": "LRANGE A 0 -1",
          b"hash": "HGETALL A", b"stream": "XRANGE A - +", b"string": "GET A", b"none": "DUMP A"}
@@ -28,6 +27,7 @@ WHOLE = ("RENAME A B", "RENAMENX A B", "COPY A B", "COPY A B REPLACE", "COPY A B
 class Twins:
     def __init__(self, nodes, rig, seed):
         self.nodes, self.rig, self.random = nodes, rig, random.Random(seed)
+        self.drops_items = seed % 2 == 0           # else heads are purged, and their items stay
         self.client, self.payloads, self.last_id = nodes.clients[seed % 3], [], 0
 
     def both(self, words):
@@ -69,10 +69,10 @@ class Twins:
         if chance < 0.1:
             print("repair and purge")
             repair(self.nodes, 2)
-            purge(self.nodes)
+            purge(self.nodes, items=self.drops_items)
         elif chance < 0.6:
             print("forget")
-            known(self.nodes, 0).larges.clear()
+            forget(self.nodes, 0)
         self.nodes.pass_ms(self.random.choice((0, 1, 60)))
         self.rig.advance(self.nodes[0].clock.now_ms - self.rig.clock.now_ms)
 
@@ -92,9 +92,6 @@ def words_of(line, one, other=None):
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_a_history(nodes, rig, monkeypatch, seed):
     monkeypatch.setattr(view, "PACKED_ITEMS_MAX", 4)
-    monkeypatch.setattr(leaves, "ITEMS_PER_LEAF", 1)
-    if seed % 2:                           # heads are purged, and their leaves stay
-        monkeypatch.setattr(type(nodes[0].whole.repairer.reaper), "visit", lambda *_: None)
     twins = Twins(nodes, rig, seed)
     for _ in range(40):
         twins.write()

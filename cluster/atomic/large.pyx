@@ -1,0 +1,370 @@
+"""The large collections of one View: a head without items, and a record for each item (items/layout.pyx).
+
+Every write of items also writes the head, so an equal head means equal items. The node that has the key's
+lock keeps a working copy (items/working.pyx) that is good as long as the head is the one that it has written
+or read last. A command then costs one read of the head, and of the records that it needs. Otherwise the copy
+is made again from this node's own replica (opening.pyx), which seldom takes more than one comparison.
+
+A command without the lock reads this node's replica if that matches the head's checksum, and else is run
+again under the lock (MustLock). Keys of another partition cannot be locked; they are fetched into memory.
+
+DEL, EXPIRE and PERSIST write only the head. When a collection gets too large for its head, all its items are
+written as records with the dot of that write, and all that is older is covered.
+"""
+
+from functools import partial
+
+from cluster.atomic.opening cimport name_of
+from cluster.collections.fields cimport FEW
+from cluster.errors import NeedsDisk, StoreError
+from cluster.items.layout cimport prefix_of, witness_for
+from cluster.items.replica cimport IndexedReplica
+from cluster.items.writes cimport ItemWrites
+from cluster.versions.head cimport cover_at, exists, live_items
+from cluster.versions.joining cimport (
+    begun, delete, expire, join, spread, with_checksum, with_items, without_items)
+from cluster.versions.state cimport state_of_head
+from libc.stdint cimport uint32_t
+
+from cluster.atomic.copying import Copying
+from cluster.quorum.failure import refusal
+from cluster.storage.residents import KINDS
+from cluster.versions.head import EVERYBODY, create_alone
+from cluster.versions.joining import over_text, under
+
+COMMAND_BYTES_MAX = 32 << 20       # that one command writes: frames have an end
+TOO_MUCH = (f"ERR on a cluster one command writes at most {COMMAND_BYTES_MAX >> 20} MB of a hash, set, "
+            "sorted set, list or stream; nothing was stored")
+INCOMPLETE = refusal("ERR this node has not stored all of the copy")
+COPIED_BYTES_MAX, COPIED_ITEMS_MAX = 1 << 20, 2000     # of a copy that is one entry of the log
+cdef enum:
+    WAITS_MAX = 2                  # of a command for the disk; then it reads by itself
+
+
+class MustLock(StoreError):
+    """The command has to run where others of its key do, and by turns with them."""
+
+    def __init__(self):
+        super().__init__("ERR internal error: a large collection was read without its lock")
+
+
+cdef class Draft:
+    """What one run has done to a collection. `changes` is {subkey: value, or None for gone}, and `added` are
+    those of them that are numbers which were added to. It `is_new` if it has replaced all that was there."""
+
+    cdef int note(self, dict changes, added) except -1:
+        """What a run sets stays set, whatever it adds later."""
+        if not added and not self.added:
+            self.changes.update(changes)
+            return 0
+        for subkey, value in changes.items():
+            if subkey not in added:
+                self.added.discard(subkey)
+            elif subkey not in self.changes:
+                self.added.add(subkey)
+            self.changes[subkey] = value
+        return 0
+
+
+cdef class LargeCollections:
+    """Reads may raise NeedsDisk. If it `is_loading` then, `load` has to be called until it returns True."""
+
+    def __init__(self, View view):
+        self.view, self.drafts, self.read, self.opening = view, {}, [], Opening(view)
+        self.copyings = {}
+
+    # -- the runs of a command ----------------------------------------------------------------
+
+    def begin(self):
+        """Take back what the last run has changed."""
+        cdef Draft draft
+        for draft in self.drafts.values():
+            if draft.changes or draft.copy.has_unkept_changes():
+                draft.copy.value = None
+            draft.copy.is_writing = False
+        self.drafts, self.read = {}, []
+
+    def forget_read(self):
+        self.opening.work = None
+
+    @property
+    def is_loading(self):
+        return self.opening.work is not None or any([(<ItemIndex>index).has_missed for index in self.read])
+
+    def load(self, then):
+        """Return True if the command can run again now. Otherwise `then()` is called when this has to be."""
+        cdef bint has_missed = self.opening.work is None and self.is_loading
+        self.begin()
+        if has_missed:
+            self.waits += 1
+            self.view.coordinator.env.when_loaded(then)
+            return False
+        for delay_ms, source in self.opening.work or ():
+            self.has_loaded, env, once = True, self.view.coordinator.env, [then]
+            env.call_later(delay_ms, partial(call_once, once))
+            if source is not None:
+                source.wake = partial(env.call_later, 0, partial(call_once, once))
+            return False
+        self.opening.work = None
+        return True
+
+    def close(self):
+        self.begin()
+        self.opening.work = None
+        for copying in self.copyings.values():
+            copying.close()
+
+    def finish(self):
+        """A run has ended: make the Versions of its items, and give the heads their checksums. Raises
+        StoreError."""
+        cdef Draft draft
+        cdef State state
+        for stored, draft in self.drafts.items():
+            state = self.view.written.get(stored)
+            if state is not None and state.head is not None and state.head.spread:
+                self.write_out(stored, draft, state.head)
+
+    def versions(self):
+        """Return the Versions of items that `finish` has made."""
+        return [version for draft in self.drafts.values() for _, version in (<Draft>draft).versions or ()]
+
+    def end(self, bint is_proposed):
+        """The command has ended, and its writes are on their way or not."""
+        cdef Draft draft
+        cdef State state
+        for stored, draft in list(self.drafts.items()) if is_proposed else ():
+            if draft.versions is not None:
+                state = self.view.written[stored]
+                if draft.is_new:
+                    draft.copy.index.watcher, draft.copy.unborn_hlc = draft.copy, state.head.hlc
+                draft.copy.checksum = draft.checksum
+                draft.copy.propose(name_of(state, self.view.clock.now_ms), state.head, draft.changes,
+                                   draft.versions)
+                del self.drafts[stored]
+        self.begin()
+
+    # -- reading ------------------------------------------------------------------------------
+
+    cpdef Collection value(self, bytes stored, Head head):
+        """Return the collection as commands use it."""
+        cdef Draft draft = self.drafts.get(stored)
+        if draft is None and self.view.locked is not None and stored not in self.view.locked:
+            return self.read_only(stored, head)
+        draft = draft or self.draft(stored, head)
+        return draft.copy.current(draft.changes)
+
+    def items(self, bytes stored, Head head):
+        """Return [(subkey, value), ...]."""
+        if stored not in self.drafts and self.view.locked and stored not in self.view.locked:
+            return list(self.opening.fetched(stored).items())
+        cdef Draft draft = self.draft(stored, head)
+        return draft.copy.items(draft.changes)
+
+    def stored_bytes(self, bytes stored, Head head):
+        if stored not in self.drafts and self.view.locked and stored not in self.view.locked:
+            return bytes_in(self.opening.fetched(stored))
+        cdef Draft draft = self.draft(stored, head)
+        return (0 if draft.copy.unborn_hlc else draft.copy.index.bytes) + bytes_in(
+            draft.copy.staged_changes(draft.changes))
+
+    cdef Collection read_only(self, bytes stored, Head head):
+        """Few fields keep their order, and a stream its groups, only in the working copy."""
+        if self.view.locked:
+            return KINDS[head.tag].load(list(self.opening.fetched(stored).items()))
+        cdef ItemIndex index = None if head.tag == c"x" else self.opening.matching_index(stored)
+        if index is None or index.size <= FEW:
+            raise MustLock
+        cdef Collection value = KINDS[head.tag]()
+        self.use(index)
+        value.attach(index.trees)
+        return value
+
+    cpdef Draft draft(self, bytes stored, Head head):
+        """Return the run's Draft of a key whose head is large."""
+        cdef Draft draft = self.drafts.get(stored)
+        if draft is not None:
+            return draft
+        if self.view.locked is None or not exists(head, self.view.clock.now_ms):
+            return self.begin_new(stored, head)        # a dry run looks at no item
+        if not self.view.locked:
+            raise MustLock
+        if stored not in self.view.locked:             # it is of another partition, so the write is refused
+            return self.begin_new(stored, head)
+        return self.add_draft(stored, self.opening.copy_of(stored))
+
+    cdef Draft add_draft(self, bytes stored, WorkingCopy copy):
+        cdef Draft draft = Draft.__new__(Draft)
+        draft.copy, draft.changes, draft.added = copy, {}, set()
+        self.drafts[stored] = draft
+        if copy.index is not None:
+            self.use(copy.index)
+        return draft
+
+    cdef int use(self, ItemIndex index) except -1:
+        index.allow_waiting(self.waits < WAITS_MAX)
+        self.read.append(index)
+        return 0
+
+    cdef Draft begin_new(self, bytes stored, Head head):
+        """Begin a Draft without items. Removals stay, since the head may not cover all that was removed."""
+        cdef Draft before = self.drafts.get(stored)
+        cdef Draft draft = self.add_draft(stored, WorkingCopy(None, head, head.cover, None))
+        draft.is_new = True
+        if before is not None:
+            before.copy.value = None
+            if before.copy.tag == head.tag:
+                draft.changes = {subkey: None for subkey, value in before.changes.items() if value is None}
+        return draft
+
+    # -- writing ------------------------------------------------------------------------------
+
+    cpdef write(self, bytes stored, Collection value, dict changes, added):
+        """Write items: {subkey: value, or None for gone}, those in `added` as numbers that were added
+        to. `value` has them already. An empty one is deleted, unless it is a stream."""
+        cdef State state = self.view.state(stored)
+        cdef Draft draft = self.drafts.get(stored)
+        if draft is not None and draft.state is state and value is draft.copy.value and len(value):
+            draft.copy.keep()              # the dot of its last write will do
+            draft.note(changes, added)
+            return
+        cdef Head before = state.head
+        cdef uint64_t now_ms = self.view.clock.now_ms, hlc = self.view.clock.stamp(), actor = self.view.actor
+        cdef Head head = begun(before, (<bytes>value.tag)[0], now_ms, hlc, actor)
+        if head is before:
+            draft = self.draft(stored, head)
+        else:
+            head = join(before, head)      # as replicas will have it, so that it is known again
+            if before.hlc < self.line_of(stored):      # as on a side that has purged the old head
+                head.generation = 0
+            draft = self.begin_new(stored, head)
+        draft.note(changes, added)
+        if value is draft.copy.value:
+            draft.copy.keep()
+        else:
+            draft.copy.value = None
+        if head.deadline_ms:
+            head = under(head, cover_at(head, now_ms))
+        head = with_items(head, hlc, actor)
+        if len(value) == 0 and head.tag != c"x":
+            head = delete(head, now_ms, hlc, actor)
+            self.begin_new(stored, head)
+        self.write_head(stored, head)
+        draft.state = self.view.written[stored]
+
+    def spread(self, bytes stored, Head head):
+        """Take the items out of a head, whose dot is that of the write under way. Records of an earlier
+        collection may still lie below the line, where replicas have purged its head."""
+        cdef dict items = live_items(head, self.view.clock.now_ms)
+        cdef uint64_t line_hlc = self.line_of(stored)
+        prefix_of(stored, head)            # raises if the key can have no items
+        head = spread(head)
+        if line_hlc:
+            head = over_text(head, min(line_hlc, head.hlc) - 1)
+        self.begin_new(stored, head).changes.update(items)
+        self.write_head(stored, head)
+
+    def copy_in_steps(self, bytes source, Head original, bytes target, uint64_t deadline_ms):
+        """Make `target` a copy of a long collection, as copying.pyx says. Return False, and do nothing,
+        if it is short, if this run has changed either key, or if they are not both locked."""
+        cdef View view = self.view
+        if not view.locked or source not in view.locked or target not in view.locked or (
+                source in view.written or target in view.written):
+            return False
+        cdef WorkingCopy copy = self.draft(source, original).copy
+        cdef State state = view.state(target)
+        if copy.unborn_hlc or (copy.index.size <= COPIED_ITEMS_MAX and copy.index.bytes <= COPIED_BYTES_MAX):
+            return False
+        names = copy.name, name_of(self.opening.read_state(target), view.clock.now_ms)
+        copying = self.copyings.get(target)
+        if copying is None or copying.names != names or not copying.is_complete:
+            self.opening.count_try(target)
+            self.opening.work = self.copy(source, copy, target, names)
+            raise NeedsDisk
+        cdef uint64_t hlc = view.stamp_above(state)
+        cdef Head head = create_alone(bytes([original.tag]), hlc, view.actor)
+        head.cover, head.spread, head.generation = {EVERYBODY: copying.generation - 1}, 1, copying.generation
+        head = with_items(head, hlc, view.actor)
+        if deadline_ms:
+            head = expire(head, deadline_ms, hlc, view.actor)
+        if state.head is not None:
+            head = without_items(join(state.head, head))
+        cdef ItemIndex index = (<IndexedReplica>view.coordinator.replica).indexes.of(prefix_of(target, head))
+        if index.cursor is not None or index.checksum != copying.checksum:
+            raise StoreError(INCOMPLETE)
+        cdef WorkingCopy made = self.add_draft(target, WorkingCopy(index, head, head.cover, None)).copy
+        made.is_vouched, made.is_merged = True, copy.is_merged
+        self.write_head(target, head)
+        return True
+
+    def copy(self, bytes source, WorkingCopy copy, bytes target, tuple names):
+        """The copy is made of this replica's records, so nothing may be in flight."""
+        if not (yield from self.opening.wait_while_staged(source, target)):
+            if target in self.copyings:
+                self.copyings[target].close()
+            self.copyings[target] = Copying(self.view, copy.index, target, copy.tag, names)
+            yield from self.copyings[target].work(self.view.execution.task)
+        self.view.forget(source)
+        self.view.forget(target)
+
+    def delete(self, bytes stored, Head head):
+        """Delete all that the head knows of."""
+        cdef uint64_t hlc = self.view.clock.stamp(), actor = self.view.actor
+        head = delete(without_items(with_items(head, hlc, actor)), self.view.clock.now_ms, hlc, actor)
+        self.begin_new(stored, head)
+        self.write_head(stored, head)
+
+    def expire(self, bytes stored, Head head, deadline_ms):
+        """Give it another deadline, 0 for none. What has expired already stays dead."""
+        cdef Draft draft = self.drafts.get(stored)
+        cdef WorkingCopy copy = None if draft is not None else self.opening.current_copy(stored)
+        cdef uint64_t hlc = self.view.clock.stamp(), actor = self.view.actor
+        if copy is not None:               # so that it goes on under the new head
+            self.add_draft(stored, copy)
+        elif draft is not None and draft.changes:      # they are written with the head's last dot
+            head = with_items(head, hlc, actor)
+        head = under(head, cover_at(head, self.view.clock.now_ms))
+        self.write_head(stored, expire(head, deadline_ms, hlc, actor))
+
+    cdef int write_head(self, bytes stored, Head head) except -1:
+        self.view.written[stored] = state_of_head(head)
+        return 0
+
+    cdef uint64_t line_of(self, bytes stored) except? 0:
+        if self.view.coordinator is None:
+            return 0
+        return self.view.coordinator.replica.lines[self.view.coordinator.roster.plan_of(stored).partition]
+
+    cdef int write_out(self, bytes stored, Draft draft, Head head) except -1:
+        cdef WorkingCopy copy = draft.copy
+        cdef bytes subkey, value
+        if draft.is_new and not draft.changes:
+            return self.write_head(stored, with_checksum(head, 0, 0))
+        if bytes_in(draft.changes) > COMMAND_BYTES_MAX:
+            raise StoreError(TOO_MUCH)
+        if draft.is_new:
+            copy.index = (<IndexedReplica>self.view.coordinator.replica).indexes.of(prefix_of(stored, head))
+            self.opening.note_new(stored, copy)
+        cdef WorkingCopy former = <WorkingCopy>copy.index.watcher if draft.is_new else copy
+        cdef ItemWrites writes = ItemWrites(copy.index, {} if former is None else former.pending, head.cover,
+                                            head.adds.get(self.view.actor >> 32, 0), self.view.actor)
+        copy.index.allow_waiting(False)
+        for subkey, value in draft.changes.items():
+            writes.write(subkey, value, subkey in draft.added, value is not None and copy.lacks(subkey))
+        draft.versions = writes.versions
+        draft.checksum = writes.added + (0 if draft.is_new else copy.checksum - writes.removed)
+        copy.is_writing = True
+        cdef uint32_t witness = witness_for(head) | copy.has_missed_entries() if copy.is_vouched else 0
+        return self.write_head(stored, with_checksum(head, witness, draft.checksum))
+
+
+def call_once(list callbacks):
+    if callbacks:
+        callbacks.pop()()
+
+
+cdef Py_ssize_t bytes_in(dict changes) except -1:
+    cdef bytes subkey, value
+    cdef Py_ssize_t total = 0
+    for subkey, value in changes.items():
+        total += len(subkey) + (0 if value is None else len(value))
+    return total

@@ -1,0 +1,1 @@
+"""Large collections on a cluster: a replicated record for each item, and each replica's index of them."""

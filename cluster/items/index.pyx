@@ -1,0 +1,330 @@
+"""One replica's index of the items that it has of a collection: counts, ranks, and a sorted set's order.
+
+The index is derived data and never leaves the node. It is the directory of a single node (storage/
+residents.pyx), and follows every record that the replica stores, whether a log entry, a hint or repair brings
+it. So a merge needs no recount, and a new leader has nothing to load.
+
+    root key = stored key with the top bit set | tag | generation:u64
+    prefix   = root key | tag | id:u64                  of its branches and of the records by score
+    root     = stamp:u64 id:u64 swept:u64 checksum:u64 confirmed:u64 size:u64 cursor:text cover:clock
+               oldest:clock newest:clock last page id:number (the children of each tree's top branch)*
+
+The index counts what lives under one cover. A new cover that kills all of that, or nothing, costs nothing.
+Any other, and a missing root, make a scan count the items again (scan.pyx), under a new id. The compaction
+filter drops the records of earlier ids.
+
+`confirmed` is the time of the last head whose checksum the index has matched.
+"""
+
+from cluster.collections.big_endian cimport number_at
+from cluster.collections.sorted_set cimport number_of
+from cluster.errors import NeedsDisk
+from cluster.items.layout cimport TREE, has_witness, live_item, record_key, stored_at
+from cluster.paging cimport directory
+from cluster.paging.page cimport decode_children, encode_children
+from cluster.paging.paged_tree cimport PagedTree
+from cluster.placement.keys cimport KIND_BYTES, PLACE_BYTES
+from cluster.placement.keys import head_key
+from cluster.storage.item_records cimport ID_BYTES
+from cluster.storage.residents cimport Residents
+from cluster.storage.shared cimport Shared
+from cluster.storage.store cimport ABSENT, FOUND, PENDING
+from cluster.versions.fields cimport (
+    Input, put_number, put_text, put_u64, take_number, take_text, take_u64, text_bytes)
+from cluster.versions.head cimport (
+    clock_bytes, is_covered, is_head, is_spread, put_clock, read_head, take_clock)
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from libc.stdint cimport uint8_t, uint32_t
+
+from cluster.versions.head import EVERYBODY
+
+cdef enum:
+    FIXED_BYTES = 6 * 8 + 10       # of a root, at most
+
+
+cdef class Watcher:
+    """Hears what happens to the records below an index."""
+
+    cdef int item_applied(self, bytes key, const Row* row, LiveItem old, LiveItem new) except -1:
+        """The replica was given `row`. The item was `old` and is `new`, which may be the same object."""
+        raise NotImplementedError
+
+    cdef int head_stored(self, Head head) except -1:
+        raise NotImplementedError
+
+    cdef int index_changed(self) except -1:
+        """The index has other trees, or is closed."""
+        raise NotImplementedError
+
+
+cdef class ItemIndex(Resident):
+    """The index of the items under a prefix. `swept_hlc` is the last FLUSHDB of its database, which hides
+    only some of an index's records."""
+
+    def __init__(self, owner, Residents residents, bytes items, uint64_t swept_hlc):
+        self.owner, self.items, self.swept_hlc = owner, items, swept_hlc
+        self.stored, self.stored_items = head_key(items), stored_at(items)
+        self.root_key = stored_at(self.stored) + items[-KIND_BYTES:]
+        self.residents, self.must_not_wait = residents, True
+
+    def open(self):
+        """Read the root, or else begin to count the items. Waits for the disk."""
+        cdef Row row
+        cdef Input source
+        cdef PagedTree tree
+        cdef Head head = None
+        self.shared, self.store = self.residents.shared, (<Shared>self.residents.shared).store
+        if self.fetch(self.stored, &row) == FOUND and is_head(&row) and is_spread(&row):
+            head = read_head(&row)
+        cdef bint is_there = self.fetch(self.root_key, &row) == FOUND
+        self.stamp = max(row.hlc if is_there else 0, self.swept_hlc)
+        self.has_root = is_there and not row.tombstone
+        cdef bytes root = row.value[:row.value_bytes] if self.has_root else b""
+        source.at = <const uint8_t*>PyBytes_AS_STRING(root)
+        source.end = source.at + len(root)
+        # A root with another stamp was moved by `resp-kv clock --heal`, and so were the items.
+        is_sound = self.has_root and take_u64(&source) == row.hlc
+        id = take_u64(&source) if is_sound else 0
+        if not is_sound or take_u64(&source) != self.swept_hlc:
+            self.cover = {} if head is None else head.cover
+            self.count_again()
+        else:
+            self.use_id(id)
+            self.checksum, self.confirmed_hlc = take_u64(&source), take_u64(&source)
+            self.size, self.cursor = take_u64(&source), take_text(&source) or None
+            self.cover = take_clock(&source)
+            self.oldest, self.newest = take_clock(&source), take_clock(&source)
+            self.last_page_id = take_number(&source)
+            for tree in self.trees:
+                tree.top.adopt(decode_children(self.cache, &source))
+                tree.top.add_up()
+                tree.size = tree.top.count
+            self.residents.hold(self)
+            if self.cursor is not None:
+                self.owner.begin_scan(self)
+        if head is not None:
+            self.note_head(head)
+
+    def use_id(self, id):
+        Resident.__init__(self, self.residents,
+                          self.root_key + self.items[-KIND_BYTES:][:1] + id.to_bytes(ID_BYTES, "big"))
+
+    # -- reading ------------------------------------------------------------------------------
+
+    def allow_waiting(self, bint is_allowed):
+        """Say whether reads may raise NeedsDisk, which sets `has_missed`, or go to the disk themselves."""
+        self.must_not_wait, self.has_missed = not is_allowed, False
+        self.is_used, self.used_ms = True, (<Shared>self.shared).clock.now_ms
+
+    cdef int fetch(self, bytes key, Row* row) except -1:
+        """Return FOUND or ABSENT for a key of the store. Raises NeedsDisk."""
+        cdef int answer
+        while (answer := self.store.read(key, <uint32_t>len(key), row)) == PENDING:
+            if not self.must_not_wait:
+                self.has_missed = True
+                raise NeedsDisk
+            self.store.load()
+        return answer
+
+    cdef bytes read(self, bytes key):
+        cdef Row row
+        return None if self.fetch(key, &row) == ABSENT or row.tombstone else row.value[:row.value_bytes]
+
+    cdef LiveItem item_at(self, bytes key):
+        """Return the item under a key of the store, or None."""
+        cdef Row row
+        return live_item(key, &row, self.cover) if self.fetch(key, &row) == FOUND else None
+
+    cdef bytes read_item(self, char section, uint64_t number, bytes text):
+        if section == c"o":
+            return Resident.read_item(self, section, number, text)
+        cdef LiveItem item = self.item_at(record_key(self.stored_items, section, number, text))
+        return None if item is None else item.value
+
+    cdef list read_range(self, char section, tuple start, tuple end):
+        cdef list found, items = []
+        cdef LiveItem item
+        cdef Row row
+        cdef bytes key, value
+        cdef Py_ssize_t i, number_offset = len(self.items) + 1
+        try:
+            if section == c"o":
+                return Resident.read_range(self, section, start, end)
+            last = (record_key(self.stored_items, section + 1, 0, b"") if end is None
+                    else record_key(self.stored_items, section, end[0], end[1]))
+            found = self.store.read_dots(record_key(self.stored_items, section, start[0], start[1]),
+                                         last if self.cursor is None else min(last, stored_at(self.cursor)),
+                                         0, self.must_not_wait)
+        except NeedsDisk:
+            self.has_missed = True
+            raise
+        row.tombstone = False
+        for i in range(0, len(found), 4):
+            key, value, row.hlc, row.actor = found[i], found[i + 1], found[i + 2], found[i + 3]
+            row.value, row.value_bytes = value, <uint32_t>len(value)
+            item = live_item(key, &row, self.cover)
+            if item is not None:
+                items.append((number_at(<char*>key + number_offset, 8), item.text, item.value))
+        return items
+
+    # -- following the replica ----------------------------------------------------------------
+
+    cdef int begin_change(self) except -1:
+        """Delete the root until the end of the turn. Raises WriteRefused."""
+        if self.has_root:
+            self.write(self.root_key, None)
+            self.has_root = False
+        (<PagedTree>self.trees[0]).top.is_dirty = True
+        return self.activate()
+
+    cdef int update(self, bytes key, LiveItem old, LiveItem new) except -1:
+        """Take in that an item has changed in the store, after `begin_change`. Raises StoreError."""
+        cdef PagedTree tree = self.trees[0]
+        cdef const char* place = <const char*>key + len(self.items)
+        cdef LiveItem either = old if new is None else new
+        self.size += (new is not None) - (old is not None)
+        if old is not None:
+            self.checksum -= old.digest
+        if new is not None:
+            self.checksum += new.digest
+            self.note_dot(new.hlc, new.actor)
+        if place[0] != TREE:
+            return 0
+        before = None if old is None else tree.decoded(old.value)
+        after = None if new is None else tree.decoded(new.value)
+        tree.adjust(number_at(place + 1, PLACE_BYTES - 1), either.text, before, after)
+        if not tree.has_scores or (old is not None and new is not None and old.value == new.value):
+            return 0
+        tree = self.trees[1]
+        if old is not None:
+            tree.adjust(number_of(before), old.text, before, None)
+            self.write_item(c"o", number_of(before), old.text, None)
+        if new is not None:
+            tree.adjust(number_of(after), new.text, None, after)
+            self.write_item(c"o", number_of(after), new.text, new.value)
+        return 0
+
+    cdef int note_dot(self, uint64_t hlc, uint64_t actor) except -1:
+        if hlc != self.noted_hlc or actor != self.noted_actor:
+            self.noted_hlc, self.noted_actor, node = hlc, actor, actor >> 32
+            if hlc > <uint64_t>self.newest.get(node, 0):
+                self.newest[node] = hlc
+            if hlc <= <uint64_t>self.oldest.get(node, hlc):
+                self.oldest[node] = hlc
+        return 0
+
+    def count_up_to(self, list keys, bytes cursor):
+        """Count the items under these keys, which are all from the old cursor up to the new one."""
+        cdef LiveItem item
+        self.must_not_wait = True
+        self.begin_change()
+        for key in keys:
+            item = self.item_at(stored_at(key))
+            if item is not None:
+                self.update(key, None, item)
+        self.cursor = cursor
+
+    cdef int note_head(self, Head head) except -1:
+        """Take in the head that the replica has stored."""
+        if has_witness(head):
+            self.expected_checksum, self.expected_hlc = head.checksum, head.hlc
+        if head.cover != self.cover and not is_within(head.cover, self.cover):
+            self.fit(head.cover if is_within(self.cover, head.cover) else {
+                node: max(head.cover.get(node, 0), self.cover.get(node, 0))
+                for node in head.cover | self.cover})
+        return 0 if self.watcher is None else self.watcher.head_stored(head)
+
+    cpdef int fit(self, dict cover) except -1:
+        """Count what lives under this cover from now on. Raises WriteRefused."""
+        cdef bint has_grown = is_within(self.cover, cover)
+        if has_grown and is_within(cover, self.cover):
+            return 0
+        self.begin_change()
+        self.cover = cover
+        if not has_grown or self.cursor is not None:
+            self.count_again()
+        elif self.size == 0:
+            self.oldest, self.newest, self.noted_hlc = {}, {}, 0
+        elif is_within(self.newest, cover):
+            self.clear()
+        elif any([is_covered(cover, hlc, node << 32) for node, hlc in self.oldest.items()]):
+            self.count_again()
+        return 0
+
+    cpdef int count_again(self) except -1:
+        """Forget what is counted, and begin a scan. A few items are counted at once. Raises StoreError."""
+        self.clear()
+        self.cursor = self.items
+        self.owner.begin_scan(self)
+        return 0
+
+    cdef int clear(self) except -1:
+        """Become an empty index with a new id."""
+        if self.trees is not None:
+            self.begin_change()
+            Resident.close(self)
+        self.use_id((<Shared>self.shared).clock.tick())
+        for tree in self.trees:
+            directory.clear(tree)
+        self.oldest, self.newest, self.cursor, self.scan, self.is_damaged = {}, {}, None, None, False
+        self.checksum = self.confirmed_hlc = self.noted_hlc = self.last_page_id = self.size = 0
+        self.residents.hold(self)
+        self.begin_change()
+        return 0 if self.watcher is None else self.watcher.index_changed()
+
+    # -- writing ------------------------------------------------------------------------------
+
+    cdef uint64_t write(self, bytes key, bytes value) except 0:
+        """The stamps grow whatever the clock says, so that no earlier record can hide a later one."""
+        cdef Row row
+        row.hlc, row.actor = max((<Shared>self.shared).clock.last, self.stamp + 1), 0
+        row.deadline_ms = row.annotation = 0
+        row.tombstone, row.value, row.value_bytes = value is None, NULL, 0
+        if value is not None:
+            row.value, row.value_bytes = PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)
+        self.store.write(PyBytes_AS_STRING(key), <uint32_t>PyBytes_GET_SIZE(key), &row)
+        self.stamp = row.hlc
+        return row.hlc
+
+    cdef int write_root(self) except -1:
+        cdef PagedTree tree
+        cdef bytes cursor = self.cursor or b""
+        cdef bytes start = PyBytes_FromStringAndSize(NULL, FIXED_BYTES + text_bytes(cursor) + (
+            clock_bytes(self.cover) + clock_bytes(self.oldest) + clock_bytes(self.newest)))
+        if self.cursor is None and self.checksum == self.expected_checksum:
+            self.confirmed_hlc = max(self.confirmed_hlc, self.expected_hlc)
+        cdef char* at = put_u64(start, max((<Shared>self.shared).clock.last, self.stamp + 1))
+        at = put_u64(put_u64(put_u64(at, self.id), self.swept_hlc), self.checksum)
+        at = put_text(put_u64(put_u64(at, self.confirmed_hlc), self.size), cursor)
+        at = put_clock(put_clock(put_clock(at, self.cover), self.oldest), self.newest)
+        cdef bytes root = start[:put_number(at, self.last_page_id) - <char*>start]
+        for tree in self.trees:
+            root += encode_children(tree.top)
+        self.write(self.root_key, root)
+        self.has_root = True
+        for tree in self.trees:
+            tree.top.is_dirty = False
+        return 0
+
+    # -- memory -------------------------------------------------------------------------------
+
+    cdef bint evict(self, bint between_commands) except -1:
+        return self.cursor is None and Resident.evict(self, between_commands)
+
+    def close(self):
+        """Release its memory without writing anything."""
+        if self.trees is not None:
+            Resident.close(self)
+        self.owner.forget(self)
+        watcher, self.watcher, self.scan = self.watcher, None, None
+        if watcher is not None:
+            (<Watcher>watcher).index_changed()
+
+
+cpdef bint is_within(dict one, dict other) except -1:
+    """Return whether `other` covers every dot that `one` covers."""
+    cdef uint64_t floor_hlc = other.get(EVERYBODY, 0), hlc
+    for node, hlc in one.items():
+        if hlc > floor_hlc and hlc > <uint64_t>other.get(node, 0):
+            return False
+    return True

@@ -1,0 +1,245 @@
+"""A replica that also keeps the items of large collections (layout.pyx), and an index of them (index.pyx).
+
+An item is always merged with what is there, and never makes its writer stamp anything again. Heads are stored
+as any other record, with two additions:
+
+  - A side of a split for which the collection was still small has written items into the head. These become
+    records, with their own dots. Every replica does that alike, so a large head is stored without items.
+  - Items of an earlier collection may outlast its purged head (liveness.pyx). So a large collection that
+    follows none covers everything below the line.
+"""
+
+from cluster.errors import StoreError
+from cluster.items.index cimport is_within
+from cluster.items.layout cimport LiveItem, live_item, prefix_of, stored_at
+from cluster.placement.keys cimport SLOTS, is_item_database, is_item_key, item_prefix_bytes, owner_of
+from cluster.storage.replica cimport COLD, TAKEN, slot_of
+from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.head cimport (
+    cover_at, exists, head_record, is_covered, is_head, is_spread, items_in, read_head)
+from cluster.versions.row cimport newest_in
+from cluster.versions.state cimport merge, prune, state_of, supersedes, to_record
+from cluster.versions.version cimport version_from
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from libc.stdint cimport uint8_t, uint64_t
+from libc.string cimport memcmp
+
+from cluster.errors import NeedsDisk
+from cluster.items.leaves import versions_of_items, versions_of_leaf
+from cluster.storage.replica import Closed, FromTheFuture
+from cluster.versions.joining import over_text, without_items
+from cluster.versions.state import from_record
+
+cdef enum:
+    RECORDS_PER_ITEM = 3           # its own, and two of a sorted set's order
+    RECORD_BYTES = 100             # in the log, beside key and value
+    SMALL_BYTES_MAX = 4096         # a store that takes any write has room for this
+
+
+cdef class IndexedReplica(Replica):
+    """`env` is the node's Environment."""
+
+    def __init__(self, env):
+        Replica.__init__(self, env.store, env.clock)
+        self.indexes, self.copying = Indexes(env, self), set()
+        self.has_items = next(env.store.scan(b"\x80", b"\xc0"), None) is not None
+
+    cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
+        if not is_item_database(<uint8_t>key[3]) or slot_of(key) == SLOTS:
+            return Replica.apply(self, key, key_bytes, row)
+        if not self.clock.believes(newest_in(row)):
+            raise FromTheFuture(self.clock.doubt(newest_in(row)))
+        if self.closed[slot_of(key) >> self.slot_shift]:
+            raise Closed
+        if is_item_key(key, key_bytes):
+            return self.apply_item(key[:key_bytes], row, False)
+        return self.apply_leaf(key[:key_bytes], row)
+
+    cdef int look(self, const char* key, uint32_t key_bytes, uint64_t hlc, uint64_t actor,
+                  Row* out) except -1:
+        if not is_item_database(<uint8_t>key[3]) or slot_of(key) == SLOTS or not is_item_key(key, key_bytes):
+            return Replica.look(self, key, key_bytes, hlc, actor, out)
+        cdef bytes stored = stored_at(key[:key_bytes])
+        return self.store.read(stored, key_bytes, out)
+
+    cpdef int apply_all(self, list changes) except -1:
+        """Items come behind the heads. A full disk takes all of them with their indexes, or nothing."""
+        cdef Version change = changes[-1] if len(changes) > 1 else None
+        cdef Py_ssize_t size = 0
+        if change is None or not is_item_database(change.key[3]) or slot_of(change.key) == SLOTS:
+            return Replica.apply_all(self, changes)
+        for change in changes:
+            size += RECORDS_PER_ITEM * (PyBytes_GET_SIZE(change.key) + RECORD_BYTES) + len(change.value)
+        if size > SMALL_BYTES_MAX:
+            self.store.set_aside(RECORDS_PER_ITEM * len(changes), size)
+        self.is_in_bundle = True
+        try:
+            return Replica.apply_all(self, changes)
+        finally:
+            self.is_in_bundle = False
+
+    # -- items --------------------------------------------------------------------------------
+
+    cdef ItemIndex index_of(self, bytes key):
+        cdef ItemIndex index = self.last
+        cdef Py_ssize_t size = item_prefix_bytes(key)
+        if index is None or index.trees is None or index.is_damaged or len(index.items) != size or (
+                memcmp(PyBytes_AS_STRING(index.items), PyBytes_AS_STRING(key), size) != 0):
+            self.last = index = self.indexes.of(key[:size])
+        index.is_used = index.must_not_wait = True
+        return index
+
+    cdef int apply_item(self, bytes key, const Row* row, bint is_derived) except -1:
+        """Return TAKEN or COLD. One that `is_derived` here from a head or a leaf is never late."""
+        cdef Row found, newer
+        cdef Version version
+        cdef uint64_t line_hlc = self.lines[slot_of(key) >> self.slot_shift]
+        if row.hlc <= self.last_swept_hlc and self.is_swept(key, row.hlc, row.actor):
+            return TAKEN
+        cdef bytes stored = stored_at(key)
+        cdef ItemIndex index = self.index_of(key)
+        index.must_not_wait = is_derived or self.is_in_bundle
+        try:
+            there = &found if index.fetch(stored, &found) == FOUND else NULL
+        except NeedsDisk:
+            return COLD
+        index.must_not_wait = True
+        self.writes += 1
+        if row.hlc < line_hlc and not (self.trusting or is_derived) and self.is_late(
+                key, <uint32_t>len(key), there, row, line_hlc):
+            self.late += 1
+            return self.store_item(index, key, stored, there, NULL, row)
+        if newest_in(row) < line_hlc and not row.actor & 1 and is_covered(index.cover, row.hlc, row.actor):
+            return self.store_item(index, key, stored, there, NULL, row)
+        if there == NULL or not (there.actor | row.actor) & 1:
+            is_newer = there == NULL or row.hlc > there.hlc or (row.hlc == there.hlc and (
+                row.actor > there.actor or (row.actor == there.actor and row.annotation > there.annotation)))
+            return self.store_item(index, key, stored, there, row if is_newer else NULL, row)
+        self.merges += 1
+        version = merged(key, there, row, self.clock_entries_max)
+        if version is None:
+            return self.store_item(index, key, stored, there, NULL, row)
+        version.lend(&newer)
+        if newer.actor & 1:
+            newer.annotation = max(self.clock.tick(), there.annotation + 1)
+        return self.store_item(index, key, stored, there, &newer, row)
+
+    cdef int store_item(self, ItemIndex index, bytes key, bytes stored, const Row* there, const Row* row,
+                        const Row* given) except -1:
+        """Store `row` in place of `there`, unless it is NULL, because the replica was `given` a version."""
+        cdef LiveItem old = None, new = None
+        if row != NULL:
+            old = None if there == NULL else live_item(key, there, index.cover)
+            new = live_item(key, row, index.cover)
+            if old is not new:
+                index.begin_change()
+            self.store.write(stored, <uint32_t>len(stored), row)
+            self.note_stored(key)
+            self.has_items = True
+        if old is not new and index.cursor is not None and key >= index.cursor:
+            index.scan.note(key)
+        elif old is not new:
+            try:
+                index.update(key, old, new)
+            except (StoreError, ValueError):
+                index.close()              # it has no root now, so its next use counts the items again
+        if index.watcher is not None:
+            index.watcher.item_applied(key, given, old, new)
+        return TAKEN
+
+    cdef int apply_derived(self, list versions) except -1:
+        cdef Version version
+        cdef Row row
+        for version in versions:
+            version.lend(&row)
+            self.apply_item(version.key, &row, True)
+        return 0
+
+    cdef int apply_leaf(self, bytes key, const Row* row) except -1:
+        """Merge a leaf of an earlier release, and bring the items up to date that were made from it."""
+        cdef Row found
+        if row.hlc < self.lines[slot_of(key) >> self.slot_shift] or not is_head(row):
+            return TAKEN
+        cdef int answer = self.store.read(key, <uint32_t>len(key), &found)
+        if answer == PENDING and not self.is_in_bundle:
+            return COLD
+        self.apply_derived(versions_of_leaf(key, state_of(row), self.own_state(key)))
+        self.own_state(key)                # those reads may have pushed it out of the cache
+        Replica.apply(self, key, <uint32_t>len(key), row)
+        return TAKEN
+
+    # -- heads --------------------------------------------------------------------------------
+
+    cdef int store_row(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
+        if is_head(row) and is_spread(row) and slot_of(key) != SLOTS:
+            return self.store_large_head(key[:key_bytes], row)
+        return Replica.store_row(self, key, key_bytes, row)
+
+    cdef int store_large_head(self, bytes stored, const Row* row) except -1:
+        cdef Head given = read_head(row), head = given, before
+        cdef uint64_t line_hlc = self.lines[slot_of(stored) >> self.slot_shift]
+        cdef bytes prefix = prefix_of(stored, head), value
+        cdef ItemIndex index = self.indexes.if_stored(prefix)
+        cdef Row changed = row[0]
+        if 0 < line_hlc <= head.birth_hlc and not is_covered(head.cover, line_hlc - 1, 0):
+            before = self.own_state(stored).head
+            if before is None or not before.spread or not (
+                    exists(before, line_hlc >> 16)
+                    or is_within(cover_at(before, line_hlc >> 16), head.cover)):
+                head = over_text(head, line_hlc - 1)
+        if items_in(head):
+            self.apply_derived(versions_of_items(prefix, items_in(head)))
+            head, index = without_items(head), self.indexes.of(prefix)
+        if head is not given:
+            _, _, changed.deadline_ms, changed.tombstone, value = head_record(head)
+            changed.value, changed.value_bytes = value, <uint32_t>len(value)
+        if index is not None:              # first, so that no crash leaves a root under an older cover
+            index.must_not_wait = True
+            index.note_head(head)
+        return Replica.store_row(self, stored, <uint32_t>len(stored), &changed)
+
+    def adopt(self, bytes stored, State state):
+        """Merge a head that was read from other replicas into this one. Raises StoreError."""
+        cdef Row row
+        cdef bytes value
+        state = merge(self.own_state(stored), state)
+        row.hlc, row.actor, row.deadline_ms, row.tombstone, value = to_record(state)
+        row.value, row.value_bytes = value, <uint32_t>len(value)
+        row.annotation = self.clock.tick() if row.actor & 1 else state.siblings[0].annotation
+        if self.closed[slot_of(stored) >> self.slot_shift]:
+            raise Closed
+        self.store_row(stored, <uint32_t>len(stored), &row)
+
+    cdef State own_state(self, bytes stored):
+        """Return what the store has of a key, even while the replica is refilled. Waits for the disk."""
+        cdef Version version = self.store.fetch_version(stored)
+        return State() if version is None else from_record(*version.fields)
+
+    # -- records that go without a trace ------------------------------------------------------
+
+    def sweep(self, database, hlc, actor):
+        if (hlc, actor) > (self.swept_hlc[database], self.swept_actor[database]):
+            self.indexes.close_where(lambda stored: owner_of(stored[3]) == database)
+        Replica.sweep(self, database, hlc, actor)
+
+    def forget_ranges(self, ranges):
+        self.indexes.close_where(lambda stored: any(start <= stored < end for start, end in ranges))
+
+
+cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max):
+    """Return the merge of two versions of an item, or None if that is the first."""
+    if supersedes(there, row, clock_entries_max):
+        return version_from(key, row)
+    cdef State present = state_of(there), state = prune(merge(present, state_of(row)), clock_entries_max)
+    if state == present:
+        return None
+    hlc, actor, _, tombstone, value = to_record(state)
+    return Version(key, hlc, actor, 0, 0 if actor & 1 else state.siblings[0].annotation, tombstone, value)
+
+
+def merge_items(Version one, Version other, int clock_entries_max):
+    """Return the merge of two Versions of one item."""
+    cdef Row there, row
+    one.lend(&there)
+    other.lend(&row)
+    return merged(one.key, &there, &row, clock_entries_max) or one

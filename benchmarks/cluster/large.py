@@ -4,6 +4,7 @@
 
 The cells are those of benchmarks.server.large, taken at the node that runs the key's commands. Behind them,
 in brackets, stands how long the whole step took, in milliseconds too.
+The memory budgets are 64 MB together.
 """
 
 import argparse
@@ -15,8 +16,7 @@ from benchmarks.server.large import AFTERMATH_S, TYPES, Watch
 from benchmarks.server.servers import Server, resp_kv
 
 REPAIR_S = 30
-# Long time-outs, so that a slow step is measured instead of refused.
-DIRECTIVES = ("--write-request-timeout", "20000", "--read-request-timeout", "20000")
+DIRECTIVES = ("--memtable-bytes", "24mb", "--block-cache-bytes", "16mb", "--collection-cache-bytes", "24mb")
 
 
 def main():
@@ -39,16 +39,30 @@ def measure(nodes, count, add, look, whole):
         began_s = time.monotonic()
         watch.send_all(add, "large", range(count))
         yield "load", cell_of(watch, began_s)
+        yield "peak MB", watch.peak_mb()
+    node.process.terminate()
+    node.process.wait()
+    yield "new leader", first_write(next(other for other in nodes if other is not node), add, count)
     with restarted(node) as again, watched(again) as watch:
         for step, line in (("restart", whole), ("lookup", look.format(key="large", n=5)),
                            ("SCAN", "SCAN 0 COUNT 1000"), ("EXPIRE", "EXPIRE large 1000"),
-                           ("PERSIST", "PERSIST large"), ("DEL", "DEL large"),
+                           ("PERSIST", "PERSIST large"), ("RENAME", "RENAME large {large}other"),
+                           ("DEL", "DEL {large}other"),
                            ("new key", add.format(key="large", n=1))):
             began_s = time.monotonic()
             assert watch.send(line)[0]
             yield step, cell_of(watch, began_s, AFTERMATH_S * (step == "DEL"))
         watch.send("KV.REPAIR")
         yield f"{REPAIR_S} s of repair and clean-up", watch.held(REPAIR_S)
+
+
+def first_write(node, add, count):
+    """Wait until the partition is served again, and time the first write of the large key."""
+    wait_until("another node leads", lambda: node.ask("INCR {large}probe").startswith(b":"))
+    with watched(node) as watch:
+        began_s = time.monotonic()
+        assert watch.send(add.format(key="large", n=count))[0]
+        return cell_of(watch, began_s)
 
 
 def cell_of(watch, began_s, more_s=0):
@@ -64,8 +78,6 @@ def watched(node):
 
 @contextmanager
 def restarted(node):
-    node.process.terminate()
-    node.process.wait()
     with Server(node.name, lambda *_: node.process.args, node.port, directory=node.directory) as again:
         wait_until("it is back", lambda: b"cluster_state:ok" in again.ask("CLUSTER INFO"))
         time.sleep(AFTERMATH_S)

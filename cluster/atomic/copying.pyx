@@ -67,6 +67,7 @@ cdef class Copying(Sink):
                     yield NO_ROOM_MS, None
                 if not task.is_wanted():
                     raise StoreError(GIVEN_UP)
+                task.prolong()
                 self.view.coordinator.write_to(self.view.coordinator.roster.plan_of(self.prefix), portion,
                                                task.levels.write_timeout_ms, self, task.levels.write)
                 error = yield from self.wait()

@@ -32,6 +32,7 @@ cdef class Task(Sink):
     cdef public bint gathers, is_impatient, is_noted
     cpdef run(self, View view)
     cpdef bint is_wanted(self) except -1
+    cpdef int prolong(self) except -1
     cpdef bint is_divisible(self) except -1
     cpdef before_write(self, reply)
     cpdef ended(self, Execution execution, reply, error)

@@ -108,6 +108,10 @@ cdef class Task(Sink):
         """Return whether somebody still waits for the reply. If not, nothing is written."""
         return True
 
+    cpdef int prolong(self) except -1:
+        """It takes long, but makes progress: whoever waits for it shall go on waiting."""
+        return 0
+
     cpdef bint is_divisible(self) except -1:
         """Return whether its last run did nothing outside the view, so that parts of it may be undone."""
         return False

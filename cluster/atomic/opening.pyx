@@ -169,6 +169,7 @@ cdef class Opening:
             if scan is None:
                 return index
             while index.scan is scan:
+                self.view.execution.task.prolong()
                 yield WATCH_MS, scan
             if scan.error is not None:
                 raise scan.error

@@ -56,6 +56,7 @@ cpdef enum:                # status
     NOT_BEGUN = 5          # a command: too few replicas live, nothing was done
     BESIDE = 6             # taken, but it met a causal version that its writer has not seen
     STALE = 7              # nothing was done: the replicas are other ones since `since`
+    WORKING = 8            # a command makes progress: its time-out begins again
 
 cpdef enum:                # status of APPENDED
     LOGGED = 0

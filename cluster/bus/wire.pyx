@@ -181,7 +181,7 @@ cdef int check_frame(const Frame* frame) except -1:
     elif kind == HINT:
         need(frame.body_bytes != 0)
     elif kind == REPLY:
-        need(frame.body_bytes != 0 and (status == APPLIED or status == NOT_BEGUN or status == STALE))
+        need(frame.body_bytes != 0 and status in (APPLIED, NOT_BEGUN, STALE, WORKING))
     elif kind == COMPARE or kind == COMPARED:
         need(frame.header.since == 0)
     elif kind == LEASE or kind == GRANTED or kind == GAPS or kind == GAPS_ARE:

@@ -34,6 +34,7 @@ cdef class IncomingCommand(Sink):
     cdef readonly uint8_t flags
     cdef readonly uint64_t number
     cpdef bint is_wanted(self) except -1
+    cpdef int prolong(self) except -1
     cpdef int answer(self, bytes reply, error) except -1
     cpdef int decline(self, error) except -1
     cpdef int tell_moved(self) except -1

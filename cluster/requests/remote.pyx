@@ -14,7 +14,7 @@ from functools import partial
 from cluster.bus.results cimport DECLINED, FAILED, MOVED, NO_QUORUM, SUCCESS, TIMED_OUT
 from cluster.bus.transfer cimport transfer_ms
 from cluster.bus.wire cimport (
-    APPLIED, DEFINITE, EXECUTE, IS_FAILURE, NOT_BEGUN, REPLY, STALE, Header, make_frame, zero,
+    APPLIED, DEFINITE, EXECUTE, IS_FAILURE, NOT_BEGUN, REPLY, STALE, WORKING, Header, make_frame, zero,
 )
 from cluster.placement.keys cimport stored_key
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -34,6 +34,14 @@ cdef class IncomingCommand(Sink):
     cpdef bint is_wanted(self) except -1:
         """Return whether the sender still waits. It gives up when the time is over, or the link breaks."""
         return self.remote.env.steady_ms() <= self.due_ms and self.remote.env.stands(self.link)
+
+    cpdef int prolong(self) except -1:
+        """Begin the time-out again, here and at the sender, once a quarter of it is over."""
+        cdef uint64_t due_ms = self.remote.env.steady_ms() + self.timeout_ms
+        if due_ms < self.due_ms + self.timeout_ms // 4 or not self.is_wanted():
+            return 0
+        self.due_ms = due_ms
+        return self.remote.reply(self.link, self.request_id, WORKING, b"+OK\r\n", None)
 
     cpdef int answer(self, bytes reply, error) except -1:
         """Send the encoded reply, or the error if there is one."""
@@ -116,6 +124,10 @@ cdef class RemoteCommands(Course):
         cdef int status = frame.header.status
         if frame.kind != REPLY:
             return 0
+        if status == WORKING:
+            request.queue.remove(request)
+            self.requests.await_expiry(request, request.timeout_ms)
+            return request.sink.prolong() if isinstance(request.sink, IncomingCommand) else 0
         if status == STALE:
             self.requests.behind.ask(request.target)
             request.tally.fenced, request.target = 1, -1

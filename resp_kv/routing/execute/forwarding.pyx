@@ -217,6 +217,9 @@ cdef class IncomingJob(RoutedJob):
     cpdef bint is_wanted(self) except -1:
         return self.command.is_wanted()
 
+    cpdef int prolong(self) except -1:
+        return self.command.prolong()
+
     cdef int answer(self, bytes reply, error) except -1:
         return self.command.answer(reply, error)
 

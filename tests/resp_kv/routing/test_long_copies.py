@@ -107,3 +107,18 @@ def test_the_line_is_held_back_until_it_has_ended(nodes):
     assert nodes[0].whole.oldest_undelivered(0)
     nodes.let_go()
     assert parsed(client.output()) == [b"OK"] and not nodes[0].coordinator.replica.copying
+
+
+def test_a_forwarded_copy_may_take_longer_than_its_time_out(nodes):
+    client = nodes.clients[1]
+    client.run("SADD", "{k}a", *NUMBERS)
+    nodes.hold(1, 0)
+    nodes.hold(2, 0)
+    text, began_ms = client.send("RENAME", "{k}a", "{k}b"), nodes[0].monotonic_ms
+    while not text:
+        nodes.queue += nodes.held
+        nodes.held.clear()
+        text = nodes.pass_ms(250) and client.output()
+    assert parsed(text) == [b"OK"] and nodes[0].monotonic_ms - began_ms > 3000
+    nodes.let_go()
+    assert client.pipeline("SCARD {k}b", "EXISTS {k}a") == [300, 0]

@@ -404,6 +404,9 @@ cdef class Execution(Proposer):
             self.failure = refusal_for(error)
             if isinstance(error, MustLock) and not self.keys:
                 self.retry = RETRY_LOCKED
+            elif self.failure is outcome.MOVED_ON:
+                self.end(self.failure, RETRY_MOVED)
+                return False
         if view.lacks():                   # it was run on guesses
             self.read_wanted()
             return False
@@ -506,7 +509,8 @@ cdef class Execution(Proposer):
         try:
             is_ready = self.view.used.load(self.load)
         except (StoreError, ValueError) as error:
-            self.end(refusal_for(error))
+            failure = refusal_for(error)
+            self.end(failure, RETRY_MOVED if failure is outcome.MOVED_ON else NO_RETRY)
         else:
             if is_ready:
                 self.step()
@@ -551,6 +555,8 @@ cdef class Execution(Proposer):
     cdef int unlock(self) except -1:
         if self.locked:
             self.locked = False
+            if self.view.used is not None:     # the next command must not see what its last run has changed
+                self.view.used.begin()
             self.locks.release(self.keys)
         return 0
 

@@ -29,6 +29,7 @@ from cluster.versions.version cimport Version
 
 from cluster.quorum.failure import refusal
 from cluster.quorum.levels import LOCAL
+from cluster.quorum.outcome import MOVED_ON
 
 LOOK_MS = 1                        # between two looks at what is staged
 WATCH_MS = 50                      # the same for a Scan or a Fetch, which also tell of their progress
@@ -112,6 +113,8 @@ cdef class Opening:
             view.forget(stored)            # what was staged may have failed
             return
         cdef Plan plan = view.coordinator.roster.plan_of(stored)
+        if not 0 <= plan.mine < plan.readable:
+            raise StoreError(MOVED_ON)
         head = self.take_in(stored, plan)
         if head is None or not head.spread:
             return
@@ -279,7 +282,8 @@ cdef class Opening:
         cdef LiveItem item
         cdef Row row
         fetch = self.replica().fetch_items(
-            plan, self.to_ask(plan) or 1 << plan.mine, 0, prefix, prefix + b"\xff", records)
+            plan, self.to_ask(plan) or plan.mine >= 0 and 1 << plan.mine, 0, prefix, prefix + b"\xff",
+            records)
         bytes_max = self.replica().indexes.residents.cache.whole_bytes_max // 8
         yield from self.wait_for(plan, 0, lambda: fetch.bytes > bytes_max, fetch)
         if fetch.bytes > bytes_max:

@@ -32,6 +32,7 @@ from tests.sim.elements.growth import tiny_pages
 from tests.sim.epochs import Epochs
 from tests.sim.faults import Faults
 from tests.sim.history import NOWHERE, OK, Key, Operation
+from tests.sim.logged import no_logged_exception
 from tests.sim.machine import Machine, disk_name
 from tests.sim.moves import Moves
 from tests.sim.network import Network
@@ -158,7 +159,7 @@ class World:
 
     def run(self):
         """Raises Violation."""
-        with tiny_pages(self.options.segment_items), self.watching():
+        with tiny_pages(self.options.segment_items), self.watching(), no_logged_exception():
             return self.run_phases()
 
     def watching(self):

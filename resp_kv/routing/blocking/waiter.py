@@ -7,7 +7,7 @@
 
 Most commands pop, wait, and pop from the key of the notification. A command with keys in several slots peeks
 first, because it may take from only one of them. So does a notified consumer, because XREADGROUP writes even
-when it finds nothing. A peek would have to read a large collection in full, so it leaves that to the
+when it finds nothing. A peek sees no items of a large collection, so it leaves that to the
 coordinator.
 
 Nothing is popped before its client can receive it. An element is put back if the client is gone, or if the

@@ -216,8 +216,11 @@ cdef class Opening:
             while fetch.pending and not is_enough():
                 silent_ms = view.coordinator.env.monotonic_ms - fetch.heard_ms
                 if silent_ms > (STRAGGLER_MS if need.met(fetch.answered | mine)
-                                else view.coordinator.defaults.read_timeout_ms):
+                                else view.execution.task.levels.read_timeout_ms):
                     break
+                if silent_ms < WATCH_MS:
+                    view.execution.task.prolong()
+                fetch.ask_again()
                 yield WATCH_MS, fetch
         finally:
             fetch.cancel()

@@ -17,6 +17,7 @@ from cluster.versions.parcels import packed, unpacked
 
 PARCEL_BYTES = 128 << 10
 ENDLESS = 1 << 60
+PATIENCE_MS = 200                  # a question or its answer is lost when a link breaks
 
 
 def items_since(part: Any, since_hlc: int, start: bytes, end: bytes) -> Any:
@@ -38,8 +39,17 @@ class Fetch:
         self.pending, self.answered, self.bytes = wanted, 0, 0
         self.heard_ms: int = repairer.env.monotonic_ms
         self.wake: Callable[[], object] = lambda: None
+        self.unanswered: dict[int, bytes] = {}         # where the open question to each other replica starts
+        self.patience_ms = PATIENCE_MS
         for position in range(plan.count):
             self.ask(position, start)
+
+    def ask_again(self) -> None:
+        """Repeat the open questions if all has been silent for a while, and wait twice as long next time."""
+        if self.repairer.env.monotonic_ms - self.heard_ms >= self.patience_ms:
+            self.patience_ms *= 2
+            for position, start in list(self.unanswered.items()):
+                self.ask(position, start)
 
     def cancel(self) -> None:
         self.pending = 0
@@ -49,6 +59,7 @@ class Fetch:
         if not self.pending >> position & 1:
             return
         if position != self.plan.mine:
+            self.unanswered[position] = start
             self.repairer.questions.ask_at_once(
                 self.plan.replicas[position], self.plan.partition, FETCH,
                 encode_fetch(self.since_hlc, start, self.end), partial(self.hear, position, start))
@@ -69,6 +80,9 @@ class Fetch:
             self.go_on(self.plan.mine, gather.stopped_at)
 
     def hear(self, position: int, start: bytes, message: Any, error: str | None) -> None:
+        if self.unanswered.get(position) != start:
+            return
+        del self.unanswered[position]
         if error is not None or not self.pending >> position & 1:
             self.fail(position)
             return

@@ -197,6 +197,10 @@ cdef class ItemIndex(Resident):
             return 0
         tree = self.trees[1]
         if old is not None:
+            self.prefetch_item(c"o", number_of(before), old.text)
+        if new is not None:
+            self.prefetch_item(c"o", number_of(after), new.text)
+        if old is not None:
             tree.adjust(number_of(before), old.text, before, None)
             self.write_item(c"o", number_of(before), old.text, None)
         if new is not None:

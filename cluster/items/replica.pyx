@@ -14,7 +14,7 @@ from cluster.items.index cimport is_within
 from cluster.items.layout cimport LiveItem, live_item, prefix_of, stored_at
 from cluster.placement.keys cimport SLOTS, is_item_database, is_item_key, item_prefix_bytes, owner_of
 from cluster.storage.replica cimport COLD, TAKEN, slot_of
-from cluster.storage.store cimport FOUND, PENDING
+from cluster.storage.store cimport FOUND, PENDING, PREFETCH_MAX, Span
 from cluster.versions.head cimport (
     cover_at, exists, head_record, is_covered, is_head, is_spread, items_in, read_head)
 from cluster.versions.row cimport newest_in
@@ -72,6 +72,7 @@ cdef class IndexedReplica(Replica):
             size += RECORDS_PER_ITEM * (PyBytes_GET_SIZE(change.key) + RECORD_BYTES) + len(change.value)
         if size > SMALL_BYTES_MAX:
             self.store.set_aside(RECORDS_PER_ITEM * len(changes), size)
+        prefetch_items(self, changes)
         self.is_in_bundle = True
         try:
             return Replica.apply_all(self, changes)
@@ -224,6 +225,19 @@ cdef class IndexedReplica(Replica):
 
     def forget_ranges(self, ranges):
         self.indexes.close_where(lambda stored: any(start <= stored < end for start, end in ranges))
+
+
+cdef int prefetch_items(IndexedReplica replica, list changes) except -1:
+    cdef Span[PREFETCH_MAX] spans
+    cdef Version change
+    cdef list keys = [stored_at(change.key) for change in changes if is_item_database(change.key[3])]
+    cdef Py_ssize_t at, i, count
+    for at in range(0, len(keys), <int>PREFETCH_MAX):
+        count = min(len(keys) - at, PREFETCH_MAX)
+        for i in range(count):
+            spans[i] = Span(<bytes>keys[at + i], len(<bytes>keys[at + i]))
+        replica.store.prefetch(spans, count)
+    return 0
 
 
 cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max):

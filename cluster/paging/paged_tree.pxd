@@ -31,6 +31,7 @@ cdef class PagedTree(Tree):
     cdef Page top
     cdef char section
     cdef bint has_scores, is_index
+    cdef bint is_read_in_order             # a rank has been asked for, so loaded segments are of use
     cdef Page segment_for(self, uint64_t number, object text, Py_ssize_t* before)
     cdef object look_up(self, Page segment, uint64_t number, bytes text)
     cdef int change(self, Page segment, uint64_t number, bytes text, object value, int64_t count,

@@ -127,6 +127,7 @@ cdef class PagedTree(Tree):
     cdef Py_ssize_t rank(self, uint64_t number, object text, bint inclusive) except -1:
         cdef Py_ssize_t before = 0
         cdef Page segment = self.segment_for(number, text, &before)
+        self.is_read_in_order = True
         if number < segment.least:
             return before
         if number > segment.most:
@@ -140,6 +141,7 @@ cdef class PagedTree(Tree):
         cdef Page page = self.top
         if not 0 <= rank < self.size:
             return Place(NULL, 0)
+        self.is_read_in_order = True
         while page.is_branch:
             if page.children is None:
                 self.load_branch(page)
@@ -173,9 +175,14 @@ cdef class PagedTree(Tree):
         return self.enter(segment, number, text, value, count, gained_bytes)
 
     cdef int adjust(self, uint64_t number, bytes text, object old, object new) except -1:
-        """Follow a change of a record that somebody else writes. None stands for no item."""
-        return self.enter(self.segment_for(number, text, NULL), number, text, new,
-                          (new is not None) - (old is not None),
+        """Follow a change of a record that somebody else writes. None stands for no item.
+
+        A segment that nobody reads in order is kept up to date only while it grows, since it is needed then
+        to be split."""
+        cdef Page segment = self.segment_for(number, text, NULL)
+        if old is not None and segment.items is not None and not self.is_read_in_order:
+            segment.unload()
+        return self.enter(segment, number, text, new, (new is not None) - (old is not None),
                           item_bytes(text, new) - item_bytes(text, old))
 
     cdef int enter(self, Page segment, uint64_t number, bytes text, object value, int64_t count,

@@ -154,7 +154,7 @@ def run_as_usual(row, handler, client, args):
     watching, row.handler = row.handler, handler
     try:
         is_usual = type(client.keyspace) is KeyspaceView
-        reply = run_shortcut(client.keyspace, row, args) if is_usual else NotImplemented
+        reply = run_shortcut(client.keyspace, row, args, client.node) if is_usual else NotImplemented
         return handler(client, args) if reply is NotImplemented else reply
     finally:
         row.handler = watching

@@ -4,14 +4,13 @@ from cluster.collections.stream import ID, LEAST, MOST, Stream
 from resp_kv.commands import parsing
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.streams import ids
-from resp_kv.commands.streams.packs import in_whole_packs
+from resp_kv.commands.streams.packs import trimmed_roughly
 from resp_kv.commands.table import KEY, arg, family
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY, OK
 
 stream_command = family("stream", "@stream", since="5.0.0")
 
-TRIMMED_AT_ONCE = 10_000        # by one command with "~", unless it has a LIMIT
 RANK_STEP, RANKS_MAX = 100_000, 100
 BOTH_STRATEGIES = ("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
 
@@ -81,12 +80,7 @@ class Trimming:
         surplus = (stream.entries.rank(self.threshold) if self.strategy == b"MINID"
                    else max(len(stream) - self.threshold, 0))
         if self.approximate:
-            entries_max = config.get("stream-node-max-entries")
-            usual = min(100 * entries_max, TRIMMED_AT_ONCE) or TRIMMED_AT_ONCE
-            limit = usual if self.limit is None else self.limit
-            surplus = min(surplus, limit or surplus)
-            if 0 < surplus < len(stream):
-                surplus = in_whole_packs(stream, surplus, entries_max, config.get("stream-node-max-bytes"))
+            surplus = trimmed_roughly(stream, surplus, self.limit, config)
         stream.trim(surplus)
         return surplus
 

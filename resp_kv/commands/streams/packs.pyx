@@ -14,6 +14,8 @@ from libc.stdint cimport int64_t, uint64_t
 from libc.string cimport memcmp
 from resp_kv.resp.numbers cimport parse_integer
 
+TRIMMED_AT_ONCE = 10_000           # by one command with "~", unless it has a LIMIT
+
 cdef enum:
     PACK_BYTES = 15                # of a pack beside its fields and entries
     ENTRY_BYTES = 4                # of an entry beside its id and words
@@ -26,7 +28,19 @@ cdef struct Sizes:
     bint has_same_fields
 
 
-def in_whole_packs(stream, Py_ssize_t surplus, Py_ssize_t entries_max, uint64_t bytes_max):
+def trimmed_roughly(stream, Py_ssize_t surplus, limit, config):
+    """Return how many of the first `surplus` entries "~" removes. `limit` is that of the command, or None."""
+    cdef Py_ssize_t entries_max = config.get("stream-node-max-entries")
+    if limit is None:
+        limit = min(100 * min(entries_max, TRIMMED_AT_ONCE), TRIMMED_AT_ONCE) or TRIMMED_AT_ONCE
+    surplus = min(surplus, limit or surplus)
+    if not 0 < surplus < len(stream):
+        return surplus
+    return in_whole_packs(stream, surplus, entries_max, config.get("stream-node-max-bytes"))
+
+
+cdef Py_ssize_t in_whole_packs(stream, Py_ssize_t surplus, Py_ssize_t entries_max,
+                               uint64_t bytes_max) except -1:
     """How many of the first `surplus` entries, which are not all, fill packs. A bound of 0 is none."""
     cdef uint64_t removed = stream.entries_added - len(stream)
     cdef Py_ssize_t gone = removed % entries_max if entries_max else 0, start = 0, end

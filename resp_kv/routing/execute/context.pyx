@@ -148,12 +148,12 @@ cdef class CommandContext:
         """The reply of a row. Raises what its handler does."""
         if self.traffic.observed or self.traffic.awaited or row.is_generator:
             return run_to_end(row, self, args)
-        reply = run_shortcut(self.keyspace, row, args)
+        reply = run_shortcut(self.keyspace, row, args, self.real)
         return row.handler(self, args) if reply is NotImplemented else reply
 
     def run_for_script(self, client, Command row, list args):
         """Return the reply of a command that a script calls, with `client` as the script's own."""
-        reply = run_shortcut(client.keyspace, row, args)
+        reply = run_shortcut(client.keyspace, row, args, self.real)
         return row.handler(client, args) if reply is NotImplemented else reply
 
     cpdef object call(self, Command row, list args):

@@ -1,8 +1,8 @@
 """Compiled forms of the commands that counters, locks, sessions and job queues send to a leader.
 
 They are to a cluster what dispatch/hot.pyx is to a single node. Each takes the plain form of its command, and
-returns NotImplemented, before it has written anything, for every other form and for every error. The general
-handlers stay complete.
+returns NotImplemented, before it has written anything, for every other form and for every error of syntax.
+The general handlers stay complete.
 """
 
 from cluster.atomic.keyspace_view cimport deadline_of
@@ -17,24 +17,28 @@ from cluster.versions.summary cimport may_have_summary
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint8_t
 from posix.strings cimport strcasecmp
 from resp_kv.resp.numbers cimport parse_integer, relative_deadline, write_number
+from resp_kv.routing.execute cimport item_shortcuts
 
 from resp_kv.commands import load
+from resp_kv.commands.doubles import double as parse_double
+from resp_kv.errors import NotAFloat
 from resp_kv.resp.values import OK
 
 cdef enum Shortcut:
     NONE, INCR, DECR, INCRBY, GET, SET, EXISTS, EXPIRE, PEXPIRE, PTTL, HSET, HMSET, HINCRBY, HGET, HMGET,
-    HGETALL, DEL, ZADD, COUNT, REMOVE, BY_SCORE
+    HGETALL, DEL, ZADD, COUNT, REMOVE, BY_SCORE, LPUSH, RPUSH, LPOP, RPOP, XADD
 
 cdef dict by_handler = {load()[name].handler: shortcut for name, shortcut in {
     b"incr": INCR, b"decr": DECR, b"incrby": INCRBY, b"get": GET, b"set": SET, b"exists": EXISTS,
     b"expire": EXPIRE, b"pexpire": PEXPIRE, b"pttl": PTTL, b"hset": HSET, b"hmset": HMSET,
     b"hincrby": HINCRBY, b"hget": HGET, b"hmget": HMGET, b"hgetall": HGETALL, b"del": DEL, b"zadd": ZADD,
+    b"lpush": LPUSH, b"rpush": RPUSH, b"lpop": LPOP, b"rpop": RPOP, b"xadd": XADD,
     # Only for a key that is not there:
     b"hlen": COUNT, b"llen": COUNT, b"scard": COUNT, b"zcard": COUNT, b"hdel": REMOVE, b"srem": REMOVE,
     b"zrem": REMOVE, b"zrangebyscore": BY_SCORE}.items()}
 
 
-cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args):
+cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args, node):
     """Return the reply of a command whose arity fits, or NotImplemented. Raises NeedsDisk, StoreError."""
     cdef int shortcut = by_handler.get(row.handler, NONE)
     cdef int64_t step = 1 if shortcut == INCR else -1
@@ -51,6 +55,12 @@ cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args):
         return delete(keyspace, args[1]) if len(args) == 2 else NotImplemented
     if shortcut == ZADD:
         return put_score(keyspace, args) if len(args) == 4 else NotImplemented
+    if shortcut == LPUSH or shortcut == RPUSH:
+        return item_shortcuts.push(keyspace, args, shortcut == LPUSH)
+    if shortcut == LPOP or shortcut == RPOP:
+        return item_shortcuts.pop(keyspace, args[1], shortcut == LPOP) if len(args) == 2 else NotImplemented
+    if shortcut == XADD:
+        return item_shortcuts.add_entry(keyspace, args, node)
     if shortcut == HINCRBY:
         return add_to_field(keyspace, args)
     if shortcut == EXPIRE or shortcut == PEXPIRE:
@@ -176,8 +186,10 @@ cdef object set_fields(KeyspaceView keyspace, list args):
     cdef State state = view.state(stored)
     cdef dict changes = {}
     cdef Py_ssize_t at, added = 0
-    if not is_small(state, view, c"h") or len(args) % 2:
+    if len(args) % 2:
         return NotImplemented
+    if not is_small(state, view, c"h"):
+        return item_shortcuts.set_fields(keyspace, args)
     for at in range(2, len(args), 2):
         field, value = args[at], args[at + 1]
         if len(key) + len(field) + len(value) > view.pair_bytes_max:
@@ -211,17 +223,19 @@ cdef object add_to_field(KeyspaceView keyspace, list args):
 
 
 cdef object put_score(KeyspaceView keyspace, list args):
-    """ZADD of one member with an integer score."""
+    """ZADD of one member."""
     cdef View view = keyspace.view
     cdef bytes key = args[1], member = args[3], stored = keyspace.stored(key)
-    cdef int64_t number
-    if not parse_integer(args[2], len(args[2]), &number) or (
-            len(key) + len(member) + <Py_ssize_t>sizeof(double) > view.pair_bytes_max):
+    cdef double score
+    try:
+        score = <double>parse_double(args[2]) + 0.0
+    except NotAFloat:
+        return NotImplemented
+    if len(key) + len(member) + <Py_ssize_t>sizeof(double) > view.pair_bytes_max:
         return NotImplemented
     cdef State state = view.state(stored)
     if not is_small(state, view, c"z"):
-        return NotImplemented
-    cdef double score = number
+        return item_shortcuts.put_score(keyspace, args, score)
     cdef bytes old = field_in(state, view, member), value = (<char*>&score)[:sizeof(double)]
     if old != value:
         view.write_head(stored, state, change(state.head, c"z", [(member, value)], view.clock.now_ms,

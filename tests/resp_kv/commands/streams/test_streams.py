@@ -2,7 +2,7 @@
 
 import pytest
 
-from resp_kv.commands.streams.entries import TRIMMED_AT_ONCE
+from resp_kv.commands.streams.packs import TRIMMED_AT_ONCE
 from tests.resp_kv.rig import START_MS
 
 

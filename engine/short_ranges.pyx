@@ -32,19 +32,19 @@ cdef class RangeReader:
         self.engine, self.orders = engine, []
 
     def read(self, bytes start, bytes end, Py_ssize_t skip, bint wait, bint dots=False,
-             Py_ssize_t limit=0):
+             Py_ssize_t limit=0, Py_ssize_t count=0):
         """Return [key, value, ...] of the records with start <= key < end, each key without its first `skip`
         bytes. Both bounds must begin with the same two bytes. Raises NeedsDisk unless it may `wait`.
 
         With `dots`, hlc and actor follow each value. With a `limit`, return None where more entries than that
-        lie in the range, tombstones included."""
+        lie in the range, tombstones included. With a `count`, return only the first so many."""
         self.engine.check_open()
         cdef MergeCursor cursor = self.cursor(start, end, self.engine.loads)
-        found = records_in(cursor, start, end, skip, dots, limit)
+        found = records_in(cursor, start, end, skip, dots, limit, count)
         if found is not MISSING:
             return found
         if wait:
-            return records_in(self.cursor(start, end, None), start, end, skip, dots, limit)
+            return records_in(self.cursor(start, end, None), start, end, skip, dots, limit, count)
         cursor.hold(self.engine.loads)
         raise NeedsDisk("a range of records")
 
@@ -72,7 +72,7 @@ cdef class RangeReader:
 
 
 cdef object records_in(MergeCursor cursor, bytes start, bytes end, Py_ssize_t skip, bint dots,
-                       Py_ssize_t limit):
+                       Py_ssize_t limit, Py_ssize_t count):
     """MISSING if a block is missing."""
     cdef Py_ssize_t passed = 0
     cdef Entry* entry = &cursor.entry
@@ -88,5 +88,8 @@ cdef object records_in(MergeCursor cursor, bytes start, bytes end, Py_ssize_t sk
             if dots:
                 found.append(entry.hlc)
                 found.append(entry.actor)
+            count -= 1
+            if count == 0:
+                return found
         step = cursor.advance()
     return MISSING if step == NEEDS_DISK else found

@@ -105,6 +105,11 @@ cdef class SortedSet(Named):
         """How many have a lower score, or one up to it."""
         return self.ordered().rank(number_of(score) + inclusive, None, False)
 
+    def first_from(self, double score, bint is_excluded, count):
+        """Return [(member, score), ...] of the first `count` members from a score on, or None to ask for
+        their ranks instead."""
+        return self.ordered().first_from(number_of(score) + is_excluded, count)
+
     def before(self, bytes member, bint inclusive):
         """How many stand before these bytes, where all have one score. Where they have not, the search goes
         by the members all the same, as Redis's does."""

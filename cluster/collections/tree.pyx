@@ -115,6 +115,10 @@ cdef class Tree:
         """Called before so many items are collected. A paged tree raises StoreError if they do not fit."""
         return 0
 
+    def first_from(self, uint64_t number, Py_ssize_t count):
+        """Return [(text, value), ...] of the first `count` items from a number on, if that is cheaper than to
+        go by their ranks. Otherwise return None."""
+
 
 cdef inline void prefetch_node(const Node* node) noexcept:
     """Ask for all of a node at once. A binary search would wait for one cache line after the other."""

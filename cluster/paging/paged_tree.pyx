@@ -12,7 +12,7 @@ takes them back. The shape of the directory changes between commands (directory.
 
 cimport cython
 from cluster.errors import StoreError
-from cluster.paging.page cimport ITEM_OVERHEAD_BYTES, decode_children, new_page
+from cluster.paging.page cimport BOUND_BYTES_MAX, ITEM_OVERHEAD_BYTES, decode_children, new_page
 from cluster.versions.fields cimport Input
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport UINT64_MAX, uint8_t
@@ -20,6 +20,7 @@ from libc.string cimport memcpy
 
 cdef enum:
     SCORE_BYTES = 8
+    FEW_ITEMS = 50                 # that are read without their segment
 
 TOO_LARGE = ("ERR this command needs more than {} bytes of a collection at once, which does not fit in "
              "memory; read it in ranges, or with HSCAN, SSCAN or ZSCAN")
@@ -42,6 +43,10 @@ cdef class Records(Cached):
     cdef list read_range(self, char section, tuple start, tuple end):
         """Return [(number, text, stored value), ...] from one (number, text) up to just below another.
         An `end` of None is behind all."""
+        raise NotImplementedError
+
+    def read_first(self, char section, tuple start, tuple end, count):
+        """Return the first `count` of those."""
         raise NotImplementedError
 
     cdef bytes read_page(self, uint64_t id):
@@ -135,6 +140,19 @@ cdef class PagedTree(Tree):
         if segment.items is None:
             self.load_segment(segment)
         return before + segment.items.rank(number, text, inclusive)
+
+    def first_from(self, uint64_t number, Py_ssize_t count):
+        """Read a few items by themselves where the cache is too small to keep their segment."""
+        if self.records.changes or count > FEW_ITEMS or (
+                self.top.bytes + self.size * ITEM_OVERHEAD_BYTES < self.records.cache.bytes_max):
+            return None
+        cdef Page segment = self.segment_for(number, None, NULL)
+        if segment.items is not None or segment is segment.parent.children[0]:     # where queues are read
+            return None
+        found = self.records.read_first(self.section, (number, b""), bounds_of(segment)[1], count)
+        if len(found) < count or any([len(text) > BOUND_BYTES_MAX for _, text, _ in found]):
+            return None                    # the records of long texts are not quite in their order
+        return [(text, self.decoded(value)) for _, text, value in found]
 
     cdef Place at(self, Py_ssize_t rank) except *:
         """The place is good until this or another paged tree is used again."""

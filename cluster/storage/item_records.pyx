@@ -104,10 +104,13 @@ cdef class ItemRecords(Records):
         return self.read(self.key_of(c"d", id, b""))
 
     cdef list read_range(self, char section, tuple start, tuple end):
+        return self.read_first(section, start, end, 0)
+
+    def read_first(self, char section, tuple start, tuple end, count):
         cdef list found = self.store.read_range(
             self.key_of(section, start[0], start[1]),
             self.key_of(section + 1, 0, b"") if end is None else self.key_of(section, end[0], end[1]),
-            len(self.prefix) + 1, self.is_synchronous())
+            len(self.prefix) + 1, self.is_synchronous(), count)
         cdef Py_ssize_t i
         return [self.item_in(found[i], found[i + 1]) for i in range(0, len(found), 2)]
 

@@ -51,9 +51,10 @@ cdef class Store:
         about `limit`. Raises NeedsDisk."""
         raise NotImplementedError
 
-    def read_range(self, bytes start, bytes end, skip, wait):
+    def read_range(self, bytes start, bytes end, skip, wait, count=0):
         """Return [key, value, ...] of the few live records with start <= key < end, which share their first
-        two bytes. Keys lack their first `skip` bytes. Raises NeedsDisk unless it may `wait`."""
+        two bytes. Keys lack their first `skip` bytes. Raises NeedsDisk unless it may `wait`. With a `count`,
+        return only the first so many."""
         raise NotImplementedError
 
     def read_dots(self, bytes start, bytes end, limit, wait):

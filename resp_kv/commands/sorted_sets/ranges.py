@@ -43,6 +43,11 @@ class Range:
             return zset.below(least, above), zset.below(most, not below)
         return member_rank(zset, self.least, False), member_rank(zset, self.most, True)
 
+    def first(self, zset, count):
+        """Return the first `count` (member, score) of a range by score, or None to go by `ranks`."""
+        found, (most, is_excluded) = zset.first_from(*self.least, count), self.most
+        return found and [pair for pair in found if pair[1] < most or (pair[1] == most and not is_excluded)]
+
 
 def member_bound(text):
     """(member, whether it is excluded); "-" and "+" stand for themselves: less and more than all."""
@@ -104,6 +109,9 @@ def found_in(client, key, words, by=None, backwards=None, *, storing=False):
         least, most = most, least
     wanted = Range(options.by, least, most)
     zset = client.keyspace.collection(key, SortedSet)
+    if options.by == SCORE and options.limit > 0 and options.offset >= 0 and not options.backwards and (
+            found := wanted.first(zset, min(options.offset + options.limit, len(zset) + 1))) is not None:
+        return options, found[options.offset:]
     first, end = wanted.ranks(zset)
     if options.backwards and options.by == RANK:
         first, end = len(zset) - end, len(zset) - first

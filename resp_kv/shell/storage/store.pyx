@@ -194,11 +194,11 @@ cdef class EngineStore(Store):
                 for r in records], following
 
     def read_dots(self, bytes start, bytes end, limit, wait):
-        return self.read_range(start, end, 0, wait, True, limit)
+        return self.read_range(start, end, 0, wait, 0, True, limit)
 
-    def read_range(self, bytes start, bytes end, skip, wait, dots=False, limit=0):
+    def read_range(self, bytes start, bytes end, skip, wait, count=0, dots=False, limit=0):
         try:
-            return self.ranges.read(start, end, skip, wait, dots, limit)
+            return self.ranges.read(start, end, skip, wait, dots, limit, count)
         except engine_errors.NeedsDisk:
             raise NeedsDisk from None
         except (engine_errors.EngineError, OSError) as error:

@@ -96,3 +96,25 @@ def test_random_commands(tmp_path, tiny_pages, kind, cache_bytes):
 @pytest.mark.parametrize("kind", TYPES)
 def test_many_random_commands(tmp_path, tiny_pages, kind, cache_bytes):
     compare(tmp_path, kind, cache_bytes, cache_bytes + 1, 1000)
+
+
+def test_short_ranges_by_score_of_a_set_larger_than_the_cache(tmp_path):
+    draw = random.Random(0)
+    packed, paged = PagedNode(tmp_path / "packed", 0, 1 << 30), PagedNode(tmp_path / "paged", 100_000)
+    packed.keys.shared.packed_bytes_max = 1 << 30
+    pairs = [word for number in range(3000) for word in (number // 3, LONG * (number > 2500) + b"%d" % number)]
+    for node in packed, paged:
+        node.run("ZADD", "k", *pairs)
+    paged.make_cold()
+    assert paged.run("ZRANGEBYSCORE", "k", 400, "+inf", "LIMIT", 1, 2) == [b"1201", b"1202"]
+    assert paged.residents.bytes < 20_000, "no segment was loaded"
+    for _ in range(300):
+        low, side = draw.randrange(-5, 1005), draw.choice(["", "("])
+        words = draw.choice([
+            *[("ZRANGEBYSCORE", "k", f"{side}{low}", f"{draw.choice(['', '('])}{low + draw.randrange(-1, 9)}",
+               "WITHSCORES", "LIMIT", draw.randrange(4), draw.randrange(12))] * 4,
+            ("ZRANGEBYSCORE", "k", low, "+inf", "LIMIT", 2**63 - 1, 2**63 - 1),
+            ("ZINCRBY", "k", 1, low), ("ZREM", "k", low)])
+        assert paged.run(*words) == packed.run(*words), words
+    for node in packed, paged:
+        node.rig.close()

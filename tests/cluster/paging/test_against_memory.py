@@ -102,7 +102,7 @@ def test_short_ranges_by_score_of_a_set_larger_than_the_cache(tmp_path):
     draw = random.Random(0)
     packed, paged = PagedNode(tmp_path / "packed", 0, 1 << 30), PagedNode(tmp_path / "paged", 100_000)
     packed.keys.shared.packed_bytes_max = 1 << 30
-    pairs = [word for number in range(3000) for word in (number // 3, LONG * (number > 2500) + b"%d" % number)]
+    pairs = [word for at in range(3000) for word in (at // 3, LONG * (at > 2500) + b"%d" % at)]
     for node in packed, paged:
         node.run("ZADD", "k", *pairs)
     paged.make_cold()

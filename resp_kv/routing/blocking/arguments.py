@@ -27,6 +27,8 @@ def pops(command: Any) -> bool:
 
 def timeout_ms_of(command: Any, args: list[bytes]) -> int | None:
     """Return how long a command may wait: 0 for ever, None not at all. Its handler reports bad arguments."""
+    if command.name in READING and b"BLOCK" not in map(bytes.upper, args):
+        return None
     try:
         wait_ms: int | None = (ReadOptions(args, command.name).block_ms if command.name in READING
                                else timeout_ms(args[1] if command.movable_keys else args[-1]))

@@ -21,7 +21,7 @@ cimport cython
 from cluster.atomic.execution cimport Levels
 from cluster.bus.roster cimport Roster
 from libc.string cimport memcmp
-from resp_kv.commands.row cimport BY_SHA, KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, SORT, TWO_DATABASES
+from resp_kv.commands.row cimport BLOCKING, BY_SHA, KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, SORT, TWO_DATABASES
 from resp_kv.resp.encoding cimport write_command
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.execute.job cimport make_job
@@ -234,10 +234,10 @@ cdef class Batch:
 
 
 cdef bint may_join(Job job) except -1:
-    """Return whether a command may run in a batch."""
+    """Return whether a command may run in a batch. A BLOCKING one comes here only if it cannot wait."""
     cdef int route = job.row.route
     return (route == ONE_KEY or route == SCRIPT or route == SCATTER or route == TWO_DATABASES
-            or (route == KEYS and not job.row.is_generator)) and not job.is_serial()
+            or route == BLOCKING or (route == KEYS and not job.row.is_generator)) and not job.is_serial()
 
 
 cdef bint enqueue(Pipeline pipeline, Job job, bint touches_others, bint silent) except -1:

@@ -264,3 +264,11 @@ def test_sort_shows_nobody_what_he_may_not_read(whole, number):
     assert "denied" in str(client.run("SORT", "l", "BY", "nosort", "GET", "secret*"))
     assert "denied" in str(client.pipeline("MULTI", "SORT l BY nosort GET secret*", "EXEC")[-1])
     assert admin.run("SORT", "l", "BY", "nosort", "GET", "secret*") == [b"hidden"]
+
+
+def test_reads_of_a_group_that_do_not_block_leave_together(whole, monkeypatch):
+    whole.new_client(0).pipeline("SELECT 1", "XADD x 1-1 f v", "XADD x 2-1 f v", "XGROUP CREATE x g 0")
+    texts = [encode("XREADGROUP", "GROUP", group, "c", "COUNT", 1, "STREAMS", "x", ">") for group in "gggh"]
+    replies, count = at_once(whole, 1, [*texts, encode("BLPOP", "l", "soon")], monkeypatch)
+    assert replies[:3] == [[[[b"x", [[id, [b"f", b"v"]]]]]] for id in (b"1-1", b"2-1")] + [[None]]
+    assert "NOGROUP" in str(replies[3]) and "timeout is not a float" in str(replies[4]) and count == 1

@@ -117,6 +117,18 @@ def refusal(node, words):
     return eventually(error)
 
 
+def test_an_exec_that_is_refused_before_the_founding_ends_its_transaction(tmp_path):
+    with Cluster(tmp_path, start=False) as cluster:
+        cluster[0].start()
+        with cluster[0].client(single_connection_client=True) as client:
+            client.execute_command("MULTI")
+            client.execute_command("RPUSH", "list", "refused")
+            with pytest.raises(redis.RedisError, match="not formed yet"):
+                client.execute_command("EXEC")
+            with pytest.raises(redis.ResponseError, match="DISCARD without MULTI"):
+                client.execute_command("DISCARD")
+
+
 @pytest.mark.parametrize(("nodes", "holder"), [(3, 0), (5, 3)])
 def test_a_single_node_becomes_a_cluster(tmp_path, nodes, holder):
     with Cluster(tmp_path, "--cluster-partitions", "32", nodes=nodes, start=False) as cluster:

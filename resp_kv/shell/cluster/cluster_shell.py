@@ -28,6 +28,7 @@ from cluster.topology.format import decode_answer
 from cluster.topology.news import news
 from cluster.topology.redundancy import redundancy_of
 from cluster.topology.voter import FILE as VOTES_FILE
+from resp_kv.commands.connections import transactions
 from resp_kv.commands.routes import ROUTES, Route
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.config.addresses import bus_port, is_optional, plain_address
@@ -536,4 +537,6 @@ class Unformed:
     def start(self, client, row, args):
         if row.first_key == 0 and not (row.is_write or row.movable_keys) and row.name not in NEED_DATA:
             return LOCAL
+        if row.name == "exec":
+            transactions.end(client)
         raise CommandError(f"CLUSTERDOWN the cluster is not formed yet: {self.why()}")

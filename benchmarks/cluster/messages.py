@@ -39,7 +39,8 @@ def cost_usec(store: Any, pipeline: int, messages: int) -> float:
     with ExitStack() as opened:
         links = [opened.enter_context(store.servers[0].connect()) for _ in range(CLIENTS)]
         exchange(links, [[("SELECT", DATABASE)]] * CLIENTS)
-        exchange(links[:1], [[("DEL", "messages"), *[ADD] * 5000, ("XGROUP", "CREATE", "messages", "g", "$")]])
+        exchange(links[:1], [[("DEL", "messages"), *[ADD] * 5000]])
+        exchange(links[:1], [[("XGROUP", "CREATE", "messages", "g", "$")]])
         store.settle()
         before, turns = sum(store.cpu_seconds()), max(1, messages // (CLIENTS * pipeline))
         for _ in range(turns):
@@ -47,8 +48,8 @@ def cost_usec(store: Any, pipeline: int, messages: int) -> float:
             read = exchange(links, [
                 [("XREADGROUP", "GROUP", "g", number, "COUNT", 1, "STREAMS", "messages", ">")] * pipeline
                 for number in range(CLIENTS)])
-            acknowledged = exchange(links, [[("XACK", "messages", "g", reply[0][1][0][0]) for reply in replies]
-                                            for replies in read])
+            acknowledged = exchange(links, [
+                [("XACK", "messages", "g", reply[0][1][0][0]) for reply in replies] for replies in read])
             assert acknowledged == [[1] * pipeline] * CLIENTS
         store.settle()
         return float(sum(store.cpu_seconds()) - before) / (turns * CLIENTS * pipeline) * 1e6

@@ -9,7 +9,8 @@ A command without the lock reads this node's replica if that matches the head's 
 again under the lock (MustLock). Keys of another partition cannot be locked; they are fetched into memory.
 
 DEL, EXPIRE and PERSIST write only the head. When a collection gets too large for its head, all its items are
-written as records with the dot of that write, and all that is older is covered.
+written as records with the dot of that write, and all that is older is covered. The same is done with what is
+left when one command has removed most of very many items.
 """
 
 from functools import partial
@@ -37,6 +38,7 @@ TOO_MUCH = (f"ERR on a cluster one command writes at most {COMMAND_BYTES_MAX >> 
             "sorted set, list or stream; nothing was stored")
 INCOMPLETE = refusal("ERR this node has not stored all of the copy")
 COPIED_BYTES_MAX, COPIED_ITEMS_MAX = 1 << 20, 2000     # of a copy that is one entry of the log
+REMOVED_ITEMS_MAX = 10_000         # that always get tombstones
 cdef enum:
     WAITS_MAX = 2                  # of a command for the disk; then it reads by itself
 
@@ -223,6 +225,9 @@ cdef class LargeCollections:
         to. `value` has them already. An empty one is deleted, unless it is a stream."""
         cdef State state = self.view.state(stored)
         cdef Draft draft = self.drafts.get(stored)
+        if len(changes) > REMOVED_ITEMS_MAX and draft is not None and value is draft.copy.value and (
+                0 < len(value) < len(changes) // 2 and value.tag != b"h"):
+            return self.write_rest(stored, draft, changes)
         if draft is not None and draft.state is state and value is draft.copy.value and len(value):
             draft.copy.keep()              # the dot of its last write will do
             draft.note(changes, added)
@@ -250,6 +255,17 @@ cdef class LargeCollections:
             self.begin_new(stored, head)
         self.write_head(stored, head)
         draft.state = self.view.written[stored]
+
+    def write_rest(self, bytes stored, Draft draft, dict changes):
+        """A command has removed most items. Cover all, and write those anew that are left."""
+        cdef Head head = self.view.state(stored).head
+        cdef uint64_t hlc = self.view.clock.stamp(), actor = self.view.actor
+        draft.copy.value.changed = {}
+        draft.copy.keep()
+        cdef list left = draft.copy.items({**draft.changes, **changes})
+        head = spread(with_items(under(head, cover_at(head, self.view.clock.now_ms)), hlc, actor))
+        self.begin_new(stored, head).changes.update(left)
+        self.write_head(stored, head)
 
     def spread(self, bytes stored, Head head):
         """Take the items out of a head, whose dot is that of the write under way. Records of an earlier

@@ -85,6 +85,7 @@ def measure(name: str, start: Start, case: str, options: argparse.Namespace) -> 
                 send(server, (filled(add, key, n)[0] for n in range(size)), FILLED_AT_ONCE)
                 send(server, [("XGROUP", "CREATE", key, "g", "0")] if case == "stream" else [], 1)
             server.settle()
+            column[f"{case}: loading, s of CPU"] = f"{server.cpu_seconds():.0f}"
             for form in forms:
                 costs = [cost_usec(server, form, keys, options.commands) for keys in (small, sizes)]
                 names = " + ".join(line.split()[0] for line in form.split(";"))

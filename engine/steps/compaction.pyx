@@ -18,6 +18,10 @@ a table hides.
 
 An input table of which all of this is known from its properties is not even read.
 
+A table of the target level is *spared* if no key from above falls into it, and stays as it is. That matters
+where writes go to a few places, as those to a long list go to its head and its end. For the same reason an
+output is ended after a stretch without new entries, so that the rest can be spared next time.
+
 A table of a sorted level is ended at `table_bytes_max`, or earlier, before it overlaps more than
 `overlap_tables_max` full tables of the level behind its own. A merge within level 0 makes one table,
 whatever its size: there the number is what matters.
@@ -36,7 +40,7 @@ from libc.stdint cimport uint32_t, uint64_t
 from libc.stdlib cimport calloc, free
 from libc.string cimport memcmp
 
-from engine.steps.picker import covers_table
+from engine.steps.picker import MOVED_SHARE_MIN, covers_table
 from engine.entries.range_deletes import NONE
 
 cdef uint64_t EVERYTHING = ~<uint64_t>0
@@ -72,7 +76,9 @@ cdef class Compaction:
         applied.append(min(table.properties.cleared_sequence for table in choice.tables))
         self._cleared_sequence = max(sequence, max(applied))
         self._writers = []
-        numbers = choice.numbers
+        self._spared_bytes_min = int(options.table_bytes_max * MOVED_SHARE_MIN)
+        self._spare(version)
+        numbers = {table.number for table in self.merged}
         self._watch([table for table in version.tables() if table.number not in numbers])
         self._note_underneath(version)
         self._plan(version)
@@ -80,6 +86,39 @@ cdef class Compaction:
     def __dealloc__(self):
         free(self._bystanders)
         free(self._underneath)
+
+    def _spare(self, version):
+        """Set `merged`, the tables of the choice that are replaced, and note where the others lie."""
+        choice, chosen, spared = self.choice, self.choice.numbers, []
+        below = [one for level in version.levels[choice.target:] for one in level if one.number in chosen]
+        above = [table for table in choice.tables if table not in below]
+        self._new_hlc = EVERYTHING
+        if above:
+            cursors = [TableCursor(table, None, 0) for table in above]
+            spared = [table for table in below if table.properties.file_bytes >= self._spared_bytes_min
+                      and not any([has_key_within(cursor, table.properties) for cursor in cursors])]
+            self._new_hlc = min([table.properties.least_hlc for table in above])
+        self.merged = [table for table in choice.tables if table not in spared]
+        self._spared_keys = [table.properties.least_key for table in reversed(spared)]
+        self._pass_spared(None)
+
+    cdef int _pass_spared(self, bytes key) except -1:
+        """Note where the first spared table behind this key begins."""
+        while self._spared_keys and key is not None and self._spared_keys[-1] < key:
+            self._spared_keys.pop()
+        self._spared_key = NULL
+        if self._spared_keys:
+            key = self._spared_keys[-1]
+            self._spared_key, self._spared_key_bytes = key, <uint32_t>len(key)
+        return 0
+
+    cdef bint _ends_before(self, const Entry* e) noexcept nogil:
+        """Return whether the output must not take this entry."""
+        cdef uint64_t size = self._writer.size()
+        if size >= self._table_bytes_max or (self._spared_key != NULL and compare(
+                e.key, e.key_bytes, self._spared_key, self._spared_key_bytes) > 0):
+            return True
+        return size >= self._new_at + self._spared_bytes_min and self._has_new
 
     cdef int _note_underneath(self, version) except -1:
         """The tables that the outputs will meet when they are pushed down in their turn."""
@@ -117,7 +156,7 @@ cdef class Compaction:
     def _plan(self, version):
         """Sorts out tables that need no reading, and makes one lane per table or sorted level."""
         inputs = []
-        for table in self.choice.tables:
+        for table in self.merged:
             if self._is_worthless(table, version):
                 self.unread.append(table)
             else:
@@ -233,18 +272,20 @@ cdef class Compaction:
             self.entries_read += 1
             done += e.key_bytes + <uint64_t>e.value_bytes
             if not self._is_superfluous(e) and (self._filter is None or not self._filter.drops(e)):
-                if (self._overlaps_too_much(e) or self._writer is None
-                        or self._writer.size() >= self._table_bytes_max):
+                if self._overlaps_too_much(e) or self._writer is None or self._ends_before(e):
                     with gil:
+                        self._pass_spared(e.key[:e.key_bytes])
                         self._start_table()
                 self._writer.add(e)
+                if e.hlc >= self._new_hlc:
+                    self._has_new, self._new_at = True, self._writer.size()
                 self.entries_written += 1
             self._merge.advance()
         return 0
 
     cdef int _start_table(self) except -1:
         self._end_table()
-        self._overlap_bytes = 0
+        self._overlap_bytes, self._has_new = 0, False
         self._writer = TableWriter(
             self._disk, self._directory, self._take_number(), self._options, self._lowest,
             self._dictionary_bytes)
@@ -270,6 +311,13 @@ cdef class Compaction:
         self._writers = []
         self._writer = None
         self.outputs = []
+
+
+cdef bint has_key_within(TableCursor cursor, properties) except -1:
+    cdef bytes least = properties.least_key, greatest = properties.greatest_key
+    cursor.seek(least, <uint32_t>len(least))
+    return cursor.valid and compare(
+        cursor.entry.key, cursor.entry.key_bytes, greatest, <uint32_t>len(greatest)) <= 0
 
 
 cdef inline int compare(const char* a, uint32_t a_bytes,

@@ -40,10 +40,9 @@ class CompactionStep(Step):
     def work(self):
         choice = self.choice
         if choice.is_move:
-            self.added = [(choice.target, choice.tables[0])]
+            self.added, self.removed = [(choice.target, choice.tables[0])], choice.tables
         else:
             self.merge_filtered()
-        self.removed = choice.tables
         self.commit({"next": max((t.number for _, t in self.added), default=0) + 1})
         self.version = None
 
@@ -87,7 +86,7 @@ class CompactionStep(Step):
         except BaseException:
             compaction.abandon()
             raise
-        self.table_bytes = compaction.bytes_written
+        self.removed, self.table_bytes = tuple(compaction.merged), compaction.bytes_written
         self.compaction = None
 
     def abort(self):

@@ -19,4 +19,7 @@ def engine_options(config):
     chosen = {field: config.get(name) for name, field in SAME.items()}
     chosen["compression_level"] = (
         config.get("compression-level") if config.get("compression") == "zstd" else 0)
+    # Level 0 is merged with all of level 1, so a small memtable needs a small level 1.
+    chosen["level_bytes_base"] = min(
+        Options.level_bytes_base, max(2 * chosen["memtable_bytes"], chosen["table_bytes_max"]))
     return Options(**chosen)

@@ -171,3 +171,20 @@ def test_damage_in_an_input_stops_it(tree, tmp_path):
         compaction.run()
     compaction.abandon()
     assert [found.name for found in tmp_path.iterdir()] == ["000001.sst"]
+
+
+def test_a_table_below_that_gets_no_key_stays_as_it_is(tree):
+    entries = many(600)
+    one = tree([[put(entries[0][0], hlc=20), put(entries[-1][0], hlc=20)]],
+               [entries[:200], entries[200:400], entries[400:]])
+    compaction = one.compaction(1, 2, 3, 4)
+    assert compaction.run() and compaction.merged == list(one.tables(1, 2, 4))
+    assert compaction.entries_written == 400
+    assert not any(p.least_key <= entries[300][0] <= p.greatest_key for p in compaction.outputs)
+
+
+def test_an_output_ends_after_a_stretch_without_new_entries(tree):
+    entries = many(600)
+    compaction = tree([[put(entries[0][0], hlc=20)]], [entries]).compaction(1, 2)
+    assert compaction.run()
+    assert compaction.outputs[0].file_bytes < TINY.table_bytes_max / 2 < compaction.outputs[1].file_bytes

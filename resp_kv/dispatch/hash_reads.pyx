@@ -36,10 +36,6 @@ cdef struct Fields:
     Input[ITEMS_MAX] names, values
 
 
-cdef bint is_hash_read(Command row) except -1:
-    return row.name == "hgetall" or row.name == "hget" or row.name == "hmget"
-
-
 cdef int read_hash(Connection c, Command row) except -1:
     """Return DONE if the command has its reply or a PendingReply, else USE_HANDLER."""
     cdef Pipeline pipeline = c.pipeline

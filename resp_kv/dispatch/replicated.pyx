@@ -12,9 +12,9 @@ They follow the rules of hot.pyx. Whatever is unusual about a command or its cli
 from cluster.placement.keys cimport KEY_BYTES_MAX
 from libc.stdint cimport int64_t, uint64_t
 from posix.strings cimport strncasecmp
-from resp_kv.commands.row cimport BLIND, ONE_KEY, PLAIN_GET, PLAIN_SET, SCRIPT
+from resp_kv.commands.row cimport BLIND, ONE_KEY, PLAIN_GET, PLAIN_SET, READS_FIELDS, SCRIPT
 from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
-from resp_kv.dispatch.hash_reads cimport is_hash_read, read_hash
+from resp_kv.dispatch.hash_reads cimport read_hash
 from resp_kv.dispatch.plain cimport plain_value
 from resp_kv.dispatch.session cimport WAIT_REPLICAS, WAIT_ROOM
 from resp_kv.resp.numbers cimport parse_integer
@@ -34,7 +34,7 @@ cdef int start_at_replicas(object connection, Command row) except -1:
     cdef int outcome
     if c.pipeline is None:
         return USE_HANDLER
-    if not row.is_write and not row.plain and is_hash_read(row) and read_hash(c, row) == DONE:
+    if row.traits & READS_FIELDS and read_hash(c, row) == DONE:
         return DONE
     if not row.plain:
         return USE_HANDLER if row.traits & BLIND else join_batch(c, row)

@@ -56,11 +56,6 @@ cdef class Turns:
         """Turns by the time they were busy: item i counts those below 2**i microseconds."""
         return [self.turn_buckets[i] for i in range(TURN_BUCKETS)]
 
-    def reset_turns(self):
-        self.turns = self.longest_turn_usec = self.longest_turn_cpu_usec = 0
-        for i in range(TURN_BUCKETS):
-            self.turn_buckets[i] = 0
-
 
 cdef inline uint64_t thread_cpu_ns() noexcept:
     cdef timespec now

@@ -209,6 +209,8 @@ cdef class PagedTree(Tree):
             segment.items.remove(number, text)
         elif segment.items is not None:
             segment.items.put(number, text, value)
+        if segment.items is not None and segment.items.size != segment.count + count:
+            raise self.records.mismatch()      # a compaction has dropped the records of a dead collection
         if count > 0:
             segment.least, segment.most = min(segment.least, number), max(segment.most, number)
             if is_below(number, text, segment):

@@ -191,7 +191,7 @@ cdef class Execution(Proposer):
         become the one that does; or this one, and the one before may still run some."""
         cdef Plan plan = self.coordinator.roster.plan_of(self.key)
         if not 0 <= plan.mine < plan.readable or (self.plan is not None and self.plan.since != plan.since):
-            self.end(outcome.MOVED_ON, RETRY_MOVED)
+            self.end_unwritten(outcome.MOVED_ON)
             return False
         self.plan = plan
         if self.leader is not None and self.read_level != self.leader.level and (
@@ -405,7 +405,7 @@ cdef class Execution(Proposer):
             if isinstance(error, MustLock) and not self.keys:
                 self.retry = RETRY_LOCKED
             elif self.failure is outcome.MOVED_ON:
-                self.end(self.failure, RETRY_MOVED)
+                self.end_unwritten(self.failure)
                 return False
         if view.lacks():                   # it was run on guesses
             self.read_wanted()
@@ -509,8 +509,7 @@ cdef class Execution(Proposer):
         try:
             is_ready = self.view.used.load(self.load)
         except (StoreError, ValueError) as error:
-            failure = refusal_for(error)
-            self.end(failure, RETRY_MOVED if failure is outcome.MOVED_ON else NO_RETRY)
+            self.end_unwritten(refusal_for(error))
         else:
             if is_ready:
                 self.step()
@@ -559,6 +558,10 @@ cdef class Execution(Proposer):
                 self.view.used.begin()
             self.locks.release(self.keys)
         return 0
+
+    def end_unwritten(self, failure):
+        """End before anything is written. If its keys have moved, the command may run at their new place."""
+        self.end(failure, RETRY_MOVED if failure is outcome.MOVED_ON else NO_RETRY)
 
     cdef int end(self, error, Retry retry=NO_RETRY) except -1:
         cdef Task task = self.task

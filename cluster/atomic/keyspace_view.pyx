@@ -180,8 +180,9 @@ cdef class KeyspaceView:
             exempt = len(record.value) > self.view.pair_bytes_max
             self.put(key, record.value, record.deadline_ms, exempt=exempt)
             return
-        if not (record.head.spread and self.view.large.copy_in_steps(
-                record.stored, record.head, self.stored(key), record.deadline_ms)):
+        transfer = record.stored, record.head, self.stored(key), record.deadline_ms
+        if not record.head.spread or not (
+                (moves and self.view.large.rename(*transfer)) or self.view.large.copy_in_steps(*transfer)):
             self.replace_items(key, record.head.tag, record.items(), record.deadline_ms)
         if (summary := summary_of(record.head)) is not None:
             copy_summary(self, key, summary)

@@ -24,7 +24,7 @@ cdef class LargeCollections:
     cdef dict drafts                       # by stored key, of the run under way
     cdef list read                         # the indexes that this run has used
     cdef Opening opening
-    cdef dict copyings                     # by target
+    cdef object copies, claiming           # None until they are needed
     cdef int waits
     cdef public bint has_loaded
     cpdef Collection value(self, bytes stored, Head head)
@@ -34,6 +34,7 @@ cdef class LargeCollections:
     cdef int use(self, ItemIndex index) except -1
     cdef Draft begin_new(self, bytes stored, Head head)
     cpdef write(self, bytes stored, Collection value, dict changes, added)
+    cdef Head located(self, bytes stored, Head head)
     cdef int write_head(self, bytes stored, Head head) except -1
     cdef uint64_t line_of(self, bytes stored) except? 0
     cdef int write_out(self, bytes stored, Draft draft, Head head) except -1

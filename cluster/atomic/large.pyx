@@ -8,37 +8,40 @@ is made again from this node's own replica (opening.pyx), which seldom takes mor
 A command without the lock reads this node's replica if that matches the head's checksum, and else is run
 again under the lock (MustLock). Keys of another partition cannot be locked; they are fetched into memory.
 
-DEL, EXPIRE and PERSIST write only the head. When a collection gets too large for its head, all its items are
-written as records with the dot of that write, and all that is older is covered. The same is done with what is
-left when one command has removed most of very many items.
+DEL, EXPIRE, PERSIST and most RENAMEs write only heads. When a collection gets too large for its head, all its
+items are written as records with the dot of that write, and all that is older is covered. The same is done
+with what is left when one command has removed most of very many items.
 """
 
 from functools import partial
 
 from cluster.atomic.opening cimport name_of
 from cluster.collections.fields cimport FEW
-from cluster.errors import NeedsDisk, StoreError
+from cluster.commits.leader cimport VERSION_BYTES
+from cluster.errors import StoreError
 from cluster.items.layout cimport prefix_of, witness_for
 from cluster.items.replica cimport IndexedReplica
 from cluster.items.writes cimport ItemWrites
-from cluster.versions.head cimport cover_at, exists, live_items
+from cluster.placement.keys cimport PLACE_BYTES, unit_of
+from cluster.versions.head cimport Origin, cover_at, exists, live_items
 from cluster.versions.joining cimport (
-    begun, delete, expire, join, spread, with_checksum, with_items, without_items)
+    begun, delete, expire, item_cover, join, spread, with_checksum, with_items, without_items)
 from cluster.versions.state cimport state_of_head
 from libc.stdint cimport uint32_t
 
-from cluster.atomic.copying import Copying
-from cluster.quorum.failure import refusal
+from cluster.atomic.claiming import Claiming, is_claimed
+from cluster.atomic.copying import Copies
 from cluster.storage.residents import KINDS
 from cluster.versions.head import EVERYBODY, create_alone
-from cluster.versions.joining import over_text, under
+from cluster.versions.joining import over_text, relocated, under
 
 COMMAND_BYTES_MAX = 32 << 20       # that one command writes: frames have an end
 TOO_MUCH = (f"ERR on a cluster one command writes at most {COMMAND_BYTES_MAX >> 20} MB of a hash, set, "
             "sorted set, list or stream; nothing was stored")
-INCOMPLETE = refusal("ERR this node has not stored all of the copy")
 COPIED_BYTES_MAX, COPIED_ITEMS_MAX = 1 << 20, 2000     # of a copy that is one entry of the log
 REMOVED_ITEMS_MAX = 10_000         # that always get tombstones
+REMOVED_BYTES_MAX = 48 << 20       # of the tombstones in one entry of the log
+REST_BYTES_MAX = 16 << 20          # of the items that one entry writes anew in their place
 cdef enum:
     WAITS_MAX = 2                  # of a command for the disk; then it reads by itself
 
@@ -73,7 +76,6 @@ cdef class LargeCollections:
 
     def __init__(self, View view):
         self.view, self.drafts, self.read, self.opening = view, {}, [], Opening(view)
-        self.copyings = {}
 
     # -- the runs of a command ----------------------------------------------------------------
 
@@ -85,6 +87,8 @@ cdef class LargeCollections:
                 draft.copy.value = None
             draft.copy.is_writing = False
         self.drafts, self.read = {}, []
+        if self.claiming is not None:
+            self.claiming.begin()
 
     def forget_read(self):
         self.opening.work = None
@@ -113,18 +117,22 @@ cdef class LargeCollections:
     def close(self):
         self.begin()
         self.opening.work = None
-        for copying in self.copyings.values():
-            copying.close()
+        if self.copies is not None:
+            self.copies.close()
 
     def finish(self):
         """A run has ended: make the Versions of its items, and give the heads their checksums. Raises
         StoreError."""
         cdef Draft draft
         cdef State state
-        for stored, draft in self.drafts.items():
+        for stored, draft in list(self.drafts.items()):
             state = self.view.written.get(stored)
-            if state is not None and state.head is not None and state.head.spread:
-                self.write_out(stored, draft, state.head)
+            if state is None or state.head is None or not state.head.spread:
+                continue
+            if len(draft.changes) > REMOVED_ITEMS_MAX and not draft.is_new and (
+                    removed_bytes(draft) > REMOVED_BYTES_MAX):
+                draft = self.without_removed(stored, draft, state.head)
+            self.write_out(stored, draft, (<State>self.view.written[stored]).head)
 
     def versions(self):
         """Return the Versions of items that `finish` has made."""
@@ -210,11 +218,11 @@ cdef class LargeCollections:
     cdef Draft begin_new(self, bytes stored, Head head):
         """Begin a Draft without items. Removals stay, since the head may not cover all that was removed."""
         cdef Draft before = self.drafts.get(stored)
-        cdef Draft draft = self.add_draft(stored, WorkingCopy(None, head, head.cover, None))
+        cdef Draft draft = self.add_draft(stored, WorkingCopy(None, head, item_cover(head, head.cover), None))
         draft.is_new = True
         if before is not None:
             before.copy.value = None
-            if before.copy.tag == head.tag:
+            if before.copy.tag == head.tag and len(before.changes) <= REMOVED_ITEMS_MAX:
                 draft.changes = {subkey: None for subkey, value in before.changes.items() if value is None}
         return draft
 
@@ -226,7 +234,7 @@ cdef class LargeCollections:
         cdef State state = self.view.state(stored)
         cdef Draft draft = self.drafts.get(stored)
         if len(changes) > REMOVED_ITEMS_MAX and draft is not None and value is draft.copy.value and (
-                0 < len(value) < len(changes) // 2 and value.tag != b"h"):
+                0 < len(value) < len(changes) // 2 and value.tag != b"h") and is_rest_short(draft.copy):
             return self.write_rest(stored, draft, changes)
         if draft is not None and draft.state is state and value is draft.copy.value and len(value):
             draft.copy.keep()              # the dot of its last write will do
@@ -239,8 +247,9 @@ cdef class LargeCollections:
             draft = self.draft(stored, head)
         else:
             head = join(before, head)      # as replicas will have it, so that it is known again
-            if before.hlc < self.line_of(stored):      # as on a side that has purged the old head
-                head.generation = 0
+            if before.hlc < self.line_of(stored) or before.origin is not None:
+                head.generation = 0        # as on a side that has purged the old head
+            head = self.located(stored, head)
             draft = self.begin_new(stored, head)
         draft.note(changes, added)
         if value is draft.copy.value:
@@ -268,16 +277,42 @@ cdef class LargeCollections:
         self.write_head(stored, head)
 
     def spread(self, bytes stored, Head head):
-        """Take the items out of a head, whose dot is that of the write under way. Records of an earlier
-        collection may still lie below the line, where replicas have purged its head."""
+        """Take the items out of a head, whose dot is that of the write under way."""
         cdef dict items = live_items(head, self.view.clock.now_ms)
-        cdef uint64_t line_hlc = self.line_of(stored)
-        prefix_of(stored, head)            # raises if the key can have no items
-        head = spread(head)
-        if line_hlc:
-            head = over_text(head, min(line_hlc, head.hlc) - 1)
+        head = self.located(stored, spread(head))
         self.begin_new(stored, head).changes.update(items)
         self.write_head(stored, head)
+
+    cdef Head located(self, bytes stored, Head head):
+        """Return the head of a collection that is born large, with a prefix that no other key holds. Records
+        of an earlier collection may still lie there below the line, where replicas have purged its head."""
+        cdef uint64_t line_hlc = self.line_of(stored)
+        cdef bytes items = prefix_of(stored, head)     # raises if the key can have no items
+        if self.view.locked and is_claimed(self.view, items):
+            head = relocated(head, head.hlc)
+        return over_text(head, min(line_hlc, head.hlc) - 1) if line_hlc else head
+
+    # -- all items at once --------------------------------------------------------------------
+
+    def rename(self, bytes source, Head original, bytes target, uint64_t deadline_ms):
+        """Give the items of a long collection to the target, as items/claims.pyx says. Return False, and do
+        nothing, if it is short or new, or if they cannot be claimed."""
+        cdef View view = self.view
+        if not view.locked or source not in view.locked or unit_of(source) != unit_of(target):
+            return False
+        cdef Draft draft = self.draft(source, original)
+        if draft.is_new or not is_long(draft.copy):
+            return False
+        cdef uint64_t hlc = view.stamp_above(view.state(target))
+        self.claiming = self.claiming or Claiming(view, self.opening)
+        if not self.claiming.is_secured(source, draft.copy, target, hlc):
+            return False
+        origin = Origin(draft.copy.index.stored, hlc, view.actor | 1,
+                        item_cover(original, cover_at(original, view.clock.now_ms)))
+        self.replace(target, original.tag, hlc, hlc, original.generation, origin, deadline_ms)
+        self.drafts[target], draft.state = self.drafts.pop(source), None
+        self.delete(source, relocated(with_items(original, hlc, view.actor), hlc))
+        return True
 
     def copy_in_steps(self, bytes source, Head original, bytes target, uint64_t deadline_ms):
         """Make `target` a copy of a long collection, as copying.pyx says. Return False, and do nothing,
@@ -287,40 +322,51 @@ cdef class LargeCollections:
                 source in view.written or target in view.written):
             return False
         cdef WorkingCopy copy = self.draft(source, original).copy
-        cdef State state = view.state(target)
-        if copy.unborn_hlc or (copy.index.size <= COPIED_ITEMS_MAX and copy.index.bytes <= COPIED_BYTES_MAX):
+        if not is_long(copy):
             return False
-        names = copy.name, name_of(self.opening.read_state(target), view.clock.now_ms)
-        copying = self.copyings.get(target)
-        if copying is None or copying.names != names or not copying.is_complete:
-            self.opening.count_try(target)
-            self.opening.work = self.copy(source, copy, target, names)
-            raise NeedsDisk
-        cdef uint64_t hlc = view.stamp_above(state)
-        cdef Head head = create_alone(bytes([original.tag]), hlc, view.actor)
-        head.cover, head.spread, head.generation = {EVERYBODY: copying.generation - 1}, 1, copying.generation
-        head = with_items(head, hlc, view.actor)
-        if deadline_ms:
-            head = expire(head, deadline_ms, hlc, view.actor)
-        if state.head is not None:
-            head = without_items(join(state.head, head))
-        cdef ItemIndex index = (<IndexedReplica>view.coordinator.replica).indexes.of(prefix_of(target, head))
-        if index.cursor is not None or index.checksum != copying.checksum:
-            raise StoreError(INCOMPLETE)
-        cdef WorkingCopy made = self.add_draft(target, WorkingCopy(index, head, head.cover, None)).copy
-        made.is_vouched, made.is_merged = True, copy.is_merged
-        self.write_head(target, head)
+        self.copies = self.copies or Copies(view, self.opening)
+        copying = self.copies.finished(source, copy, target, frozenset())
+        self.replace(target, original.tag, view.stamp_above(view.state(target)), copying.generation,
+                     copying.generation, None, deadline_ms)
+        self.go_on_with(target, copying.index, copy)
         return True
 
-    def copy(self, bytes source, WorkingCopy copy, bytes target, tuple names):
-        """The copy is made of this replica's records, so nothing may be in flight."""
-        if not (yield from self.opening.wait_while_staged(source, target)):
-            if target in self.copyings:
-                self.copyings[target].close()
-            self.copyings[target] = Copying(self.view, copy.index, target, copy.tag, names)
-            yield from self.copyings[target].work(self.view.execution.task)
-        self.view.forget(source)
-        self.view.forget(target)
+    def replace(self, bytes stored, tag, uint64_t hlc, uint64_t first_hlc, generation, origin, deadline_ms):
+        """Write the head of a collection whose items are stored already. It covers all before `first_hlc`."""
+        cdef Head before = self.view.state(stored).head
+        cdef Head head = with_items(create_alone(bytes([tag]), hlc, self.view.actor), hlc, self.view.actor)
+        head.cover = {EVERYBODY: first_hlc - 1}
+        head = relocated(head, generation, origin)
+        if deadline_ms:
+            head = expire(head, deadline_ms, hlc, self.view.actor)
+        self.begin_new(stored, head)
+        self.write_head(stored, head if before is None else without_items(join(before, head)))
+
+    def go_on_with(self, bytes stored, ItemIndex index, WorkingCopy original):
+        """Return a new Draft of a key whose items have been copied into this index."""
+        cdef Head head = self.view.state(stored).head
+        cdef WorkingCopy copy = WorkingCopy(index, head, item_cover(head, head.cover), None)
+        copy.is_vouched, copy.is_merged = True, original.is_merged
+        return self.add_draft(stored, copy)
+
+    def without_removed(self, bytes stored, Draft draft, Head head):
+        """The run has removed too many items for their tombstones. Copy the others, and return the Draft of
+        its remaining changes. Raises NeedsDisk, and StoreError if it removes other items each time."""
+        self.copies = self.copies or Copies(self.view, self.opening)
+        copying = self.copies.finished(stored, draft.copy, stored, frozenset(
+            [subkey for subkey, value in draft.changes.items() if value is None]))
+        if not copying.left_out <= draft.changes.keys():
+            raise StoreError(TOO_MUCH)
+        # This run may have covered the time of the copy. With an origin the items count as written last.
+        origin = Origin(stored, head.adds[self.view.actor >> 32], self.view.actor | 1, {})
+        self.write_head(stored, relocated(head, copying.generation, origin))
+        cdef Draft rest = self.go_on_with(stored, copying.index, draft.copy)
+        rest.changes = {subkey: value for subkey, value in draft.changes.items()
+                        if value is not None or subkey not in copying.left_out}
+        draft.copy.value = None
+        return rest
+
+    # -- the head alone -----------------------------------------------------------------------
 
     def delete(self, bytes stored, Head head):
         """Delete all that the head knows of."""
@@ -361,8 +407,9 @@ cdef class LargeCollections:
             copy.index = (<IndexedReplica>self.view.coordinator.replica).indexes.of(prefix_of(stored, head))
             self.opening.note_new(stored, copy)
         cdef WorkingCopy former = <WorkingCopy>copy.index.watcher if draft.is_new else copy
-        cdef ItemWrites writes = ItemWrites(copy.index, {} if former is None else former.pending, head.cover,
-                                            head.adds.get(self.view.actor >> 32, 0), self.view.actor)
+        cdef ItemWrites writes = ItemWrites(
+            copy.index, {} if former is None else former.pending, item_cover(head, head.cover),
+            head.adds.get(self.view.actor >> 32, 0), self.view.actor)
         copy.index.allow_waiting(False)
         for subkey, value in draft.changes.items():
             writes.write(subkey, value, subkey in draft.added, value is not None and copy.lacks(subkey))
@@ -376,6 +423,22 @@ cdef class LargeCollections:
 def call_once(list callbacks):
     if callbacks:
         callbacks.pop()()
+
+
+cdef bint is_long(WorkingCopy copy) except -1:
+    """Return whether its items are stored, and too many to be copied by one entry of the log."""
+    return not copy.unborn_hlc and (copy.index.size > COPIED_ITEMS_MAX or copy.index.bytes > COPIED_BYTES_MAX)
+
+
+cdef bint is_rest_short(WorkingCopy copy) except -1:
+    """Return whether the items of its value fit one entry of the log, going by their average size."""
+    return copy.unborn_hlc or len(copy.value) * (
+        VERSION_BYTES + len(copy.index.items) + copy.index.bytes // max(copy.index.size, 1)) <= REST_BYTES_MAX
+
+
+cdef Py_ssize_t removed_bytes(Draft draft) except -1:
+    cdef Py_ssize_t each = VERSION_BYTES + len(draft.copy.index.items) + PLACE_BYTES
+    return sum([each + len(subkey) for subkey, value in draft.changes.items() if value is None])
 
 
 cdef Py_ssize_t bytes_in(dict changes) except -1:

@@ -22,7 +22,7 @@ from cluster.placement.keys cimport KIND_BYTES
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport readable
 from cluster.versions.head cimport Head, cover_at, items_in, live_items
-from cluster.versions.joining cimport without_items
+from cluster.versions.joining cimport item_cover, without_items
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport digest, merge, state_of_head
 from cluster.versions.version cimport Version
@@ -166,8 +166,9 @@ cdef class Opening:
             index.allow_waiting(False)
             cover = cover_at(head, self.view.clock.now_ms)
             own = self.replica().own_state(stored).head
-            if own is None or is_within(own.cover, cover) or not is_within(cover, index.cover):
-                index.fit(cover)
+            if own is None or is_within(own.cover, cover) or not is_within(
+                    item_cover(head, cover), index.cover):
+                index.fit(item_cover(head, cover))
             scan = index.scan
             if scan is None:
                 return index
@@ -258,7 +259,7 @@ cdef class Opening:
                 not self.view.coordinator.roster.plan_of(stored).is_read_here):
             return None
         cdef ItemIndex index = self.replica().indexes.if_stored(prefix_of(stored, head))
-        cdef dict cover = cover_at(head, self.view.clock.now_ms)
+        cdef dict cover = item_cover(head, cover_at(head, self.view.clock.now_ms))
         if index is None or index.cursor is not None or index.checksum != head.checksum or items_in(head) or (
                 not is_within(cover, index.cover)):
             return None
@@ -280,7 +281,8 @@ cdef class Opening:
         cdef Head head = state.head
         cdef bytes prefix = prefix_of(stored, head)
         cdef uint64_t now_ms = self.view.clock.now_ms, checksum = 0
-        cdef dict records = {}, cover = cover_at(head, now_ms), items = live_items(head, now_ms)
+        cdef dict records = {}, items = live_items(head, now_ms)
+        cdef dict cover = item_cover(head, cover_at(head, now_ms))
         cdef Version version
         cdef LiveItem item
         cdef Row row

@@ -18,7 +18,6 @@ that has seen everything that was read, so later commands of a transaction see t
 from cluster.commits.leader cimport Entry
 from cluster.errors import NeedsDisk
 from cluster.quorum.levels import ALL
-from cluster.storage.store cimport PREFETCH_MAX, Span
 from cluster.versions.causal import observe, observe_annotations, observe_state
 from cluster.versions.head cimport exists, items_in, packed_bytes
 from cluster.versions.joining import over_text
@@ -160,7 +159,7 @@ cdef class View:
             if key not in self.states:
                 self.look(key)
         if len(keys) > 1 and self.coordinator is not None:
-            prefetch(self.coordinator.replica, keys)
+            self.coordinator.replica.prefetch(keys)
         for key in keys:
             if key not in self.states and self.look(key) is None:
                 self.wanted[key] = True
@@ -295,21 +294,6 @@ cdef class View:
         """What there is to write, as Versions."""
         versions = [version_of(key, state) for key, state in self.written.items()]
         return versions if self.used is None else versions + self.used.versions()
-
-
-cdef int prefetch(Replica replica, list keys) except -1:
-    """Have the records of stored keys come into the processor's cache side by side."""
-    cdef Span[PREFETCH_MAX] spans
-    cdef bytes key
-    cdef int count = 0
-    for key in keys:
-        spans[count] = Span(key, len(key))
-        count += 1
-        if count == PREFETCH_MAX:
-            replica.store.prefetch(spans, count)
-            count = 0
-    replica.store.prefetch(spans, count)
-    return 0
 
 
 cpdef Version version_of(bytes key, State state):

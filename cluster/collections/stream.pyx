@@ -18,7 +18,7 @@ was *missed*, and is delivered next. On a single node the floor follows the last
 
 from struct import Struct
 
-from cluster.collections.big_endian cimport number_at
+from cluster.collections.big_endian cimport number_at, put_big_endian
 from cluster.collections.collection cimport Collection
 from cluster.collections.ids import Ids
 from cluster.collections.receipts import Receipts
@@ -36,14 +36,6 @@ LEAST, MOST = ID.pack(0, 0), ID.pack((1 << 64) - 1, (1 << 64) - 1)
 UNKNOWN = -1
 
 
-cdef char* put_number(char* at, uint64_t number, int size) noexcept:
-    """The most significant byte first; the place behind it."""
-    cdef int i
-    for i in range(size):
-        at[i] = <char>(number >> 8 * (size - 1 - i))
-    return at + size
-
-
 cpdef bytes packed(words):
     """Each with its length before it."""
     cdef bytes word
@@ -53,7 +45,7 @@ cpdef bytes packed(words):
     cdef bytes text = PyBytes_FromStringAndSize(NULL, size)
     cdef char* at = text
     for word in words:
-        memcpy(put_number(at, len(word), 4), <char*>word, len(word))
+        memcpy(put_big_endian(at, len(word), 4), <char*>word, len(word))
         at += 4 + len(word)
     return text
 
@@ -195,7 +187,7 @@ cdef class Stream(Collection):
         cdef char[40] state                # as STATE has it
         assert len(self.last_id) == len(self.deleted_id) == 16
         memcpy(state, <char*>self.last_id, 16)
-        memcpy(put_number(state + 16, self.entries_added, 8), <char*>self.deleted_id, 16)
+        memcpy(put_big_endian(state + 16, self.entries_added, 8), <char*>self.deleted_id, 16)
         self.exists = True
         self.changed[b"i"] = state[:40]
 
@@ -223,7 +215,7 @@ cdef class Stream(Collection):
             return None
         counter = 0 if now_ms > milliseconds else counter + 1
         milliseconds = max(milliseconds, now_ms)
-        put_number(put_number(id, milliseconds, 8), counter, 8)
+        put_big_endian(put_big_endian(id, milliseconds, 8), counter, 8)
         self.add(id[:16], words)
         return milliseconds, counter
 

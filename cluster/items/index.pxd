@@ -13,7 +13,7 @@ cdef class Watcher:
 
 cdef class ItemIndex(Resident):
     cdef object owner                      # the Indexes
-    cdef readonly bytes stored, items      # the key of the head, and the prefix of the items
+    cdef readonly bytes stored, items      # the key that the items lie under, and their prefix
     cdef bytes stored_items, root_key      # as the store has them
     cdef readonly dict cover
     cdef dict oldest, newest               # node -> timestamps of the items that were counted
@@ -21,6 +21,7 @@ cdef class ItemIndex(Resident):
     cdef readonly uint64_t checksum, confirmed_hlc
     cdef uint64_t expected_checksum, expected_hlc      # of the last head that vouches for its items
     cdef uint64_t stamp, swept_hlc
+    cdef uint64_t renamed_hlc              # of the head that it follows (claims.pyx)
     cdef readonly int64_t size             # all items, the loose ones too
     cdef readonly bytes cursor             # items from this key on are not counted yet; None: all are
     cdef public object scan
@@ -31,6 +32,7 @@ cdef class ItemIndex(Resident):
     cdef int begin_change(self) except -1
     cdef int update(self, bytes key, LiveItem old, LiveItem new) except -1
     cdef int note_dot(self, uint64_t hlc, uint64_t actor) except -1
+    cdef tuple holder(self)
     cdef int note_head(self, Head head) except -1
     cpdef int fit(self, dict cover) except -1
     cpdef int count_again(self) except -1

@@ -19,6 +19,7 @@ filter drops the records of earlier ids.
 from cluster.collections.big_endian cimport number_at
 from cluster.collections.sorted_set cimport number_of
 from cluster.errors import NeedsDisk
+from cluster.items.claims cimport claim_key, holder_of, renamed_hlc
 from cluster.items.layout cimport TREE, has_witness, live_item, record_key, stored_at
 from cluster.paging cimport directory
 from cluster.paging.page cimport decode_children, encode_children
@@ -31,8 +32,8 @@ from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.versions.fields cimport (
     Input, put_number, put_text, put_u64, take_number, take_text, take_u64, text_bytes)
-from cluster.versions.head cimport (
-    clock_bytes, is_covered, is_head, is_spread, put_clock, read_head, take_clock)
+from cluster.versions.head cimport clock_bytes, is_covered, put_clock, take_clock
+from cluster.versions.joining cimport item_cover
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
 
@@ -72,10 +73,8 @@ cdef class ItemIndex(Resident):
         cdef Row row
         cdef Input source
         cdef PagedTree tree
-        cdef Head head = None
         self.shared, self.store = self.residents.shared, (<Shared>self.residents.shared).store
-        if self.fetch(self.stored, &row) == FOUND and is_head(&row) and is_spread(&row):
-            head = read_head(&row)
+        cdef Head head = self.holder()[1]
         cdef bint is_there = self.fetch(self.root_key, &row) == FOUND
         self.stamp = max(row.hlc if is_there else 0, self.swept_hlc)
         self.has_root = is_there and not row.tombstone
@@ -86,7 +85,7 @@ cdef class ItemIndex(Resident):
         is_sound = self.has_root and take_u64(&source) == row.hlc
         id = take_u64(&source) if is_sound else 0
         if not is_sound or take_u64(&source) != self.swept_hlc:
-            self.cover = {} if head is None else head.cover
+            self.cover = {} if head is None else item_cover(head, head.cover)
             self.count_again()
         else:
             self.use_id(id)
@@ -228,14 +227,20 @@ cdef class ItemIndex(Resident):
                 self.update(key, None, item)
         self.cursor = cursor
 
+    cdef tuple holder(self):
+        """Return (stored key, Head) of the collection that these items belong to, or (None, None)."""
+        read = self.store.fetch_version
+        return holder_of(read, self.items, read(claim_key(self.items)), (<Shared>self.shared).clock.now_ms)
+
     cdef int note_head(self, Head head) except -1:
         """Take in the head that the replica has stored."""
+        cdef dict cover = item_cover(head, head.cover)
+        self.renamed_hlc = renamed_hlc(head)
         if has_witness(head):
             self.expected_checksum, self.expected_hlc = head.checksum, head.hlc
-        if head.cover != self.cover and not is_within(head.cover, self.cover):
-            self.fit(head.cover if is_within(self.cover, head.cover) else {
-                node: max(head.cover.get(node, 0), self.cover.get(node, 0))
-                for node in head.cover | self.cover})
+        if cover != self.cover and not is_within(cover, self.cover):
+            self.fit(cover if is_within(self.cover, cover) else {
+                node: max(cover.get(node, 0), self.cover.get(node, 0)) for node in cover | self.cover})
         return 0 if self.watcher is None else self.watcher.head_stored(head)
 
     cpdef int fit(self, dict cover) except -1:

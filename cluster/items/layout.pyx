@@ -13,7 +13,8 @@ the rules of any string, so hints, repair, moves and purging need not know what 
                              sibling that is no tombstone
 
 **The head decides what is dead.** DEL, SET and expiry write no item: one counts only if the head names its
-prefix and does not cover its dot. The generation changes only for a copy that is written in steps.
+prefix and does not cover its dot. The generation changes for a copy that is written in steps, and where a
+RENAME has given the prefix to another key (claims.pyx). The head of that key has an origin.
 
 **The head vouches for the items.** Its checksum is the sum of the digests of all live items as its writer
 left them, and its witness names the writes that this writer knew. A replica with the same sum therefore has
@@ -23,15 +24,14 @@ Keys in frames and repair are the ones above. The store has them with the top bi
 keys never pass them. A text of more than 16 KB moves into the value, as on a single node.
 """
 
-from hashlib import sha256
-
 cimport cython
-from cluster.collections.big_endian cimport number_at
+from cluster.collections.big_endian cimport number_at, put_big_endian
 from cluster.collections.fields cimport name_hash
 from cluster.errors import KeyTooLong
 from cluster.paging.page cimport BOUND_BYTES_MAX
 from cluster.placement.keys cimport ITEM_BIT, KIND_BYTES, PLACE_BYTES, item_prefix_bytes
 from cluster.placement.keys import items_database
+from cluster.storage.item_records cimport key_in
 from cluster.storage.limits cimport COLLECTION_KEY_BYTES_MAX
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport Input, fold, take_byte, take_count
@@ -58,7 +58,7 @@ cdef class LiveItem:
 
 cpdef bytes prefix_of(bytes stored, Head head):
     """Return what the keys of a head's items begin with. Raises KeyTooLong and ValueError."""
-    return prefix_for(stored, head.tag, head.generation)
+    return prefix_for(stored if head.origin is None else head.origin.home, head.tag, head.generation)
 
 
 cpdef bytes prefix_for(bytes stored, uint8_t tag, uint64_t generation):
@@ -69,7 +69,7 @@ cpdef bytes prefix_for(bytes stored, uint8_t tag, uint64_t generation):
     cdef char* at = PyBytes_AS_STRING(prefix)
     memcpy(at, PyBytes_AS_STRING(stored), size)
     at[3], at[size] = <char><int>items_database(stored[3]), tag
-    put_big_endian(at + size + 1, generation)
+    put_big_endian(at + size + 1, generation, 8)
     return prefix
 
 
@@ -89,16 +89,7 @@ cpdef bytes item_key(bytes prefix, bytes subkey):
 
 
 cdef bytes record_key(bytes prefix, char section, uint64_t number, bytes text):
-    cdef Py_ssize_t size = PyBytes_GET_SIZE(prefix)
-    if is_too_long(size, text):
-        text = text[:text_bytes_max(size)] + sha256(text).digest()
-    cdef bytes key = PyBytes_FromStringAndSize(NULL, size + PLACE_BYTES + PyBytes_GET_SIZE(text))
-    cdef char* at = PyBytes_AS_STRING(key)
-    memcpy(at, PyBytes_AS_STRING(prefix), size)
-    at[size] = section
-    put_big_endian(at + size + 1, number)
-    memcpy(at + size + PLACE_BYTES, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
-    return key
+    return key_in(prefix, section, number, text, text_bytes_max(PyBytes_GET_SIZE(prefix)))
 
 
 cdef bytes text_of(uint8_t tag, bytes subkey, char* section, uint64_t* number):
@@ -129,12 +120,6 @@ cdef inline Py_ssize_t text_bytes_max(Py_ssize_t prefix_bytes) noexcept:
 cdef bint is_too_long(Py_ssize_t prefix_bytes, bytes text) noexcept:
     """Return whether a text moves into the value of its record."""
     return PyBytes_GET_SIZE(text) > text_bytes_max(prefix_bytes)
-
-
-cdef inline void put_big_endian(char* at, uint64_t number) noexcept:
-    cdef int i
-    for i in range(8):
-        at[i] = <char>(number >> (56 - 8 * i))
 
 
 # -- values ------------------------------------------------------------------------------------------

@@ -1,4 +1,3 @@
-from cluster.placement.keys cimport KIND_BYTES
 from cluster.versions.row cimport Row
 from libc.stdint cimport uint32_t, uint64_t
 
@@ -7,11 +6,14 @@ cdef enum:
 
 
 cdef class Liveness:
+    cdef object read, line_of
+    cdef bytes prefix                      # that was looked up last; all that follows is about it
+    cdef const char* prefix_at
+    cdef size_t prefix_bytes
     cdef uint64_t line_hlc
-    cdef bint is_large
-    cdef char[KIND_BYTES] kind             # tag and generation
+    cdef bint is_live, is_unsettled
     cdef int count
     cdef uint64_t[COVERS_MAX] nodes, hlcs
-    cdef int use_head(self, const Row* row, uint64_t line_hlc) except -1
-    cdef bint names(self, const char* key) noexcept nogil
-    cdef int is_purged(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil
+    cdef int turn_to(self, const char* key, uint32_t key_bytes) except -1 nogil
+    cdef int look_up(self, bytes prefix) except -1
+    cdef int is_purged(self, const Row* row) except -1 nogil

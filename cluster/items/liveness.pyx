@@ -1,6 +1,6 @@
 """Which items of a cluster's collections may be thrown away, without a tombstone.
 
-An item is dead if its head covers it, names another prefix, or is no large collection at all. It may go once
+An item is dead if no large collection holds its prefix (claims.pyx), or if that one covers it. It may go once
 it lies below the line of its partition (repair/watermarks.py):
 
   - until then it hides what it has replaced, and its head may still be on its way;
@@ -10,44 +10,63 @@ Each replica drops such items in its own time, by a compaction. So repair leaves
 for the leaves of earlier releases, from which every replica has made items by then (leaves.py).
 """
 
-from cluster.items.layout cimport take_shown_item
-from cluster.placement.keys cimport is_item_key, item_prefix_bytes
-from cluster.versions.head cimport ALL, Head, cover_at, exists, is_head, is_spread, read_head
+from cluster.items.claims cimport claim_key, holder_of, is_needed, is_unsettled
+from cluster.items.layout cimport prefix_for, take_shown_item
+from cluster.placement.keys cimport CLAIM_BYTES, ITEM_BIT, KIND_BYTES, item_prefix_bytes
+from cluster.versions.head cimport ALL, Head, cover_at, exists
+from cluster.versions.joining cimport item_cover
 from cluster.versions.row cimport newest_in
 from libc.string cimport memcmp
 
+from cluster.placement.keys import head_key
+
 
 cdef class Liveness:
-    """Judges the records of one key at a time, in any thread."""
+    """Judges the records of one prefix at a time, in any thread. `read` returns the Version of a stored key,
+    or None, and `line_of` the line of its partition."""
 
-    cdef int use_head(self, const Row* row, uint64_t line_hlc) except -1:
-        """Go by the record of a key, NULL if it has none."""
+    def __init__(self, read, line_of):
+        self.read, self.line_of = read, line_of
+
+    cdef int turn_to(self, const char* key, uint32_t key_bytes) except -1 nogil:
+        """Go by the head of this item, leaf, claim or record of an index from now on."""
+        cdef size_t size = min(key_bytes, item_prefix_bytes(key))
+        if size != self.prefix_bytes or memcmp(key, self.prefix_at, size) != 0:
+            with gil:
+                self.prefix, self.prefix_bytes = key[:size], 0
+                self.look_up(bytes([<unsigned char>key[0] & ~ITEM_BIT]) + key[1:size])
+                self.prefix_at, self.prefix_bytes = self.prefix, size
+        return 0
+
+    cdef int look_up(self, bytes prefix) except -1:
+        cdef bytes stored = head_key(prefix), kind = prefix[len(stored):], items
         cdef Head head
-        cdef int i
-        self.line_hlc, self.is_large, self.count = line_hlc, False, 0
-        if row == NULL or not is_head(row) or not is_spread(row):
+        self.line_hlc, self.is_live, self.is_unsettled, self.count = self.line_of(stored), False, False, 0
+        if len(kind) == CLAIM_BYTES:
+            claim = self.read(prefix)
+            self.is_live = claim is not None and is_needed(self.read, claim, self.line_hlc)
+        if len(kind) != KIND_BYTES:
             return 0
-        head = read_head(row)
-        self.is_large, self.kind[0] = exists(head, line_hlc >> 16), head.tag
-        for i in range(8):
-            self.kind[1 + i] = <char>(head.generation >> (56 - 8 * i))
+        items = prefix_for(stored, kind[0], int.from_bytes(kind[1:], "big"))
+        claim = self.read(claim_key(items))
+        self.is_unsettled = is_unsettled(claim, self.line_hlc)
+        _, head = holder_of(self.read, items, claim, self.line_hlc >> 16)
+        if head is None:
+            return 0
+        self.is_live, cover = exists(head, self.line_hlc >> 16), cover_at(head, self.line_hlc >> 16)
         # The items of further writers stay until the whole collection is dead.
-        for node, hlc in sorted(cover_at(head, line_hlc >> 16).items(), reverse=True)[:COVERS_MAX]:
+        for node, hlc in sorted(item_cover(head, cover).items(), reverse=True)[:COVERS_MAX]:
             self.nodes[self.count], self.hlcs[self.count] = node, hlc
             self.count += 1
         return 0
 
-    cdef bint names(self, const char* key) noexcept nogil:
-        """Return whether the head is that of a live collection with the prefix of this key."""
-        return self.is_large and memcmp(key + item_prefix_bytes(key) - KIND_BYTES, self.kind, KIND_BYTES) == 0
-
-    cdef int is_purged(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil:
-        """Return whether the record of an item or a leaf counts as thrown away."""
+    cdef int is_purged(self, const Row* row) except -1 nogil:
+        """Return whether the record of an item, a leaf or a claim counts as thrown away."""
         cdef Row shown = row[0]
         cdef int i
         if newest_in(row) >= self.line_hlc:
             return False
-        if not is_item_key(key, key_bytes) or not self.names(key):
+        if not self.is_live:
             return True
         if row.actor & 1 and self.count:
             with gil:

@@ -22,6 +22,7 @@ cdef class IndexedReplica(Replica):
     cdef int apply_leaf(self, bytes key, const Row* row) except -1
     cdef int apply_derived(self, list versions) except -1
     cdef int store_large_head(self, bytes stored, const Row* row) except -1
+    cdef bint is_taken(self, ItemIndex index, bytes stored, Head head) except -1
     cdef State own_state(self, bytes stored)
 
 

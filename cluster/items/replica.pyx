@@ -1,39 +1,40 @@
 """A replica that also keeps the items of large collections (layout.pyx), and an index of them (index.pyx).
 
 An item is always merged with what is there, and never makes its writer stamp anything again. Heads are stored
-as any other record, with two additions:
+as any other record, with three additions:
 
   - A side of a split for which the collection was still small has written items into the head. These become
     records, with their own dots. Every replica does that alike, so a large head is stored without items.
   - Items of an earlier collection may outlast its purged head (liveness.pyx). So a large collection that
     follows none covers everything below the line.
+  - A head whose items a RENAME has given to another key (claims.pyx) is stored as deleted.
 """
 
 from cluster.errors import StoreError
+from cluster.items.claims cimport renamed_hlc
 from cluster.items.index cimport is_within
 from cluster.items.layout cimport LiveItem, live_item, prefix_of, stored_at
-from cluster.placement.keys cimport SLOTS, is_item_database, is_item_key, item_prefix_bytes, owner_of
+from cluster.placement.keys cimport (
+    CLAIM_BYTES, SLOTS, head_key_bytes, is_item_database, is_item_key, item_prefix_bytes, owner_of)
 from cluster.storage.replica cimport COLD, TAKEN, slot_of
-from cluster.storage.store cimport FOUND, PENDING, PREFETCH_MAX, Span
+from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.head cimport (
     cover_at, exists, head_record, is_covered, is_head, is_spread, items_in, read_head)
 from cluster.versions.row cimport newest_in
 from cluster.versions.state cimport merge, prune, state_of, supersedes, to_record
 from cluster.versions.version cimport version_from
-from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.bytes cimport PyBytes_AS_STRING
 from libc.stdint cimport uint8_t, uint64_t
 from libc.string cimport memcmp
 
 from cluster.errors import NeedsDisk
 from cluster.items.leaves import versions_of_items, versions_of_leaf
 from cluster.storage.replica import Closed, FromTheFuture
-from cluster.versions.joining import over_text, without_items
+from cluster.versions.joining import delete, over_text, without_items
 from cluster.versions.state import from_record
 
 cdef enum:
     RECORDS_PER_ITEM = 3           # its own, and two of a sorted set's order
-    RECORD_BYTES = 100             # in the log, beside key and value
-    SMALL_BYTES_MAX = 4096         # a store that takes any write has room for this
 
 
 cdef class IndexedReplica(Replica):
@@ -45,7 +46,8 @@ cdef class IndexedReplica(Replica):
         self.has_items = next(env.store.scan(b"\x80", b"\xc0"), None) is not None
 
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
-        if not is_item_database(<uint8_t>key[3]) or slot_of(key) == SLOTS:
+        if not is_item_database(<uint8_t>key[3]) or slot_of(key) == SLOTS or (
+                key_bytes == head_key_bytes(key) + CLAIM_BYTES):
             return Replica.apply(self, key, key_bytes, row)
         if not self.clock.believes(newest_in(row)):
             raise FromTheFuture(self.clock.doubt(newest_in(row)))
@@ -64,20 +66,19 @@ cdef class IndexedReplica(Replica):
 
     cpdef int apply_all(self, list changes) except -1:
         """Items come behind the heads. A full disk takes all of them with their indexes, or nothing."""
-        cdef Version change = changes[-1] if len(changes) > 1 else None
-        cdef Py_ssize_t size = 0
-        if change is None or not is_item_database(change.key[3]) or slot_of(change.key) == SLOTS:
+        if len(changes) == 1 or not is_item((<Version>changes[-1]).key):
             return Replica.apply_all(self, changes)
-        for change in changes:
-            size += RECORDS_PER_ITEM * (PyBytes_GET_SIZE(change.key) + RECORD_BYTES) + len(change.value)
-        if size > SMALL_BYTES_MAX:
-            self.store.set_aside(RECORDS_PER_ITEM * len(changes), size)
-        prefetch_items(self, changes)
         self.is_in_bundle = True
         try:
             return Replica.apply_all(self, changes)
         finally:
             self.is_in_bundle = False
+
+    cdef bytes key_in_store(self, bytes key):
+        return stored_at(key) if self.is_in_bundle and is_item(key) else key
+
+    cdef int records_per_change(self) noexcept:
+        return RECORDS_PER_ITEM if self.is_in_bundle else 1
 
     # -- items --------------------------------------------------------------------------------
 
@@ -191,6 +192,8 @@ cdef class IndexedReplica(Replica):
         if items_in(head):
             self.apply_derived(versions_of_items(prefix, items_in(head)))
             head, index = without_items(head), self.indexes.of(prefix)
+        if index is not None and renamed_hlc(head) < index.renamed_hlc and self.is_taken(index, stored, head):
+            head, index = delete(head, self.clock.now_ms, head.hlc, head.actor), None
         if head is not given:
             _, _, changed.deadline_ms, changed.tombstone, value = head_record(head)
             changed.value, changed.value_bytes = value, <uint32_t>len(value)
@@ -198,6 +201,13 @@ cdef class IndexedReplica(Replica):
             index.must_not_wait = True
             index.note_head(head)
         return Replica.store_row(self, stored, <uint32_t>len(stored), &changed)
+
+    cdef bint is_taken(self, ItemIndex index, bytes stored, Head head) except -1:
+        """Return whether a later RENAME has given the items that a head names to a key that lives."""
+        cdef Head held
+        holder, held = index.holder()
+        return holder not in (None, stored) and renamed_hlc(held) > renamed_hlc(head) and (
+            exists(held, self.clock.now_ms))
 
     def adopt(self, bytes stored, State state):
         """Merge a head that was read from other replicas into this one. Raises StoreError."""
@@ -227,17 +237,9 @@ cdef class IndexedReplica(Replica):
         self.indexes.close_where(lambda stored: any(start <= stored < end for start, end in ranges))
 
 
-cdef int prefetch_items(IndexedReplica replica, list changes) except -1:
-    cdef Span[PREFETCH_MAX] spans
-    cdef Version change
-    cdef list keys = [stored_at(change.key) for change in changes if is_item_database(change.key[3])]
-    cdef Py_ssize_t at, i, count
-    for at in range(0, len(keys), <int>PREFETCH_MAX):
-        count = min(len(keys) - at, PREFETCH_MAX)
-        for i in range(count):
-            spans[i] = Span(<bytes>keys[at + i], len(<bytes>keys[at + i]))
-        replica.store.prefetch(spans, count)
-    return 0
+cdef inline bint is_item(bytes key) noexcept:
+    """Return whether a key is that of an item, a leaf or a claim."""
+    return is_item_database(<uint8_t>PyBytes_AS_STRING(key)[3]) and slot_of(key) != SLOTS
 
 
 cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max):

@@ -13,6 +13,7 @@ from cluster.collections.tree cimport Place, Tree, item_at, reach, step
 from cluster.items.layout cimport LOOSE, TREE, LiveItem, live_item, subkey_of, text_of
 from cluster.paging.paged_tree cimport encoded
 from cluster.placement.keys cimport PLACE_BYTES, item_prefix_bytes
+from cluster.versions.joining cimport item_cover
 from cluster.versions.row cimport Row
 from cluster.versions.version cimport Version
 
@@ -130,7 +131,7 @@ cdef class WorkingCopy(Watcher):
         for pair in versions:
             version = pair[1]
             self.pending[version.key] = pair
-        self.name, self.cover, self.is_writing = name, head.cover, False
+        self.name, self.cover, self.is_writing = name, item_cover(head, head.cover), False
         self.arrival = None if self.tag == c"x" or self.tag == c"l" else in_order(self.arrival, changes)
         if self.value is not None and self.tag == c"x":
             self.index.loose_count = self.value.count_loose()

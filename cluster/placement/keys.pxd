@@ -7,6 +7,7 @@ cpdef enum:
     KEY_BYTES_MAX = 65529      # so that a stored key has at most 65,535 bytes
     WHOLE = 128                # physical databases from here on are whole
     LEAF_BYTES = 2             # that the stored key of a leaf has more than that of its collection
+    CLAIM_BYTES = 8            # the same for a claim: the generation
     KIND_BYTES = 9             # of an item's key, behind that of its collection: tag and generation
     PLACE_BYTES = 9            # behind those: section and number
     ITEM_BIT = 0x80            # in the first byte of the key under which a store has an item

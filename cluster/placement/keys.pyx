@@ -25,7 +25,8 @@ begin with the collection's stored key, but in another database, so that nothing
 
     database 0000 d d d d -> 0001 d d d d      1 w w w d d d d -> that less 96
 
-The leaves of earlier releases (cluster/items/leaves.py) have such a key, too, with two bytes behind it.
+The leaves of earlier releases (cluster/items/leaves.py) have such a key, too, with two bytes behind it. So
+has a claim (cluster/items/claims.pyx), with eight.
 
 Prefixes from 0x4000 up belong to no slot: the node keeps its own records there, hints among them
 (cluster/repair/hints.py says why they look so):
@@ -125,14 +126,15 @@ cdef uint32_t encode_key(
 
 
 cdef bint is_stored_key(const uint8_t* stored, Py_ssize_t size) noexcept nogil:
-    """Whether `encode_key` may have made these bytes, or they may be the key of an item or a leaf."""
+    """Whether `encode_key` may have made these bytes, or they may be the key of an item, leaf or claim."""
     if size < PREFIX_BYTES:
         return False
     cdef Py_ssize_t key_bytes = stored[4] << 8 | stored[5], rest = size - PREFIX_BYTES - key_bytes, i
     cdef const uint8_t* key = stored + PREFIX_BYTES
     cdef uint64_t hash64 = FNV_OFFSET
     if key_bytes > KEY_BYTES_MAX or size > PREFIX_BYTES + KEY_BYTES_MAX or not (
-            rest == LEAF_BYTES or (rest >= KIND_BYTES + PLACE_BYTES and key[key_bytes] in b"hlsxz")
+            rest in (LEAF_BYTES, CLAIM_BYTES) or (
+                rest >= KIND_BYTES + PLACE_BYTES and key[key_bytes] in b"hlsxz")
             if is_item_database(stored[3]) else rest == 0):
         return False
     for i in range(key_bytes):

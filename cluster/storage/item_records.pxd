@@ -19,3 +19,6 @@ cdef class ItemRecords(Records):
     cdef uint64_t write(self, bytes key, bytes value) except 0
     cdef uint64_t write_item(self, char section, uint64_t number, bytes text, bytes value) except 0
     cdef tuple item_in(self, bytes name, bytes value)
+
+
+cdef bytes key_in(bytes prefix, char section, uint64_t number, bytes text, Py_ssize_t text_bytes_max)

@@ -28,7 +28,7 @@ An engine's key has at most 64 KB, so a long text moves into the value. Its begi
 
 from hashlib import sha256
 
-from cluster.collections.big_endian cimport number_at
+from cluster.collections.big_endian cimport number_at, put_big_endian
 from cluster.errors import NeedsDisk
 from cluster.paging.page cimport BOUND_BYTES_MAX
 from cluster.storage.shared cimport Shared
@@ -50,13 +50,20 @@ def items_prefix(bytes stored, bytes tag):
 
 
 cdef inline void put_key(char* at, bytes prefix, char section, uint64_t number, bytes text) noexcept:
-    cdef int i
     memcpy(at, PyBytes_AS_STRING(prefix), PyBytes_GET_SIZE(prefix))
     at += PyBytes_GET_SIZE(prefix)
     at[0] = section
-    for i in range(NUMBER_BYTES):
-        at[1 + i] = <char>(number >> (56 - 8 * i))
-    memcpy(at + 1 + NUMBER_BYTES, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
+    memcpy(put_big_endian(at + 1, number, NUMBER_BYTES), PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
+
+
+cdef bytes key_in(bytes prefix, char section, uint64_t number, bytes text, Py_ssize_t text_bytes_max):
+    """Return the key of an item. A longer text is cut, and followed by its hash."""
+    if PyBytes_GET_SIZE(text) > text_bytes_max:
+        text = text[:text_bytes_max] + sha256(text).digest()
+    cdef bytes key = PyBytes_FromStringAndSize(
+        NULL, PyBytes_GET_SIZE(prefix) + 1 + NUMBER_BYTES + PyBytes_GET_SIZE(text))
+    put_key(PyBytes_AS_STRING(key), prefix, section, number, text)
+    return key
 
 
 cdef class ItemRecords(Records):
@@ -69,12 +76,7 @@ cdef class ItemRecords(Records):
         return self.must_not_wait or len(self.changes) > 0 or (<Shared>self.shared).synchronous
 
     cdef bytes key_of(self, char section, uint64_t number, bytes text):
-        cdef Py_ssize_t size = PyBytes_GET_SIZE(self.prefix)
-        if PyBytes_GET_SIZE(text) > BOUND_BYTES_MAX:
-            text = text[:BOUND_BYTES_MAX] + sha256(text).digest()
-        cdef bytes key = PyBytes_FromStringAndSize(NULL, size + 1 + NUMBER_BYTES + PyBytes_GET_SIZE(text))
-        put_key(PyBytes_AS_STRING(key), self.prefix, section, number, text)
-        return key
+        return key_in(self.prefix, section, number, text, BOUND_BYTES_MAX)
 
     cdef void prefetch_item(self, char section, uint64_t number, bytes text) noexcept:
         cdef char[PREFETCHED_KEY_BYTES_MAX] key

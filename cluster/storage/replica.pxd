@@ -39,6 +39,9 @@ cdef class Replica:
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row) except -1
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1
     cpdef int apply_all(self, list changes) except -1
+    cdef bytes key_in_store(self, bytes key)
+    cdef int records_per_change(self) noexcept
+    cdef int prefetch(self, list keys) except -1
     cpdef State known(self, bytes key)
     cdef bint is_swept(self, const char* key, uint64_t hlc, uint64_t actor) noexcept
     cdef int look(self, const char* key, uint32_t key_bytes, uint64_t hlc, uint64_t actor,

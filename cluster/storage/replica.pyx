@@ -66,7 +66,7 @@ cdef enum:
     BUCKET_AT = 2              # in a stored key
     DATABASE_AT = 3
     TOUCHED_MAX = 10_000
-    RECORD_BYTES = 64          # in the log, beside key and value
+    RECORD_BYTES = 100         # in the log, beside key and value
     SMALL_BYTES_MAX = 4096     # a store that takes any write has room for this
 cdef uint64_t NEVER = ~<uint64_t>0     # below it is every timestamp
 
@@ -217,21 +217,21 @@ cdef class Replica:
         cdef Version change
         cdef int answer = TAKEN, applied
         cdef uint64_t newest_hlc = 0
-        cdef Py_ssize_t size = 0
+        cdef Py_ssize_t size = 0, records = self.records_per_change()
         if len(changes) == 1:
             change, self.beside = changes[0], False
             change.lend(&row)
             return self.apply(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), &row)
-        prefetch(self.store, changes)
+        self.prefetch([self.key_in_store(change.key) for change in changes])
         for change in changes:
-            size += PyBytes_GET_SIZE(change.key) + PyBytes_GET_SIZE(change.value) + RECORD_BYTES
+            size += records * (PyBytes_GET_SIZE(change.key) + RECORD_BYTES) + PyBytes_GET_SIZE(change.value)
             if self.look(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), change.hlc,
                          change.actor, &there) == PENDING:
                 answer = COLD
         if answer == COLD:
             return COLD
         if size > SMALL_BYTES_MAX:
-            self.store.set_aside(len(changes), size)       # a full disk takes all of them or none
+            self.store.set_aside(records * len(changes), size)     # a full disk takes all of them or none
         self.beside = False
         for change in changes:
             change.lend(&row)
@@ -243,6 +243,24 @@ cdef class Replica:
                 newest_hlc = max(newest_hlc, self.newest_hlc)
         self.newest_hlc = newest_hlc
         return answer
+
+    cdef bytes key_in_store(self, bytes key):
+        return key
+
+    cdef int records_per_change(self) noexcept:
+        """Return how many records the store may have to write for each Version of a bundle."""
+        return 1
+
+    cdef int prefetch(self, list keys) except -1:
+        """Have the records of these keys of the store come into the processor's cache side by side."""
+        cdef Span[PREFETCH_MAX] spans
+        cdef Py_ssize_t at, i, count
+        for at in range(0, len(keys), <int>PREFETCH_MAX):
+            count = min(len(keys) - at, PREFETCH_MAX)
+            for i in range(count):
+                spans[i] = Span(<bytes>keys[at + i], len(<bytes>keys[at + i]))
+            self.store.prefetch(spans, count)
+        return 0
 
     def forget(self, Version hint):
         """Delete a hint, unless something newer has come meanwhile: a tombstone with a deadline in
@@ -492,17 +510,6 @@ cdef class Replica:
 
     def is_refilling(self, int partition):
         return bool(self.refilling[partition])
-
-
-cdef int prefetch(Store store, list changes) except -1:
-    cdef Span[PREFETCH_MAX] keys
-    cdef Py_ssize_t at, i, count
-    for at in range(0, len(changes), <int>PREFETCH_MAX):
-        count = min(len(changes) - at, PREFETCH_MAX)
-        for i in range(count):
-            keys[i] = Span((<Version>changes[at + i]).key, len((<Version>changes[at + i]).key))
-        store.prefetch(keys, count)
-    return 0
 
 
 cdef inline int database_of(const char* key) noexcept:

@@ -12,11 +12,18 @@ cdef enum:
     LEVELS_MAX = 4
     COUNTED = 32
     CHECKED = 128
+    ORIGIN_BIT = 32            # of the number that holds the witness
 
 
 cdef class Item:
     cdef readonly uint64_t hlc, actor, gone
     cdef readonly bytes value, count
+
+
+cdef class Origin:
+    cdef readonly bytes home
+    cdef readonly uint64_t hlc, actor
+    cdef readonly dict cover
 
 
 cdef class Head:
@@ -28,6 +35,7 @@ cdef class Head:
     cdef public uint8_t spread                 # 0: its items are in the head; else they are records
     cdef public uint64_t generation, checksum  # of those on a cluster (items/layout.pyx)
     cdef public uint32_t witness
+    cdef public Origin origin                  # None unless those lie under another key
     cdef public dict parts                     # tag -> {subkey: Item}
 
 

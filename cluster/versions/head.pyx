@@ -7,7 +7,7 @@ small one is *packed*: its items are in the head. Of two versions the merge (`jo
     adds           {node: hlc of its last add to this key}                   the greater for each node
     cover          {node: hlc up to which its adds are dead}; ALL: of all    the greater for each node
     birth, tag     dot and type of the write that created the key            those of the greater birth
-    generation     names the records of a large one (items/layout.pyx)       that of the greater birth
+    location       of a large one's records: generation and origin           that of the greater birth
     checksum       of these records, with its witness                        that of the last write
     ttl            when EXPIRE was, the birth that it saw, the deadline      the one that was set later
     an item        a value, or gone                                          the greater (dot, gone)
@@ -22,7 +22,8 @@ A node without others needs none of this: its items carry the dot of the birth, 
 covers all that is older.
 
     head   := 2:u8 flags:u8 tag:u8 birth:dot  adds:clock  [cover:clock]  [set:dot birth:dot deadline:u64]
-              [generation:number witness:number checksum:u64]  actors:number u64*  part*
+              [generation:number witness:number checksum:u64 [origin]]  actors:number u64*  part*
+    origin := home:text renamed:dot cover:clock              if the witness has bit 32
     flags  := 1 SPREAD | 2 HAS_TTL | 4 FRESH: the cover is ALL up to just below the birth
               | 8, 16: SPREAD's level | 32 COUNTED: some items have a count | 64 SUMMARIZED | 128 CHECKED
     clock  := number (node:u32 hlc:u64)*                     ascending
@@ -87,6 +88,14 @@ cdef class Item:
 
     def __repr__(self):
         return f"Item({self.hlc}, {self.actor}, {self.gone}, {self.value!r})"
+
+
+cdef class Origin:
+    """Of a large collection that was renamed without its items (items/claims.pyx). They lie under the stored
+    key `home`. `hlc` and `actor` are the dot of the RENAME, and `cover` is what was dead by then."""
+
+    def __init__(self, bytes home, uint64_t hlc, uint64_t actor, dict cover):
+        self.home, self.hlc, self.actor, self.cover = home, hlc, actor, cover
 
 
 @cython.no_gc              # it holds numbers and items
@@ -417,7 +426,9 @@ cdef bytes encode_head(Head head):
     cdef bytes subkey
     cdef dict items, actors = {head.birth_actor: 0}
     cdef bint timed = head.deadline_ms != 0 or head.ttl_hlc != 0
-    cdef bint checked = head.generation != 0 or head.witness != 0
+    cdef Origin origin = head.origin
+    cdef uint64_t witness = head.witness | <uint64_t>(origin is not None) << ORIGIN_BIT
+    cdef bint checked = head.generation != 0 or witness != 0
     cdef bint fresh = len(head.cover) == 1 and head.cover.get(ALL) == head.birth_hlc - 1
     cdef Py_ssize_t size = 19 + clock_bytes(head.adds)
     cdef uint64_t actor, last_actor = head.birth_actor, last_index = 0       # most items have one writer
@@ -433,7 +444,8 @@ cdef bytes encode_head(Head head):
     size += number_bytes(len(actors) - 1) + 8 * (len(actors) - 1)
     size += 0 if fresh else clock_bytes(head.cover)
     size += 40 * timed
-    size += (number_bytes(head.generation) + number_bytes(head.witness) + 8) * checked
+    size += (number_bytes(head.generation) + number_bytes(witness) + 8) * checked
+    size += 0 if origin is None else text_bytes(origin.home) + 16 + clock_bytes(origin.cover)
     cdef bytes text = PyBytes_FromStringAndSize(NULL, size)
     cdef char* at = PyBytes_AS_STRING(text)
     at[0], at[2] = HEAD_VERSION, head.tag
@@ -448,7 +460,9 @@ cdef bytes encode_head(Head head):
         at = put_dot(at, Dot(head.ttl_hlc, head.ttl_actor))
         at = put_u64(put_dot(at, Dot(head.ttl_birth_hlc, head.ttl_birth_actor)), head.deadline_ms)
     if checked:
-        at = put_u64(put_number(put_number(at, head.generation), head.witness), head.checksum)
+        at = put_u64(put_number(put_number(at, head.generation), witness), head.checksum)
+    if origin is not None:
+        at = put_clock(put_dot(put_text(at, origin.home), Dot(origin.hlc, origin.actor)), origin.cover)
     at = put_number(at, len(actors) - 1)
     for actor in actors:
         if actor != head.birth_actor:
@@ -499,6 +513,7 @@ cdef Head take_head(Input* source, uint64_t hlc, uint64_t actor):
     cdef Head head = Head.__new__(Head)
     cdef uint8_t flags, version = take_byte(source)
     cdef Dot dot
+    cdef uint64_t witness
     cdef Py_ssize_t _i
     cdef list actors
     if version != HEAD_VERSION:
@@ -520,8 +535,12 @@ cdef Head take_head(Input* source, uint64_t hlc, uint64_t actor):
         head.ttl_birth_hlc, head.ttl_birth_actor = dot.hlc, dot.actor
         head.deadline_ms = take_u64(source)
     if flags & CHECKED:
-        head.generation, head.witness = take_number(source), <uint32_t>take_number(source)
-        head.checksum = take_u64(source)
+        head.generation, witness = take_number(source), take_number(source)
+        head.witness, head.checksum = <uint32_t>witness, take_u64(source)
+        if witness >> ORIGIN_BIT:
+            home = take_text(source)
+            take_dot(source, &dot)
+            head.origin = Origin(home, dot.hlc, dot.actor, take_clock(source))
     actors = [head.birth_actor]
     for _i in range(take_count(source, 8)):
         actors.append(take_u64(source))

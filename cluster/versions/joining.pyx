@@ -16,7 +16,8 @@ Tried in tests/property/test_collection_histories.py, with each rule broken once
 
 from cluster.versions.count cimport adds_up, count_after, with_others
 from cluster.versions.head import fields_end_ms, witness_of
-from cluster.versions.head cimport ALL, Item, cover_at, exists, is_alone, is_covered, is_timed, make_item
+from cluster.versions.head cimport (
+    ALL, Item, Origin, cover_at, exists, is_alone, is_covered, is_timed, make_item)
 from cluster.versions.summary cimport SUMMARIES
 
 
@@ -85,6 +86,7 @@ cdef Head copy_of(Head head):
     copy.birth_hlc, copy.birth_actor = head.birth_hlc, head.birth_actor
     copy.adds, copy.cover, copy.parts = head.adds, head.cover, head.parts
     copy.generation, copy.witness, copy.checksum = head.generation, head.witness, head.checksum
+    copy.origin = head.origin
     take_ttl(copy, head)
     return copy
 
@@ -103,11 +105,12 @@ cpdef Head join(Head one, Head other):
         joined.witness, joined.checksum = other.witness, other.checksum
     if is_later(other.birth_hlc, other.birth_actor, one.birth_hlc, one.birth_actor):
         joined.birth_hlc, joined.birth_actor, joined.tag = other.birth_hlc, other.birth_actor, other.tag
-        joined.generation = other.generation
     if is_later(other.ttl_hlc, other.ttl_actor, one.ttl_hlc, one.ttl_actor):
         take_ttl(joined, other)
     joined.adds, joined.cover = join_clocks(one.adds, other.adds), join_clocks(one.cover, other.cover)
     joined.spread = max(one.spread, other.spread)
+    if one.generation or other.generation or one.origin is not None or other.origin is not None:
+        join_locations(joined, one, other)
     if len(one.parts) > 1 or len(other.parts) > 1:
         keep_fields_expired(joined, one, other)
         keep_fields_expired(joined, other, one)
@@ -121,6 +124,30 @@ cpdef Head join(Head one, Head other):
         keep_expired(joined, other, one)
         drop_covered(joined)
     return joined
+
+
+cdef int join_locations(Head joined, Head one, Head other) except -1:
+    """Choose where the items of a large collection lie. A small one has no say in that: its items join those
+    that are there, or get a generation of their own if those are a dead collection's under another key."""
+    cdef bint is_younger = birth_order(other) > birth_order(one)
+    cdef Head young = other if is_younger else one, old = one if is_younger else other
+    cdef Head chosen = young if young.spread else old
+    joined.generation, joined.origin = chosen.generation, chosen.origin
+    if chosen is old and old.origin is not None and (
+            old.tag != young.tag or not exists(old, young.birth_hlc >> 16)):
+        joined.generation, joined.origin = old.origin.hlc, None
+    elif young.spread and old.spread and location_order(young) != location_order(old) and (
+            not exists(young, 0)):
+        joined.cover = join_clocks(joined.cover, old.adds)     # nothing of those writes would be shown
+    return 0
+
+
+cdef tuple birth_order(Head head):
+    return head.birth_hlc, head.birth_actor, head.spread != 0, location_order(head)
+
+
+cdef tuple location_order(Head head):
+    return (head.generation, True) if head.origin is None else (head.origin.hlc, False)
 
 
 cdef int keep_expired(Head joined, Head old, Head new) except -1:
@@ -301,6 +328,25 @@ cpdef Head spread(Head head):
         node: min(hlc, head.hlc - 1) for node, hlc in known_adds(head).items()})
     emptied.adds = join_clocks(head.adds, {head.actor >> 32: head.hlc})
     return emptied
+
+
+def relocated(Head head, uint64_t generation, Origin origin=None):
+    """Return a large collection that is born anew with its last write, and whose items lie elsewhere."""
+    cdef Head moved = copy_of(head)
+    moved.birth_hlc, moved.birth_actor, moved.spread = head.hlc, head.actor, max(head.spread, 1)
+    moved.generation, moved.origin = generation, origin
+    return moved
+
+
+cpdef dict item_cover(Head head, dict cover):
+    """Return what a cover of a head means for the records of its items. Those that a RENAME has brought
+    along are older than the key, and count as written by that RENAME."""
+    cdef Origin origin = head.origin
+    if origin is None:
+        return cover
+    if not is_covered(cover, origin.hlc, origin.actor):
+        return origin.cover
+    return join_clocks(join_clocks(cover, origin.cover), {ALL: origin.hlc})
 
 
 cpdef Head without_items(Head head):

@@ -7,7 +7,7 @@ finds bytes left has met items of another type. Bytes that break the grammar rai
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport pass_text, take_byte, take_count, take_dot, take_number, take_u64
 from cluster.versions.head cimport (
-    CHECKED, COUNTED, FRESH, HAS_TTL, HEAD_VERSION, LEVEL_AT, LEVELS_MAX, SPREAD)
+    CHECKED, COUNTED, FRESH, HAS_TTL, HEAD_VERSION, LEVEL_AT, LEVELS_MAX, ORIGIN_BIT, SPREAD)
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
 from libc.string cimport memcpy, memset
@@ -24,7 +24,10 @@ cdef bint open_head(const Row* row, Opened* out) except -1:
     cdef Input source
     cdef uint8_t flags
     cdef Py_ssize_t actors_bytes
-    cdef Dot birth_seen
+    cdef Dot birth_seen, renamed
+    cdef Input home
+    cdef Clock inherited
+    cdef bint has_origin
     source.at = <const uint8_t*>row.value
     source.end = source.at + row.value_bytes
     if take_byte(&source) != HEAD_VERSION:
@@ -50,8 +53,13 @@ cdef bint open_head(const Row* row, Opened* out) except -1:
         if not flags & SPREAD:
             return False
         take_number(&source)
-        take_number(&source)
+        has_origin = take_number(&source) >> ORIGIN_BIT != 0
         take_u64(&source)
+        if has_origin:
+            pass_text(&source, &home)
+            take_dot(&source, &renamed)
+            if not take_clock(&source, &inherited):
+                return False
     actors_bytes = 8 * take_count(&source, 8)
     out.actors.at = source.at
     out.actors.end = source.at = source.at + actors_bytes

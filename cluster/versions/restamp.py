@@ -12,7 +12,7 @@ by less than 4 ms).
 """
 
 from cluster.versions.context import Context
-from cluster.versions.head import Item
+from cluster.versions.head import Item, Origin
 from cluster.versions.sibling import Sibling
 from cluster.versions.state import State, from_record, state_of_head, to_record
 
@@ -56,13 +56,18 @@ class Restamp:
 
     def head(self, head):
         items = [item for part in head.parts.values() for item in part.values()]
+        origin = head.origin
         changed = self.distinct({
+            *(() if origin is None else (origin.hlc, *origin.cover.values())),
             head.hlc, head.birth_hlc, head.ttl_hlc, head.ttl_birth_hlc, *head.adds.values(),
             *head.cover.values(), *[item.hlc for item in items], *[item.gone for item in items]})
         head.hlc, head.birth_hlc = changed[head.hlc], changed[head.birth_hlc]
         head.ttl_hlc, head.ttl_birth_hlc = changed[head.ttl_hlc], changed[head.ttl_birth_hlc]
         head.adds = {node: changed[hlc] for node, hlc in head.adds.items()}
         head.cover = {node: changed[hlc] for node, hlc in head.cover.items()}
+        if origin is not None:
+            head.origin = Origin(origin.home, changed[origin.hlc], origin.actor,
+                                 {node: changed[hlc] for node, hlc in origin.cover.items()})
         head.parts = {
             tag: {subkey: Item(changed[item.hlc], item.actor, changed[item.gone], item.value, item.count)
                   for subkey, item in part.items()} for tag, part in head.parts.items()}

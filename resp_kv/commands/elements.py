@@ -11,6 +11,7 @@ SCANNING = [
     KEY, arg("cursor", "integer"), arg("pattern", "pattern", "MATCH", flags=["optional"]),
     arg("count", "integer", "COUNT", flags=["optional"]),
 ]
+REPEATED_DRAWS_MIN = 200
 DRAWS_MAX = 1_000_000          # elements that a negative count gives, the same ones again and again
 TOO_MANY_DRAWS = f"ERR value is out of range: at most {DRAWS_MAX} elements are drawn at once"
 
@@ -44,6 +45,12 @@ def draw(collection, count):
     if -count > DRAWS_MAX:
         raise CommandError(TOO_MANY_DRAWS)
     return [collection.at(index) for index in random.choices(range(size), k=-count)]
+
+
+def repeat_draws(client, count):
+    """On a cluster a command that removes very many items runs twice, and has to draw the same ones."""
+    if count >= REPEATED_DRAWS_MIN and (instant := getattr(client, "instant", None)) is not None:
+        random.seed(instant.seed())
 
 
 def draw_count(text):

@@ -87,6 +87,7 @@ def spop(client, args):
     set_ = read(client, args)
     if count == 0 or not len(set_):
         return None if count is None else SetOf([])
+    elements.repeat_draws(client, count or 1)
     popped = elements.draw(set_, count or 1)
     for member in popped:
         set_.remove(member)

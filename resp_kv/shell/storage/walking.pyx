@@ -7,18 +7,17 @@ The items of a cluster's collections are stored behind all keys, with the top bi
 
 from cluster.items.layout cimport stored_at
 from cluster.items.liveness cimport Liveness
-from cluster.placement.keys cimport ITEM_BIT, PREFIX_BYTES, head_key_bytes, is_item_database
+from cluster.placement.keys cimport ITEM_BIT, PREFIX_BYTES, SLOTS, is_item_database
 from cluster.storage.store cimport FOUND, Walk
 from cluster.versions.row cimport Row, newest_in
+from cluster.versions.version cimport version_from
 from engine.coding.buffer cimport Buffer, append, discard
 from engine.entries.cursor cimport Cursor
 from engine.entries.entry cimport Entry
 from engine.memory.nodes cimport compare_keys
 from libc.stdint cimport uint8_t, uint32_t
-from libc.string cimport memcmp, memcpy
+from libc.string cimport memcpy
 from resp_kv.shell.storage.rows cimport give_row
-
-from cluster.placement.keys import head_key
 
 cdef enum:
     WALKED_AT_ONCE = 8192          # records between two looks at whether a walk should pause or end
@@ -34,15 +33,13 @@ cdef class Walking:
     cdef Cursor keys, items, heads         # the last two may be None
     cdef bint has_item
     cdef Buffer item_key                   # of the item at hand, without the top bit
-    cdef Buffer judged_key                 # the collection whose head `liveness` goes by
     cdef Liveness liveness
 
     def __init__(self, snapshot, Walk walk):
-        self.snapshot, self.walk, self.liveness = snapshot, walk, Liveness()
+        self.snapshot, self.walk, self.liveness = snapshot, walk, Liveness(self.read, lambda _: walk.line_hlc)
 
     def __dealloc__(self):
         discard(&self.item_key)
-        discard(&self.judged_key)
 
     def run(self):
         try:
@@ -51,7 +48,7 @@ cdef class Walking:
             self.walk.error = error
 
     def close(self):
-        self.keys = self.items = self.heads = None
+        self.keys = self.items = self.heads = self.liveness = None
         self.snapshot.close()
 
     def go(self):
@@ -113,33 +110,25 @@ cdef class Walking:
             if newest_in(&row) < self.walk.since_hlc:
                 return 1
             if newest_in(&row) < self.walk.line_hlc:
-                self.judge_by_head(key)
-                if self.liveness.is_purged(key, key_bytes, &row):
+                self.liveness.turn_to(key, key_bytes)
+                if self.liveness.is_purged(&row):
                     return 1
         return self.walk.take(key, key_bytes, &row)
 
-    cdef int judge_by_head(self, const char* key) except -1 nogil:
-        cdef size_t size = head_key_bytes(key)
-        if size != self.judged_key.used or memcmp(key, self.judged_key.at, size) != 0:
-            self.judged_key.used = 0
-            append(&self.judged_key, key, size)
-            with gil:
-                self.read_head(head_key(key[:size]))
-        return 0
-
-    cdef int read_head(self, bytes stored) except -1:
+    def read(self, bytes stored):
+        """Return the Version of a key, or None. It may lie outside the ranges of the walk."""
         cdef const char* key = stored
         cdef uint32_t key_bytes = <uint32_t>len(stored)
         cdef Row row
         if self.heads is None:
-            self.heads = self.snapshot.cursor_between(stored[:2], self.walk.ranges[-1][1])
+            self.heads = self.snapshot.cursor_between(b"", bytes([SLOTS >> 8]))
         with nogil:
             self.heads.seek(key, key_bytes)
         if not self.heads.valid or compare_keys(
                 self.heads.entry.key, self.heads.entry.key_bytes, key, key_bytes):
-            return self.liveness.use_head(NULL, self.walk.line_hlc)
+            return None
         give_row(FOUND, &self.heads.entry, &row)
-        return self.liveness.use_head(&row, self.walk.line_hlc)
+        return version_from(stored, &row)
 
     cdef int seek_items(self, bytes start) except -1:
         cdef bytes stored = stored_at(start)

@@ -2,8 +2,9 @@
 
 import pytest
 
+from cluster.items.layout import put_version
 from cluster.versions.joining import change, dead_at, expire, join, spread
-from tests.resp_kv.large import forget, index_records, items_there, purge, repair, small
+from tests.resp_kv.large import forget, index_records, indexes, items_there, purge, repair, small
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.routing.test_two_sides import cut
 
@@ -176,3 +177,15 @@ def test_the_clean_up_writes_no_dead_item_again(nodes, line):
     for node, position in zip(nodes, before, strict=True):
         assert items_there(nodes, node.number, b"s") == 0
         assert node.engine.written_position - position < 50_000
+
+
+def test_an_item_comes_before_its_head_while_dropped_ones_are_in_memory(nodes, client):
+    client.pipeline("SMEMBERS s", "SET s text")
+    [prefix] = indexes(nodes, 0).held
+    repair(nodes, 3)
+    purge(nodes)
+    for member in range(300):
+        nodes[0].coordinator.replica.apply_all(
+            [put_version(prefix, b"%d" % member, b"", nodes[0].clock.now_ms << 16, 1 << 32)])
+        nodes.run()
+    assert indexes(nodes, 0).of(prefix).size == 300

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.atomic import copying, large
+from cluster.atomic import claiming, copying, large
 from cluster.items import listing
 from tests.resp_kv.large import forget, items_there, purge, repair
 from tests.resp_kv.replicated import nodes, parsed
@@ -17,6 +17,7 @@ FILLS = {
 
 @pytest.fixture(autouse=True)
 def short_portions(monkeypatch):
+    monkeypatch.setattr(claiming, "CLAIMANTS_MAX", 0)      # so that RENAME has to copy
     monkeypatch.setattr(large, "COPIED_ITEMS_MAX", 100)
     monkeypatch.setattr(large, "COMMAND_BYTES_MAX", 20_000)
     monkeypatch.setattr(copying, "ITEMS_PER_PORTION", 20)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.atomic import large
+from cluster.atomic import execution, large
 from tests.resp_kv.large import forget, items_there, purge, repair
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.rig import Rig
@@ -41,3 +41,50 @@ def test_only_the_rest_is_written(nodes, tmp_path, monkeypatch, kind, is_transac
     assert client.run_patiently("PERSIST", "k") == 1
     compare(*reads)
     single.close()
+
+
+HALVES = {
+    "list": (CASES["list"][0], "LTRIM k 250 -1", "LPUSH k new", ["LRANGE k 0 -1"]),
+    "sorted set": (CASES["sorted set"][0], "ZREMRANGEBYSCORE k 11 300", "ZINCRBY k 1 m20",
+                   ["ZRANGE k 0 -1 WITHSCORES"]),
+    "hash": ([*[f"HSET k {n} v" for n in NUMBERS], "HEXPIRE k 50 FIELDS 1 599"],
+             "HDEL k " + " ".join(map(str, range(500))), "HSET k 700 again",
+             ["HLEN k", "HMGET k 7 700 701 500", "HEXPIRETIME k FIELDS 2 599 600"]),
+    "stream": (CASES["stream"][0], "XTRIM k MAXLEN 0", *CASES["stream"][2:]),
+    "everything": (CASES["list"][0], "LPOP k 600", "RPUSH k 700", ["LRANGE k 0 -1"])}
+
+
+@pytest.mark.parametrize("is_transaction", [False, True])
+@pytest.mark.parametrize("kind", HALVES)
+def test_more_removals_than_an_entry_holds(nodes, tmp_path, monkeypatch, kind, is_transaction):
+    (fill, removal, addition, reads), client = HALVES[kind], nodes.clients[1]
+    single = Rig(tmp_path / "single")
+
+    def compare(*lines):
+        assert client.pipeline(*lines) == [single.run(*line.split()) for line in lines]
+
+    compare(*fill, "EXPIRE k 1000")
+    monkeypatch.setattr(large, "REMOVED_ITEMS_MAX", 100)
+    monkeypatch.setattr(large, "REMOVED_BYTES_MAX", 10_000)
+    monkeypatch.setattr(execution, "BUNDLE_BYTES_MAX", 5_000)
+    compare(*(["MULTI", addition, removal, addition.replace("700", "701"), "EXEC"] if is_transaction
+              else [removal, addition]))
+    compare(*reads, "TTL k")
+    repair(nodes, 3)
+    purge(nodes)
+    single.clock.now_ms = single.node.now_ms = nodes[0].clock.now_ms
+    assert items_there(nodes, 2, b"k") < 360
+    nodes.lose(0)
+    assert client.run_patiently("PERSIST", "k") == single.run("PERSIST", "k")
+    compare(*reads)
+    single.close()
+
+
+def test_a_random_removal_takes_the_members_that_it_returns(nodes, monkeypatch):
+    client = nodes.clients[1]
+    client.run("SADD", "k", *NUMBERS)
+    monkeypatch.setattr(large, "REMOVED_ITEMS_MAX", 100)
+    monkeypatch.setattr(large, "REMOVED_BYTES_MAX", 10_000)
+    popped = client.run("SPOP", "k", 300)
+    forget(nodes, 0)
+    assert sorted(map(int, popped + client.run("SMEMBERS", "k"))) == list(NUMBERS)

@@ -1,0 +1,215 @@
+"""RENAME of a large collection gives its items to the target, and writes none of them."""
+
+import random
+
+import pytest
+
+from cluster.atomic import large
+from cluster.items import claims
+from tests.resp_kv.large import forget, index_records, items_start, items_there, purge, repair
+from tests.resp_kv.replicated import nodes
+from tests.resp_kv.rig import Rig
+from tests.resp_kv.routing.test_long_copies import FILLS
+from tests.resp_kv.routing.test_two_sides import cut
+
+__all__ = ["nodes"]
+
+NUMBERS = list(range(300))
+KEYS = ("{k}a", "{k}b", "{k}c")
+
+
+@pytest.fixture(autouse=True)
+def short_is_long(monkeypatch):
+    monkeypatch.setattr(large, "COPIED_ITEMS_MAX", 50)
+
+
+@pytest.fixture
+def client(nodes):
+    nodes.clients[0].run("SADD", "{k}a", *NUMBERS)
+    return nodes.clients[0]
+
+
+def members(nodes, key, number=0):
+    """As the stores have them."""
+    for node in nodes:
+        forget(nodes, node.number)
+    return sorted(map(int, nodes.clients[number].run_patiently("SMEMBERS", key)))
+
+
+def settle(nodes):
+    repair(nodes, 4)
+    purge(nodes)
+
+
+def claims_there(nodes, key):
+    start = items_start(key)
+    return sum(1 for node in nodes for _ in node.engine.scan(start, start + b"\xff"))
+
+
+@pytest.mark.parametrize("name", FILLS)
+@pytest.mark.parametrize("before", [(), ("SET", "text"), ("SADD", *range(1000, 1200)), ("SADD", "few")])
+def test_only_the_heads_and_a_claim_are_written(nodes, name, before):
+    (words, read), client = FILLS[name], nodes.clients[1]
+    client.run(name, "{k}a", *words)
+    client.run("EXPIRE", "{k}a", 1000)
+    if before:
+        client.run(before[0], "{k}b", *before[1:])
+    expected, writes = client.pipeline(read.format("{k}a")), nodes[2].coordinator.replica.writes
+    assert client.pipeline("RENAME {k}a {k}b", "EXISTS {k}a", "TTL {k}b") == [b"OK", 0, 1000]
+    assert nodes[2].coordinator.replica.writes - writes == 3
+    settle(nodes)
+    assert items_there(nodes, 2, b"{k}b") == 0
+    forget(nodes, 1)
+    nodes.lose(0)
+    assert [client.run_patiently(*read.format("{k}b").split())] == expected
+
+
+@pytest.mark.parametrize("ending", ["DEL {k}b", "PEXPIRE {k}b 50", "SET {k}b text", "RENAME {k}c {k}b"])
+def test_the_space_comes_back(nodes, client, ending):
+    client.pipeline("SADD {k}c 1", "RENAME {k}a {k}b")
+    settle(nodes)
+    assert claims_there(nodes, b"{k}a") == 3
+    client.pipeline(ending)
+    settle(nodes)
+    assert items_there(nodes, 2, b"{k}a") == index_records(nodes, 2, b"{k}a") == 0
+    assert claims_there(nodes, b"{k}a") == 0
+
+
+@pytest.mark.parametrize("between", [settle, lambda nodes: nodes.clients[1].run("DEL", "{k}a"),
+                                     lambda nodes: (repair(nodes, 4), purge(nodes[:1]))])
+def test_the_source_is_built_again_and_again(nodes, client, between):
+    for first in 1000, 2000, 3000:
+        assert client.run("RENAME", "{k}a", "{k}b") == b"OK"
+        before = members(nodes, "{k}b")
+        between(nodes)
+        client.run("SADD", "{k}a", first)
+        client.run("SADD", "{k}a", *range(first, first + 100))
+        assert members(nodes, "{k}a") == list(range(first, first + 100)) and members(nodes, "{k}b") == before
+
+
+def test_with_a_replica_down_the_items_are_copied(nodes, client):
+    nodes.lose(2)
+    assert client.run_patiently("RENAME", "{k}a", "{k}b") == b"OK"
+    assert members(nodes, "{k}b") == NUMBERS and items_there(nodes, 1, b"{k}b") == 300
+
+
+def rename_without(nodes, number):
+    """RENAME {k}a {k}b, of which a node gets the claim and not the commit."""
+    usual, client = nodes.deliver, nodes.clients[0]
+
+    def deliver(source, target, frame):
+        if target == number and b"{k}b" in frame and b"{k}a" in frame and claims_there(nodes, b"{k}a") == 3:
+            nodes.hold(0, number)
+        else:
+            usual(source, target, frame)
+
+    nodes.deliver = deliver
+    assert client.run("RENAME", "{k}a", "{k}b") == b"OK" and nodes.state(number, b"{k}b") is None
+    nodes.deliver = usual
+    nodes.lose_held()
+
+
+@pytest.mark.parametrize("is_careful", [True, False])
+def test_a_replica_that_misses_the_commit_keeps_the_items(nodes, client, monkeypatch, is_careful):
+    repair(nodes, 3)
+    rename_without(nodes, 2)
+    if not is_careful:                     # the check can fail
+        monkeypatch.setattr(claims, "MARGIN_MS", -1_000_000)
+    with cut(nodes) as (_, far):
+        far.run("SET", "{k}a", "text")
+        purge(nodes[2:])
+    assert items_there(nodes, 2, b"{k}a") == 300 * is_careful
+
+
+def test_a_delete_that_one_replica_alone_has_makes_it_copy(nodes, client):
+    repair(nodes, 3)
+    with cut(nodes) as (near, far):
+        far.run("SET", "{k}a", "text")
+        purge(nodes[2:])
+    near.run("KV.CONSISTENCY", "READ", "QUORUM", "WRITE", "QUORUM")
+    assert near.run("RENAME", "{k}a", "{k}b") == b"OK"
+    assert items_there(nodes, 2, b"{k}b") == 300
+
+
+@pytest.mark.parametrize("here", [[], ["DEL {k}a"]])
+def test_what_the_other_side_adds_to_the_source_is_in_the_target(nodes, client, here):
+    rename_without(nodes, 2)
+    with cut(nodes) as (near, far):
+        near.pipeline(*here)
+        nodes.pass_ms(1)
+        far.run("SADD", "{k}a", 300)
+    settle(nodes)
+    assert members(nodes, "{k}b") == [*NUMBERS, 300] and near.run("EXISTS", "{k}a") == 0
+
+
+def test_what_the_other_side_adds_to_the_target_stays(nodes, client):
+    rename_without(nodes, 2)
+    with cut(nodes) as (_, far):
+        nodes.pass_ms(1)
+        far.run("SADD", "{k}b", 300)
+    settle(nodes)
+    assert members(nodes, "{k}b") == [*NUMBERS, 300]
+
+
+@pytest.mark.parametrize("here", ["DEL {k}b", "SET {k}b text"])
+def test_an_add_outlives_the_end_of_a_renamed_collection(nodes, client, here):
+    client.run("RENAME", "{k}a", "{k}b")
+    settle(nodes)
+    with cut(nodes) as (near, far):
+        near.pipeline(here)
+        purge(nodes[:2])
+        nodes.pass_ms(1)
+        far.run("SADD", "{k}b", 300)
+    settle(nodes)
+    assert members(nodes, "{k}b") == [300]
+
+
+def test_a_rename_that_fails_leaves_the_items_with_their_holder(nodes, client, monkeypatch):
+    client.run("RENAME", "{k}a", "{k}b")
+    settle(nodes)
+    monkeypatch.setattr(large, "COMMAND_BYTES_MAX", 5)
+    ended = client.pipeline("MULTI", "RENAME {k}b {k}c", "SADD {k}c 1000000", "EXEC")
+    assert "nothing was stored" in str(ended[-1])
+    settle(nodes)
+    assert members(nodes, "{k}b") == NUMBERS and client.run("EXISTS", "{k}c") == 0
+
+
+def draw_line(draw):
+    key, other = draw.sample(KEYS, 2)
+    first = draw.randrange(400)
+    many = " ".join(map(str, range(first, first + draw.choice((2, 90)))))
+    return draw.choice([
+        *[f"RENAME {key} {other}"] * 5, *[f"SADD {key} {many}"] * 4, f"RPUSH {key} {many}",
+        f"SREM {key} {many}", f"LTRIM {key} 70 -1", f"DEL {key}", f"SET {key} text",
+        f"COPY {key} {other} REPLACE", f"EXPIRE {key} {draw.choice((15, 1000))}", f"PERSIST {key}",
+        f"SUNIONSTORE {other} {key}"])
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_any_history_gives_what_one_node_gives(nodes, tmp_path, monkeypatch, seed):
+    monkeypatch.setattr(large, "REMOVED_ITEMS_MAX", 60)
+    monkeypatch.setattr(large, "REMOVED_BYTES_MAX", 5000)
+    draw, single = random.Random(seed), Rig(tmp_path / "single")
+    reads = [f"{name} {key}" for key in KEYS for name in ("SORT_RO", "TYPE", "TTL")]
+    for _ in range(60):
+        lines = [draw_line(draw) for _ in range(draw.choice((1, 1, 2, 4)))]
+        lines = ["MULTI", *lines, "EXEC"] if draw.random() < 0.3 else lines
+        if is_away := draw.random() < 0.15:
+            nodes.lose(2)
+            nodes.clients[0].run_patiently("INCR", "leases")
+        single.clock.now_ms = single.node.now_ms = nodes[0].clock.now_ms
+        for batch in lines, reads:
+            expected = [single.run(*line.split()) for line in batch]
+            assert str(draw.choice(nodes.clients[:3 - is_away]).pipeline(*batch)) == str(expected), lines
+        nodes.up(2)
+        if draw.random() < 0.2:
+            repair(nodes, draw.randrange(1, 4))
+        if draw.random() < 0.3:
+            purge(draw.sample(list(nodes), 2))
+        if draw.random() < 0.3:
+            forget(nodes, draw.randrange(3))
+    single.clock.now_ms = single.node.now_ms = nodes[0].clock.now_ms
+    expected = [single.run(*line.split()) for line in reads[::3]]
+    nodes.lose(0)
+    assert str([nodes.clients[2].run_patiently(*line.split()) for line in reads[::3]]) == str(expected)
+    single.close()

@@ -54,5 +54,5 @@ cdef class Indexes:
 
     def tick(self):
         """Bring the cache down to its budget, also where no write comes."""
-        if self.held:
+        if self.held or self.residents.cache.discarded:
             self.residents.end_turn()

@@ -12,6 +12,9 @@ cdef class PageCache:
     cdef readonly int64_t bytes
     cdef public int64_t bytes_max, whole_bytes_max
     cdef int64_t trimmed_bytes             # `bytes` after the last `trim`
+    cdef readonly list discarded           # [(weight, items), ...] that `trim` has yet to free
+    cdef int64_t discarded_bytes
+    cdef int discard(self, object items, int64_t weight) except -1
     cdef int charge(self, Cached entry, int64_t weight) except -1
     cdef int release(self, Cached entry) except -1
     cdef int make_room(self) except -1

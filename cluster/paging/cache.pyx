@@ -24,6 +24,7 @@ cdef class PageCache:
 
     def __init__(self, int64_t bytes_max, int64_t whole_bytes_max):
         self.entries, self.bytes_max, self.whole_bytes_max = OrderedDict(), bytes_max, whole_bytes_max
+        self.discarded = []
 
     cdef int charge(self, Cached entry, int64_t weight) except -1:
         """Enter something, or give it a new weight, which must be positive."""
@@ -40,6 +41,12 @@ cdef class PageCache:
             entry.weight = 0
         return 0
 
+    cdef int discard(self, object items, int64_t weight) except -1:
+        """Have something freed a step at a time, or as soon as the budget needs its memory."""
+        self.discarded.append((weight, items))
+        self.discarded_bytes += weight
+        return 0
+
     cdef int make_room(self) except -1:
         """Evict segments before another one is loaded."""
         return self.evict_down_to(max(self.bytes_max, self.trimmed_bytes - STEP_BYTES), False)
@@ -47,9 +54,12 @@ cdef class PageCache:
     cdef bint trim(self) except -1:
         """Evict between commands. Return whether another call would free more."""
         cdef int64_t before = self.bytes
+        cdef int64_t left = min(self.discarded_bytes - STEP_BYTES, self.bytes_max - self.bytes)
+        while self.discarded and self.discarded_bytes > left:
+            self.discarded_bytes -= self.discarded.pop()[0]
         self.evict_down_to(max(self.bytes_max, self.trimmed_bytes - STEP_BYTES), True)
         self.trimmed_bytes = self.bytes
-        return self.bytes_max < self.bytes < before
+        return len(self.discarded) > 0 or self.bytes_max < self.bytes < before
 
     cdef int evict_down_to(self, int64_t wanted_bytes, bint between_commands) except -1:
         cdef Cached entry

@@ -214,11 +214,13 @@ cdef int rebuild(PagedTree tree, items) except -1:
 
 
 cdef int unload_all(PagedTree tree) except -1:
-    """Release all pages of a tree that is not used again."""
+    """Release all pages of a tree that is not used again. Their items are freed in later turns."""
     return unload_below(tree.top)
 
 
 cdef int unload_below(Page page) except -1:
     for child in page.children or ():
         unload_below(child)
+    if page.items is not None:
+        page.cache.discard(page.items, page.weight)
     return page.unload()

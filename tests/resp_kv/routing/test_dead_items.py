@@ -189,3 +189,14 @@ def test_an_item_comes_before_its_head_while_dropped_ones_are_in_memory(nodes, c
             [put_version(prefix, b"%d" % member, b"", nodes[0].clock.now_ms << 16, 1 << 32)])
         nodes.run()
     assert indexes(nodes, 0).of(prefix).size == 300
+
+
+def test_the_memory_of_a_deleted_collection_is_freed_in_steps(nodes):
+    client, residents = nodes.clients[0], indexes(nodes, 0).residents
+    for _ in range(10):
+        client.run("RPUSH", "l", *["v" * 1000] * 1000)
+    client.run("DEL", "l")
+    turns = 0
+    while residents.end_turn():
+        turns += 1
+    assert turns >= 2 and not residents.cache.discarded

@@ -79,5 +79,10 @@ def unknown_fate(member):
                    "while it ran the command")
 
 
+def unanswered(member, timeout_ms):
+    return Failure(f"TIMEOUT the outcome is unknown: the coordinator, {member}, did not answer within "
+                   f"{timeout_ms} ms")
+
+
 def counted(number, one, many):
     return f"{number} {one if number == 1 else many}"

@@ -186,13 +186,12 @@ cdef class RemoteCommands(Course):
         return 0
 
     cdef int target_lost(self, Request request) except -1:
-        return self.requests.finish(request, TIMED_OUT, self.unknown_fate(request))
+        return self.requests.finish(request, TIMED_OUT,
+                                    outcome.unknown_fate(self.roster.name_of(request.target)))
 
     cdef object give_up(self, Request request):
-        return outcome.outrun(request) if request.tally.fenced else self.unknown_fate(request)
-
-    def unknown_fate(self, Request request):
-        return outcome.unknown_fate(self.roster.name_of(request.target))
+        return outcome.outrun(request) if request.tally.fenced else outcome.unanswered(
+            self.roster.name_of(request.target), request.timeout_ms)
 
     # -- those of other nodes, run here -------------------------------------------------------
 

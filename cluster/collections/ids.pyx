@@ -23,8 +23,6 @@ cdef uint64_t number_in(bytes text) except? 0:
 cdef class Ids:
     """id -> anything but None. Ids are compared byte by byte."""
 
-    cdef Tree tree
-
     def __cinit__(self):
         self.tree = Tree()
 

@@ -9,7 +9,8 @@ An id is 16 bytes, milliseconds and a counter, so that its bytes have the order 
     c group consumer        when it last asked, when it last got something
     r group name            ids that the group has finished                 see receipts.py
 
-`group` is its length and its name. A stream may be without entries; one that never was has no "i".
+`group` is its length and its name. A stream may be without entries; one that never was has no "i". As long as
+a large stream on a single node has all entries that were ever added, XADD does not write "i": they tell it.
 
 On a cluster an entry may turn up behind a group, when two sides of a cut meet. So there a group remembers its
 *floor*, the id at which it began. An entry between floor and last id that is neither pending nor in a receipt
@@ -20,7 +21,7 @@ from struct import Struct
 
 from cluster.collections.big_endian cimport number_at, put_big_endian
 from cluster.collections.collection cimport Collection
-from cluster.collections.ids import Ids
+from cluster.collections.ids cimport Ids, number_in
 from cluster.collections.receipts import Receipts
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport INT64_MAX, uint64_t
@@ -103,13 +104,6 @@ class Group:
 
 
 cdef class Stream(Collection):
-    cdef public bint exists
-    cdef public bytes last_id, deleted_id
-    cdef public uint64_t entries_added
-    cdef readonly object entries, groups
-    cdef public tuple first_pack       # what trimming with "~" has found out last, or None
-    cdef dict orphans                  # name -> Receipts of a group that is not loaded yet, or was destroyed
-
     name, tag = "stream", b"x"
 
     def __init__(self):
@@ -119,7 +113,7 @@ cdef class Stream(Collection):
         self.entries, self.groups, self.orphans = Entries(), {}, {}
 
     def __len__(self):
-        return len(self.entries)
+        return self.entries.tree.size
 
     def attach(self, list trees):
         """Only the entries are paged."""
@@ -205,7 +199,7 @@ cdef class Stream(Collection):
 
     # -- entries ------------------------------------------------------------------------------
 
-    def add_at(self, uint64_t now_ms, words):
+    cpdef tuple add_at(self, uint64_t now_ms, list words):
         """An entry with the next id at this time: (milliseconds, counter). None, and nothing was done, where
         a number has more than 63 bits."""
         cdef const char* last = self.last_id
@@ -222,10 +216,14 @@ cdef class Stream(Collection):
     cpdef add(self, bytes id, words):
         """An entry behind all others."""
         self.changed[b"x" + id] = text = packed(words)
-        self.entries.put(id, text)
+        self.entries.tree.put(number_in(id), id, text)
         self.last_id = id
         self.entries_added += 1
-        self.note_state()
+        if self.resident is None or not self.is_complete():
+            self.note_state()
+
+    cdef bint is_complete(self) noexcept:
+        return self.entries_added == <uint64_t>self.entries.tree.size
 
     def remove(self, id):
         """Whether it was there."""
@@ -239,8 +237,10 @@ cdef class Stream(Collection):
 
     def trim(self, count):
         """Remove the first `count` entries. They do not count as deleted one by one."""
+        if count and self.is_complete():
+            self.note_state()
         for id, _ in Ids.slice(self.entries, 0, count):
-            self.entries.remove(id)
+            self.entries.tree.remove(number_in(id), id)
             self.changed[b"x" + id] = None
 
     def set_id(self, last_id, entries_added=None, deleted_id=None):

@@ -147,6 +147,9 @@ cdef int compare(const Item* item, uint64_t number, PyObject* text) noexcept:
 cdef int count_below(Node* node, uint64_t number, PyObject* text, bint inclusive) noexcept:
     """How many items of a node stand before a key, or up to it."""
     cdef int low = not node.is_leaf, high = node.count, middle
+    if low < high and node.items[high - 1].number <= number and (      # lists and streams grow at the end
+            compare(&node.items[high - 1], number, text) < inclusive):
+        return high
     while low < high:
         middle = (low + high) >> 1
         if compare(&node.items[middle], number, text) < inclusive:

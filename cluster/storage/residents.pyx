@@ -200,9 +200,9 @@ cdef class Resident(ItemRecords):
         for change in self.changes:
             size += record_bytes(change.text, change.stored)
         if self.is_stream:
-            count += len(changed)
             for subkey, text in changed.items():
-                size += record_bytes(subkey, text)
+                if subkey[0] != c"x":
+                    count, size = count + 1, size + record_bytes(subkey, text)
         if count > 2:
             self.store.set_aside(count, size + count * (len(self.prefix) + KEY_EXTRA_BYTES))
         if self.has_root and self.is_dirty():

@@ -10,7 +10,7 @@ from cluster.collections.hash cimport Hash
 from cluster.collections.list cimport List
 from cluster.collections.set cimport Set
 from cluster.collections.sorted_set cimport SortedSet
-from cluster.collections.stream import Stream
+from cluster.collections.stream cimport Stream
 from cluster.collections.tree cimport Place, item_at, reach, step
 from cluster.storage.list_ends cimport pop_again, push_again
 from cluster.storage.store cimport ABSENT
@@ -308,11 +308,11 @@ cdef int fast_xadd(object connection) except -1:
     cdef char[48] text
     if c.argc % 2 == 0 or c.argv[2].size != 1 or c.argv[2].text[0] != c"*":
         return USE_HANDLER
-    found = c.keyspace.collection(key, Stream)
+    cdef Stream found = c.keyspace.collection(key, Stream)
     for i in range(3, c.argc):
         size += 4 + c.argv[i].size
     c.keyspace.check_pair(c.argv[1].size, size)
-    id = found.add_at(c.keyspace.shared.clock.now_ms, [word(c, i) for i in range(3, c.argc)])
+    cdef tuple id = found.add_at(c.keyspace.shared.clock.now_ms, [word(c, i) for i in range(3, c.argc)])
     if id is None:
         return USE_HANDLER
     c.keyspace.keep(key, found)

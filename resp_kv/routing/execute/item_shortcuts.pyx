@@ -3,11 +3,11 @@
 from cluster.collections.hash cimport Hash
 from cluster.collections.list cimport List
 from cluster.collections.sorted_set cimport SortedSet
+from cluster.collections.stream cimport Stream
 from libc.stdint cimport int64_t
 from posix.strings cimport strcasecmp
 from resp_kv.resp.numbers cimport parse_integer
 
-from cluster.collections.stream import Stream
 from resp_kv.commands.streams.packs import trimmed_roughly
 
 cdef enum:
@@ -20,8 +20,6 @@ cdef object set_fields(KeyspaceView keyspace, list args):
     cdef Hash value = keyspace.collection(key, Hash, args[2::2])
     if type(value) is not Hash:            # it has field deadlines
         return NotImplemented
-    for at in range(2, len(args), 2):
-        keyspace.check_size(len(key), len(<bytes>args[at]) + len(<bytes>args[at + 1]))
     for at in range(2, len(args), 2):
         added += value.set(args[at], args[at + 1])
     keyspace.keep(key, value)
@@ -69,7 +67,7 @@ cdef object add_entry(KeyspaceView keyspace, list args, node):
     cdef list words = args[at + 1:]
     if not words or len(words) % 2 or args[at] != b"*":
         return NotImplemented
-    stream = keyspace.collection(key, Stream)
+    cdef Stream stream = keyspace.collection(key, Stream)
     for word in words:
         size += LENGTH_BYTES + len(word)
     keyspace.check_size(len(key), size)

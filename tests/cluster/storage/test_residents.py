@@ -131,3 +131,16 @@ def test_watch_sees_changes_and_not_evictions(paged):
         other.run(*change.split())
         assert len(paged.residents) == 0
         assert [paged.run(word) for word in ("MULTI", "PING", "EXEC")][-1] == expected
+
+
+@pytest.mark.parametrize("removal", [("PING",), ("XTRIM", "x", "MAXLEN", 0), ("XDEL", "x", 3000)])
+def test_a_stream_knows_what_was_added_although_xadd_does_not_store_that(paged, removal):
+    fill(paged)
+    paged.restart()
+    paged.run(*removal)
+    paged.run("COPY", "x", "y")
+    paged.restart()
+    for key in "x", "y":
+        told = paged.run("XINFO", "STREAM", key)
+        told = told if isinstance(told, dict) else dict(zip(told[::2], told[1::2], strict=True))
+        assert (told[b"entries-added"], told[b"last-generated-id"]) == (3000, b"3000-0")

@@ -38,7 +38,7 @@ cdef class Copies:
 
     cdef View view
     cdef Opening opening
-    cdef dict copyings                     # by target
+    cdef dict copyings                     # by target, and whether items are left out
 
     def __init__(self, View view, Opening opening):
         self.view, self.opening, self.copyings = view, opening, {}
@@ -47,8 +47,9 @@ cdef class Copies:
         """Return the Copying of all items but those with the subkeys that are `unwanted`, or with those of an
         earlier run. Raises NeedsDisk until it is complete, and StoreError."""
         self.view.state(target)            # so that it is read
-        names = original.name, name_of(self.opening.read_state(target), self.view.clock.now_ms)
-        cdef Copying copying = self.copyings.get(target)
+        names = (original.index.items, original.name,
+                 name_of(self.opening.read_state(target), self.view.clock.now_ms))
+        cdef Copying copying = self.copyings.get((target, bool(unwanted)))
         if copying is None or copying.names != names or not copying.is_complete:
             self.opening.count_try(target)
             self.opening.work = self.copy(source, original.index, target, names, unwanted)
@@ -60,11 +61,12 @@ cdef class Copies:
 
     def copy(self, bytes source, ItemIndex index, bytes target, tuple names, frozenset unwanted):
         """The copy is made of this replica's records, so nothing may be in flight."""
+        purpose = target, bool(unwanted)
         if not (yield from self.opening.wait_while_staged(source, target)):
-            if target in self.copyings:
-                self.copyings[target].close()
-            self.copyings[target] = Copying(self.view, index, target, names, unwanted)
-            yield from self.copyings[target].work()
+            if purpose in self.copyings:
+                self.copyings[purpose].close()
+            self.copyings[purpose] = Copying(self.view, index, target, names, unwanted)
+            yield from self.copyings[purpose].work()
         self.view.forget(source)
         self.view.forget(target)
 
@@ -75,7 +77,7 @@ cdef class Copies:
 
 cdef class Copying:
     """The copy of one collection's items under the `generation` of a target, which is also their timestamp.
-    `names` are those of both heads when it began."""
+    `names` are those of the source's items and of both heads when it began."""
 
     cdef View view
     cdef bytes items, prefix

@@ -269,9 +269,10 @@ cdef class LargeCollections:
         """A command has removed most items. Cover all, and write those anew that are left."""
         cdef Head head = self.view.state(stored).head
         cdef uint64_t hlc = self.view.clock.stamp(), actor = self.view.actor
+        draft.note(changes, ())            # so that they are taken back if the rest is not in memory
         draft.copy.value.changed = {}
         draft.copy.keep()
-        cdef list left = draft.copy.items({**draft.changes, **changes})
+        cdef list left = draft.copy.items(draft.changes)
         head = spread(with_items(under(head, cover_at(head, self.view.clock.now_ms)), hlc, actor))
         self.begin_new(stored, head).changes.update(left)
         self.write_head(stored, head)

@@ -193,8 +193,10 @@ def test_an_item_comes_before_its_head_while_dropped_ones_are_in_memory(nodes, c
 
 def test_the_memory_of_a_deleted_collection_is_freed_in_steps(nodes):
     client, residents = nodes.clients[0], indexes(nodes, 0).residents
-    for _ in range(10):
-        client.run("RPUSH", "l", *["v" * 1000] * 1000)
+    for _ in range(80):
+        client.run("RPUSH", "l", *["v" * 1000] * 100)
+        for node in nodes:
+            node.engine.run_steps()
     client.run("DEL", "l")
     turns = 0
     while residents.end_turn():

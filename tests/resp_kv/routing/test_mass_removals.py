@@ -88,3 +88,16 @@ def test_a_random_removal_takes_the_members_that_it_returns(nodes, monkeypatch):
     popped = client.run("SPOP", "k", 300)
     forget(nodes, 0)
     assert sorted(map(int, popped + client.run("SMEMBERS", "k"))) == list(NUMBERS)
+
+
+def test_the_rest_is_on_disk_and_what_is_removed_is_in_memory(nodes, monkeypatch):
+    monkeypatch.setattr(large, "REMOVED_ITEMS_MAX", 100)
+    client = nodes.clients[0]
+    client.run("RPUSH", "k", *range(3000))
+    purge(nodes)
+    forget(nodes, 0)
+    client.run("LRANGE", "k", 0, 2550)
+    purge(nodes)
+    assert client.pipeline("LTRIM k -500 -1", "LLEN k") == [b"OK", 500]
+    forget(nodes, 0)
+    assert client.pipeline("LLEN k", "LINDEX k 0") == [500, b"2500"]

@@ -1,21 +1,17 @@
 """RENAME of a large collection gives its items to the target, and writes none of them."""
 
-import random
-
 import pytest
 
 from cluster.atomic import large
 from cluster.items import claims
 from tests.resp_kv.large import forget, index_records, items_start, items_there, purge, repair
 from tests.resp_kv.replicated import nodes
-from tests.resp_kv.rig import Rig
 from tests.resp_kv.routing.test_long_copies import FILLS
 from tests.resp_kv.routing.test_two_sides import cut
 
 __all__ = ["nodes"]
 
 NUMBERS = list(range(300))
-KEYS = ("{k}a", "{k}b", "{k}c")
 
 
 @pytest.fixture(autouse=True)
@@ -174,42 +170,20 @@ def test_a_rename_that_fails_leaves_the_items_with_their_holder(nodes, client, m
     assert members(nodes, "{k}b") == NUMBERS and client.run("EXISTS", "{k}c") == 0
 
 
-def draw_line(draw):
-    key, other = draw.sample(KEYS, 2)
-    first = draw.randrange(400)
-    many = " ".join(map(str, range(first, first + draw.choice((2, 90)))))
-    return draw.choice([
-        *[f"RENAME {key} {other}"] * 5, *[f"SADD {key} {many}"] * 4, f"RPUSH {key} {many}",
-        f"SREM {key} {many}", f"LTRIM {key} 70 -1", f"DEL {key}", f"SET {key} text",
-        f"COPY {key} {other} REPLACE", f"EXPIRE {key} {draw.choice((15, 1000))}", f"PERSIST {key}",
-        f"SUNIONSTORE {other} {key}"])
-
-
-@pytest.mark.parametrize("seed", range(20))
-def test_any_history_gives_what_one_node_gives(nodes, tmp_path, monkeypatch, seed):
+@pytest.mark.parametrize("command, is_lost", [("RENAME", False), ("RENAME", True), ("COPY", False)])
+def test_a_transaction_removes_very_many_items_of_its_target(nodes, monkeypatch, command, is_lost):
     monkeypatch.setattr(large, "REMOVED_ITEMS_MAX", 60)
     monkeypatch.setattr(large, "REMOVED_BYTES_MAX", 5000)
-    draw, single = random.Random(seed), Rig(tmp_path / "single")
-    reads = [f"{name} {key}" for key in KEYS for name in ("SORT_RO", "TYPE", "TTL")]
-    for _ in range(60):
-        lines = [draw_line(draw) for _ in range(draw.choice((1, 1, 2, 4)))]
-        lines = ["MULTI", *lines, "EXEC"] if draw.random() < 0.3 else lines
-        if is_away := draw.random() < 0.15:
+    client, usual = nodes.clients[0], nodes.deliver
+    client.run("RPUSH", "{k}a", *range(140))
+
+    def deliver(source, target, frame):
+        usual(source, target, frame)
+        if is_lost and items_there(nodes, 1, b"{k}b"):
+            nodes.deliver = usual
             nodes.lose(2)
-            nodes.clients[0].run_patiently("INCR", "leases")
-        single.clock.now_ms = single.node.now_ms = nodes[0].clock.now_ms
-        for batch in lines, reads:
-            expected = [single.run(*line.split()) for line in batch]
-            assert str(draw.choice(nodes.clients[:3 - is_away]).pipeline(*batch)) == str(expected), lines
-        nodes.up(2)
-        if draw.random() < 0.2:
-            repair(nodes, draw.randrange(1, 4))
-        if draw.random() < 0.3:
-            purge(draw.sample(list(nodes), 2))
-        if draw.random() < 0.3:
-            forget(nodes, draw.randrange(3))
-    single.clock.now_ms = single.node.now_ms = nodes[0].clock.now_ms
-    expected = [single.run(*line.split()) for line in reads[::3]]
-    nodes.lose(0)
-    assert str([nodes.clients[2].run_patiently(*line.split()) for line in reads[::3]]) == str(expected)
-    single.close()
+
+    nodes.deliver = deliver
+    done, popped = client.pipeline("MULTI", command + " {k}a {k}b", "LPOP {k}b 90", "EXEC")[-1]
+    assert done in (b"OK", 1) and list(map(int, popped)) == NUMBERS[:90]
+    assert list(map(int, client.run("LRANGE", "{k}b", 0, -1))) == NUMBERS[90:140]

@@ -19,6 +19,7 @@ from engine.memory.bucket_order import MemtableOrder
 from engine.reading.level_cursor import greatest_key
 
 READAHEAD_BYTES = 64 << 10
+READAHEAD_BYTES_PER_RECORD = 256
 MISSING = object()
 
 
@@ -39,16 +40,17 @@ cdef class RangeReader:
         With `dots`, hlc and actor follow each value. With a `limit`, return None where more entries than that
         lie in the range, tombstones included. With a `count`, return only the first so many."""
         self.engine.check_open()
-        cdef MergeCursor cursor = self.cursor(start, end, self.engine.loads)
+        readahead = min(count * READAHEAD_BYTES_PER_RECORD or READAHEAD_BYTES, READAHEAD_BYTES)
+        cdef MergeCursor cursor = self.cursor(start, end, self.engine.loads, readahead)
         found = records_in(cursor, start, end, skip, dots, limit, count)
         if found is not MISSING:
             return found
         if wait:
-            return records_in(self.cursor(start, end, None), start, end, skip, dots, limit, count)
+            return records_in(self.cursor(start, end, None, readahead), start, end, skip, dots, limit, count)
         cursor.hold(self.engine.loads)
         raise NeedsDisk("a range of records")
 
-    cdef MergeCursor cursor(self, bytes start, bytes end, Loads loads):
+    cdef MergeCursor cursor(self, bytes start, bytes end, Loads loads, readahead):
         cdef int cached = 0 if loads is not None else FILL
         view = self.engine.view
         cursors = [order.cursor(self.engine.sequence, start, end) for order in self.current_orders()]
@@ -56,11 +58,11 @@ cdef class RangeReader:
         levels = view.version.levels
         for table in levels[0]:
             if table.properties.least_key < end and table.properties.greatest_key >= start:
-                cursors.append(TableCursor(table, loads, READAHEAD_BYTES, cached))
+                cursors.append(TableCursor(table, loads, readahead, cached))
         for level in levels[1:]:
             place = bisect_left(level, start, key=greatest_key) if level else 0
             if place < len(level) and level[place].properties.least_key < end:
-                cursors.append(LevelCursor(level, loads, READAHEAD_BYTES, cached))
+                cursors.append(LevelCursor(level, loads, readahead, cached))
         return MergeCursor(cursors, view.range_deletes, shows_covered=True)
 
     cdef list current_orders(self):

@@ -33,6 +33,7 @@ cdef class PagedTree(Tree):
     cdef bint has_scores, is_index
     cdef bint is_read_in_order             # a rank has been asked for, so loaded segments are of use
     cdef Page segment_for(self, uint64_t number, object text, Py_ssize_t* before)
+    cdef Page segment_at(self, Py_ssize_t* rank)
     cdef object look_up(self, Page segment, uint64_t number, bytes text)
     cdef int change(self, Page segment, uint64_t number, bytes text, object value, int64_t count,
                     int64_t gained_bytes) except -1

@@ -146,28 +146,43 @@ cdef class PagedTree(Tree):
         if self.records.changes or count > FEW_ITEMS or (
                 self.top.bytes + self.size * ITEM_OVERHEAD_BYTES < self.records.cache.bytes_max):
             return None
-        cdef Page segment = self.segment_for(number, None, NULL)
+        cdef Py_ssize_t rank = 0, within
+        cdef Page segment = self.segment_for(number, None, &rank)
         if segment.items is not None or segment is segment.parent.children[0]:     # where queues are read
             return None
-        found = self.records.read_first(self.section, (number, b""), bounds_of(segment)[1], count)
-        if len(found) < count or any([len(text) > BOUND_BYTES_MAX for _, text, _ in found]):
+        cdef list found = []
+        while True:                        # a segment at a time, so as not to pass the tombstones between two
+            start, end = bounds_of(segment)
+            if segment.count and number <= segment.most:
+                found += self.records.read_first(self.section, max(start, (number, b"")), end,
+                                                 count - len(found))
+            rank = within = rank + segment.count
+            if len(found) == count or rank == self.size:
+                break
+            segment = self.segment_at(&within)
+        if any([len(text) > BOUND_BYTES_MAX for _, text, _ in found]):
             return None                    # the records of long texts are not quite in their order
         return [(text, self.decoded(value)) for _, text, value in found]
 
     cdef Place at(self, Py_ssize_t rank) except *:
         """The place is good until this or another paged tree is used again."""
-        cdef Page page = self.top
         if not 0 <= rank < self.size:
             return Place(NULL, 0)
         self.is_read_in_order = True
+        cdef Page segment = self.segment_at(&rank)
+        if segment.items is None:
+            self.load_segment(segment)
+        return segment.items.at(rank)
+
+    cdef Page segment_at(self, Py_ssize_t* rank):
+        """The segment that holds a rank, which becomes the rank within it."""
+        cdef Page page = self.top
         while page.is_branch:
             if page.children is None:
                 self.load_branch(page)
-            page = child_at(page, &rank)
+            page = child_at(page, rank)
             page.is_used = True
-        if page.items is None:
-            self.load_segment(page)
-        return page.items.at(rank)
+        return page
 
     cdef int expect(self, Py_ssize_t count) except -1:
         cdef int64_t bytes_max = self.records.cache.whole_bytes_max

@@ -144,3 +144,15 @@ def test_a_stream_knows_what_was_added_although_xadd_does_not_store_that(paged, 
         told = paged.run("XINFO", "STREAM", key)
         told = told if isinstance(told, dict) else dict(zip(told[::2], told[1::2], strict=True))
         assert (told[b"entries-added"], told[b"last-generated-id"]) == (3000, b"3000-0")
+
+
+def test_a_few_members_by_score_are_read_without_their_segments(paged):
+    fill(paged)
+    paged.run("ZREMRANGEBYSCORE", "z", 1000, 1999)
+    paged.make_cold()
+    paged.residents.cache.bytes_max = 300_000
+    kept = [*range(1000), *range(2000, 3000)]
+    for least in range(400, 3010, 7):
+        assert paged.run("ZRANGEBYSCORE", "z", least, "+inf", "LIMIT", 0, 10) == [
+            NAMES[score] + VALUE for score in kept if score >= least][:10]
+    assert paged.residents.bytes < 20_000

@@ -2,6 +2,7 @@
 
     python -m benchmarks.server.revisions 6ac7c46              # against HEAD
     python -m benchmarks.server.revisions 6ac7c46 --new main --rounds 9
+    python -m benchmarks.server.revisions 6ac7c46 --all        # redis-benchmark's default tests, too
     python -m benchmarks.server.revisions 6ac7c46 --cluster    # three nodes each, at QUORUM; CPU of all three
 
 Each revision is cloned into a folder of its own, compiled there with this interpreter (the first time
@@ -48,6 +49,7 @@ def parse(arguments):
     parser.add_argument("--new", default="HEAD")
     parser.add_argument("--folder", help="where the built revisions are kept; default: nowhere")
     parser.add_argument("--cluster", action="store_true", help="three nodes of each, with three copies")
+    parser.add_argument("--all", action="store_true", help="redis-benchmark's default tests, too")
     parser.add_argument("--rounds", type=int, default=int(os.environ.get("ROUNDS", 5)))
     parser.add_argument("--requests", type=int, default=int(os.environ.get("N", 100_000)),
                         help="at P=1; five times as many at P=16")
@@ -90,6 +92,7 @@ class Three:
     def __init__(self, name, nodes):
         self.name, self.nodes = name, nodes
         self.process, self.connect = nodes[0].process, nodes[0].connect
+        self.ask = nodes[0].ask
         self.measured_port, self.certificates = nodes[0].port, None
 
     def cpu_seconds(self):
@@ -128,10 +131,12 @@ def run(options, trees):
         for server, path in zip((new, old), trees):
             check_origin(server, path)
             fill(server, options.keys, 100)
+            server.ask("RPUSH mylist" + " xxx" * 600)
             server.settle()
-        samples = {name: {"new": [], "old": []} for name in compare.TESTS}
+        tests = compare.TESTS | (compare.DEFAULT_TESTS if options.all else {})
+        samples = {name: {"new": [], "old": []} for name in tests}
         for turn in range(options.rounds):
-            for name, test in compare.TESTS.items():
+            for name, test in tests.items():
                 for server in (new, old) if turn % 2 == 0 else (old, new):
                     samples[name][server.name].append(compare.measure(server, test, options))
             print(f"round {turn + 1} of {options.rounds}", file=sys.stderr, flush=True)
@@ -141,12 +146,12 @@ def run(options, trees):
 
 
 def report(names, samples):
-    print(f"{names[0]} beside {names[1]}\n\n{'medians':12}{'CPU us/op':>20}{'ratio':>8}"
+    print(f"{names[0]} beside {names[1]}\n\n{'medians':18}{'CPU us/op':>20}{'ratio':>8}"
           f"{'thousand/s':>20}{'ratio':>8}{'p99 ms':>18}\n"
-          f"{'':12}{'new       old':>20}{'':8}{'new       old':>20}{'':8}{'new      old':>18}")
+          f"{'':18}{'new       old':>20}{'':8}{'new       old':>20}{'':8}{'new      old':>18}")
     for test, by_server in samples.items():
         new, old = by_server["new"], by_server["old"]
-        print(f"{test:12}"
+        print(f"{test:18}"
               f"{compare.median(new, 'cpu_usec'):10.2f}{compare.median(old, 'cpu_usec'):10.2f}"
               f"{compare.ratio(new, old, 'cpu_usec'):8.2f}"
               f"{compare.median(new, 'rate') / 1e3:10.1f}{compare.median(old, 'rate') / 1e3:10.1f}"

@@ -66,7 +66,7 @@ cdef class IndexedReplica(Replica):
 
     cpdef int apply_all(self, list changes) except -1:
         """Items come behind the heads. A full disk takes all of them with their indexes, or nothing."""
-        if len(changes) == 1 or not is_item((<Version>changes[-1]).key):
+        if len(changes) < 2 or not is_item((<Version>changes[-1]).key):
             return Replica.apply_all(self, changes)
         self.is_in_bundle = True
         try:

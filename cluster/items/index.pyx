@@ -33,7 +33,7 @@ from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.versions.fields cimport (
     Input, put_number, put_text, put_u64, take_number, take_text, take_u64, text_bytes)
 from cluster.versions.head cimport clock_bytes, is_covered, put_clock, take_clock
-from cluster.versions.joining cimport item_cover
+from cluster.versions.joining cimport item_cover, join_clocks
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
 
@@ -239,8 +239,7 @@ cdef class ItemIndex(Resident):
         if has_witness(head):
             self.expected_checksum, self.expected_hlc = head.checksum, head.hlc
         if cover != self.cover and not is_within(cover, self.cover):
-            self.fit(cover if is_within(self.cover, cover) else {
-                node: max(cover.get(node, 0), self.cover.get(node, 0)) for node in cover | self.cover})
+            self.fit(cover if is_within(self.cover, cover) else join_clocks(cover, self.cover))
         return 0 if self.watcher is None else self.watcher.head_stored(head)
 
     cpdef int fit(self, dict cover) except -1:

@@ -1,5 +1,10 @@
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint64_t
-from libc.string cimport memcmp
+from libc.string cimport memcmp, memcpy
+
+cdef extern from "<endian.h>" nogil:
+    uint64_t le64toh(uint64_t number)
+    uint64_t htole64(uint64_t number)
 
 cdef struct Dot:
     uint64_t hlc
@@ -31,18 +36,103 @@ cdef inline uint64_t fold(uint64_t folded, uint64_t number) noexcept nogil:
     return folded ^ (folded >> 31)
 
 
-cdef uint8_t take_byte(Input* source) except? 0
-cdef uint64_t take_u64(Input* source) except? 0
-cdef int take_dot(Input* source, Dot* out) except -1
-cdef uint64_t take_number(Input* source) except? 0
-cdef Py_ssize_t take_count(Input* source, Py_ssize_t bytes_each) except -1
+# Every record that a replica takes in has dozens of fields, so the usual cases cost no call.
 
-cdef char* put_u64(char* at, uint64_t number) noexcept nogil
-cdef char* put_dot(char* at, Dot dot) noexcept nogil
-cdef char* put_number(char* at, uint64_t number) noexcept nogil
-cdef int number_bytes(uint64_t number) noexcept nogil
+cdef int raise_malformed(const char* why) except -1
+cdef uint64_t take_long_number(Input* source) except? 1
+cdef int raise_too_many(uint64_t count, Py_ssize_t left) except -1
 
-cdef Py_ssize_t text_bytes(bytes text)
-cdef char* put_text(char* at, bytes text)
-cdef bytes take_text(Input* source)
-cdef int pass_text(Input* source, Input* text) except -1
+
+cdef inline int take_byte(Input* source) except -1:
+    if source.at == source.end:
+        return raise_malformed(b"cut short")
+    source.at += 1
+    return source.at[-1]
+
+
+cdef inline uint64_t u64_at(const uint8_t* at) noexcept nogil:
+    cdef uint64_t number
+    memcpy(&number, at, 8)
+    return le64toh(number)
+
+
+cdef inline uint64_t take_u64(Input* source) except? 1:
+    if source.end - source.at < 8:
+        raise_malformed(b"cut short")
+    source.at += 8
+    return u64_at(source.at - 8)
+
+
+cdef inline int take_dot(Input* source, Dot* out) except -1:
+    """A dot; its hlc is never 0, which stands for "none"."""
+    if source.end - source.at < 16:
+        return raise_malformed(b"cut short")
+    out.hlc, out.actor = u64_at(source.at), u64_at(source.at + 8)
+    source.at += 16
+    return 0 if out.hlc else raise_malformed(b"a dot without a timestamp")
+
+
+cdef inline uint64_t take_number(Input* source) except? 0xFFFFFFFF:
+    if source.at == source.end or source.at[0] >= 0x80:
+        return take_long_number(source)
+    source.at += 1
+    return source.at[-1]
+
+
+cdef inline Py_ssize_t take_count(Input* source, Py_ssize_t bytes_each) except -1:
+    """A count of things of at least `bytes_each`: never more than the remaining bytes can hold."""
+    cdef uint64_t count = take_number(source), left = source.end - source.at
+    if count > left or count * bytes_each > left:
+        return raise_too_many(count, left)
+    return <Py_ssize_t>count
+
+
+cdef inline bytes take_text(Input* source):
+    cdef Py_ssize_t size = take_count(source, 1)
+    source.at += size
+    return PyBytes_FromStringAndSize(<const char*>source.at - size, size)
+
+
+cdef inline int pass_text(Input* source, Input* text) except -1:
+    """A text that stays where it is."""
+    cdef Py_ssize_t size = take_count(source, 1)
+    text.at = source.at
+    text.end = source.at = source.at + size
+    return 0
+
+
+cdef inline char* put_u64(char* at, uint64_t number) noexcept nogil:
+    number = htole64(number)
+    memcpy(at, &number, 8)
+    return at + 8
+
+
+cdef inline char* put_dot(char* at, Dot dot) noexcept nogil:
+    return put_u64(put_u64(at, dot.hlc), dot.actor)
+
+
+cdef inline char* put_number(char* at, uint64_t number) noexcept nogil:
+    while number >= 0x80:
+        at[0] = <char>(number | 0x80)
+        at += 1
+        number >>= 7
+    at[0] = <char>number
+    return at + 1
+
+
+cdef inline int number_bytes(uint64_t number) noexcept nogil:
+    cdef int count = 1
+    while number >= 0x80:
+        count += 1
+        number >>= 7
+    return count
+
+
+cdef inline Py_ssize_t text_bytes(bytes text) noexcept:
+    return number_bytes(PyBytes_GET_SIZE(text)) + PyBytes_GET_SIZE(text)
+
+
+cdef inline char* put_text(char* at, bytes text) noexcept:
+    at = put_number(at, PyBytes_GET_SIZE(text))
+    memcpy(at, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
+    return at + PyBytes_GET_SIZE(text)

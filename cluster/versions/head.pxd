@@ -14,6 +14,9 @@ cdef enum:
     CHECKED = 128
     ORIGIN_BIT = 32            # of the number that holds the witness
 
+cdef extern from "<stdint.h>":
+    const uint64_t NO_NODE "UINT64_MAX"
+
 
 cdef class Item:
     cdef readonly uint64_t hlc, actor, gone
@@ -58,6 +61,24 @@ cdef inline Item make_item(uint64_t hlc, uint64_t actor, uint64_t gone, bytes va
     cdef Item item = Item.__new__(Item)
     item.hlc, item.actor, item.gone, item.value, item.count = hlc, actor, gone, value, b""
     return item
+
+
+cdef uint64_t covered_hlc(dict cover, uint64_t node) except? 1
+
+
+cdef struct CoverMemo:         # what a cover says of one node: most items in a row have the same writer
+    uint64_t node, hlc
+
+
+cdef inline bint covers(dict cover, Item item, CoverMemo* memo) except -1:
+    """`is_covered` for one of many items. The memo begins with NO_NODE."""
+    if item.actor >> 32 != memo.node:
+        memo.node, memo.hlc = item.actor >> 32, covered_hlc(cover, item.actor >> 32)
+    return item.hlc <= memo.hlc
+
+
+cdef inline bint lives(Item item, dict cover, CoverMemo* memo) except -1:
+    return not item.gone and not covers(cover, item, memo)
 
 
 cdef bint is_covered(dict cover, uint64_t hlc, uint64_t actor) except -1

@@ -49,7 +49,7 @@ from cluster.versions.count cimport is_joined
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
     Dot, Input, fold, number_bytes, put_dot, put_number, put_text, put_u64, take_byte, take_count, take_dot,
-    take_number, take_text, take_u64, text_bytes)
+    take_number, take_text, take_u64, text_bytes, u64_at)
 from cluster.versions.summary cimport SUMMARIES, SUMMARIZED
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 
@@ -169,15 +169,18 @@ def restamp_alone(Head head, uint64_t now_ms, uint64_t hlc, uint64_t actor):
 # -- what is shown -----------------------------------------------------------------------------------
 
 cdef bint is_covered(dict cover, uint64_t hlc, uint64_t actor) except -1:
-    cdef uint64_t node, covered_hlc
-    if not cover:
-        return False
+    return bool(cover) and hlc <= covered_hlc(cover, actor >> 32)
+
+
+cdef uint64_t covered_hlc(dict cover, uint64_t node) except? 1:
+    """Return the timestamp up to which a node's adds are dead."""
+    cdef uint64_t found = 0
     if len(cover) > 3:
-        return hlc <= <uint64_t>cover.get(EVERYBODY, 0) or hlc <= <uint64_t>cover.get(actor >> 32, 0)
-    for node, covered_hlc in cover.items():            # a lookup would have to make an object of the node
-        if hlc <= covered_hlc and (node == ALL or node == actor >> 32):
-            return True
-    return False
+        return max(<uint64_t>cover.get(EVERYBODY, 0), <uint64_t>cover.get(node, 0))
+    for writer, hlc in cover.items():      # a lookup would have to make an object of the node
+        if <uint64_t>writer == ALL or <uint64_t>writer == node:
+            found = max(found, <uint64_t>hlc)
+    return found
 
 
 cdef bint is_timed(Head head, dict cover) except -1:
@@ -217,6 +220,7 @@ cdef bint exists(Head head, uint64_t now_ms):
     """Whether it shows anything; a stream may be empty. Of a large one: whether anything was written
     that no delete has seen."""
     cdef dict cover = cover_at(head, now_ms)
+    cdef CoverMemo memo = CoverMemo(NO_NODE, 0)
     cdef Item item
     if head.tag == c"x" and not is_covered(cover, head.birth_hlc, head.birth_actor):
         return True
@@ -225,7 +229,7 @@ cdef bint exists(Head head, uint64_t now_ms):
             if not is_covered(cover, hlc, node << 32):
                 return True
     for item in items_in(head).values():
-        if not item.gone and not is_covered(cover, item.hlc, item.actor):
+        if lives(item, cover, &memo):
             return True
     return False
 
@@ -233,9 +237,10 @@ cdef bint exists(Head head, uint64_t now_ms):
 cdef dict live_items(Head head, uint64_t now_ms):
     """{subkey: value} of the packed items that are shown."""
     cdef dict cover = cover_at(head, now_ms), found = {}
+    cdef CoverMemo memo = CoverMemo(NO_NODE, 0)
     cdef Item item
     for subkey, item in items_in(head).items():
-        if not item.gone and not is_covered(cover, item.hlc, item.actor):
+        if lives(item, cover, &memo):
             found[subkey] = item.value
     return found
 
@@ -400,24 +405,20 @@ cdef Py_ssize_t clock_bytes(dict clock):
 
 
 cdef char* put_clock(char* at, dict clock):
-    cdef uint64_t node
     at = put_number(at, len(clock))
-    for node in sorted(clock) if len(clock) > 1 else clock:
-        at = put_u64(at, node) - 4
-        at = put_u64(at, clock[node])
+    if len(clock) > 1:
+        clock = dict(sorted(clock.items()))
+    for node, hlc in clock.items():
+        at = put_u64(put_u64(at, node) - 4, hlc)
     return at
 
 
 cdef dict take_clock(Input* source):
     cdef dict clock = {}
     cdef Py_ssize_t _i
-    cdef uint64_t node
     for _i in range(take_count(source, 12)):
-        node = take_byte(source)
-        node |= <uint64_t>take_byte(source) << 8
-        node |= <uint64_t>take_byte(source) << 16
-        node |= <uint64_t>take_byte(source) << 24
-        clock[node] = take_u64(source)
+        clock[<uint32_t>u64_at(source.at)] = u64_at(source.at + 4)
+        source.at += 12
     return clock
 
 

@@ -1,6 +1,7 @@
 from cluster.versions.head cimport Head
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
+cdef dict join_clocks(dict one, dict other)
 cpdef Head join(Head one, Head other)
 cpdef Head change(Head head, uint8_t tag, list changes, uint64_t now_ms, uint64_t hlc, uint64_t actor,
                   added=*)

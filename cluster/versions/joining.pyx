@@ -17,7 +17,8 @@ Tried in tests/property/test_collection_histories.py, with each rule broken once
 from cluster.versions.count cimport adds_up, count_after, with_others
 from cluster.versions.head import fields_end_ms, witness_of
 from cluster.versions.head cimport (
-    ALL, Item, Origin, cover_at, exists, is_alone, is_covered, is_timed, make_item)
+    ALL, NO_NODE, CoverMemo, Item, Origin, cover_at, covers, exists, is_alone, is_covered, is_timed, lives,
+    make_item)
 from cluster.versions.summary cimport SUMMARIES
 
 
@@ -39,16 +40,25 @@ cdef dict join_clocks(dict one, dict other):
     return joined
 
 
+cdef dict with_write(dict clock, uint64_t actor, uint64_t hlc):
+    """Return a clock that has this dot, too."""
+    node = actor >> 32
+    if <uint64_t>clock.get(node, 0) < hlc:
+        clock = clock.copy()
+        clock[node] = hlc
+    return clock
+
+
 cdef inline Item later(Item one, Item other, dict cover):
     """Of two items of one subkey: the greater (dot, gone). A number that was deleted adds nothing to a new
-    one, whose writer may have purged it already."""
+    one, whose writer may have purged it already. An item that `delete` has emptied stays empty."""
     if one is None:
         return other
     if one.count and other.count and one.count != other.count and (
             is_covered(cover, one.hlc, one.actor) == is_covered(cover, other.hlc, other.actor)):
         return with_both(one, other)
     if one.hlc == other.hlc and one.actor == other.actor:
-        return other if other.gone > one.gone else one
+        return other if other.gone > one.gone or (other.gone == one.gone and not other.value) else one
     return other if is_later(other.hlc, other.actor, one.hlc, one.actor) else one
 
 
@@ -182,23 +192,23 @@ def over_text(Head head, uint64_t hlc):
     return above
 
 
-cdef int settle_list(Head head, uint8_t tag) except -1:
+cdef int settle_list(Head head, dict items) except -1:
     """Cover what is gone from the older end on, and forget it: a queue whose values go as they came leaves
     no marks. Of each writer all that was added up to its oldest live item is known here, since heads travel
     whole; and nothing is hidden by a value of a list, for no position is used twice."""
     cdef Item item
-    cdef dict oldest = {}, items = head.parts[tag]
-    cdef uint64_t node, hlc
+    cdef dict settled = head.adds.copy()
+    cdef CoverMemo memo = CoverMemo(NO_NODE, 0)
+    cdef uint64_t node = NO_NODE, hlc = 0
     for item in items.values():
-        node = item.actor >> 32
-        if not item.gone and not is_covered(head.cover, item.hlc, item.actor) and item.hlc < oldest.get(
-                node, MAX_HLC):
-            oldest[node] = item.hlc
-    head.cover = join_clocks(head.cover, {
-        node: min(hlc, <uint64_t>oldest[node] - 1) if node in oldest else hlc
-        for node, hlc in head.adds.items()})
-    head.parts[tag] = {subkey: item for subkey, item in items.items()
-                       if not is_covered(head.cover, item.hlc, item.actor)}
+        if lives(item, head.cover, &memo) and (item.actor >> 32 != node or item.hlc <= hlc):
+            node = item.actor >> 32
+            hlc = min(<uint64_t>settled.get(node, 0), item.hlc - 1)
+            if node in settled:
+                settled[node] = hlc
+    head.cover, memo.node = join_clocks(head.cover, settled), NO_NODE
+    for subkey in [subkey for subkey, item in items.items() if covers(head.cover, item, &memo)]:
+        del items[subkey]
     return 0
 
 
@@ -228,11 +238,10 @@ cpdef Head change(Head head, uint8_t tag, list changes, uint64_t now_ms, uint64_
     cdef Item seen, item
     cdef dict items
     cdef bint adds = False, removes = False
-    if head is None or not exists(head, now_ms):
-        head = born(head, tag, now_ms, hlc, actor)
-    head = copy_of(head)
-    head.hlc, head.actor = hlc, actor | 1
-    items = (<dict>head.parts[tag]).copy() if tag in head.parts else {}
+    head = born(head, tag, now_ms, hlc, actor) if head is None or not exists(head, now_ms) else copy_of(head)
+    head.hlc, head.actor, head.parts = hlc, actor | 1, head.parts.copy()
+    items = head.parts.get(tag)
+    head.parts[tag] = items = {} if items is None else items.copy()
     for subkey, value in changes:
         seen = items.get(subkey)
         if value is not None:
@@ -245,12 +254,10 @@ cpdef Head change(Head head, uint8_t tag, list changes, uint64_t now_ms, uint64_
         elif seen is not None and not seen.gone:
             items[subkey] = make_item(seen.hlc, seen.actor, hlc, b"")
             removes = True
-    head.parts = dict(head.parts)
-    head.parts[tag] = items
     if adds:
-        head.adds = join_clocks(head.adds, {actor >> 32: hlc})
+        head.adds = with_write(head.adds, actor, hlc)
     if tag == c"l" and removes:
-        settle_list(head, tag)
+        settle_list(head, items)
     return head if exists(head, now_ms) else delete(head, now_ms, hlc, actor)
 
 
@@ -269,7 +276,7 @@ cpdef Head delete(Head head, uint64_t now_ms, uint64_t hlc, uint64_t actor):
     values do not."""
     cdef Head deleted = copy_of(head)
     cdef Item item
-    cdef dict cover = join_clocks(cover_at(head, now_ms), known_adds(head)), kept
+    cdef dict cover = join_clocks(cover_at(head, now_ms), known_adds(head)), items, kept
     deleted.hlc, deleted.actor, deleted.cover, deleted.parts = hlc, actor | 1, cover, {}
     for tag, items in head.parts.items():
         kept = {}
@@ -284,10 +291,10 @@ cdef dict known_adds(Head head):
     """`adds`, with the items that a node has written while it had no others: it notes none there."""
     cdef dict adds = head.adds
     cdef Item item
+    cdef dict items
     for items in head.parts.values():
         for item in items.values():
-            if item.hlc > adds.get(item.actor >> 32, 0):
-                adds = join_clocks(adds, {item.actor >> 32: item.hlc})
+            adds = with_write(adds, item.actor, item.hlc)
     return adds
 
 
@@ -326,7 +333,7 @@ cpdef Head spread(Head head):
         emptied.ttl_birth_hlc, emptied.ttl_birth_actor = head.hlc, head.actor
     emptied.cover = join_clocks(head.cover, {
         node: min(hlc, head.hlc - 1) for node, hlc in known_adds(head).items()})
-    emptied.adds = join_clocks(head.adds, {head.actor >> 32: head.hlc})
+    emptied.adds = with_write(head.adds, head.actor, head.hlc)
     return emptied
 
 
@@ -367,7 +374,7 @@ cpdef Head with_items(Head head, uint64_t hlc, uint64_t actor):
     removal too."""
     cdef Head written = copy_of(head)
     written.hlc, written.actor = hlc, actor | 1
-    written.adds = join_clocks(head.adds, {actor >> 32: hlc})
+    written.adds = with_write(head.adds, actor, hlc)
     return written
 
 

@@ -5,15 +5,12 @@ finds bytes left has met items of another type. Bytes that break the grammar rai
 """
 
 from cluster.versions.fields import Malformed
-from cluster.versions.fields cimport pass_text, take_byte, take_count, take_dot, take_number, take_u64
+from cluster.versions.fields cimport pass_text, take_byte, take_count, take_dot, take_number, take_u64, u64_at
 from cluster.versions.head cimport (
     CHECKED, COUNTED, FRESH, HAS_TTL, HEAD_VERSION, LEVEL_AT, LEVELS_MAX, ORIGIN_BIT, SPREAD)
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
-from libc.string cimport memcpy, memset
-
-cdef extern from "<endian.h>" nogil:
-    uint64_t le64toh(uint64_t number)
+from libc.string cimport memset
 
 cdef enum:
     KNOWN_FLAGS = SPREAD | HAS_TTL | FRESH | COUNTED | CHECKED | (LEVELS_MAX - 1) << LEVEL_AT
@@ -86,53 +83,22 @@ cdef int take_item(Opened* head, Item* out) except -1:
     """The next one, while `head.size` says that there is any."""
     cdef Input* source = &head.items
     out.text.at = source.at
-    cdef uint64_t first = take_short_number(source), age = take_short_number(source)
+    cdef uint64_t first = take_number(source), age = take_number(source)
     out.writer = first >> (1 + head.counted)
     if out.writer > <uint64_t>(head.actors.end - head.actors.at) >> 3:
         raise Malformed("an item of an unknown actor")
     out.dot.hlc = head.birth.hlc - (age >> 1) if age & 1 else head.birth.hlc + (age >> 1)
     out.dot.actor = u64_at(head.actors.at + 8 * (out.writer - 1)) if out.writer else head.birth.actor
     out.gone = take_u64(source) if first & 1 else 0
-    pass_short_text(source, &out.subkey)
+    pass_text(source, &out.subkey)
     out.value.at = out.value.end = out.count.at = out.count.end = source.at
     if not out.gone:
-        pass_short_text(source, &out.value)
+        pass_text(source, &out.value)
     if head.counted and first & 2:
-        pass_short_text(source, &out.count)
+        pass_text(source, &out.count)
     out.text.end = source.at
     head.size -= 1
     return 0
-
-
-cdef inline uint64_t take_short_number(Input* source) except? 1:
-    """`take_number`, without a call for those of up to eight bytes."""
-    cdef uint64_t number = 0
-    cdef const uint8_t* at = source.at
-    cdef int i
-    if source.end - at >= 8:
-        for i in range(8):
-            if i and not at[i]:
-                break
-            number |= <uint64_t>(at[i] & 0x7F) << 7 * i
-            if at[i] < 0x80:
-                source.at += i + 1
-                return number
-    return take_number(source)
-
-
-cdef inline int pass_short_text(Input* source, Input* text) except -1:
-    """`pass_text`, without a call for those of up to 127 bytes."""
-    if source.at == source.end or source.at[0] >= min(0x80, source.end - source.at):
-        return pass_text(source, text)
-    text.at = source.at + 1
-    text.end = source.at = text.at + source.at[0]
-    return 0
-
-
-cdef inline uint64_t u64_at(const uint8_t* at) noexcept:
-    cdef uint64_t number
-    memcpy(&number, at, 8)
-    return le64toh(number)
 
 
 cdef Row lent(tuple record) except *:

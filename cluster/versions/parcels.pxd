@@ -7,6 +7,11 @@ cdef struct Buffer:            # bytes being written
     size_t used
     size_t room
 
+cdef struct Change:            # a version with its key, both borrowed
+    const char* key
+    uint32_t key_bytes
+    Row row
+
 cdef int reserve(Buffer* to, size_t more) except -1 nogil
 cdef int pack(Buffer* to, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil
 cdef int unpack(Input* source, const char** key, uint32_t* key_bytes, Row* out) except -1

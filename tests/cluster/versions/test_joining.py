@@ -6,6 +6,7 @@ import pytest
 
 from cluster.versions.head import decode_head, head_record, shown
 from cluster.versions.joining import change, delete, expire, join, without_late, without_ripe
+from cluster.versions.successor import is_successor
 
 HASH, SET, LIST = ord("h"), ord("s"), ord("l")
 ONE, TWO = 1 << 32, 2 << 32
@@ -43,6 +44,25 @@ def test_the_laws_of_merging():
         assert bytes_of(join(a, a)) == bytes_of(a)
         assert bytes_of(join(a, b)) == bytes_of(join(b, a))
         assert bytes_of(join(join(a, b), c)) == bytes_of(join(a, join(b, c)))
+
+
+def test_a_deleted_hash_keeps_no_values_although_one_was_a_counter():
+    counted = change(None, HASH, [(b"text", b"long"), (b"n", b"1")], 0, 10, ONE, {b"n"})
+    deleted = delete(counted, 0, 20, ONE)
+    for merged in (join(counted, deleted), join(deleted, counted)):
+        assert [(item.value, item.count) for item in merged.parts[HASH].values()] == [(b"", b"")] * 2
+    assert is_successor(head_record(counted), head_record(deleted), 0)
+    assert not is_successor(head_record(deleted), head_record(counted), 0)
+
+
+def test_a_list_forgets_what_is_gone_before_each_writers_oldest_value():
+    head = None
+    for hlc, actor in enumerate([ONE, TWO, ONE, TWO, ONE], 10):
+        head = change(head, LIST, [(b"%d" % hlc, b"v")], 0, hlc, actor)
+    head = change(head, LIST, [(b"10", None), (b"13", None)], 0, 20, ONE)
+    assert head.cover == {1: 11, 2: 10} and list(head.parts[LIST]) == [b"11", b"12", b"13", b"14"]
+    head = change(head, LIST, [(b"11", None)], 0, 21, ONE)
+    assert head.cover == {1: 11, 2: 13} and list(head.parts[LIST]) == [b"12", b"14"]
 
 
 def test_an_add_wins_over_a_remove_that_has_not_seen_it():

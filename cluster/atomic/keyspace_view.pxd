@@ -10,6 +10,7 @@ cdef class KeyspaceView:
     cdef readonly object local
     cdef readonly int database
     cdef bytes last_key, last_stored       # most commands name their key several times
+    cdef dict stored_keys                  # by key, or None
     cdef dict loaded                       # stored key -> (Head, the small Collection that it shows), or None
     cdef object load(self, bytes stored, Head head, kind)
     cdef bytes stored(self, bytes key)

@@ -64,11 +64,18 @@ cdef class KeyspaceView:
         return self.local.shared
 
     cdef bytes stored(self, bytes key):
-        if key is not self.last_key:
+        """Scripts name the same keys again and again, and an equal stored key would be hashed each time."""
+        if key is self.last_key:
+            return self.last_stored
+        if self.stored_keys is None:
+            self.stored_keys = {}
+        cdef bytes stored = self.stored_keys.get(key)
+        if stored is None:
             if len(key) > KEY_BYTES_MAX:
                 raise StoreError(f"ERR a key has at most {KEY_BYTES_MAX} bytes, not {len(key)}")
-            self.last_key, self.last_stored = key, stored_key(self.database, key)
-        return self.last_stored
+            stored = self.stored_keys[key] = stored_key(self.database, key)
+        self.last_key, self.last_stored = key, stored
+        return stored
 
     cdef Sibling shown(self, key):
         return live(self.view.state(self.stored(key)), self.view.clock.now_ms)

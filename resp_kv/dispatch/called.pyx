@@ -23,12 +23,12 @@ cdef class Called(Shortcut):
         self.run, self.client = run, client if isinstance(client, Connection) else None
         return 0
 
+    cdef bint is_ready(self) except -1:
+        return self.client is not None and self.run.is_plain()
+
     cdef int call(self, Arg* words, Py_ssize_t count) except -1:
         cdef Connection client = self.client
-        cdef Command row
-        if client is None or not self.run.is_plain():
-            return 0
-        row = client.index.find(words[0].text, words[0].size)
+        cdef Command row = client.index.find(words[0].text, words[0].size)
         if row is None or row.fast == NULL or row.no_script or not row.arity_fits(count):
             return 0
         self.reply.release()

@@ -23,6 +23,8 @@ cdef inline const char* prefetch_pipeline(Keyspace keyspace, Pipeline line, cons
     """For the commands that begin at `at`. Returns where to look again: `end`, if that is not worth it."""
     cdef Arg[PREFETCH_MAX] keys
     cdef int count = 0
+    if line is not None and line.is_batching:
+        return end
     while count < PREFETCH_MAX:
         at = skim_command(at, end, &keys[count])
         if at == NULL or (count == 1 and is_same(&keys[0], &keys[1])):     # one key for all is at hand

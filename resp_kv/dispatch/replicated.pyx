@@ -9,7 +9,7 @@
 They follow the rules of hot.pyx. Whatever is unusual about a command or its client is left to the router.
 """
 
-from cluster.placement.keys cimport KEY_BYTES_MAX
+from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE
 from libc.stdint cimport int64_t, uint64_t
 from posix.strings cimport strncasecmp
 from resp_kv.commands.row cimport BLIND, ONE_KEY, PLAIN_GET, PLAIN_SET, READS_FIELDS, SCRIPT
@@ -75,7 +75,8 @@ cdef int join_batch(Connection c, Command row) except -1:
 
 
 cdef object stored_keys(Connection c, Command row):
-    """Return the stored key of a command, or a list of several that lie together, or else None."""
+    """Return the stored key of a command, or a list of several that lie together, or else None. A script
+    in a whole database reserves all of that, so its first key is enough."""
     cdef int64_t count = 1, first = 1 if row.route == ONE_KEY else 3, i
     if row.route != ONE_KEY and not (row.route == SCRIPT and parse_integer(
             c.argv[2].text, c.argv[2].size, &count) and 0 < count <= c.argc - first):
@@ -83,7 +84,7 @@ cdef object stored_keys(Connection c, Command row):
     for i in range(first, first + count):
         if c.argv[i].size > KEY_BYTES_MAX:
             return None
-    if count == 1:
+    if count == 1 or c.keyspace.database >= WHOLE:
         return stored_bytes(c.keyspace.database, c.argv[first].text, c.argv[first].size)
     keys = [stored_bytes(c.keyspace.database, c.argv[i].text, c.argv[i].size)
             for i in range(first, first + count)]

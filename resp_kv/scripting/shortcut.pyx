@@ -8,5 +8,9 @@ cdef class Shortcut:
     cdef int begin(self, run, client) except -1:
         return 0
 
+    cdef bint is_ready(self) except -1:
+        """Return whether `call` may be tried for the script's next command."""
+        return False
+
     cdef int call(self, Arg* words, Py_ssize_t count) except -1:
         return 0

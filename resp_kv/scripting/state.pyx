@@ -17,6 +17,7 @@ import logging
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.mem cimport PyMem_Free, PyMem_Realloc
+from libc.math cimport signbit
 from libc.stdio cimport snprintf
 from libc.stdlib cimport srand, strtoll
 from libc.string cimport strchr
@@ -383,13 +384,14 @@ cdef class State:
         """Leave its reply on the stack, or an ERROR."""
         cdef list words
         cdef int top = lua_gettop(lua), outcome
-        if 0 < top <= WORDS_MAX and not self.is_full():
+        cdef Py_ssize_t room = self.given_max
+        if 0 < top <= WORDS_MAX and self.shortcut.is_ready() and not self.is_full():
             outcome = self.run_plain_command(lua, top)
             if outcome:
                 return outcome
-        if bytes_on(lua) > self.given_max:             # it may name one long string thousands of times
+        words = words_on(lua, &room)
+        if room < 0:                       # it may name one long string thousands of times
             return self.push_error(lua, self.no_memory)
-        words = words_on(lua)
         if words is None:
             return self.push_error(lua, b"ERR Lua redis lib command arguments must be strings or integers")
         if not words:
@@ -485,8 +487,8 @@ cdef bint word_at(lua_State* lua, int at, char* digits, Arg* word) noexcept:
         word.size = size
     elif kind == NUMBER:
         word.text, number = digits, lua_tonumber(lua, at)
-        if 1 <= abs(number) < 1e17 and number == <long long>number:        # the same digits, far sooner
-            word.size = write_number(digits, <long long>number)
+        if abs(number) < 1e17 and number == <long long>number and not (number == 0 and signbit(number)):
+            word.size = write_number(digits, <long long>number)        # the same digits, far sooner
         else:
             word.size = snprintf(digits, NUMBER_BYTES_MAX, "%.17g", number)
     else:
@@ -505,14 +507,18 @@ cdef size_t bytes_on(lua_State* lua) noexcept:
     return total
 
 
-cdef list words_on(lua_State* lua):
-    """The words of a command; None if one is neither a string nor a number."""
+cdef list words_on(lua_State* lua, Py_ssize_t* room):
+    """Return the words of a command, and take their bytes from `room`. Return None if that does not suffice,
+    or if a word is neither a string nor a number."""
     cdef list words = []
     cdef char[NUMBER_BYTES_MAX] digits
     cdef Arg word
     cdef int i
     for i in range(1, lua_gettop(lua) + 1):
         if not word_at(lua, i, digits, &word):
+            return None
+        room[0] -= word.size
+        if room[0] < 0:
             return None
         words.append(PyBytes_FromStringAndSize(word.text, word.size))
     return words

@@ -51,7 +51,7 @@ cdef class Scripts:
         keys, argv = keys_and_arguments(args)
         script = self.at_hand(args[1], len(args[1]), by_sha) or (
             self.find(args[1]) if by_sha else self.load(args[1]))
-        if keys:
+        if keys and not getattr(client, "is_guest", False):        # a leader has read them already
             client.keyspace.need(keys)
         return answered(self.evaluate(client, script, keys, argv, read_only, slots_for(client, keys)))
 

@@ -35,7 +35,7 @@ log = logging.getLogger(__name__)
 
 # A batch takes other clients up to half of the first two limits, so that a pipeline is seldom cut in two.
 cpdef enum:
-    BATCH_COMMANDS_MAX = 256
+    BATCH_COMMANDS_MAX = 512
     BATCH_SLOW_MAX = 64            # commands that are not QUICK
     BATCH_BYTES_MAX = 256 << 10
     SHARED_BYTES_MAX = 64 << 10

@@ -76,6 +76,7 @@ cdef class Pipeline:
     cdef Py_ssize_t window, blind_window   # tickets that may be under way; the same for a GET of unknown size
     cdef int writing                       # commands under way that are no plain reads
     cdef readonly bint alone               # something is under way that may touch any key
+    cdef bint is_batching                  # its last command joined a Batch, whose leader reads the keys
     cdef readonly dict gathering           # scope (Roster.wide_scope_of) -> the Batch that has not left yet
     cdef int expect(self, Py_ssize_t value_bytes) noexcept
     cdef bint may_read(self, bytes stored) except -1

@@ -184,6 +184,7 @@ cdef class Pipeline:
         """FOUND or ABSENT where no other node has to be asked (leases.pyx), else PENDING."""
         cdef Shared shared = self.shared
         cdef uint32_t size
+        self.is_batching = False
         if self.writing or self.alone:
             return PENDING
         size = encode_key(shared.stored, keyspace.database, <const unsigned char*>key, <uint32_t>key_bytes)
@@ -247,6 +248,7 @@ cdef class Pipeline:
         cdef PendingReply pending
         check_pair(key_bytes, value_bytes, self.shared.pair_bytes_max)
         self.expect(value_bytes)
+        self.is_batching = False
         stored = stored_bytes(database, key, key_bytes)
         if self.moved is not None and database == 0:
             self.moved(stored)
@@ -310,8 +312,11 @@ cdef class Pipeline:
         """Return the PendingReply for a command that runs behind those of a Batch, or None if it has to wait.
         `keys` is a stored key, or a list of them. A command that `touches_others` reserves the slot of its
         keys, or everything in a whole database."""
+        if touches_others:
+            keys = first_of(keys)
         if not self.may_join(batch, keys, touches_others):
             return None
+        self.is_batching = True
         cdef PendingReply pending = pending_reply(self, AS_BYTES, JOINED_USE, silent)
         pending.batch, pending.keys = batch, keys
         if type(keys) is bytes:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.placement.databases import numbers_of
 from tests.resp_kv.replicated import nodes, parsed  # noqa: F401 (a fixture)
 from tests.resp_kv.rig import encode
 
@@ -67,6 +68,18 @@ def test_made_up_keys_keep_the_order_of_a_pipeline(nodes, number, form):  # noqa
     assert client.pipeline(*script, "MGET {q}log other")[-1] == [b"ass", None]
     assert client.pipeline(*script, "SET {q}log b", "GET {q}log")[-1] == b"b"
     assert client.pipeline("GET {q}log", *script)[0] == b"b"
+
+
+@pytest.mark.parametrize("database", [0, 1])
+def test_all_named_keys_keep_the_order_of_a_pipeline(nodes, database):  # noqa: F811
+    client = nodes.clients[1]
+    for node in nodes:
+        node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
+    client.run("SELECT", database)
+    sha = client.run("SCRIPT", "LOAD", "return redis.call('append', KEYS[2], 's')").decode()
+    script = f"EVALSHA {sha} 2 {{q}}first {{q}}log"
+    assert client.pipeline("SET {q}log a", script, "GET {q}log") == [b"OK", 2, b"as"]
+    assert client.pipeline("GET {q}log", script, "SET {q}log b", "GET {q}log") == [b"as", 3, b"OK", b"b"]
 
 
 def test_those_of_different_slots_leave_together(nodes):  # noqa: F811

@@ -22,7 +22,7 @@ cdef class ShellEnvironment(Environment):
     cdef bint send_soon(self, int member, bytes frame) except -1:
         cdef Link link = with_frame(self.links, member, frame)
         if link is not None:
-            self.driver.unhurried.add(link)
+            self.driver.flush_later(link)
         return link is not None
 
     cdef int answer(self, object link, bytes frame) except -1:

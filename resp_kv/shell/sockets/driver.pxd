@@ -17,7 +17,6 @@ cdef enum:
 cdef class Driver(Links):
     cdef readonly dict connections
     cdef readonly object listeners
-    cdef object loop
     cdef readonly Brake brake
     cdef CommandIndex index
     cdef epoll_event[EVENTS_MAX] events

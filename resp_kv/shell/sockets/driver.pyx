@@ -143,7 +143,6 @@ cdef class Driver(Links):
 
     cdef int note_turn(self, uint64_t now) except -1:
         """A turn ends now: count it, by the time it was busy."""
-        self.end_turn()
         return self.count_turn((now - self.turn_began - self.waited_ns) // 1000)
 
     cdef int begin(self) except -1:

@@ -20,13 +20,13 @@ cdef class Links(Turns):
     cdef Traffic traffic
     cdef Engine engine
     cdef EngineStore store
-    cdef object background
+    cdef object background, loop
     cdef public bint sync_always
     cdef public Coordinator coordinator            # None: this node is on its own
     cdef public object peers
     cdef int hold(self, object owner, Stream stream) except -1
-    cdef set unhurried                     # links with frames that may wait until the end of the turn
-    cdef int end_turn(self) except -1
+    cdef set unhurried                     # links with frames that no client waits for
+    cdef int flush_later(self, Link link) except -1
     cdef int touch_link(self, Link link) except -1
     cdef int serve_link(self, Link link, uint32_t events) except -1
     cdef int flush_link(self, Link link) except -1

@@ -1,10 +1,10 @@
 """The connections to other nodes in the driver's epoll set: reading, sending, ending them.
 
 Requests to other nodes leave at the end of the batch. Those that no client waits for go with the next one,
-or at the end of the turn. Acknowledgements of versions leave when the log
-has them, with `sync_always` when it is synced: a link that owes one is held until then. A node whose
-memory is full reads no more versions until a flush is done, so TCP holds the others back. Answers to its own
-requests it always reads: its clients' reads must not wait for its disk.
+or a few milliseconds later. Acknowledgements of versions leave when the log has them, with `sync_always`
+when it is synced: a link that owes one is held until then. A node whose memory is full reads no more versions
+until a flush is done, so TCP holds the others back. Answers to its own requests it always reads: its clients'
+reads must not wait for its disk.
 
 They in turn hold their clients back: while much is unsent to a node that still reads, clients that write wait
 (`traffic.slow_links`). Commands of other nodes do not, or two nodes could wait for each other. Nobody waits
@@ -24,6 +24,8 @@ from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
 
 log = logging.getLogger("resp_kv.links")
+
+UNHURRIED_S = 0.005
 
 
 cdef class Links(Turns):
@@ -145,13 +147,19 @@ cdef class Links(Turns):
             link.wrote = False
         return 0
 
-    cdef int end_turn(self) except -1:
+    cdef int flush_later(self, Link link) except -1:
+        """Let what stands in a link leave with its next urgent frame, or after UNHURRIED_S."""
+        if not self.unhurried:
+            self.loop.call_later(UNHURRIED_S, self.flush_unhurried)
+        self.unhurried.add(link)
+        return 0
+
+    def flush_unhurried(self):
         cdef Link link
         while self.unhurried:
             link = self.unhurried.pop()
             if not link.closed:
                 self.flush_link(link)
-        return 0
 
     def is_logged(self):
         """Whether all that was written is as durable as a reply promises."""

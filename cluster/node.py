@@ -82,14 +82,14 @@ class ClusterNode(membership.Events):
         self.replica = IndexedReplica(env)
         self.coordinator = Coordinator(env, self.replica)
         self.logs = self.coordinator.logs = CommitLogs(self.coordinator)
-        self.locks = Locks(self.coordinator)
+        self.locks = Locks(self.env)
         self.hints = Hints(self.coordinator, window_ms=0, bytes_max=0)
         self.repairer = Repairer(self.coordinator, self.oldest_undelivered)
         self.moves = Moves(self.repairer, self.change_topology, self.logs.settle,
                            meet_ms=2 * (gossip or membership.Options()).period_ms)
         self.journal = Journal(0)
         self.replica.fetch_items = partial(Fetch, self.repairer)
-        self.repairer.runs_commands = self.coordinator.remote.running.__contains__
+        self.repairer.runs_commands = self.locks.runs_commands
         self.repairer.settles_centre = self.moves.settles_centre
         self.repairer.saved_epoch = 0 if document is None else document.epoch
         self.coordinator.use_parts(self.hints, self.repairer, self.journal)

@@ -56,7 +56,7 @@ cdef class Execution(Proposer):
     cdef uint64_t began_ms, due_ms
     cdef readonly uint64_t leader_due_ms
     cdef readonly int runs
-    cdef bint locked, is_counted, is_renewing_lease
+    cdef bint locked, is_renewing_lease
     cdef readonly Retry retry
     cdef readonly int leader_member
     cdef int prepare(self, Coordinator coordinator, Locks locks, Task task) except -1
@@ -64,7 +64,7 @@ cdef class Execution(Proposer):
     cpdef begin(self)
     cdef bint is_its_place(self) except -1
     cdef bint has_leader(self) except -1
-    cdef int count_running(self, int change) except -1
+    cdef object partitions(self)
     cdef bint still_leads(self, Py_ssize_t size) except -1
     cdef int restart(self) except -1
     cdef int end_reading(self, failure) except -1

@@ -51,7 +51,6 @@ WAIT_MS_MIN = 1000                   # for keys, however short the time-out is
 STUCK = refusal("TIMEOUT earlier commands of this key still wait for its replicas")
 IN_USE = refusal("ERR others use some of these keys")
 TOO_MANY = Failure("BUSY too many commands wait for keys that are in use", True)
-GIVEN_UP = refusal("TIMEOUT nobody waits for the reply any more")
 APART = refusal("CROSSSLOT on a cluster a command changes keys of one slot, or of one database that is whole "
                 "(directive cluster-whole-databases)")
 RUNS_MAX = 100
@@ -151,9 +150,8 @@ cdef class Execution(Proposer):
             return
         self.locked = self.locks.acquire(self.keys)
         if self.locked:
-            if self.keys and not self.is_counted:
-                self.is_counted = True
-                self.count_running(1)
+            if self.keys:
+                self.locks.running[self] = self.partitions()
             self.begin()
         elif self.task.is_impatient:
             self.end(IN_USE)
@@ -175,7 +173,7 @@ cdef class Execution(Proposer):
             return
         self.began_ms = self.coordinator.env.steady_ms()
         view.ask(self.coordinator, self.read_level, len(self.keys) != 0, self)
-        if self.coordinator.replica.staged:
+        if self.coordinator.replica.staged_entries:
             for key in self.keys:
                 if view.is_foreign(key):
                     self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
@@ -191,7 +189,7 @@ cdef class Execution(Proposer):
         become the one that does; or this one, and the one before may still run some."""
         cdef Plan plan = self.coordinator.roster.plan_of(self.key)
         if not 0 <= plan.mine < plan.readable or (self.plan is not None and self.plan.since != plan.since):
-            self.end_unwritten(outcome.MOVED_ON)
+            self.end(outcome.MOVED_ON, RETRY_MOVED)
             return False
         self.plan = plan
         if self.leader is not None and self.read_level != self.leader.level and (
@@ -200,8 +198,8 @@ cdef class Execution(Proposer):
         self.view.whole = self.read_level == QUORUM or is_majority(self.read_level, plan.count)
         return True
 
-    cdef int count_running(self, int change) except -1:
-        return self.locks.count(self.plan.partition, change)
+    cdef object partitions(self):
+        return self.plan.partition,
 
     # -- the commit log -----------------------------------------------------------------------
 
@@ -405,7 +403,7 @@ cdef class Execution(Proposer):
             if isinstance(error, MustLock) and not self.keys:
                 self.retry = RETRY_LOCKED
             elif self.failure is outcome.MOVED_ON:
-                self.end_unwritten(self.failure)
+                self.end(self.failure, RETRY_MOVED)
                 return False
         if view.lacks():                   # it was run on guesses
             self.read_wanted()
@@ -424,7 +422,7 @@ cdef class Execution(Proposer):
         if self.leader is None and (not holds or self.coordinator.env.steady_ms() - self.began_ms > LEASE_MS):
             self.end(FROM_LONG_AGO)
         elif not self.task.is_wanted():
-            self.end(GIVEN_UP)
+            self.end(outcome.GIVEN_UP)
         elif self.leader is not None:
             self.commit(changes)
         else:
@@ -472,8 +470,7 @@ cdef class Execution(Proposer):
             self.keys.update(more)
             return True
         self.unlock()
-        self.count_running(-1)
-        self.is_counted = False
+        del self.locks.running[self]
         self.keys.update(more)
         self.forget_read()
         self.start()
@@ -494,7 +491,7 @@ cdef class Execution(Proposer):
                 or self.coordinator.env.steady_ms() - self.began_ms > self.levels.write_timeout_ms):
             self.end(TOO_MANY_RUNS)
             return
-        if self.keys and not self.lock_more((*self.view.alone, *wanted)):
+        if self.keys and not self.lock_more((*self.view.states, *wanted)):
             return                         # (what this node had was read without a lock: others come next)
         if self.reader is None:
             self.reader = KeyReader(self.coordinator, self.view, self.keys, self.read_level,
@@ -509,7 +506,8 @@ cdef class Execution(Proposer):
         try:
             is_ready = self.view.used.load(self.load)
         except (StoreError, ValueError) as error:
-            self.end_unwritten(refusal_for(error))
+            failure = refusal_for(error)
+            self.end(failure, RETRY_MOVED if failure is outcome.MOVED_ON else NO_RETRY)
         else:
             if is_ready:
                 self.step()
@@ -559,10 +557,6 @@ cdef class Execution(Proposer):
             self.locks.release(self.keys)
         return 0
 
-    def end_unwritten(self, failure):
-        """End before anything is written. If its keys have moved, the command may run at their new place."""
-        self.end(failure, RETRY_MOVED if failure is outcome.MOVED_ON else NO_RETRY)
-
     cdef int end(self, error, Retry retry=NO_RETRY) except -1:
         cdef Task task = self.task
         if task is None:
@@ -570,8 +564,7 @@ cdef class Execution(Proposer):
         self.task = self.reader = None
         if retry != NO_RETRY:
             self.retry = retry
-        if self.is_counted:
-            self.count_running(-1)
+        self.locks.running.pop(self, None)
         self.cancel_timer()
         self.view.close()
         reply, self.reply = self.reply, None

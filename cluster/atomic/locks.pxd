@@ -1,9 +1,11 @@
 cdef class Locks:
     cdef object env
-    cdef readonly dict held, running
+    cdef dict queues                       # see `held`
+    cdef readonly dict running             # Execution that has had its keys -> its partitions
+    cdef dict latest                       # keys that are locked but not in `queues`, or None
     cdef readonly Py_ssize_t waiting
     cdef bint has_timer
     cpdef bint acquire(self, dict keys) except -1
     cpdef bint wait(self, execution) except -1
-    cdef int count(self, partition, int change) except -1
+    cdef int enter_latest(self) except -1
     cpdef int release(self, dict keys) except -1

@@ -1,10 +1,11 @@
+from collections.abc import Container
 from typing import Any
 
 WAITERS_MAX: int
 
 class Locks:
-    known: Any
     held: dict[bytes, Any]
-    running: dict[int, int]
+    running: dict[Any, Container[int]]
     waiting: int
-    def __init__(self, coordinator: Any) -> None: ...
+    def __init__(self, env: Any) -> None: ...
+    def runs_commands(self, partition: int) -> bool: ...

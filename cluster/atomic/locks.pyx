@@ -7,22 +7,41 @@ OVERDUE_LOOK_MS = 100
 
 
 cdef class Locks:
-    """Keys in use, and who waits for them. An Execution gets all its keys or none."""
+    """Keys in use, and who waits for them. An Execution gets all its keys or none.
 
-    def __init__(self, coordinator):
-        self.env = coordinator.env
-        self.held, self.waiting = {}, 0                     # key -> those who wait, None for nobody
-        self.running = coordinator.remote.running           # partition -> executions that have had their keys
+    Most executions release their keys before the next one asks. So the keys that were acquired last are
+    entered in `queues` only when somebody else does."""
+
+    def __init__(self, env):
+        self.env = env
+        self.queues, self.running = {}, {}
+
+    @property
+    def held(self):
+        """{locked key: those who wait for it, or None}"""
+        self.enter_latest()
+        return self.queues
+
+    def runs_commands(self, partition):
+        """Return whether a command of a partition has begun here and not ended."""
+        return any([partition in partitions for partitions in self.running.values()])
 
     cpdef bint acquire(self, dict keys) except -1:
         """Lock all keys, or return False if one of them is in use."""
-        if self.held:
+        self.enter_latest()
+        if self.queues:
             for key in keys:
-                if key in self.held:
+                if key in self.queues:
                     return False
-        for key in keys:
-            self.held[key] = None
+        self.latest = keys
         return True
+
+    cdef int enter_latest(self) except -1:
+        if self.latest is not None:
+            for key in self.latest:
+                self.queues[key] = None
+            self.latest = None
+        return 0
 
     cpdef bint wait(self, execution) except -1:
         """Call `execution.start` when the first of its keys that is in use is free. Return False instead if
@@ -35,9 +54,9 @@ cdef class Locks:
         return True
 
     def queue_of(self, key):
-        if self.held[key] is None:
-            self.held[key] = deque()
-        return self.held[key]
+        if self.queues[key] is None:
+            self.queues[key] = deque()
+        return self.queues[key]
 
     def set_timer(self):
         if self.waiting and not self.has_timer:
@@ -48,28 +67,24 @@ cdef class Locks:
         """End the commands that have waited too long. Otherwise each would take a time-out of its own, one
         after the other."""
         self.has_timer = False
-        for execution in [execution for queue in self.held.values() for execution in queue or ()]:
+        for execution in [execution for queue in self.queues.values() for execution in queue or ()]:
             execution.end_if_overdue()
         self.set_timer()
 
-    cdef int count(self, partition, int change) except -1:
-        """Count an execution of a partition that begins (1) or ends (-1)."""
-        cdef Py_ssize_t count = <Py_ssize_t>self.running.get(partition, 0) + change
-        if count:
-            self.running[partition] = count
-        else:
-            del self.running[partition]
-        return 0
-
     cpdef int release(self, dict keys) except -1:
         """Let the keys go; whoever waited for them tries again, in order, until somebody has the key."""
+        if keys is self.latest:
+            self.latest = None
+            return 0
+        self.enter_latest()
         if not self.waiting:
             for key in keys:
-                del self.held[key]
+                del self.queues[key]
             return 0
-        for key, queue in [(key, self.held.pop(key)) for key in keys]:
+        for key, queue in [(key, self.queues.pop(key)) for key in keys]:
             while queue:
-                if key in self.held:
+                self.enter_latest()
+                if key in self.queues:
                     self.queue_of(key).extend(queue)
                     break
                 self.waiting -= 1

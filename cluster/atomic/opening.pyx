@@ -74,7 +74,7 @@ cdef class Opening:
         cdef ItemIndex index = replica.indexes.held.get(prefix_of(stored, state.head))
         cdef WorkingCopy copy = None if index is None else <WorkingCopy>index.watcher
         if copy is None or not copy.is_current(name_of(state, self.view.clock.now_ms),
-                                               stored in replica.staged):
+                                               replica.staged_hlc(stored) != 0):
             return None
         if (copy.is_vouched and not self.view.reads_all) or stored in self.asked:
             return copy
@@ -138,7 +138,7 @@ cdef class Opening:
     def wait_while_staged(self, *keys):
         """Return whether any of these stored keys was staged."""
         waits = 0
-        while any([key in self.replica().staged for key in keys]):
+        while any([self.replica().staged_hlc(key) for key in keys]):
             yield LOOK_MS if waits else 0, None
             waits += 1
         return waits > 0

@@ -55,10 +55,8 @@ cdef class SpanningExecution(Execution):
     cdef int restart(self) except -1:
         return self.end(NOT_TOGETHER)
 
-    cdef int count_running(self, int change) except -1:
-        for partition in self.entries:
-            self.locks.count(partition, change)
-        return 0
+    cdef object partitions(self):
+        return self.entries
 
     cdef int hand_over(self, list changes, uint32_t timeout_ms) except -1:
         """Propose the entries that have writes. The other partitions were only read."""
@@ -68,13 +66,15 @@ cdef class SpanningExecution(Execution):
         cdef Entry entry
         for change in changes or ():
             entry = self.entries[roster.plan_of(change.key).partition]
-            entry.changes = entry.changes or []
-            entry.changes.append(change)
+            if entry.changes is None:
+                entry.changes = [change]
+            else:
+                entry.changes.append(change)
         for partition in sorted(self.entries):
             entry = self.entries[partition]
             (read if entry.changes is None else written).append(entry)
         self.undecided = len(self.entries)
-        self.view.entries, self.entries = None, dict.fromkeys(self.entries)    # they refer to this proposer
+        self.view.entries = self.entries = None        # they refer to this proposer
         try:
             if written:
                 propose(written, self.levels.write, timeout_ms, self)

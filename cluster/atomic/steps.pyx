@@ -4,12 +4,12 @@ from cluster.atomic.view cimport View
 from cluster.errors import StoreError
 from cluster.requests.request cimport Request, Sink
 
+from cluster.atomic.opening import WATCH_MS
 from cluster.quorum.failure import refusal
+from cluster.quorum.outcome import GIVEN_UP
 
-WATCH_MS = 50
 SHARED = refusal("ERR a command of many steps does not run beside the commands of other clients")
 REFUSED = "NOQUORUM a replica has refused the write"
-GIVEN_UP = refusal("TIMEOUT nobody waits for the reply any more")
 
 
 cdef class Steps(Sink):

@@ -21,7 +21,6 @@ cdef class View:
     cdef public bint builds_on_value
     cdef readonly dict states, wanted, written, valued
     cdef readonly dict copies, wanted_copies       # None until a command asks for one
-    cdef readonly dict alone               # of `states`: those that no other node was asked for
     cdef Coordinator coordinator           # who may have them, or None
     cdef object execution                  # which locks more keys, or None
     cdef int level
@@ -44,6 +43,8 @@ cdef class View:
     cdef uint64_t stamp_above(self, State state) except 0
     cpdef State put_causal(self, key, Context context, bytes value, bint tombstone=*, uint64_t deadline_ms=*,
                            bytes count=*)
+    cdef State put_over(self, key, State state, Context context, bytes value, bint tombstone,
+                        uint64_t deadline_ms, bytes count)
     cpdef State replace(self, key, bytes value, bint tombstone=*, uint64_t deadline_ms=*,
                         bint adds=*)
     cpdef annotate(self, key, uint64_t hlc, uint64_t actor, uint64_t deadline_ms)

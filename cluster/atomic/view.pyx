@@ -53,7 +53,7 @@ cdef class View:
         self.clock, self.actor, self.leader, self.whole = clock, actor, leader, True
         if leader is not None:
             self.actor |= LOCAL_LOG_ACTOR if leader.log.is_local else LOG_ACTOR
-        self.states, self.wanted, self.alone = {}, {}, {}        # (dicts in place of sets keep their order)
+        self.states, self.wanted = {}, {}      # (dicts in place of sets keep their order)
         self.written, self.valued = {}, {}
         return 0
 
@@ -94,7 +94,6 @@ cdef class View:
         processor's cache, unless the end of the command needs it."""
         if self.used is None and self.late is None and self.overruled is None:
             self.states.clear()
-            self.alone.clear()
             self.written.clear()
             self.valued.clear()
         return 0
@@ -118,13 +117,13 @@ cdef class View:
         if self.coordinator is None:
             return None
         state = self.coordinator.alone(key, self.level, self.building)
-        if state is not None and key in self.coordinator.replica.staged:
+        if state is not None and self.coordinator.replica.staged_hlc(key):
             state = merge(self.staged_state(key) or state, state)
         if state is None or (state.head is not None and state.head.spread and self.locked
                              and key not in self.locked and not self.execution.lock_at_once(key)):
             return None
         self.clock.follow(state.seen.greatest().hlc)
-        self.states[key] = self.alone[key] = state
+        self.states[key] = state
         return state
 
     cdef Leader leader_of(self, bytes key):
@@ -147,11 +146,8 @@ cdef class View:
 
     cdef bint is_foreign(self, key) except -1:
         """Return whether a log that is not this command's has staged a stored key at this node."""
-        version = self.coordinator.replica.staged.get(key)
-        if version is None:
-            return False
-        cdef Leader leader = self.leader_of(key)
-        return leader is None or leader.staged.get(key) is not version
+        cdef int own_log = -1 if self.leader is None else self.leader.log.is_local
+        return self.coordinator.replica.staged_hlc(key, own_log) != 0
 
     cdef int look_ahead(self, list keys) except -1:
         """Read these stored keys and the wanted ones, as far as this node can do that alone."""
@@ -159,7 +155,7 @@ cdef class View:
             if key not in self.states:
                 self.look(key)
         if len(keys) > 1 and self.coordinator is not None:
-            self.coordinator.replica.prefetch(keys)
+            self.coordinator.prefetch_all(keys)
         for key in keys:
             if key not in self.states and self.look(key) is None:
                 self.wanted[key] = True
@@ -169,14 +165,13 @@ cdef class View:
         """All is to be read anew."""
         self.wanted = dict.fromkeys((*self.wanted, *self.states), True)
         self.states.clear()
-        self.alone.clear()
         if self.used is not None:
             self.used.forget_read()
 
     def forget(self, key):
         """A stored key is to be read anew, if the next run asks for it."""
-        for noted in (self.states, self.alone, self.wanted):
-            noted.pop(key, None)
+        self.states.pop(key, None)
+        self.wanted.pop(key, None)
 
     cpdef State state(self, key):
         """The State of a stored key, own writes included. Raises NeedsDisk until it is read."""
@@ -213,7 +208,10 @@ cdef class View:
     cpdef State put_causal(self, key, Context context, bytes value, bint tombstone=False,
                            uint64_t deadline_ms=0, bytes count=b""):
         """A version that replaces what `context` covers; the new State."""
-        state = self.state(key)
+        return self.put_over(key, self.state(key), context, value, tombstone, deadline_ms, count)
+
+    cdef State put_over(self, key, State state, Context context, bytes value, bint tombstone,
+                        uint64_t deadline_ms, bytes count):
         if context is not state.seen:
             observe_state(self.clock, state)
             observe(self.clock, context)
@@ -232,8 +230,8 @@ cdef class View:
             self.overruled = (self.overruled or []) + [(key, one) for one in overruled(state, now_ms)]
         # A collection has replaced all older strings, and a replica may still have one of them.
         seen = state.seen if state.head is None else blind(state.head.hlc, 0, b"").seen
-        return self.put_causal(key, seen, value, tombstone, deadline_ms,
-                               count_on(state, value, self.actor | 1, now_ms) if adds else b"")
+        return self.put_over(key, state, seen, value, tombstone, deadline_ms,
+                             count_on(state, value, self.actor | 1, now_ms) if adds else b"")
 
     cpdef State put_blind(self, key, bytes value, bint tombstone=False, uint64_t deadline_ms=0):
         """An entry of a log is never stamped again, so the key is read first, to be later than all of it."""

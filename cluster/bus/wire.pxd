@@ -39,7 +39,6 @@ cpdef enum:                # flags
     LAST_ROUND = 64        # a sweep that is not repeated: how new the replica's clock is does not matter
     HINTED = 128           # not of the replica itself: what is kept for `member`, which is down
     SHARED = 1             # of a lease: for reading only, beside the holder
-    TELLS_GAPS = 2         # of a grant: its sender answers GAPS
     AT_ONCE = 1            # of entries: the leader and this follower are a majority, so apply them
     MAY_HAVE = 1           # of an answer to one: the follower may have logged it, now or earlier
     SHA_ONLY = 1           # of a command: its sender can give the texts of the scripts that it names

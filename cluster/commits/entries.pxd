@@ -1,4 +1,5 @@
 from cluster.versions.fields cimport Input
+from cluster.versions.parcels cimport Buffer, Change
 from libc.stdint cimport uint32_t, uint64_t
 
 cdef struct EntryHead:
@@ -9,11 +10,13 @@ cdef struct EntryHead:
 
 
 cdef class BodyWriter:
-    cdef char* start
-    cdef Py_ssize_t size, capacity
+    cdef Buffer buffer
     cdef int add(self, const EntryHead* head, list changes) except -1
+    cdef int add_records(self, const EntryHead* head, Input records) except -1
+    cdef size_t begin_entry(self, const EntryHead* head) except 0
+    cdef int end_entry(self, size_t records_at) noexcept
     cdef bytes finish(self)
 
 cdef Input open_body(const char* body, Py_ssize_t size) except *
 cdef int take_entry(Input* source, EntryHead* head, Input* records) except -1
-cdef list versions_of(Input records)
+cdef int take_change(Input* records, Change* change) except -1

@@ -10,7 +10,7 @@ else: each is accepted, chosen and recovered by itself.
 
 from cluster.bus.wire cimport check_row
 from cluster.versions.fields cimport put_number, put_u64, take_byte, take_number, take_u64
-from cluster.versions.parcels cimport Buffer, pack, reserve, unpack
+from cluster.versions.parcels cimport pack, reserve, unpack
 from cluster.versions.row cimport Row
 from cluster.versions.version cimport Version, version_from
 from libc.stdint cimport uint8_t
@@ -29,33 +29,41 @@ cdef uint64_t TERMS_END = <uint64_t>1 << 62
 
 cdef class BodyWriter:
     def __dealloc__(self):
-        free(self.start)
+        free(self.buffer.at)
 
     cdef int add(self, const EntryHead* head, list changes) except -1:
         """Append an entry with these Versions."""
-        cdef Buffer buffer = Buffer(self.start, self.size, self.capacity)
         cdef Version change
         cdef Row row
-        cdef uint32_t size
-        cdef size_t records_at
-        cdef char* at
-        try:
-            reserve(&buffer, HEAD_BYTES_MAX)
-            buffer.at[0] = FORMAT
-            at = put_number(put_u64(buffer.at + max(buffer.used, 1), head.term), head.group)
-            at = put_number(put_number(put_number(at, head.index), head.complete), head.since)
-            buffer.used = records_at = at + sizeof(size) - buffer.at
-            for change in changes:
-                change.lend(&row)
-                pack(&buffer, change.key, len(change.key), &row)
-            size = buffer.used - records_at
-            memcpy(buffer.at + records_at - sizeof(size), &size, sizeof(size))
-        finally:
-            self.start, self.size, self.capacity = buffer.at, buffer.used, buffer.room
+        cdef size_t records_at = self.begin_entry(head)
+        for change in changes:
+            change.lend(&row)
+            pack(&self.buffer, change.key, len(change.key), &row)
+        return self.end_entry(records_at)
+
+    cdef int add_records(self, const EntryHead* head, Input records) except -1:
+        """Append an entry whose records are packed already."""
+        cdef size_t records_at = self.begin_entry(head), size = records.end - records.at
+        reserve(&self.buffer, size)
+        memcpy(self.buffer.at + records_at, records.at, size)
+        self.buffer.used += size
+        return self.end_entry(records_at)
+
+    cdef size_t begin_entry(self, const EntryHead* head) except 0:
+        reserve(&self.buffer, HEAD_BYTES_MAX)
+        self.buffer.at[0] = FORMAT
+        cdef char* at = put_number(put_u64(self.buffer.at + max(self.buffer.used, 1), head.term), head.group)
+        at = put_number(put_number(put_number(at, head.index), head.complete), head.since)
+        self.buffer.used = at + sizeof(uint32_t) - self.buffer.at
+        return self.buffer.used
+
+    cdef int end_entry(self, size_t records_at) noexcept:
+        cdef uint32_t size = self.buffer.used - records_at
+        memcpy(self.buffer.at + records_at - sizeof(size), &size, sizeof(size))
         return 0
 
     cdef bytes finish(self):
-        return self.start[:self.size]
+        return self.buffer.at[:self.buffer.used]
 
 
 cdef Input open_body(const char* body, Py_ssize_t size) except *:
@@ -86,26 +94,25 @@ cdef int take_entry(Input* source, EntryHead* head, Input* records) except -1:
     return 0
 
 
-cdef list versions_of(Input records):
-    """Return the Versions of an entry, checked like those of any frame. Raises Malformed, BadFrame."""
-    cdef list changes = []
-    cdef const char* key
-    cdef uint32_t key_bytes
-    cdef Row row
-    while records.at < records.end:
-        unpack(&records, &key, &key_bytes, &row)
-        check_row(key, key_bytes, &row)
-        changes.append(version_from(key[:key_bytes], &row))
-    return changes
+cdef int take_change(Input* records, Change* change) except -1:
+    """Read the next record of an entry, checked like that of any frame. Raises Malformed, BadFrame."""
+    unpack(records, &change.key, &change.key_bytes, &change.row)
+    return check_row(change.key, change.key_bytes, &change.row)
 
 
 def tail_versions(bytes tail not None):
     """Return the Versions of the records that a vote carries. Raises BadFrame."""
     cdef const uint8_t* start = tail
+    cdef Input records = Input(start, start + len(tail))
+    cdef Change change
+    versions = []
     try:
-        return versions_of(Input(start, start + len(tail)))
+        while records.at < records.end:
+            take_change(&records, &change)
+            versions.append(version_from(change.key[:change.key_bytes], &change.row))
     except Malformed as error:
         raise BadFrame(str(error)) from None
+    return versions
 
 
 def split_entries(bytes body not None):

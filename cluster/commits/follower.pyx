@@ -9,17 +9,19 @@ from cluster.bus.wire cimport (
     APPEND, APPENDED, AT_ONCE, GAP, HIGHER_TERM, LOGGED, MAY_HAVE, STORED, UNABLE, UNCOUNTED, Header,
     make_frame, zero,
 )
-from cluster.commits.entries cimport BodyWriter, EntryHead, open_body, take_entry, versions_of
+from cluster.commits.entries cimport BodyWriter, EntryHead, open_body, take_change, take_entry
 from cluster.commits.leader cimport LEADER_LEASE_MS, Leader
 from cluster.commits.log cimport ReplicaLog, member_in
 from cluster.quorum.plan cimport Plan
-from cluster.requests.answers cimport newest_of
 from cluster.requests.coordinator cimport Coordinator
-from cluster.storage.replica cimport COLD
-from cluster.storage.store cimport PREFETCH_MAX, Span
+from cluster.storage.replica cimport COLD, slot_of
+from cluster.storage.store cimport PREFETCH_MAX, Span, prefetch_line
 from cluster.versions.fields cimport Input
-from cluster.versions.version cimport Version
+from cluster.versions.parcels cimport Buffer, Change, reserve
+from cluster.versions.row cimport newest_in
+from cpython.list cimport PyList_GET_ITEM
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stdlib cimport free
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
@@ -27,190 +29,214 @@ from cluster.versions.fields import Malformed
 from cluster.versions.state import DamagedState
 
 
-@cython.final
-@cython.no_gc
-@cython.freelist(256)
-cdef class Received:
-    """One entry of a frame, and what has become of it."""
-
-    cdef EntryHead head
-    cdef list changes
-    cdef Leader leader
-    cdef Plan plan
-    cdef uint8_t status                    # LOGGED as long as nothing speaks against that
-    cdef bint is_new                       # the log does not have it yet
-    cdef str complaint
+cdef struct Received:                      # one entry of a frame, and what has become of it
+    EntryHead head
+    Input records
+    Py_ssize_t first, count                # its versions among the changes of the frame
+    uint64_t newest_hlc
+    uint8_t status                         # LOGGED as long as nothing speaks against that
+    bint is_new                            # the log does not have it yet
 
 
 cdef int receive_entries(CommitLogs logs, int member, object link, const Frame* frame) except -1:
     """Take an APPEND frame. Raises BadFrame, before anything is done."""
-    cdef Received entry
-    cdef list entries
+    cdef Append append = Append.__new__(Append)
+    append.logs, append.coordinator, append.member, append.frame = logs, logs.coordinator, member, frame
     try:
-        entries = entries_in(logs, member, frame)
+        append.parse()
     except Malformed as error:
         raise BadFrame(str(error)) from None
-    for entry in entries:
-        if entry.head.since > entry.plan.since:
-            logs.coordinator.behind.keep_frame(member, link, make_frame(
-                APPEND, &frame.header, frame.key, frame.key_bytes, frame.body, frame.body_bytes))
-            return 0
-    for entry in entries:
-        judge(logs, entry)
-    log_new(logs, entries, frame)
-    return follow(logs, member, link, frame, entries)
+    if append.has_later_plan:
+        logs.coordinator.behind.keep_frame(member, link, make_frame(
+            APPEND, &frame.header, frame.key, frame.key_bytes, frame.body, frame.body_bytes))
+        return 0
+    append.judge()
+    append.log_new()
+    return append.follow(link)
 
 
-cdef list entries_in(CommitLogs logs, int member, const Frame* frame):
-    cdef Input source = open_body(frame.body, frame.body_bytes), records
-    cdef list entries = []
-    cdef Received entry
-    cdef Version change
-    cdef int last_group = -1
-    while source.at < source.end:
-        entry = Received.__new__(Received)
-        take_entry(&source, &entry.head, &records)
-        if member_in(entry.head.term) != member or not last_group < entry.head.group < len(logs.by_group):
-            raise Malformed("an entry of another member's term, or of a log that is out of order")
-        last_group = entry.head.group
-        entry.changes, entry.plan = versions_of(records), logs.roster.plans[last_group >> 1]
-        for change in entry.changes:
-            if logs.roster.plan_of(change.key) is not entry.plan:
+@cython.final
+@cython.no_gc
+cdef class Append:
+    """One frame while it is received. Its versions stay where they are."""
+
+    cdef CommitLogs logs
+    cdef Coordinator coordinator
+    cdef int member
+    cdef const Frame* frame
+    cdef Buffer entry_bytes, change_bytes  # hold the two arrays
+    cdef Received* entries
+    cdef Change* changes
+    cdef Py_ssize_t count                  # of entries
+    cdef bint has_later_plan
+    cdef str complaint                     # why entries are UNABLE
+
+    def __dealloc__(self):
+        free(self.entry_bytes.at)
+        free(self.change_bytes.at)
+
+    cdef int parse(self) except -1:
+        """Raises Malformed, BadFrame."""
+        cdef Input source = open_body(self.frame.body, self.frame.body_bytes)
+        cdef Received* entry
+        cdef int last_group = -1
+        while source.at < source.end:
+            entry = <Received*>one_more(&self.entry_bytes, sizeof(Received))
+            take_entry(&source, &entry.head, &entry.records)
+            if member_in(entry.head.term) != self.member or not (
+                    last_group < entry.head.group < len(self.logs.by_group)):
+                raise Malformed("an entry of another member's term, or of a log that is out of order")
+            last_group, self.count = entry.head.group, self.count + 1
+            prefetch_line(PyList_GET_ITEM(self.logs.by_group, last_group))
+            self.has_later_plan |= entry.head.since > self.plan_of(entry).since
+            self.parse_changes(entry)
+        self.entries, self.changes = <Received*>self.entry_bytes.at, <Change*>self.change_bytes.at
+        return 0
+
+    cdef int parse_changes(self, Received* entry) except -1:
+        cdef Input records = entry.records
+        cdef Change* change
+        entry.first, entry.count, entry.newest_hlc = self.change_bytes.used // sizeof(Change), 0, 0
+        while records.at < records.end:
+            change = <Change*>one_more(&self.change_bytes, sizeof(Change))
+            take_change(&records, change)
+            if slot_of(change.key) >> self.logs.roster.slot_shift != entry.head.group >> 1:
                 raise Malformed("an entry with a key of another partition")
-        entries.append(entry)
-    return entries
+            entry.count, entry.newest_hlc = entry.count + 1, max(entry.newest_hlc, newest_in(&change.row))
+        return 0
 
+    cdef Plan plan_of(self, const Received* entry):
+        return <Plan>self.logs.roster.plans[entry.head.group >> 1]
 
-cdef int judge(CommitLogs logs, Received entry) except -1:
-    """Find out whether an entry is refused, new, or logged already."""
-    entry.leader = logs.leader_of(entry.head.group)
-    cdef ReplicaLog log = entry.leader.log
-    cdef uint64_t last = log.last if entry.head.term == log.accepted else 0
-    cdef uint64_t newest_hlc = newest_of(entry.changes)
-    if entry.head.term < log.promised or entry.plan.mine < 0:
-        entry.status = HIGHER_TERM
-    elif not logs.coordinator.clock.believes(newest_hlc):
-        entry.status, entry.complaint = UNABLE, logs.coordinator.clock.doubt(newest_hlc)
-    elif entry.head.index > max(last, entry.head.complete) + 1:
-        entry.status = GAP
-    else:
-        entry.status, entry.is_new = LOGGED, entry.head.index > last
-    return 0
+    cdef int judge(self) except -1:
+        """Find out which entries are refused, new, or logged already."""
+        cdef Received* entry
+        cdef ReplicaLog log
+        cdef uint64_t last
+        for entry in self.entries[:self.count]:
+            log, entry.is_new = self.logs.leader_of(entry.head.group).log, False
+            last = log.last if entry.head.term == log.accepted else 0
+            if entry.head.term < log.promised or self.plan_of(entry).mine < 0:
+                entry.status = HIGHER_TERM
+            elif not self.coordinator.clock.believes(entry.newest_hlc):
+                entry.status, self.complaint = UNABLE, self.coordinator.clock.doubt(entry.newest_hlc)
+            elif entry.head.index > max(last, entry.head.complete) + 1:
+                entry.status = GAP
+            else:
+                entry.status, entry.is_new = LOGGED, entry.head.index > last
+        return 0
 
+    cdef int log_new(self) except -1:
+        """Append the new entries to their logs. Those that have versions share one record of the store."""
+        cdef Received* entry
+        cdef ReplicaLog log
+        cdef int slot = -1
+        try:
+            slot = self.store_new()
+            for entry in self.entries[:self.count]:
+                if entry.is_new:
+                    log = self.logs.leader_of(entry.head.group).log
+                    log.append(&entry.head, slot if entry.count else -1)
+                    entry.is_new = False
+                    if not log.is_watched:
+                        log.is_watched = True
+                        self.logs.watched.setdefault(log.group, None)
+        except StoreError as error:
+            for entry in self.entries[:self.count]:
+                if entry.is_new:
+                    entry.status, self.complaint = UNABLE, str(error)
+        finally:
+            if slot >= 0:
+                self.logs.slots.release(slot)
+        return 0
 
-cdef int log_new(CommitLogs logs, list entries, const Frame* frame) except -1:
-    """Append the new entries to their logs. Those that have versions share one record of the store."""
-    cdef Received entry
-    cdef ReplicaLog log
-    cdef int slot = -1
-    cdef list stored = [entry for entry in entries if entry.is_new and entry.changes]
-    cdef Py_ssize_t versions = 0
-    for entry in stored:
-        versions += len(entry.changes)
-    try:
-        if stored:
-            slot = logs.slots.fill(
-                frame.body[:frame.body_bytes] if len(stored) == len(entries) else body_of(stored), versions)
-        for entry in entries:
-            log = entry.leader.log
-            if entry.is_new:
-                log.append(&entry.head, slot if entry.changes else -1)
-                entry.is_new = False
-                if not log.is_watched:
-                    log.is_watched = True
-                    logs.watched.setdefault(log.group, None)
-    except StoreError as error:
-        for entry in entries:
-            if entry.is_new:
-                entry.status, entry.complaint = UNABLE, str(error)
-    finally:
-        if slot >= 0:
-            logs.slots.release(slot)
-    return 0
+    cdef int store_new(self) except -2:
+        """Return the slot that holds the new entries with versions, or -1 if there are none."""
+        cdef Received* entry
+        cdef Py_ssize_t stored = 0, versions = 0
+        for entry in self.entries[:self.count]:
+            if entry.is_new and entry.count:
+                stored, versions = stored + 1, versions + entry.count
+        if stored == self.count:
+            return self.logs.slots.fill(self.frame.body[:self.frame.body_bytes], versions)
+        cdef BodyWriter writer = BodyWriter.__new__(BodyWriter)
+        for entry in self.entries[:self.count]:
+            if entry.is_new and entry.count:
+                writer.add_records(&entry.head, entry.records)
+        return self.logs.slots.fill(writer.finish(), versions) if stored else -1
 
+    cdef int follow(self, object link) except -1:
+        """Follow the leader of each logged entry, and answer."""
+        cdef uint64_t lease_ms = self.coordinator.env.steady_ms() + LEADER_LEASE_MS
+        cdef Header answer, row
+        cdef Py_ssize_t at
+        row.level = 0
+        for at in range(self.count):
+            if at % PREFETCH_MAX == 0:
+                self.prefetch(at)
+            zero(&answer)
+            answer.request = self.frame.header.request + at
+            self.follow_one(&self.entries[at], lease_ms, &answer)
+            if row.level and not is_alike(&row, &answer):
+                self.send_answer(link, &row)
+                row.level = 0
+            if not row.level:
+                row = answer
+            row.level, row.timeout_ms = row.level + 1, max(row.timeout_ms, answer.timeout_ms)
+        return self.send_answer(link, &row)
 
-cdef bytes body_of(list entries):
-    cdef BodyWriter writer = BodyWriter.__new__(BodyWriter)
-    cdef Received entry
-    for entry in entries:
-        writer.add(&entry.head, entry.changes)
-    return writer.finish()
-
-
-cdef int follow(CommitLogs logs, int member, object link, const Frame* frame, list entries) except -1:
-    """Grant the leader lease for each logged entry, apply it if it is chosen, and answer."""
-    cdef Coordinator coordinator = logs.coordinator
-    cdef uint64_t lease_ms = coordinator.env.steady_ms() + LEADER_LEASE_MS
-    cdef Header answer, row
-    cdef Received entry
-    cdef str complaint = None
-    cdef Py_ssize_t at
-    row.level = 0
-    for at in range(len(entries)):
-        if at % PREFETCH_MAX == 0:
-            prefetch(coordinator, entries, at)
-        entry = <Received>entries[at]
-        zero(&answer)
+    cdef int follow_one(self, Received* entry, uint64_t lease_ms, Header* answer) except -1:
+        """Grant the leader lease for a logged entry, and apply it if it is chosen. The answer then names who
+        else has to hear of it before this replica counts (leases/leases.pyx)."""
+        cdef Leader leader = self.logs.leader_of(entry.head.group)
+        cdef uint32_t left_ms = 0
         if entry.status == LOGGED:
-            entry.leader.log.leader, entry.leader.log.lease_ms = member, lease_ms
-            entry.leader.log.trim(entry.head.term, entry.head.complete)
-            if entry.leader.term:
-                entry.leader.drain()
-            if not entry.leader.log.may_vote:
+            leader.log.leader, leader.log.lease_ms = self.member, lease_ms
+            leader.log.trim(entry.head.term, entry.head.complete)
+            if leader.term:
+                leader.drain()
+            if not leader.log.may_vote:
                 entry.status = UNCOUNTED
-            elif frame.header.flags & AT_ONCE and is_applied(coordinator, entry):
+            elif self.frame.header.flags & AT_ONCE and self.is_applied(entry):
                 entry.status = STORED
-                name_holder(coordinator, member, entry.plan.partition, &answer)
-        answer.request, answer.since = frame.header.request + at, entry.head.since
-        answer.status = entry.status
-        if entry.status != STORED and entry.leader.log.may_have(entry.head.term, entry.head.index):
+                answer.member = self.coordinator.leases.named(entry.head.group >> 1, self.member, 0, &left_ms)
+        answer.status, answer.since, answer.timeout_ms = entry.status, entry.head.since, left_ms
+        if entry.status != STORED and leader.log.may_have(entry.head.term, entry.head.index):
             answer.flags = MAY_HAVE
-        if row.level and not (is_alike(&row, &answer) and complaint == entry.complaint):
-            send_answer(coordinator, link, &row, complaint)
-            row.level = 0
-        if not row.level:
-            row, complaint = answer, entry.complaint
-        row.level, row.timeout_ms = row.level + 1, max(row.timeout_ms, answer.timeout_ms)
-    return send_answer(coordinator, link, &row, complaint)
+        return 0
+
+    cdef bint is_applied(self, const Received* entry) except -1:
+        if not entry.count or entry.head.since != self.plan_of(entry).since:
+            return False
+        try:
+            return self.coordinator.replica.apply_changes(self.changes + entry.first, entry.count) != COLD
+        except (StoreError, DamagedState):
+            return False                   # the leader sends it again as a plain write, which reports this
+
+    cdef void prefetch(self, Py_ssize_t first) noexcept:
+        """Have the first key of each of the next entries come into the processor's cache."""
+        cdef Span[PREFETCH_MAX] keys
+        cdef Received* entry
+        cdef int count = 0
+        for entry in self.entries[first:min(first + PREFETCH_MAX, self.count)]:
+            if entry.count:
+                keys[count] = Span(self.changes[entry.first].key, self.changes[entry.first].key_bytes)
+                count += 1
+        self.coordinator.prefetch_keys(keys, count)
+
+    cdef int send_answer(self, object link, Header* header) except -1:
+        cdef bytes body = self.complaint.encode() if header.status == UNABLE else b""
+        header.sent_hlc = self.coordinator.clock.last
+        return self.coordinator.env.answer(link, make_frame(APPENDED, header, b"", 0, body, len(body)))
 
 
-cdef int prefetch(Coordinator coordinator, list entries, Py_ssize_t first) except -1:
-    """Have the first key of each of the next entries come into the processor's cache."""
-    cdef Span[PREFETCH_MAX] keys
-    cdef Received entry
-    cdef bytes key
-    cdef int count = 0
-    for entry in entries[first:first + PREFETCH_MAX]:
-        if entry.changes:
-            key = (<Version>entry.changes[0]).key
-            keys[count] = Span(key, len(key))
-            count += 1
-    coordinator.prefetch_keys(keys, count)
-    return 0
-
-
-cdef bint is_applied(Coordinator coordinator, Received entry) except -1:
-    try:
-        return (len(entry.changes) != 0 and entry.head.since == entry.plan.since
-                and coordinator.replica.apply_all(entry.changes) != COLD)
-    except (StoreError, DamagedState):
-        return False                       # the leader sends it again as a plain write, which reports this
-
-
-cdef int name_holder(Coordinator coordinator, int member, int partition, Header* answer) except -1:
-    """Say who else has to hear of an entry before this replica counts (leases/leases.pyx)."""
-    cdef uint32_t left_ms = 0
-    answer.member = coordinator.leases.named(partition, member, 0, &left_ms)
-    answer.timeout_ms = left_ms
-    return 0
+cdef inline void* one_more(Buffer* array, size_t item_bytes) except NULL:
+    """Return the place of a new last item. Earlier ones may move."""
+    reserve(array, item_bytes)
+    array.used += item_bytes
+    return array.at + array.used - item_bytes
 
 
 cdef inline bint is_alike(const Header* one, const Header* other) noexcept:
     return (one.status == other.status and one.flags == other.flags and one.since == other.since
             and one.member == other.member)
-
-
-cdef int send_answer(Coordinator coordinator, object link, Header* header, str complaint) except -1:
-    cdef bytes body = b"" if complaint is None else complaint.encode()
-    header.sent_hlc = coordinator.clock.last
-    return coordinator.env.answer(link, make_frame(APPENDED, header, b"", 0, body, len(body)))

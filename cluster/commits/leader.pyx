@@ -71,6 +71,7 @@ cdef class Leader:
         self.writes, self.env, self.roster = writes, writes.env, writes.roster
         self.log, self.level, self.notices = log, level, notices
         self.queue, self.staged = [], {}
+        writes.replica.staged[log.group] = self.staged
 
     # -- for the election ---------------------------------------------------------------------
 
@@ -183,7 +184,8 @@ cdef class Leader:
     cdef int stage(self, Entry entry) except -1:
         cdef Version change
         for change in entry.changes:
-            self.staged[change.key] = self.writes.replica.staged[change.key] = change
+            self.staged[change.key] = change
+        self.writes.replica.staged_entries += 1
         self.writes.count(entry.request, 1)
         self.writes.begun += entry.size != 0
         self.queue.append(entry)
@@ -213,13 +215,12 @@ cdef class Leader:
 
     cdef int unstage(self, Entry entry) except -1:
         cdef Version change
-        cdef dict everywhere = self.writes.replica.staged
+        self.writes.replica.staged_entries -= 1
         self.queued_bytes -= entry.size
         for change in entry.changes:
-            if self.staged.get(change.key) is change:
-                del self.staged[change.key]
-            if everywhere.get(change.key) is change:
-                del everywhere[change.key]
+            later = self.staged.pop(change.key, change)
+            if later is not change:
+                self.staged[change.key] = later
         entry.is_complete, entry.companions = True, None
         return 0
 

@@ -49,6 +49,7 @@ cdef class CommitLogs(FrameHandler):
         if self.slots is None:
             self.slots = Slots(self.coordinator.env.store, self.coordinator.clock, self.roster.slot_shift)
             self.by_group = [None] * group_of(len(plans), False)
+            self.coordinator.replica.staged = self.by_group.copy()
         for plan in plans:
             for group in groups_of(plan) if plan.mine >= 0 else []:
                 if not self.leader_of(group).log.may_vote:

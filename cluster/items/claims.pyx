@@ -77,8 +77,9 @@ cdef bint is_needed(read, Version claim, uint64_t line_hlc) except -1:
                 return True
         elif version is None or stored == head_key(claim.key):
             continue
-        elif version.hlc >= line_hlc if head is None else (
-                head.birth_hlc >= line_hlc and not any(claim.key[-CLAIM_BYTES:])):
+        elif head is None and version.hlc >= line_hlc:
+            return True
+        elif head is not None and head.birth_hlc >= line_hlc and not any(claim.key[-CLAIM_BYTES:]):
             return True
     return False
 

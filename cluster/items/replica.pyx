@@ -15,17 +15,18 @@ from cluster.items.claims cimport renamed_hlc
 from cluster.items.index cimport is_within
 from cluster.items.layout cimport LiveItem, live_item, prefix_of, stored_at
 from cluster.placement.keys cimport (
-    CLAIM_BYTES, SLOTS, head_key_bytes, is_item_database, is_item_key, item_prefix_bytes, owner_of)
-from cluster.storage.replica cimport COLD, TAKEN, slot_of
-from cluster.storage.store cimport FOUND, PENDING
+    CLAIM_BYTES, ITEM_BIT, SLOTS, head_key_bytes, is_item_database, is_item_key, item_prefix_bytes, owner_of)
+from cluster.storage.replica cimport COLD, SHORT_KEY_BYTES, TAKEN, slot_of
+from cluster.storage.store cimport FOUND, PENDING, Span
 from cluster.versions.head cimport (
     cover_at, exists, head_record, is_covered, is_head, is_spread, items_in, read_head)
+from cluster.versions.parcels cimport Change
 from cluster.versions.row cimport newest_in
 from cluster.versions.state cimport merge, prune, state_of, supersedes, to_record
 from cluster.versions.version cimport version_from
 from cpython.bytes cimport PyBytes_AS_STRING
 from libc.stdint cimport uint8_t, uint64_t
-from libc.string cimport memcmp
+from libc.string cimport memcmp, memcpy
 
 from cluster.errors import NeedsDisk
 from cluster.items.leaves import versions_of_items, versions_of_leaf
@@ -46,8 +47,7 @@ cdef class IndexedReplica(Replica):
         self.has_items = next(env.store.scan(b"\x80", b"\xc0"), None) is not None
 
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
-        if not is_item_database(<uint8_t>key[3]) or slot_of(key) == SLOTS or (
-                key_bytes == head_key_bytes(key) + CLAIM_BYTES):
+        if not is_item(key) or key_bytes == head_key_bytes(key) + CLAIM_BYTES:
             return Replica.apply(self, key, key_bytes, row)
         if not self.clock.believes(newest_in(row)):
             raise FromTheFuture(self.clock.doubt(newest_in(row)))
@@ -59,23 +59,27 @@ cdef class IndexedReplica(Replica):
 
     cdef int look(self, const char* key, uint32_t key_bytes, uint64_t hlc, uint64_t actor,
                   Row* out) except -1:
-        if not is_item_database(<uint8_t>key[3]) or slot_of(key) == SLOTS or not is_item_key(key, key_bytes):
+        if not is_item(key) or not is_item_key(key, key_bytes):
             return Replica.look(self, key, key_bytes, hlc, actor, out)
         cdef bytes stored = stored_at(key[:key_bytes])
         return self.store.read(stored, key_bytes, out)
 
-    cpdef int apply_all(self, list changes) except -1:
+    cdef int apply_changes(self, const Change* changes, Py_ssize_t count) except -1:
         """Items come behind the heads. A full disk takes all of them with their indexes, or nothing."""
-        if len(changes) < 2 or not is_item((<Version>changes[-1]).key):
-            return Replica.apply_all(self, changes)
+        if count < 2 or not is_item(changes[count - 1].key):
+            return Replica.apply_changes(self, changes, count)
         self.is_in_bundle = True
         try:
-            return Replica.apply_all(self, changes)
+            return Replica.apply_changes(self, changes, count)
         finally:
             self.is_in_bundle = False
 
-    cdef bytes key_in_store(self, bytes key):
-        return stored_at(key) if self.is_in_bundle and is_item(key) else key
+    cdef Span key_in_store(self, const Change* change, char* room) noexcept:
+        if not is_item(change.key) or change.key_bytes > SHORT_KEY_BYTES:
+            return Span(change.key, change.key_bytes)
+        memcpy(room, change.key, change.key_bytes)
+        room[0] += <char>ITEM_BIT
+        return Span(room, change.key_bytes)
 
     cdef int records_per_change(self) noexcept:
         return RECORDS_PER_ITEM if self.is_in_bundle else 1
@@ -237,9 +241,9 @@ cdef class IndexedReplica(Replica):
         self.indexes.close_where(lambda stored: any(start <= stored < end for start, end in ranges))
 
 
-cdef inline bint is_item(bytes key) noexcept:
+cdef inline bint is_item(const char* key) noexcept:
     """Return whether a key is that of an item, a leaf or a claim."""
-    return is_item_database(<uint8_t>PyBytes_AS_STRING(key)[3]) and slot_of(key) != SLOTS
+    return is_item_database(<uint8_t>key[3]) and slot_of(key) != SLOTS
 
 
 cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max):

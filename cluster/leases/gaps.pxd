@@ -22,7 +22,6 @@ cdef class Gaps:
     cdef object writes
     cdef Account* accounts
     cdef list waiting                      # questions, until the writes before them have ended
-    cdef set answering                     # members whose version answers these questions
     cdef public bint is_new                # the first process of a node, begun without data
     cdef int64_t offset_ms                 # wall clock less steady one, the least since gaps were dated
     cdef bint is_dated                     # the time is known

@@ -47,7 +47,7 @@ cdef class Gaps:
 
     def __init__(self, Roster roster, Replica replica, writes):
         self.env, self.roster, self.replica, self.writes = roster.env, roster, replica, writes
-        self.waiting, self.answering, self.hindering = [], set(), {}
+        self.waiting, self.hindering = [], {}
 
     def __dealloc__(self):
         free(self.accounts)
@@ -105,12 +105,6 @@ cdef class Gaps:
 
     # -- asking -------------------------------------------------------------------------------
 
-    def note_version(self, int member, bint answers):
-        if answers:
-            self.answering.add(member)
-        else:
-            self.answering.discard(member)
-
     cdef int begin(self, int partition) noexcept:
         """There is a new lease, of which earlier answers say nothing."""
         self.accounts[partition].began_hlc, self.accounts[partition].again_ms = self.env.clock.last, 0
@@ -134,9 +128,8 @@ cdef class Gaps:
         """About the partitions of these Plans, whose leases began at `beat` or before."""
         cdef Plan plan
         cdef dict asked = {}
-        cdef set able = {self.roster.me, *filter(self.roster.is_alive, self.answering)}
         for plan in plans:
-            if not able.issuperset(plan.replicas):
+            if self.roster.living(plan) != plan.everywhere:
                 continue
             pair = ASKED.pack(plan.partition, plan.since)
             for member in plan.replicas:

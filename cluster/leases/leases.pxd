@@ -11,6 +11,7 @@ from libc.stdint cimport uint32_t, uint64_t
 cdef enum:
     LEASE_MS = 400
     ANYBODY = 0xFFFF           # who has to hear of a write: every replica, since this one knows no better
+    UNASKED_READS_MAX = 32     # cost about as much as one round of requests
     SHARES_MAX = 2             # the replicas of a partition but for this one
 
 

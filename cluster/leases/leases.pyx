@@ -33,7 +33,7 @@ Not promised while a partition moves. Levels that meet no majority know nothing 
 Sources: Gray and Cheriton, "Leases", 1989; Moraru et al., "Paxos Quorum Leases", 2014.
 """
 
-from cluster.bus.wire cimport GAPS, GAPS_ARE, GRANTED, LEASE, SHARED, TELLS_GAPS, Header, make_frame, zero
+from cluster.bus.wire cimport GAPS, GAPS_ARE, GRANTED, LEASE, SHARED, Header, make_frame, zero
 from cluster.leases.marks cimport BEATS_MAX, beat_of
 from cluster.quorum.need cimport bits
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -48,7 +48,6 @@ cdef enum:
     RENEW_MS = 120
     WANTED_MS = 1500           # after the last command a lease is renewed for so long
     BARRED_MS = 10_000         # for a holder that somebody had to wait for
-    UNASKED_READS_MAX = 32     # cost about as much as one round of requests
     PAIR_BYTES = 8
     DOUBTED_MAX = 10_000
 
@@ -493,7 +492,7 @@ cdef class Leases:
             at += PAIR_BYTES
         zero(&header)
         header.sent_hlc, header.annotation = self.env.clock.last, frame.header.annotation
-        header.flags = frame.header.flags & SHARED | TELLS_GAPS
+        header.flags = frame.header.flags & SHARED
         return self.env.answer(link, make_frame(
             GRANTED, &header, b"", 0, PyBytes_AS_STRING(answer), PyBytes_GET_SIZE(answer)))
 
@@ -521,7 +520,6 @@ cdef class Leases:
                         self.gaps.begin(pair[0])
                     if plan.may_lease and not self.is_proved(plan) and self.gaps.is_due(pair[0], held.reads):
                         unproved.append(plan)
-        self.gaps.note_version(member, frame.header.flags & TELLS_GAPS)
         if unproved:
             self.gaps.ask(unproved, self.beat)
         return 0

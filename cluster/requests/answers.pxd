@@ -30,6 +30,3 @@ cdef class Answers:
                          bytes text) except -1
     cdef int name_holder(self, int member, const Frame* frame, int status, Header* header) except -1
     cdef int chill(self, int member, object link, const Frame* frame) except -1
-
-
-cdef uint64_t newest_of(list versions) except? 0

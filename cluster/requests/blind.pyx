@@ -32,7 +32,6 @@ from cluster.requests.writes cimport may_restamp
 from cluster.storage.replica cimport TAKEN, Replica
 from cluster.storage.store cimport ABSENT, FOUND
 from cluster.versions.row cimport Row
-from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.quorum import levels, outcome
@@ -259,5 +258,5 @@ cdef bint is_final(Request request, const Frame* frame) noexcept:
 
 cdef uint64_t staged_after(Replica replica, const Frame* frame) except? 0:
     """Return the timestamp of a later version of a frame's key that a commit log has staged here, or 0."""
-    cdef Version staged = replica.staged.get(frame.key[:frame.key_bytes]) if replica.staged else None
-    return staged.hlc if staged is not None and staged.hlc > frame.header.hlc else 0
+    cdef uint64_t hlc = replica.staged_hlc(frame.key[:frame.key_bytes]) if replica.staged_entries else 0
+    return hlc if hlc > frame.header.hlc else 0

@@ -55,6 +55,8 @@ cdef class Coordinator:
                                 uint8_t flags=*)
     cpdef bint execute(self, int member, bytes key, bytes body, int level, uint32_t timeout_ms,
                        uint8_t flags, Sink sink, uint64_t number=*) except -1
+    cpdef int depart(self) except -1
     cdef int prefetch_frames(self, const Frame* frames, int count) except -1
+    cdef int prefetch_all(self, list keys) except -1
     cdef void prefetch_keys(self, const Span* keys, int count) noexcept
     cdef int receive(self, int member, object link, const Frame* frame) except -1

@@ -19,6 +19,7 @@ from cluster.bus.wire cimport (
     take_frame,
 )
 from cluster.leases.gaps cimport Gaps
+from cluster.leases.leases cimport UNASKED_READS_MAX
 from cluster.placement.keys cimport PREFIX_BYTES, SLOTS
 from cluster.requests.writes cimport place_of
 from cluster.storage.store cimport PREFETCH_MAX, Span, prefetch_line
@@ -80,9 +81,13 @@ cdef class Coordinator:
         `sink.consulted` or `not_consulted`, after `depart`. Raises levels.BadLevel."""
         return self.consulting.ask(key, level, timeout_ms, 0, sink)
 
-    def depart(self):
-        """All clients that were ready are served: what they want to know leaves."""
+    cpdef int depart(self) except -1:
+        """All clients that were ready are served: what they want to know leaves. So does the request for
+        leases that many of them lacked, since the next tick of a node that was idle may be far off."""
+        if self.leases.unasked_reads >= UNASKED_READS_MAX:
+            self.leases.tick()
         self.consulting.depart()
+        return 0
 
     def read_at(self, int member, bytes key, uint32_t timeout_ms, Sink sink):
         """What one replica has of a stored key, whatever the others have."""
@@ -157,6 +162,17 @@ cdef class Coordinator:
         self.prefetch_keys(keys, wanted)
         return 0
 
+    cdef int prefetch_all(self, list keys) except -1:
+        """`prefetch_keys` for a list of any length."""
+        cdef Span[PREFETCH_MAX] spans
+        cdef Py_ssize_t at, i, count
+        for at in range(0, len(keys), <int>PREFETCH_MAX):
+            count = min(len(keys) - at, PREFETCH_MAX)
+            for i in range(count):
+                spans[i] = Span(<bytes>keys[at + i], len(<bytes>keys[at + i]))
+            self.prefetch_keys(spans, count)
+        return 0
+
     cdef void prefetch_keys(self, const Span* keys, int count) noexcept:
         """The same for stored keys: their records, and what a write notes by key, slot and partition."""
         cdef int i, slot, partition
@@ -229,7 +245,6 @@ cdef class Coordinator:
         if alive:
             self.hints.member_back(member)
         else:
-            self.leases.gaps.note_version(member, False)
             self.requests.member_lost(member)
 
     def tick(self, uint64_t monotonic_ms):

@@ -13,7 +13,6 @@ cdef class RemoteCommands(Course):
     cdef Roster roster
     cdef Environment env
     cdef Clock clock
-    cdef readonly dict running               # partition -> how many commands this node runs of it
     cdef public object executor
     cdef int receive_command(self, int member, object link, const Frame* frame) except -1
     cdef bint execute(self, int member, bytes key, bytes body, int level, uint32_t timeout_ms,

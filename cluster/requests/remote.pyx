@@ -82,7 +82,7 @@ cdef class RemoteCommands(Course):
 
     def __init__(self, Requests requests):
         self.requests, self.roster = requests, requests.roster
-        self.env, self.clock, self.running = requests.env, requests.env.clock, {}
+        self.env, self.clock = requests.env, requests.env.clock
 
     # -- this node's, run elsewhere -----------------------------------------------------------
 

@@ -1,6 +1,8 @@
 from cluster.placement.keys cimport SLOTS
-from cluster.storage.store cimport Store
+from cluster.storage.changed_keys cimport ChangedKeys
+from cluster.storage.store cimport Span, Store
 from cluster.versions.hlc cimport Clock
+from cluster.versions.parcels cimport Change
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport State
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
@@ -10,8 +12,11 @@ cpdef enum:                # what `apply` answers
     OLDER = 1              # something newer is there: `newest_hlc` says how new
     COLD = 2               # nothing done: a block has to be loaded first
 
+cdef enum:
+    SHORT_KEY_BYTES = 128  # of `room` for `key_in_store`
 
-cdef class Replica:
+
+cdef class Replica(ChangedKeys):
     cdef readonly Store store
     cdef readonly Clock clock
     cdef public int clock_entries_max
@@ -31,17 +36,16 @@ cdef class Replica:
     cdef int slot_shift                    # slot >> slot_shift is the partition
     cdef bint trusting, absorbing
     cdef bint[256] may_have_items          # by physical database: there may be some
-    cdef readonly dict staged              # stored key -> Version that this node has proposed as a leader
-    cdef dict heeded                       # stored key -> how many want to hear when it changes
-    cdef uint32_t[256] heeds               # how many such keys there are, by their bucket
-    cdef readonly dict changed             # those that have, until `take_changed`
-    cdef readonly dict touched             # all that was written until `take_touched`; None: nobody asks
+    cdef list staged                       # by commit log (commits/log.pyx): Leader.staged, or None
+    cdef Py_ssize_t staged_entries         # of all these logs
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row) except -1
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1
     cpdef int apply_all(self, list changes) except -1
-    cdef bytes key_in_store(self, bytes key)
+    cdef int apply_changes(self, const Change* changes, Py_ssize_t count) except -1
+    cdef Span key_in_store(self, const Change* change, char* room) noexcept
+    cdef void prefetch_changes(self, const Change* changes, Py_ssize_t count) noexcept
+    cdef uint64_t staged_hlc(self, bytes key, int skipped_log=*) except? 1
     cdef int records_per_change(self) noexcept
-    cdef int prefetch(self, list keys) except -1
     cpdef State known(self, bytes key)
     cdef bint is_swept(self, const char* key, uint64_t hlc, uint64_t actor) noexcept
     cdef int look(self, const char* key, uint32_t key_bytes, uint64_t hlc, uint64_t actor,
@@ -54,7 +58,6 @@ cdef class Replica:
     cdef bint is_late(self, const char* key, uint32_t key_bytes, const Row* there, const Row* row,
                       uint64_t line_hlc) except -1
     cdef int check_key(self, int partition, const char* key, uint32_t key_bytes) except -1
-    cdef int note_change(self, bytes key, const Row* row) except -1
     cdef int store_row(self, const char* key, uint32_t key_bytes, const Row* row) except -1
     cdef void note_stored(self, const char* key) noexcept
     cdef int store_state(self, const char* key, uint32_t key_bytes, object state) except -1

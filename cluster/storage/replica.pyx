@@ -38,7 +38,7 @@ whoever writes the key is told (OLDER) how far ahead it is.
 Every write sets the bit of its Merkle leaf, which is all that anti-entropy costs a write.
 """
 
-from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX, Span
+from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.digest cimport Digested, digest_row
 from cluster.placement.keys import can_have_items, items_database
 from cluster.placement.keys cimport is_item_database, is_stored_key, owner_of
@@ -53,6 +53,7 @@ from cluster.versions.state cimport (
 from cluster.versions.successor cimport succeeds
 from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from libc.string cimport memcmp, memset
 
 from cluster.errors import StoreError
@@ -61,26 +62,21 @@ from cluster.versions.fields import Malformed
 CLOCK_ENTRIES_MAX = 10
 DATABASES = 256
 SWEPT = b"\x40\x03"
-EVERYTHING = b""
 cdef enum:
-    BUCKET_AT = 2              # in a stored key
-    DATABASE_AT = 3
-    TOUCHED_MAX = 10_000
+    DATABASE_AT = 3            # in a stored key
     RECORD_BYTES = 100         # in the log, beside key and value
     SMALL_BYTES_MAX = 4096     # a store that takes any write has room for this
 cdef uint64_t NEVER = ~<uint64_t>0     # below it is every timestamp
 
 
-cdef class Replica:
+cdef class Replica(ChangedKeys):
     """`clock_entries_max` bounds the clock of a state (directive vector-clock-max-entries)."""
 
     def __init__(self, Store store, Clock clock, clock_entries_max=CLOCK_ENTRIES_MAX):
         self.store, self.clock = store, clock
         self.clock_entries_max = clock_entries_max
-        self.heeded, self.changed, self.staged = {}, {}, {}
         for database in range(DATABASES):
             self.may_have_items[database] = can_have_items(database)
-        memset(self.heeds, 0, sizeof(self.heeds))
         self.use_partitions(1)
         self.make_dirty()
         memset(self.swept_hlc, 0, sizeof(self.swept_hlc))
@@ -178,15 +174,15 @@ cdef class Replica:
 
     cdef int apply_blind(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
         cdef Row there
-        cdef Version staged = self.staged.get(key[:key_bytes]) if self.staged else None
+        cdef uint64_t staged_hlc = self.staged_hlc(key[:key_bytes]) if self.staged_entries else 0
         cdef int answer = self.store.read_from(key, key_bytes, row.hlc, &there)
         if answer == PENDING:
             return COLD
         self.writes += 1
-        if staged is not None and staged.hlc > row.hlc and (answer == ABSENT or there.hlc < row.hlc):
+        if staged_hlc > row.hlc and (answer == ABSENT or there.hlc < row.hlc):
             # A command was built without this write, so its writer has to stamp it again.
             self.store_row(key, key_bytes, row)
-            self.newest_hlc = staged.hlc
+            self.newest_hlc = staged_hlc
             self.superseded += 1
             return OLDER
         if answer == ABSENT or there.hlc < row.hlc or (
@@ -203,6 +199,18 @@ cdef class Replica:
             self.merge_in(key, key_bytes, &there, row)
         return OLDER
 
+    cdef uint64_t staged_hlc(self, bytes key, int skipped_log=-1) except? 1:
+        """Return the timestamp of the last version of a stored key that this node has staged as a leader, or
+        0. `skipped_log` leaves out the partition's log over all replicas (0) or that of a data centre (1)."""
+        cdef uint64_t hlc = 0
+        cdef int is_local
+        for is_local in range(2 if self.staged_entries and slot_of(key) != SLOTS else 0):
+            staged = self.staged[2 * (slot_of(key) >> self.slot_shift) + is_local]
+            if is_local != skipped_log and staged is not None and (
+                    version := (<dict>staged).get(key)) is not None:
+                hlc = max(hlc, (<Version>version).hlc)
+        return hlc
+
     cdef int look(self, const char* key, uint32_t key_bytes, uint64_t hlc, uint64_t actor,
                   Row* out) except -1:
         """Read what `apply` reads for a version; nothing, for most blind ones."""
@@ -210,32 +218,44 @@ cdef class Replica:
             return self.store.read(key, key_bytes, out)
         return self.store.read_from(key, key_bytes, hlc, out)
 
-    cpdef int apply_all(self, list changes) except -1:
+    cpdef int apply_all(self, list versions) except -1:
+        """`apply_changes` for a list of Versions."""
+        cdef Change* changes = <Change*>PyMem_Malloc(len(versions) * sizeof(Change))
+        cdef Version version
+        cdef Py_ssize_t at
+        if changes == NULL:
+            raise MemoryError
+        try:
+            for at, version in enumerate(versions):
+                changes[at].key, changes[at].key_bytes = version.key, <uint32_t>len(version.key)
+                version.lend(&changes[at].row)
+            return self.apply_changes(changes, len(versions))
+        finally:
+            PyMem_Free(changes)
+
+    cdef int apply_changes(self, const Change* changes, Py_ssize_t count) except -1:
         """Versions that belong together: COLD and nothing done, else each as `apply` has it; OLDER if one
         was. `beside` tells whether one met a causal version that its writer has not seen."""
-        cdef Row row, there
-        cdef Version change
+        cdef Row there
+        cdef const Change* change
         cdef int answer = TAKEN, applied
         cdef uint64_t newest_hlc = 0
-        cdef Py_ssize_t size = 0, records = self.records_per_change()
-        if len(changes) == 1:
-            change, self.beside = changes[0], False
-            change.lend(&row)
-            return self.apply(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), &row)
-        self.prefetch([self.key_in_store(change.key) for change in changes])
-        for change in changes:
-            size += records * (PyBytes_GET_SIZE(change.key) + RECORD_BYTES) + PyBytes_GET_SIZE(change.value)
-            if self.look(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), change.hlc,
-                         change.actor, &there) == PENDING:
+        cdef Py_ssize_t size = 0, records = self.records_per_change(), at
+        self.beside = False
+        if count == 1:
+            return self.apply(changes.key, changes.key_bytes, &changes.row)
+        self.prefetch_changes(changes, count)
+        for at in range(count):
+            change = &changes[at]
+            size += records * (change.key_bytes + RECORD_BYTES) + change.row.value_bytes
+            if self.look(change.key, change.key_bytes, change.row.hlc, change.row.actor, &there) == PENDING:
                 answer = COLD
         if answer == COLD:
             return COLD
         if size > SMALL_BYTES_MAX:
-            self.store.set_aside(records * len(changes), size)     # a full disk takes all of them or none
-        self.beside = False
-        for change in changes:
-            change.lend(&row)
-            applied = self.apply(PyBytes_AS_STRING(change.key), <uint32_t>PyBytes_GET_SIZE(change.key), &row)
+            self.store.set_aside(records * count, size)        # a full disk takes all of them or none
+        for at in range(count):
+            applied = self.apply(changes[at].key, changes[at].key_bytes, &changes[at].row)
             if applied == COLD:
                 raise StoreError("BUSY a block left the memory in the middle of a write")
             if applied == OLDER:
@@ -244,23 +264,22 @@ cdef class Replica:
         self.newest_hlc = newest_hlc
         return answer
 
-    cdef bytes key_in_store(self, bytes key):
-        return key
+    cdef void prefetch_changes(self, const Change* changes, Py_ssize_t count) noexcept:
+        cdef Span[PREFETCH_MAX] spans
+        cdef char[PREFETCH_MAX][SHORT_KEY_BYTES] room
+        cdef Py_ssize_t at, i
+        for at in range(0, count, <int>PREFETCH_MAX):
+            for i in range(min(count - at, PREFETCH_MAX)):
+                spans[i] = self.key_in_store(&changes[at + i], room[i])
+            self.store.prefetch(spans, min(count - at, PREFETCH_MAX))
+
+    cdef Span key_in_store(self, const Change* change, char* room) noexcept:
+        """Return the key to prefetch for a change. A subclass may build it in `room`."""
+        return Span(change.key, change.key_bytes)
 
     cdef int records_per_change(self) noexcept:
         """Return how many records the store may have to write for each Version of a bundle."""
         return 1
-
-    cdef int prefetch(self, list keys) except -1:
-        """Have the records of these keys of the store come into the processor's cache side by side."""
-        cdef Span[PREFETCH_MAX] spans
-        cdef Py_ssize_t at, i, count
-        for at in range(0, len(keys), <int>PREFETCH_MAX):
-            count = min(len(keys) - at, PREFETCH_MAX)
-            for i in range(count):
-                spans[i] = Span(<bytes>keys[at + i], len(<bytes>keys[at + i]))
-            self.store.prefetch(spans, count)
-        return 0
 
     def forget(self, Version hint):
         """Delete a hint, unless something newer has come meanwhile: a tombstone with a deadline in
@@ -348,14 +367,7 @@ cdef class Replica:
     cdef int store_row(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
         self.store.write(key, key_bytes, row)
         self.note_stored(key)
-        if self.heeds[<uint8_t>key[BUCKET_AT]]:
-            self.note_change(key[:key_bytes], row)
-        if self.touched is not None and slot_of(key) != SLOTS and (
-                not is_item_database(<uint8_t>key[DATABASE_AT])):
-            self.touched[key[:key_bytes]] = None
-            if len(self.touched) > TOUCHED_MAX:
-                self.touched = {EVERYTHING: None}
-        return 0
+        return self.note_write(key, key_bytes, row)
 
     cdef void note_stored(self, const char* key) noexcept:
         self.dirty[slot_of(key)] |= <uint64_t>1 << (<uint8_t>key[2] >> 2)
@@ -363,43 +375,9 @@ cdef class Replica:
         if is_item_database(<uint8_t>key[DATABASE_AT]) and slot_of(key) != SLOTS:
             self.may_have_items[database_of(key)] = True
 
-    # -- for those who wait for changes -------------------------------------------------------
-
-    def heed(self, bytes key):
-        """From now on note when this stored key changes, whoever changes it."""
-        self.heeds[<uint8_t>key[BUCKET_AT]] += key not in self.heeded
-        self.heeded[key] = self.heeded.get(key, 0) + 1
-
-    def ignore(self, bytes key):
-        """One of those who heeded it does no more."""
-        self.heeded[key] -= 1
-        if not self.heeded[key]:
-            del self.heeded[key]
-            self.heeds[<uint8_t>key[BUCKET_AT]] -= 1
-
-    cdef int note_change(self, bytes key, const Row* row) except -1:
-        if key in self.heeded:
-            self.changed[key] = row.hlc, bool(row.tombstone)
-        return 0
-
-    def take_changed(self):
-        """{stored key: (how new it is, whether nothing lives there)} of the keys heeded that have changed
-        since this was last asked."""
-        changed, self.changed = self.changed, {}
-        return changed
-
-    def watch(self, bint wanted):
-        """From now on note every stored key that is written here, or no more."""
-        if wanted != (self.touched is not None):
-            self.touched = {} if wanted else None
-
-    def take_touched(self):
-        """[stored key, ...] of what was written since this was last asked. EVERYTHING stands for all keys."""
-        touched, self.touched = self.touched, {}
-        return list(touched)
-
     def glance(self, bytes key):
-        """The same pair for what is there now; None while that is to be loaded. Raises StoreError."""
+        """Return the pair that `take_changed` would give for a key now, or None while it has to be loaded.
+        Raises StoreError."""
         cdef Row row
         cdef int answer = self.read(PyBytes_AS_STRING(key), <uint32_t>PyBytes_GET_SIZE(key), &row)
         if answer == PENDING:
@@ -466,9 +444,7 @@ cdef class Replica:
         self.store.keep(SWEPT + bytes([database]), hlc, actor.to_bytes(8, "little"))
         self.note_sweep(database, hlc, actor)
         self.make_dirty()
-        self.changed.update({key: (hlc, True) for key in self.heeded if key[DATABASE_AT] == database})
-        if self.touched is not None:
-            self.touched[EVERYTHING] = None
+        self.note_sweep_of(database, hlc)
 
     def forget_ranges(self, ranges):
         """The store is about to drop these ranges of keys."""

@@ -14,7 +14,7 @@ from struct import pack, unpack_from
 
 from cluster.bus.wire import BadFrame
 from cluster.placement.keys import named_in
-from cluster.storage.replica import EVERYTHING
+from cluster.storage.changed_keys import EVERYTHING
 from resp_kv.messages.channels import CACHED_KIND
 
 ALL = b"all"

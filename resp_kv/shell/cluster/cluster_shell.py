@@ -159,7 +159,7 @@ class ClusterShell(Events):
         end_s = self.loop.time() + RETIRE_S_MAX
         await asyncio.sleep(RETIRE_S)
         while self.loop.time() < end_s and (
-                self.coordinator.remote.running or self.coordinator.requests.under_way):
+                self.cluster_node.locks.running or self.coordinator.requests.under_way):
             await asyncio.sleep(RETIRE_LOOK_S)
 
     def stop(self):

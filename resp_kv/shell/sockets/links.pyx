@@ -208,7 +208,7 @@ cdef class Links(Turns):
         if self.traffic.departing:
             self.node.router.depart()
         if self.coordinator is not None:
-            self.coordinator.consulting.depart()
+            self.coordinator.depart()
         return 0
 
     cdef bint has_more(self) except -1:

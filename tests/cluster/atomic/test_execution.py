@@ -6,7 +6,6 @@ import pytest
 
 from cluster.atomic.execution import (
     APART,
-    GIVEN_UP,
     LEASE_MS,
     Levels,
 )
@@ -16,6 +15,7 @@ from cluster.collections.hash import Hash
 from cluster.errors import StoreError
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import ALL, QUORUM
+from cluster.quorum.outcome import GIVEN_UP
 from cluster.versions.state import winner
 from cluster.versions.version import Version
 from engine.entries.record import Record
@@ -403,7 +403,7 @@ def test_nothing_is_written_for_somebody_who_has_given_up(nodes):
 
 def new_locks():
     env = SimpleNamespace(call_later=lambda delay_ms, callback: None)
-    return Locks(SimpleNamespace(env=env, remote=SimpleNamespace(running={})))
+    return Locks(env)
 
 
 def test_locks_are_had_together_or_not_at_all():
@@ -414,6 +414,13 @@ def test_locks_are_had_together_or_not_at_all():
     assert two.started == 0
     locks.release(one.keys)
     assert two.started == 1 and locks.acquire(two.keys)
+
+
+def test_keys_that_were_acquired_in_two_steps_are_released_together():
+    locks, keys, more = new_locks(), {"a": None}, {"b": None}
+    assert locks.acquire(keys) and locks.acquire(more)
+    locks.release(keys | more)
+    assert locks.acquire({"a": None, "b": None}) and not locks.acquire(more)
 
 
 def test_who_waits_goes_in_order():

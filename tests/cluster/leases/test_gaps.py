@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.bus.wire import TELLS_GAPS, BadFrame, frame_of, split_frame
+from cluster.bus.wire import BadFrame, frame_of
 from cluster.leases.gaps import ASKED, TOLD
 from tests.cluster.leases.test_leases import asked, read_much
 from tests.cluster.nodes import Nodes
@@ -117,19 +117,6 @@ def test_readers_bring_the_next_comparison_forward(nodes):
         read_much(nodes, 2, 500)
         repairer.look_at_gaps(nodes[2].monotonic_ms)
         assert (part.due_ms < 20_000) == part.insists == is_due
-
-
-def test_an_older_version_is_not_asked(nodes):
-    deliver = nodes.deliver
-
-    def as_before(source, target, frame):
-        _, kind, fields, key, body = split_frame(frame)
-        assert (target, kind) != (1, "m")
-        fields["flags"] &= ~(TELLS_GAPS if (source, kind) == (1, "g") else 0)
-        deliver(source, target, frame_of(kind, key, body, **fields))
-
-    nodes.deliver = as_before
-    assert first_read(nodes, 0) == (b"old", False)
 
 
 def test_frames_that_make_no_sense(nodes):

@@ -75,6 +75,7 @@ def test_many_reads_do_not_wait_for_the_next_renewal(nodes, reads, held):
     nodes.pass_ms(10)
     for _ in range(reads):
         nodes.read(0, b"a")
+    assert nodes[0].coordinator.stats()["leases_held"] == held         # nor for the next tick
     nodes.pass_ms(10)
     assert nodes[0].coordinator.stats()["leases_held"] == held
     nodes.pass_ms(120)

@@ -67,7 +67,7 @@ def coordinator(tmp_path):
 def start(coordinator, handler, keys=(KEY,)):
     """The list that (reply, error) will be appended to."""
     ended = []
-    execution_of(coordinator, Locks(coordinator), keys, lambda view: handler(KeyspaceView(view, LOCAL)),
+    execution_of(coordinator, Locks(coordinator.env), keys, lambda view: handler(KeyspaceView(view, LOCAL)),
                  Levels(1, 1, 100, 100), lambda *end: ended.append(end),
                  pair_bytes_max=1000, siblings_max=100).start()
     coordinator.commits.committed(0, 0)
@@ -143,7 +143,7 @@ def test_what_this_node_had_itself_is_locked_while_the_rest_is_read(coordinator)
     """Else another command could change it meanwhile, and this one would go on with what it was."""
     first, second = stored_key(0, b"{k}1"), stored_key(0, b"{k}2")
     coordinator.alone = lambda key, level, building: State() if key != second else None
-    locks = Locks(coordinator)
+    locks = Locks(coordinator.env)
     execution_of(coordinator, locks, (stored_key(0, b"{k}"),),
                  lambda view: [view.state(first), view.state(second)],
                  Levels(2, 2, 100, 100), lambda reply, error: None, pair_bytes_max=1000,

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.bus.wire import BadFrame, split_frame
 from cluster.placement.keys import stored_key
-from cluster.storage.replica import EVERYTHING
+from cluster.storage.changed_keys import EVERYTHING
 from resp_kv.messages.channels import Channels
 from resp_kv.messages.tracking import Tracker, Tracking
 from resp_kv.shell.cluster.caching import Caching

@@ -9,11 +9,9 @@ from cluster.versions.fields cimport fold
 from cluster.versions.head cimport Head, head_digest
 from cluster.versions.joining cimport next_ripe_hlc, without_ripe
 from cluster.versions.sibling cimport Sibling
-from cluster.versions.state cimport State
+from cluster.versions.state cimport State, digest, state_of
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t
-
-from cluster.versions.state import digest, from_record
 
 cdef uint64_t NEVER = ~<uint64_t>0
 
@@ -44,8 +42,7 @@ cdef int digest_row(const char* key, uint32_t key_bytes, const Row* row, uint64_
 
 
 cdef int digest_causal(const Row* row, uint64_t line_hlc, Digested* out) except -1:
-    cdef State state = from_record(row.hlc, row.actor, row.deadline_ms, 0, row.tombstone,
-                                   row.value[:row.value_bytes])
+    cdef State state = state_of(row)
     cdef Sibling sibling
     cdef Head left
     if state.head is not None:

@@ -13,8 +13,9 @@ cdef class DeadlineScan:
     cdef object snapshot
     cdef Cursor cursor
     cdef uint64_t after
+    cdef bytes slots
     cdef readonly DeadlineQueue found
     cdef readonly uint64_t later_ms
     cdef readonly object error
     cdef public bint aborted
-    cdef int collect(self) except -1 nogil
+    cdef int collect(self, int first_slot, int end_slot) except -1 nogil

@@ -4,6 +4,9 @@ Each table knows its earliest and latest deadline, so only tables that reach int
 newer version in another table is then not seen: the tracker checks each key again when it is due.
 """
 
+import re
+
+from cluster.storage.replica cimport slot_of
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport PUT, Entry
 from engine.memory.cursor cimport walk
@@ -18,10 +21,11 @@ cdef uint64_t NEVER = ~<uint64_t>0
 
 cdef class DeadlineScan:
     """Collects in `found` the earliest keys that rank above `after` and up to `until`. `later_ms` is the
-    earliest deadline beyond `until`. Made and closed on the loop; `run` is for any thread."""
+    earliest deadline beyond `until`. It skips the slots whose byte in `slots` is 0. Made and closed on the
+    loop; `run` is for any thread."""
 
-    def __init__(self, engine, uint64_t after, uint64_t until, uint64_t bytes_max):
-        view = engine.view
+    def __init__(self, engine, uint64_t after, uint64_t until, uint64_t bytes_max, bytes slots):
+        view, self.slots = engine.view, slots
         self.snapshot, self.after, self.later_ms = engine.snapshot(), after, NEVER
         self.found = DeadlineQueue(bytes_max, until)
         cursors = [walk(memtable, self.snapshot.sequence) for memtable in (view.active, view.sealed)
@@ -42,17 +46,21 @@ cdef class DeadlineScan:
 
     def run(self):
         """A damaged table ends the scan: `error` says so, and the keys behind the damage are missing."""
+        cdef int first, end
         try:
-            with nogil:
-                self.collect()
+            for run in re.finditer(b"\1+", self.slots):
+                first, end = run.span()
+                with nogil:
+                    self.collect(first, end)
         except (EngineError, OSError, MemoryError) as error:
             self.error, self.later_ms = error, 0
 
-    cdef int collect(self) except -1 nogil:
+    cdef int collect(self, int first_slot, int end_slot) except -1 nogil:
         cdef const Entry* e = &self.cursor.entry
         cdef uint64_t hash, rank
-        self.cursor.seek("", 0)
-        while self.cursor.valid and not self.aborted and <uint8_t>e.key[0] < SLOTS >> 8:
+        cdef uint8_t[2] start = [first_slot >> 8, first_slot & 255]
+        self.cursor.seek(<const char*>start, 2)
+        while self.cursor.valid and not self.aborted and slot_of(e.key) < end_slot:
             if e.deadline_ms and e.kind == PUT and is_user_key(e.key, e.key_bytes):
                 hash = key_hash(e.key, e.key_bytes)
                 rank = rank_of(e.deadline_ms, hash)

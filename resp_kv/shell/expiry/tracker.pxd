@@ -18,7 +18,11 @@ cdef class ExpiryTracker:
     cdef uint64_t complete, taken          # ranks
     cdef uint64_t later_ms                 # no deadline beyond the queue's limit is earlier
     cdef public uint64_t window_ms
-    cdef public bint keeps_keys
+    cdef bint has_listeners, had_listeners
+    cdef object shown                      # `shared.shown`, as it was seen last
+    cdef bytes counted, tracked            # 1 or 0 for each slot
+    cdef object added_slots                # the same as an int, of tracked slots that no scan has seen
+    cdef uint64_t added_at                 # these lack their timers above this rank
     cdef list expired
     cdef dict cold                         # stored key -> deadline, of due timers that wait for the disk
     cdef int note(self, const Entry* e) except -1
@@ -29,3 +33,6 @@ cdef class ExpiryTracker:
     cdef int report(self, Timer* timer) except -1
     cdef int merge(self, int count) except -1
     cdef uint64_t due_rank(self) noexcept
+    cdef uint64_t unreported_rank(self) noexcept
+    cdef int follow_shown(self) except -1
+    cdef int track(self, bytes slots) except -1

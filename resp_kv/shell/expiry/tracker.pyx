@@ -10,13 +10,17 @@ Every write passes through `note`, which keeps the timers up to the limit right.
 full. A timer may be stale, so the key's record is checked when it is due.
 
 Keys that expired before the process started are not reported.
+
+On a cluster a node counts only the keys of the slots that it is master of. So it tracks no others until
+somebody listens for expired keys. When slots are added, a scan fetches their keys.
 """
 
+from cluster.placement.keys cimport SLOTS
+from cluster.storage.replica cimport slot_of
 from cluster.versions.head cimport HEAD_VERSION
 from cluster.versions.summary cimport SUMMARIZED
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport ABSENT, FOUND, NEEDS_DISK, PUT
-from libc.stdint cimport uint8_t
 from resp_kv.shell.expiry.queue cimport EARLIEST, HASH_BITS, Ranked, key_of, last_rank_at, rank_of
 from resp_kv.shell.expiry.scan cimport is_user_key
 
@@ -28,6 +32,7 @@ WINDOW_MS_MIN = 30_000
 MEMTABLE_SHARE = 16                # the queue takes up to this part of memtable-bytes, and so does a scan
 
 cdef uint64_t NEVER = ~<uint64_t>0
+cdef bytes ALL_SLOTS = b"\1" * SLOTS
 cdef enum:
     LATE_MS = 10_000               # a record that arrives so long after its deadline is still reported
     STEP_BACK_MS = 50              # a timer lets others pass while its record is read from disk
@@ -41,12 +46,14 @@ cdef class ExpiryTracker:
 
     def __init__(self, Engine engine not None):
         self.engine, self.expired, self.cold, self.window_ms = engine, [], {}, WINDOW_MS_MIN
+        self.tracked, self.added_slots, self.added_at = ALL_SLOTS, 0, NEVER
 
     def start(self, shared):
         """Report what expires from now on, by `shared.clock`."""
         self.shared, self.clock = shared, shared.clock
         self.complete = self.taken = last_rank_at(self.clock.now_ms)
         self.queue = DeadlineQueue(self.engine.options.memtable_bytes // MEMTABLE_SHARE, self.complete)
+        self.follow_shown()
         numbers = self.engine.stats()
         if not numbers["entries"] + numbers["memtable_keys"] + numbers["sealed_bytes"]:
             self.later_ms = NEVER
@@ -57,10 +64,42 @@ cdef class ExpiryTracker:
         """Records that have expired by this time have been reported, so compaction may drop them."""
         if self.queue is None:
             return 0
-        cdef uint64_t rank = self.due_rank()
-        if self.queue.count:
-            rank = min(rank, self.queue.heaps[EARLIEST][0].rank)
-        return max(0, min([rank >> HASH_BITS] + list(self.cold.values())) - 1)
+        return max(0, min([self.unreported_rank() >> HASH_BITS] + list(self.cold.values())) - 1)
+
+    cdef uint64_t unreported_rank(self) noexcept:
+        """Return a rank below which no timer is left."""
+        return min(self.due_rank(), self.queue.heaps[EARLIEST][0].rank if self.queue.count else NEVER)
+
+    # -- which slots --------------------------------------------------------------------------
+
+    @property
+    def keeps_keys(self):
+        return self.has_listeners
+
+    @keeps_keys.setter
+    def keeps_keys(self, bint wanted):
+        self.has_listeners = wanted
+        if wanted:
+            self.had_listeners = True      # listeners come and go, and a scan for each would cost more
+            self.track(ALL_SLOTS)
+
+    cdef int follow_shown(self) except -1:
+        if self.shared.shown is not self.shown:
+            self.shown, counted = self.shared.shown, bytearray(SLOTS)
+            for first, last in self.shown:
+                counted[first:last + 1] = ALL_SLOTS[first:last + 1]
+            self.counted = bytes(counted)
+            self.track(ALL_SLOTS if self.had_listeners else self.counted)
+        return 0
+
+    cdef int track(self, bytes slots) except -1:
+        """Keep timers for the slots whose byte is 1. If some are new, no timer fires before the next scan."""
+        added = 0 if slots is self.tracked else int.from_bytes(slots) & ~int.from_bytes(self.tracked)
+        if added:
+            self.added_slots |= added
+            self.added_at = min(self.added_at, max(self.taken, self.unreported_rank() - 1))
+        self.tracked = slots
+        return 0
 
     # -- writes -------------------------------------------------------------------------------
 
@@ -72,6 +111,8 @@ cdef class ExpiryTracker:
         cdef int answer
         if self.queue is None or not (e.deadline_ms or self.queue.count) or (
                 not is_user_key(e.key, e.key_bytes)):
+            return 0
+        if not self.tracked[slot_of(e.key)]:
             return 0
         if not self.queue.count and e.deadline_ms > self.queue.limit >> HASH_BITS:
             self.later_ms = min(self.later_ms, e.deadline_ms)
@@ -141,6 +182,7 @@ cdef class ExpiryTracker:
         cdef bytes key
         if self.queue is None:
             return []
+        self.follow_shown()
         if self.merging:
             self.merge(count * MERGED_PER_TIMER)
         cold, self.cold = self.cold, {}
@@ -159,7 +201,7 @@ cdef class ExpiryTracker:
         return expired
 
     cdef uint64_t due_rank(self) noexcept:
-        return min(self.complete, last_rank_at(self.clock.now_ms))
+        return min(self.complete, self.added_at, last_rank_at(self.clock.now_ms))
 
     cdef int fire(self, Timer* timer, uint64_t rank) except -1:
         """Report, move or drop a timer that is due at `rank`. The next `take` tries a cold one again."""
@@ -186,12 +228,8 @@ cdef class ExpiryTracker:
         return 0
 
     cdef int report(self, Timer* timer) except -1:
-        cdef int slot = <uint8_t>key_of(timer)[0] << 8 | <uint8_t>key_of(timer)[1], first, last
-        for first, last in self.shared.shown:
-            if slot <= last:
-                self.shared.expired += slot >= first
-                break
-        if self.keeps_keys:
+        self.shared.expired += self.counted[slot_of(key_of(timer))]
+        if self.has_listeners:
             self.expired.append((key_of(timer)[:timer.key_bytes], timer.deadline_ms))
         return 0
 
@@ -199,17 +237,26 @@ cdef class ExpiryTracker:
 
     def begin_scan(self):
         """Return the DeadlineScan that is due, or None. Run it, then hand it to `end_scan`."""
-        if self.queue is None or self.scanning is not None or self.queue.bytes > self.queue.bytes_max // 2:
+        if self.queue is None or self.scanning is not None:
             return None
-        if self.complete >> HASH_BITS > self.clock.now_ms + self.window_ms // 2:
+        if self.added_slots:
+            slots, self.added_slots = self.added_slots.to_bytes(SLOTS), 0
+            self.complete, self.added_at = min(self.complete, self.added_at), NEVER
+            return self.scan(slots)
+        if self.queue.bytes > self.queue.bytes_max // 2 or (
+                self.complete >> HASH_BITS > self.clock.now_ms + self.window_ms // 2):
             return None
         cdef uint64_t until_ms = self.clock.now_ms + self.window_ms
         self.queue.limit = last_rank_at(until_ms)
         if self.later_ms > until_ms:
             self.complete = self.queue.limit
             return None
-        self.scanning = DeadlineScan(self.engine, self.complete, self.queue.limit, self.queue.bytes_max)
         self.later_ms = NEVER
+        return self.scan(self.tracked)
+
+    def scan(self, bytes slots):
+        self.scanning = DeadlineScan(
+            self.engine, self.complete, self.queue.limit, self.queue.bytes_max, slots)
         return self.scanning
 
     def end_scan(self):

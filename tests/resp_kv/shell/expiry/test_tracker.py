@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from cluster.placement.keys import named_in
+from cluster.placement.keys import named_in, slot_of
 from tests.resp_kv.rig import Rig
 
 HOUR_MS = 3_600_000
@@ -75,6 +75,46 @@ def test_keys_from_before_a_restart_are_found_on_disk(tmp_path):
         assert names == expected
         rig.advance(HOUR_MS)
     rig.close()
+
+
+def master_of(rig, *keys):
+    rig.node.keyspaces[0].shared.shown = tuple((slot, slot) for slot in sorted(map(slot_of, keys)))
+    rig.expire_keys()
+
+
+@pytest.mark.parametrize("ttl_ms", [10, HOUR_MS])
+def test_keys_of_another_master_have_no_timers_until_their_slot_comes_here(rig, ttl_ms):
+    master_of(rig, b"mine")
+    for key in ("mine", "taken over", "other"):
+        rig.run("SET", key, 1, "PX", ttl_ms)
+    assert rig.store.expiry.queue.count == (ttl_ms == 10)
+    rig.flush_to_tables()
+    master_of(rig, b"mine", b"taken over")
+    rig.advance(ttl_ms)
+    rig.expire_keys()
+    assert rig.node.stats.expired_keys == 2
+
+
+@pytest.mark.parametrize("is_scanning", [False, True])
+def test_a_first_listener_hears_of_all_masters_keys_that_expire_from_then_on(rig, is_scanning):
+    master_of(rig, b"mine")
+    for key, ttl_ms in (("before", 10), ("mine", 21_000), ("other", 20_500), ("late", HOUR_MS)):
+        rig.run("SET", key, 1, "PX", ttl_ms)
+    rig.run("SET", "{mine} beyond the window", 1, "PX", 40_000)
+    rig.advance(20_000)
+    scan = rig.store.expiry.begin_scan() if is_scanning else rig.expire_keys()
+    names = listen(rig)
+    rig.advance(2000)
+    rig.node.observers.expire_keys()
+    if is_scanning:
+        scan.run()
+        rig.store.expiry.end_scan()
+        rig.node.observers.expire_keys()       # ends the merge; the next scan begins a tick later
+    rig.expire_keys()
+    assert names == [b"other", b"mine"]
+    rig.advance(HOUR_MS)
+    rig.expire_keys()
+    assert names[2:] == [b"{mine} beyond the window", b"late"] and rig.node.stats.expired_keys == 2
 
 
 def test_compaction_keeps_what_is_not_reported_yet(rig):

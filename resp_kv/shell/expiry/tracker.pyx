@@ -12,7 +12,8 @@ full. A timer may be stale, so the key's record is checked when it is due.
 Keys that expired before the process started are not reported.
 
 On a cluster a node counts only the keys of the slots that it is master of. So it tracks no others until
-somebody listens for expired keys. When slots are added, a scan fetches their keys.
+somebody listens for expired keys, and `note` skips their writes. When slots are added, a scan fetches their
+keys.
 """
 
 from cluster.placement.keys cimport SLOTS
@@ -21,7 +22,7 @@ from cluster.versions.head cimport HEAD_VERSION
 from cluster.versions.summary cimport SUMMARIZED
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport ABSENT, FOUND, NEEDS_DISK, PUT
-from resp_kv.shell.expiry.queue cimport EARLIEST, HASH_BITS, Ranked, key_of, last_rank_at, rank_of
+from resp_kv.shell.expiry.queue cimport EARLIEST, HASH_BITS, LATEST, Ranked, key_of, last_rank_at, rank_of
 from resp_kv.shell.expiry.scan cimport is_user_key
 
 from cluster.errors import StoreError
@@ -268,9 +269,14 @@ cdef class ExpiryTracker:
     cdef int merge(self, int count) except -1:
         cdef DeadlineQueue found = self.scanning.found
         cdef Timer* timer
+        cdef Timer* there
         while found.count and count > 0:
             timer = found.heaps[EARLIEST][0].timer
-            if self.queue.find(key_of(timer), timer.key_bytes, timer.hash) == NULL:
+            there = self.queue.find(key_of(timer), timer.key_bytes, timer.hash)
+            if there != NULL and there.deadline_ms > timer.deadline_ms:
+                self.queue.remove(there)   # it may have missed a write while its slot was not tracked
+                there = NULL
+            if there == NULL:
                 add(self, key_of(timer), timer.key_bytes, timer.hash, timer.deadline_ms)
             self.complete = max(self.complete, min(found.heaps[EARLIEST][0].rank - 1, self.queue.limit))
             found.remove(timer)
@@ -295,9 +301,12 @@ cdef int add(ExpiryTracker tracker, const char* key, unsigned key_bytes, uint64_
 
 
 cdef int lower_limit(ExpiryTracker tracker, uint64_t limit) except -1:
-    """Timers above `limit` were evicted, so a scan has to find them again; but nothing that was reported."""
-    if limit < tracker.queue.limit:
-        tracker.queue.limit = max(limit, tracker.taken)
-        tracker.complete = min(tracker.complete, tracker.queue.limit)
+    """Evict the timers above `limit`, so a scan has to find them again; but nothing that was reported."""
+    cdef DeadlineQueue queue = tracker.queue
+    if limit < queue.limit:
+        queue.limit = max(limit, tracker.taken)
+        while queue.count and ~queue.heaps[LATEST][0].rank > queue.limit:
+            queue.remove(queue.heaps[LATEST][0].timer)
+        tracker.complete = min(tracker.complete, queue.limit)
         tracker.later_ms = min(tracker.later_ms, limit >> HASH_BITS)
     return 0

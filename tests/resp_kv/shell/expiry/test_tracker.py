@@ -117,6 +117,32 @@ def test_a_first_listener_hears_of_all_masters_keys_that_expire_from_then_on(rig
     assert names[2:] == [b"{mine} beyond the window", b"late"] and rig.node.stats.expired_keys == 2
 
 
+def test_a_deadline_that_was_shortened_while_the_slot_was_away_counts(rig):
+    rig.expire_keys()
+    rig.run("SET", "k", 1, "PX", 20_000)
+    master_of(rig, b"mine")
+    rig.run("PEXPIRE", "k", 5000)
+    master_of(rig, b"mine", b"k")
+    rig.expire_keys()
+    rig.advance(5000)
+    rig.expire_keys()
+    assert rig.node.stats.expired_keys == 1
+
+
+def test_added_slots_may_have_more_early_keys_than_the_queue_holds(tmp_path):
+    rig = Rig(tmp_path, memtable_bytes="64mb")
+    master_of(rig, b"m")
+    for name, count, ttl_ms in (("{m}", 22_000, 25_000), ("{o}" * 333, 2200, 100), ("{o}", 20_000, 200)):
+        for number in range(count):
+            rig.run("SET", f"{name}{number}", 1, "PX", ttl_ms)
+    names = listen(rig)
+    for _ in range(30):
+        rig.advance(1000)
+        rig.expire_keys()
+    assert len(names) == len(set(names)) == 44_200 and rig.node.stats.expired_keys == 22_000
+    rig.close()
+
+
 def test_compaction_keeps_what_is_not_reported_yet(rig):
     rig.run("SET", "k", 1, "PX", HOUR_MS)
     deadline_ms = rig.clock.now_ms + HOUR_MS
@@ -176,3 +202,31 @@ def test_random_histories_against_a_dict(rig, seed):
     rig.expire_keys()
     assert sorted(names) == sorted(expected)
     assert rig.node.stats.expired_keys == len(expected) > 100
+
+
+@pytest.mark.parametrize("seed", range(3))
+def test_random_histories_with_moving_slots(rig, seed):
+    """A key counts if the node is master of its slot when it expires."""
+    rng, tracker, keys = random.Random(seed), rig.store.expiry, [b"%d" % number for number in range(40)]
+    rig.run_steps = lambda: rig.engine.run_steps(tracker.purge_ms, rig.clock.last + 1)
+    deadlines, expected, mine = {}, 0, keys
+    for _ in range(1500):
+        key, choice, ttl_ms = rng.choice(keys), rng.random(), rng.choice([5, 500, 9000, 20_000, 100_000])
+        if choice < 0.55:
+            rig.run("SET", key, 1, "PX", ttl_ms)
+            deadlines[key] = rig.clock.now_ms + ttl_ms
+        elif choice < 0.6:
+            rig.run(rng.choice(["DEL", "PERSIST"]), key)
+            deadlines.pop(key, None)
+        elif choice < 0.62:
+            rig.flush_to_tables()
+        elif choice < 0.7:
+            master_of(rig, *(mine := rng.sample(keys, 20)))
+        else:
+            rig.advance(rng.choice([1, 100, 3000]))
+            rig.expire_keys()
+            due = [name for name, deadline_ms in deadlines.items() if deadline_ms <= rig.clock.now_ms]
+            expected += len(set(due) & set(mine))
+            deadlines = {name: deadlines[name] for name in deadlines.keys() - due}
+            assert rig.node.stats.expired_keys == expected
+    assert expected > 100

@@ -4,6 +4,7 @@ cpdef enum:
     SLOTS = 16384
     PREFIX_BYTES = 6       # slot, bucket, database, key length: see keys.pyx
     BUCKET_PREFIX_BYTES = 3    # slot and bucket
+    DATABASE_AT = 3            # in a stored key
     KEY_BYTES_MAX = 65529      # so that a stored key has at most 65,535 bytes
     WHOLE = 128                # physical databases from here on are whole
     LEAF_BYTES = 2             # that the stored key of a leaf has more than that of its collection

@@ -4,12 +4,11 @@ Clients that wait for keys *heed* those, and hear how new each is. Client-side c
 hears only their names. A write pays one look into a small table while nobody does either.
 """
 
-from cluster.placement.keys cimport SLOTS, is_item_database
+from cluster.placement.keys cimport DATABASE_AT, SLOTS, is_item_database
 
 EVERYTHING = b""
 cdef enum:
     BUCKET_AT = 2              # in a stored key
-    DATABASE_AT = 3
     TOUCHED_MAX = 10_000
 
 

@@ -41,7 +41,7 @@ Every write sets the bit of its Merkle leaf, which is all that anti-entropy cost
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.digest cimport Digested, digest_row
 from cluster.placement.keys import can_have_items, items_database
-from cluster.placement.keys cimport is_item_database, is_stored_key, owner_of
+from cluster.placement.keys cimport DATABASE_AT, is_item_database, is_stored_key, owner_of
 from cluster.versions.fields cimport Input
 from cluster.versions.parcels cimport unpack
 from cluster.versions.row cimport newest_in
@@ -63,7 +63,6 @@ CLOCK_ENTRIES_MAX = 10
 DATABASES = 256
 SWEPT = b"\x40\x03"
 cdef enum:
-    DATABASE_AT = 3            # in a stored key
     RECORD_BYTES = 100         # in the log, beside key and value
     SMALL_BYTES_MAX = 4096     # a store that takes any write has room for this
 cdef uint64_t NEVER = ~<uint64_t>0     # below it is every timestamp

@@ -41,8 +41,10 @@ cdef bint may_lack(const Opened* head, const Item* old, uint64_t line_hlc) noexc
 cdef bint replaces(const Item* new, const Item* old) except -1:
     """Whether `joining.later` of two items of one subkey is the first."""
     if same(new.dot, old.dot):
-        return new.gone > old.gone or (
-            new.gone == old.gone and (new.count.at == new.count.end or same_text(new.count, old.count)))
+        if new.gone != old.gone:
+            return new.gone > old.gone
+        return (old.value.at != old.value.end or new.value.at == new.value.end) and (
+            new.count.at == new.count.end or same_text(new.count, old.count))
     return below(old.dot, new.dot) and (
         new.count.at == new.count.end or old.count.at == old.count.end or has_counted(new.count, old.count))
 

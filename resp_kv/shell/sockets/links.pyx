@@ -156,8 +156,8 @@ cdef class Links(Turns):
 
     def flush_unhurried(self):
         cdef Link link
-        while self.unhurried:
-            link = self.unhurried.pop()
+        links, self.unhurried = self.unhurried, set()
+        for link in links:
             if not link.closed:
                 self.flush_link(link)
 

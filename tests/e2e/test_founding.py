@@ -175,7 +175,7 @@ def test_two_founders_with_data_are_refused_and_stay_as_they_were(tmp_path):
         for node in cluster.nodes:
             assert "resp-kv import" in refusal(node, "2 founders have data")
         assert "2 founders have data" in attention(cluster[0])
-        assert "2 founders have data" in cluster[0].log
+        eventually(lambda: "2 founders have data" in cluster[0].log)       # logged by its next round
 
         cluster.kill(1)                            # the way out
         (tmp_path / "old").mkdir()

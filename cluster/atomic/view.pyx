@@ -21,7 +21,7 @@ from cluster.quorum.levels import ALL
 from cluster.versions.causal import observe, observe_annotations, observe_state
 from cluster.versions.head cimport exists, items_in, packed_bytes
 from cluster.versions.joining import over_text
-from cluster.versions.row cimport Row
+from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, Row
 from cluster.versions.sibling cimport Sibling, make_sibling
 from cluster.versions.state import overruled
 from cluster.versions.state cimport (
@@ -29,10 +29,6 @@ from cluster.versions.state cimport (
 from cluster.versions.version cimport Version
 
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
-
-# An actor's causal version covers all its earlier ones. Commands of different logs, or of none, do not see
-# what the others have staged, so each kind writes as an actor of its own: the top bits of the generation.
-cdef uint64_t LOG_ACTOR = <uint64_t>1 << 31, LOCAL_LOG_ACTOR = <uint64_t>1 << 30
 
 
 cdef class View:

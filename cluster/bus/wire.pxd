@@ -45,6 +45,9 @@ cpdef enum:                # flags
     IS_FAILURE = 1         # of a reply: the command has failed as a whole (quorum/failure.py)
     DEFINITE = 2           # of such a reply, or of an outcome: nothing was done
     LOCAL_LOG = 4          # the log of one data centre is meant
+    AWAITED = 16           # of one blind version: its client still waits, so it can be stamped again
+    DELEGATED = 16         # of a forwarded write and its outcome: the coordinator may stamp it again
+    WAS_MISSED = 1         # of an outcome: a command that has not seen the write has overtaken it
 
 cpdef enum:                # status
     APPLIED = 0
@@ -56,6 +59,7 @@ cpdef enum:                # status
     BESIDE = 6             # taken, but it met a causal version that its writer has not seen
     STALE = 7              # nothing was done: the replicas are other ones since `since`
     WORKING = 8            # a command makes progress: its time-out begins again
+    MISSED = 9             # not stored: a command of a commit log has written the key without having seen it
 
 cpdef enum:                # status of APPENDED
     LOGGED = 0

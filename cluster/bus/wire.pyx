@@ -171,7 +171,7 @@ cdef int check_frame(const Frame* frame) except -1:
         if status == APPLIED:
             check_version(frame, False)
     elif kind == ACKNOWLEDGE:
-        need(status <= DRIFTED or status == BESIDE or status == STALE)
+        need(status <= DRIFTED or status == BESIDE or status == STALE or status == MISSED)
     elif kind == OUTCOME:
         need(SUCCESS <= status <= OVERTAKEN or status == PAIRED)
     elif kind == SWEEP:

@@ -12,13 +12,13 @@ from contextlib import suppress
 from functools import partial
 
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, LAST_ROUND, NOTHING, QUIET,
-    READ, REFUSED, REPLY, STALE, SUPERSEDED, SWEEP, TOMBSTONE, VERSION, WRITE, Header, make_frame, row_in,
-    versions_in, zero,
+    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, LAST_ROUND,
+    MISSED, NOTHING, QUIET, READ, REFUSED, REPLY, STALE, SUPERSEDED, SWEEP, TOMBSTONE, VERSION, WRITE, Header,
+    make_frame, row_in, versions_in, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.leases cimport ANYBODY
-from cluster.storage.replica cimport COLD, OLDER, TAKEN, handed_over
+from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.row cimport Row, newest_in
 from cluster.versions.version cimport Version
@@ -66,8 +66,7 @@ cdef class Answers:
         cdef Header header
         cdef bytes text
         if frame.header.since > self.since_of(frame):
-            self.behind.keep_frame(member, link, make_frame(
-                frame.kind, &frame.header, frame.key, frame.key_bytes, frame.body, frame.body_bytes))
+            self.behind.keep_frame(member, link, copy_of(frame))
             return 0
         if frame.kind != READ and frame.kind != EXECUTE:
             return self.acknowledge(member, link, frame, STALE, 0, b"")
@@ -89,7 +88,10 @@ cdef class Answers:
             return self.acknowledge(member, link, frame, DRIFTED, 0, self.clock.doubt(newest_hlc).encode())
         row_in(frame, &row)
         try:
-            answer = self.replica.apply(frame.key, <uint32_t>frame.key_bytes, &row)
+            if frame.header.flags & AWAITED:
+                answer = self.replica.apply_awaited(frame.key, <uint32_t>frame.key_bytes, &row)
+            else:
+                answer = self.replica.apply(frame.key, <uint32_t>frame.key_bytes, &row)
         except (StoreError, DamagedState) as error:
             return self.acknowledge(member, link, frame, REFUSED, 0, str(error).encode())
         return self.stored(member, link, frame, answer)
@@ -195,8 +197,12 @@ cdef class Answers:
         """Acknowledge what the replica made of a frame's versions (Replica.apply)."""
         if answer == COLD:
             return self.chill(member, link, frame)
-        if answer == OLDER:
-            return self.acknowledge(member, link, frame, SUPERSEDED, self.replica.newest_hlc, b"")
+        if answer == STAGED:
+            self.env.call_later(STAGED_LOOK_MS, partial(self.again, member, link, copy_of(frame)))
+            return 0
+        if answer == OLDER or answer == UNSEEN:
+            return self.acknowledge(member, link, frame, SUPERSEDED if answer == OLDER else MISSED,
+                                    self.replica.newest_hlc, b"")
         return self.acknowledge(member, link, frame, APPLIED, 0, b"")
 
     cdef int acknowledge(self, int member, object link, const Frame* frame, int status, uint64_t newest_hlc,
@@ -228,11 +234,13 @@ cdef class Answers:
     cdef int chill(self, int member, object link, const Frame* frame) except -1:
         """Keep a frame until the blocks are there that it needs. Where too many wait it is lost, as on
         the way: whoever sent it asks others."""
-        cdef bytes text = make_frame(frame.kind, &frame.header, frame.key, frame.key_bytes,
-                                     frame.body, frame.body_bytes)
         with suppress(StoreError):
-            self.env.when_loaded(partial(self.again, member, link, text))
+            self.env.when_loaded(partial(self.again, member, link, copy_of(frame)))
         return 0
+
+
+cdef bytes copy_of(const Frame* frame):
+    return make_frame(frame.kind, &frame.header, frame.key, frame.key_bytes, frame.body, frame.body_bytes)
 
 
 cdef inline uint32_t silent_in(const Frame* frame) noexcept:

@@ -18,13 +18,17 @@ the usual time, or whose coordinator is lost, can be coordinated here (takeover.
 coordinator, one that a frozen process finds in its socket half a minute later would come out as the newest.)
 A coordinator that meets something newer answers OVERTAKEN, and only the first node stamps again. It does not
 if enough replicas for the level had nothing newer after the write began: then the stamp is *final*
-(`is_paired`). A command that reads and then writes is never repeated (remote.pyx): its client is told that
-the outcome is unknown.
+(`is_paired`).
+
+A write that a logged command has overtaken is *delegated*: it is forwarded once more with the same stamp, and
+the coordinator may stamp it again until its time-out is over. It is not taken over from then on, and neither
+are the writes of its key that follow it in a pipeline.
 """
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
 from cluster.bus.wire cimport (
-    DEFINITE, FORWARD, OUTCOME, STRICT, TOMBSTONE, Header, complaint_in, make_frame, row_in, zero,
+    DEFINITE, DELEGATED, FORWARD, OUTCOME, STRICT, TOMBSTONE, WAS_MISSED, Header, complaint_in, make_frame,
+    row_in, zero,
 )
 from cluster.errors import StoreError
 from cluster.requests.successors cimport end_with_successor, note_successor
@@ -45,7 +49,8 @@ cdef class RemoteSink(Sink):
     """Tells the node that forwarded a write how it ended."""
 
     cdef object link
-    cdef uint64_t request_id
+    cdef uint64_t request_id, hlc          # as that node knows the write
+    cdef uint8_t flags
     cdef Environment env
 
     cdef int done(self, Request request) except -1:
@@ -53,10 +58,11 @@ cdef class RemoteSink(Sink):
         cdef bytes text = request.text.encode() if request.text else b""
         zero(&header)
         header.request, header.sent_hlc = self.request_id, self.env.clock.last
-        header.status, header.hlc, header.actor = request.result, request.hlc, request.actor
+        header.status, header.hlc, header.actor = request.result, self.hlc, request.actor
         header.annotation, header.since = request.newest_hlc, request.plan.since
         header.deadline_ms, header.member = request.tally.acks, may_be_stored(request)
-        header.flags = DEFINITE if request.text and request.text.definite else 0
+        header.flags = self.flags | WAS_MISSED * request.was_missed | (
+            DEFINITE if request.text and request.text.definite else 0)
         self.env.answer(self.link, make_frame(
             OUTCOME, &header, b"", 0, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
         return 0
@@ -73,7 +79,7 @@ cdef class BlindWrites(Course):
 
     def __init__(self, Writes writes):
         self.requests, self.roster, self.writes = writes.requests, writes.roster, writes
-        self.env, self.clock = writes.env, writes.clock
+        self.env, self.clock, writes.delegate = writes.env, writes.clock, self.delegate
 
     cdef int write(self, bytes key, bytes value, uint64_t deadline_ms, bint tombstone, int level,
                    uint32_t timeout_ms, uint8_t flags, Sink sink) except -1:
@@ -86,10 +92,12 @@ cdef class BlindWrites(Course):
         request = self.writes.make(plan, sink, level, timeout_ms)
         request.key, request.value = key, value
         request.deadline_ms, request.tombstone, request.flags = deadline_ms, tombstone, flags
-        note_successor(self.requests, request)
+        cdef Request earlier = note_successor(self.requests, request)
         if not self.clock.agreed:
             return self.requests.finish(request, NO_QUORUM, outcome.NO_AGREED_TIME)
         self.writes.stamp(request)
+        if earlier is not None and earlier.is_delegated and earlier.target >= 0:
+            request.is_delegated, member = True, earlier.target
         if member >= 0 and member != self.roster.me:
             return self.forward(request, member)
         return self.writes.coordinate(request)
@@ -100,11 +108,11 @@ cdef class BlindWrites(Course):
         header.request, header.sent_hlc, header.level = request.id, self.clock.last, request.level
         header.hlc, header.actor = request.hlc, request.actor
         header.deadline_ms, header.timeout_ms = request.deadline_ms, request.timeout_ms
-        header.flags = request.flags | (TOMBSTONE if request.tombstone else 0)
+        header.flags = request.flags | TOMBSTONE * request.tombstone | DELEGATED * request.is_delegated
         request.course, request.target = self, member
         request.tally.need = request.plan.need(request.level, True)
         request.was_newest = request.plan.mine >= 0 and self.is_newest_here(request)
-        if request.was_newest and self.may_pair(request, member):
+        if request.was_newest and not request.is_delegated and self.may_pair(request, member):
             header.annotation, request.beat = request.plan.since, self.writes.leases.beat
         if not self.env.send(member, make_frame(
                 FORWARD, &header, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
@@ -117,8 +125,19 @@ cdef class BlindWrites(Course):
 
     cdef int take_over(self, Request request) except -1:
         """Coordinate here what another node should have coordinated."""
-        request.tally.open = 0
+        request.tally.open, request.is_delegated = 0, False
         return self.writes.coordinate(request)
+
+    def delegate(self, Request request, int member):
+        """Let a member stamp a write again that a logged command has overtaken."""
+        self.ended(request)
+        request.tally.begin()
+        request.rounds, request.is_delegated, request.cold = request.rounds + 1, True, False
+        self.forward(request, member)
+
+    cdef int judge(self, Request request) except -1:
+        """A delegated write counts no more answers of its earlier round."""
+        return 0
 
     cdef object give_up(self, Request request):
         return outcome.unknown_fate(self.roster.name_of(request.target))
@@ -126,17 +145,28 @@ cdef class BlindWrites(Course):
     cdef int receive(self, Request request, int position, const Frame* frame) except -1:
         """How it ended there."""
         cdef int status = frame.header.status
-        if frame.kind != OUTCOME or frame.header.hlc != request.hlc:
+        if frame.kind != OUTCOME or frame.header.hlc != request.hlc or (
+                (frame.header.flags & DELEGATED != 0) != request.is_delegated):
             return 0               # of an earlier round: an outcome names the stamp, too
         if status == PAIRED:
             return self.go_on_paired(request, frame)
         request.touched = frame.header.member != 0
-        if status == OVERTAKEN and is_final(request, frame):
+        if status == OVERTAKEN and frame.header.flags & WAS_MISSED:
+            if request.successor is not None:
+                return end_with_successor(self.requests, request)
+            if request.is_delegated or not may_restamp(request):
+                return self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
+            self.delegate(request, request.target)
+            return 0
+        if status == OVERTAKEN:
+            request.is_delegated = False
+        if status == OVERTAKEN and (request.is_paired or is_final(request, frame)):
             request.is_paired = True
             return self.take_over(request)
         if status == OVERTAKEN:
             return self.overtaken(request, frame.header.annotation)
-        if status == NO_QUORUM and request.result == OPEN and self.reaches_enough(request):
+        if status == NO_QUORUM and request.result == OPEN and not request.is_delegated and (
+                self.reaches_enough(request)):
             # More than the coordinator does: that has just been started, or is cut off.
             return self.target_lost(request) if request.touched else self.take_over(request)
         if request.far and status == SUCCESS:
@@ -194,7 +224,7 @@ cdef class BlindWrites(Course):
         row_in(frame, &row)
         row.annotation = 0
         try:
-            if self.writes.replica.apply(frame.key, <uint32_t>frame.key_bytes, &row) != TAKEN:
+            if self.writes.replica.apply_awaited(frame.key, <uint32_t>frame.key_bytes, &row) != TAKEN:
                 return False
         except (StoreError, DamagedState):
             return False                   # coordinating meets the same, and tells of it
@@ -216,21 +246,21 @@ cdef class BlindWrites(Course):
     # -- those of other nodes -----------------------------------------------------------------
 
     cdef int receive_forward(self, int member, object link, const Frame* frame) except -1:
-        """Coordinate a write that another node has stamped. One that is older than a staged command is not
-        stored: it would be read for a moment, and again with its next stamp."""
-        cdef uint64_t staged_hlc = staged_after(self.writes.replica, frame)
-        if frame.header.annotation and not staged_hlc and self.clock.believes(frame.header.hlc) and (
+        """Coordinate a write that another node has stamped."""
+        if frame.header.annotation and self.clock.believes(frame.header.hlc) and (
                 self.pairs(member, link, frame)):
             return 0
         cdef RemoteSink sink = RemoteSink.__new__(RemoteSink)
         cdef Request request
         sink.link, sink.request_id, sink.env = link, frame.header.request, self.env
+        sink.hlc, sink.flags = frame.header.hlc, frame.header.flags & DELEGATED
         request = self.writes.make(self.roster.plan_of(frame.key), sink, frame.header.level,
                                    frame.header.timeout_ms)
         request.key = frame.key[:frame.key_bytes]
         request.value = frame.body[:frame.body_bytes]
         request.hlc, request.actor = frame.header.hlc, frame.header.actor
         request.stamped_elsewhere = True
+        request.is_delegated = sink.flags != 0 and self.env.stands(link)
         request.deadline_ms = frame.header.deadline_ms
         request.tombstone = frame.header.flags & TOMBSTONE != 0
         request.flags = frame.header.flags & STRICT
@@ -240,9 +270,6 @@ cdef class BlindWrites(Course):
             return self.requests.finish(request, FAILED, "ERR " + self.clock.doubt(request.hlc))
         if request.level == SERIAL:
             return self.requests.finish(request, FAILED, "ERR no write at level SERIAL comes by this way")
-        if staged_hlc:
-            request.newest_hlc = staged_hlc
-            return self.requests.finish(request, OVERTAKEN, None)
         try:
             return self.writes.coordinate(request)
         except levels.BadLevel as error:
@@ -254,9 +281,3 @@ cdef bint is_final(Request request, const Frame* frame) noexcept:
     cdef uint32_t mine = 1 << request.plan.mine if request.was_newest else 0
     cdef uint32_t taken = <uint32_t>frame.header.deadline_ms
     return taken != 0 and frame.header.since == request.plan.since and request.tally.need.met(taken | mine)
-
-
-cdef uint64_t staged_after(Replica replica, const Frame* frame) except? 0:
-    """Return the timestamp of a later version of a frame's key that a commit log has staged here, or 0."""
-    cdef uint64_t hlc = replica.staged_hlc(frame.key[:frame.key_bytes]) if replica.staged_entries else 0
-    return hlc if hlc > frame.header.hlc else 0

@@ -62,8 +62,8 @@ cdef class Coordinator:
     def use_parts(self, hints, repairer, journal):
         """What else a node has: who keeps hints, who repairs replicas, who notes what lost."""
         self.hints, self.repairer, self.journal = hints, repairer, journal
-        self.writes.hints = self.answers.hints = hints
-        self.writes.journal, self.commits.repairer = journal, repairer
+        self.writes.fallbacks.hints = self.answers.hints = hints
+        self.writes.journal, self.replica.overruled, self.commits.repairer = journal, journal.losers, repairer
 
     # -- its own requests ---------------------------------------------------------------------
 

@@ -55,6 +55,8 @@ cdef class Request:
     cdef bint was_newest                   # with this stamp, at this node's replica, when it was forwarded
     cdef bint is_paired                    # and at the first replica, which has it: it is never stamped again
     cdef bint is_logged                    # an entry of a commit log: it is never stamped again or refused
+    cdef bint is_delegated                 # the node that it was forwarded to may stamp it again
+    cdef bint was_missed                   # it is OVERTAKEN by a logged command that has not seen it
     cdef bint is_counted                   # among the writes that are under way from here
     cdef Request successor                 # its client's next blind write of the key
     cdef bint insists                      # replicas were told that somebody does not answer

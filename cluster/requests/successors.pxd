@@ -2,5 +2,5 @@ from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Request
 
 
-cdef int note_successor(Requests requests, Request request) except -1
+cdef Request note_successor(Requests requests, Request request)
 cdef int end_with_successor(Requests requests, Request request) except -1

@@ -10,16 +10,15 @@ from cluster.requests.request cimport Sink
 from cluster.quorum import outcome
 
 
-cdef int note_successor(Requests requests, Request request) except -1:
-    """A blind write begins; its sink says which one it follows."""
-    cdef Request earlier
+cdef Request note_successor(Requests requests, Request request):
+    """A blind write begins; its sink says which one it follows. Return that one if it is still open."""
     request.sink.write_id = request.id
-    if request.sink.follows_id:
-        earlier = requests.find(request.sink.follows_id)
-        if earlier is not None and earlier.result == OPEN and earlier.level == request.level and (
-                earlier.flags == request.flags):
-            earlier.successor = request
-    return 0
+    cdef Request earlier = requests.find(request.sink.follows_id) if request.sink.follows_id else None
+    if earlier is None or earlier.result != OPEN:
+        return None
+    if earlier.level == request.level and earlier.flags == request.flags:
+        earlier.successor = request
+    return earlier
 
 
 cdef int end_with_successor(Requests requests, Request request) except -1:

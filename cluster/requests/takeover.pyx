@@ -14,12 +14,12 @@ coordinator cannot tell, and no such write follows within DOUBT_MS, the outcome 
 
 A key that is written more often than the coordinator answers would overtake a write for ever. So one that is
 overtaken again and again, and that nobody has stored, is stamped after the read and goes on from here. Over
-the work of commands such as INCR it keeps the right to be stamped again, or they would hide it.
+the work of commands without a log it keeps the right to be stamped again, or they would hide it.
 
 Sources: Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly in Message-Passing Systems", 1995.
 """
 
-from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
+from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.requests.blind cimport BlindWrites
 from cluster.requests.reads cimport Reads
 from cluster.requests.request cimport Request, Sink, lend
@@ -56,10 +56,14 @@ cdef class HedgedWrites(BlindWrites):
         return 0
 
     cdef int hedge(self, Request request) except -1:
+        if request.is_delegated:
+            return 0
         self.requests.hedges += 1
         return self.probe(request, False)
 
     cdef int target_lost(self, Request request) except -1:
+        if request.is_delegated:
+            return self.requests.finish(request, TIMED_OUT, self.give_up(request))
         return self.probe(request, True)
 
     cdef int overtaken(self, Request request, uint64_t newest_hlc) except -1:

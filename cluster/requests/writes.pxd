@@ -4,6 +4,7 @@ from cluster.environment cimport Environment
 from cluster.leases.leases cimport Leases
 from cluster.quorum.plan cimport Plan
 from cluster.requests.commits cimport Commits
+from cluster.requests.fallbacks cimport Fallbacks
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
 from cluster.storage.replica cimport Replica
@@ -24,7 +25,9 @@ cdef class Writes(Course):
     cdef Environment env
     cdef Replica replica
     cdef Clock clock
-    cdef public object hints, journal
+    cdef Fallbacks fallbacks
+    cdef public object journal
+    cdef object delegate                   # BlindWrites.delegate
     cdef readonly uint64_t begun, restamps
     cdef Request make(self, Plan plan, Sink sink, int level, uint32_t timeout_ms)
     cdef Request write_changes(self, list changes, int level, uint32_t timeout_ms, Sink sink, uint8_t flags)
@@ -50,8 +53,7 @@ cdef class Writes(Course):
     cdef int ask_later(self, Request request) except -1
     cdef int ask_again(self, Request request) except -1
     cdef int meet_newer(self, Request request, uint32_t bit, uint64_t newest_hlc) except -1
-    cdef int ask_stand_ins(self, Request request) except -1
-    cdef int receive_stand_in(self, Request request, uint32_t bit, const Frame* frame) except -1
+    cdef int follow_command(self, Request request, uint64_t newest_hlc) except -1
 
 
 cdef bint may_restamp(Request request) noexcept

@@ -11,7 +11,8 @@ round is not counted in a later one: acknowledgements name the stamp.
 A write that the holder of a read lease has taken is not stamped again. The holder had all that was
 acknowledged, so whatever is newer came later; and clients may have read the write there already.
 
-Where too few replicas live, others keep the write as a hint for those that are down, and count like them.
+A write that a logged command has overtaken without having seen it is always stamped again, and by the leader:
+a counter that is written all the time would overtake the stamps of any other node.
 
 Sources: DeCandia et al., "Dynamo", 2007, section 4.5.
 """
@@ -21,8 +22,8 @@ from functools import partial
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, BESIDE, BUNDLE, HINT, HINTED, INSISTS, OUTCOME, SOLE, STRICT, SUPERSEDED, TOMBSTONE,
-    WRITE, Frame, Header, bundle_body, complaint_in, make_frame, zero,
+    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, HINTED, INSISTS, MISSED, OUTCOME, SOLE, STRICT, SUPERSEDED,
+    TOMBSTONE, WRITE, Frame, Header, bundle_body, complaint_in, make_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.coverage cimport has_all
@@ -30,7 +31,8 @@ from cluster.leases.leases cimport ANYBODY
 from cluster.quorum.tally cimport Tally
 from cluster.requests.request cimport Sink
 from cluster.requests.successors cimport end_with_successor
-from cluster.storage.replica cimport COLD, OLDER, TAKEN
+from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN
+from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.row cimport Row
 from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -45,15 +47,15 @@ cdef enum:
     SLOT_BYTES = 2         # of a stored key, at its beginning
     ROUNDS_MAX = 8
     BUSY_REQUESTS = 8
-    REFUSED_HERE = 3       # beside what Replica.apply answers: this node's own store takes no writes
+    REFUSED_HERE = 5       # beside what Replica.apply answers: this node's own store takes no writes
     NOBODY = 1 << 15       # among the positions of those who are silent: no replica has it
 
 
 cdef class Writes(Course):
-    """`hints` keeps what others miss, `journal` what lost against something newer."""
+    """`journal` keeps what lost against something newer."""
 
     def __init__(self, Requests requests, Replica replica, Leases leases, Commits commits):
-        self.leases, self.unheard = leases, deque()
+        self.leases, self.unheard, self.fallbacks = leases, deque(), Fallbacks(requests.roster, commits)
         self.requests, self.roster, self.commits = requests, requests.roster, commits
         self.env, self.replica, self.clock = requests.env, replica, requests.env.clock
 
@@ -195,6 +197,8 @@ cdef class Writes(Course):
             answer = self.apply_mine(request)
             if answer == COLD:
                 return 0
+            if answer == UNSEEN or answer == STAGED:
+                return self.follow_command(request, self.replica.newest_hlc)
             if answer == OLDER and request.stamped_elsewhere and request.changes is None:
                 request.newest_hlc = self.replica.newest_hlc       # however far ahead: who stamps shall know
                 return self.requests.finish(request, OVERTAKEN, None)
@@ -208,7 +212,7 @@ cdef class Writes(Course):
                 is_spare = not tally.bound
         self.send_to(request, plan.everywhere & ~tally.acks & ~tally.open, is_spare)
         if request.sloppy and not tally.need.possible(0, tally.open):
-            self.ask_stand_ins(request)
+            self.fallbacks.ask(request)
         return self.judge(request)
 
     cdef int send_to(self, Request request, uint32_t positions, bint is_spare) except -1:
@@ -236,8 +240,9 @@ cdef class Writes(Course):
             answer = self.apply_changes(request)
             if answer == OLDER and (request.was_newest or request.is_paired or request.is_logged):
                 answer = TAKEN
-            while (answer == OLDER and request.rounds < ROUNDS_MAX and restampable(request)
-                   and request.successor is None and self.clock.believes(self.replica.newest_hlc)):
+            while ((answer == OLDER or (answer == STAGED and not request.touched and not request.forwarded))
+                   and request.rounds < ROUNDS_MAX and restampable(request) and request.successor is None
+                   and self.clock.believes(self.replica.newest_hlc)):
                 self.stamp_past(request, self.replica.newest_hlc)
                 answer = self.apply_changes(request)
             if answer == COLD and not request.cold:
@@ -248,6 +253,10 @@ cdef class Writes(Course):
             self.commits.refused(request)
             self.leases.drop(request.plan.partition)
             return REFUSED_HERE
+        if answer == STAGED and (request.is_delegated or not request.stamped_elsewhere):
+            # Another replica may have the write. If the staged command fails, the next leader may read it.
+            self.env.call_later(STAGED_LOOK_MS, partial(self.go_on, request))
+            answer = COLD
         if answer == COLD:
             request.cold = True
         elif answer == TAKEN and request.flags & SOLE and self.replica.beside:
@@ -257,13 +266,13 @@ cdef class Writes(Course):
             request.tally.ask(bit)
             self.bind_mine(request, 0)
             self.commits.add(request)
-        else:
+        elif answer == OLDER:
             self.meet_newer(request, bit, self.replica.newest_hlc)
             request.touched |= bit         # merged, if a causal version is there
         return answer
 
     def go_on(self, Request request):
-        """The blocks are there that it waited for."""
+        """The blocks are there that it waited for, or a staged command may have been decided."""
         if request.cold:                   # and was not given up meanwhile
             request.cold = False
             if request.result == OPEN:
@@ -276,26 +285,34 @@ cdef class Writes(Course):
             row.value_bytes = <uint32_t>PyBytes_GET_SIZE(request.value)
             row.hlc, row.actor, row.tombstone = request.hlc, request.actor, request.tombstone
             row.deadline_ms, row.annotation = request.deadline_ms, 0
-            return self.replica.apply(PyBytes_AS_STRING(request.key),
-                                      <uint32_t>PyBytes_GET_SIZE(request.key), &row)
-        return self.replica.apply_all(request.changes)
+        elif is_one_blind(request):
+            (<Version>request.changes[0]).lend(&row)
+        else:
+            return self.replica.apply_all(request.changes)
+        return self.replica.apply_awaited(PyBytes_AS_STRING(request.key),
+                                          <uint32_t>PyBytes_GET_SIZE(request.key), &row)
 
     cdef bytes frame_of(self, Request request, uint8_t flags, uint32_t silent=0):
         """`silent`: see INSISTS."""
         cdef Header header
         cdef bytes body
+        cdef Version change
         zero(&header)
         header.request, header.sent_hlc = request.id, self.clock.last
         header.hlc, header.actor = request.hlc, request.actor
         header.deadline_ms, header.since = request.deadline_ms, request.plan.since
         header.flags, header.member = flags | (TOMBSTONE if request.tombstone else 0), <uint16_t>silent
         if request.changes is None:
-            return make_frame(
-                WRITE, &header, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
-                PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))
-        body = bundle_body(request.changes)
-        return make_frame(BUNDLE, &header, PyBytes_AS_STRING(request.key), SLOT_BYTES,
-                          PyBytes_AS_STRING(body), PyBytes_GET_SIZE(body))
+            body = request.value
+        elif is_one_blind(request):
+            change = request.changes[0]
+            body, header.deadline_ms = change.value, change.deadline_ms
+            header.actor, header.flags = change.actor, flags | (TOMBSTONE if change.tombstone else 0)
+        else:
+            body = bundle_body(request.changes)
+            return make_frame(BUNDLE, &header, request.key, SLOT_BYTES, body, len(body))
+        header.flags |= AWAITED
+        return make_frame(WRITE, &header, request.key, len(request.key), body, len(body))
 
     # -- answers ------------------------------------------------------------------------------
 
@@ -308,9 +325,12 @@ cdef class Writes(Course):
         if frame.kind != ACKNOWLEDGE or frame.header.hlc != request.hlc:
             return 0
         if frame.header.flags & HINTED:
-            return self.receive_stand_in(request, bit, frame)
+            return self.fallbacks.receive(request, bit, status)
         if not tally.open & bit:
             return 0
+        if status == MISSED:
+            tally.lose(bit)
+            return self.follow_command(request, frame.header.annotation)
         if frame.header.member:
             self.bind(request, position, frame.header.member, frame.header.timeout_ms)
         if (request.had & bit or request.is_logged) and (status == SUPERSEDED or status == BESIDE):
@@ -351,6 +371,29 @@ cdef class Writes(Course):
             request.tally.take(bit)        # what was annotated is replaced
         request.newest_hlc = max(request.newest_hlc, newest_hlc)
         return 0
+
+    cdef int follow_command(self, Request request, uint64_t newest_hlc) except -1:
+        """Put a write behind the logged command that has overtaken it. The leader does that if it can."""
+        cdef int member = self.roster.quickest(request.plan, request.level)
+        if request.result != OPEN:
+            return self.judge(request)
+        if request.stamped_elsewhere and (not request.is_delegated or self.clock.now_ms > (
+                (request.hlc >> LOGICAL_BITS) + request.timeout_ms + self.clock.drift_ms_max)):
+            request.newest_hlc, request.was_missed = newest_hlc, True
+            return self.requests.finish(request, OVERTAKEN, None)
+        if request.successor is not None:
+            return end_with_successor(self.requests, request)
+        if not may_restamp(request):
+            return self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
+        if request.changes is None and not request.is_delegated and 0 <= member != self.roster.me:
+            if request.is_counted:
+                self.count(request, -1)
+            self.delegate(request, member)
+            return 0
+        self.restamps += 1
+        request.stamped_elsewhere = request.is_delegated = request.is_paired = request.cold = False
+        self.stamp_past(request, newest_hlc)
+        return self.send_round(request)
 
     cdef int judge(self, Request request) except -1:
         """After any answer: done, hopeless, once more, or wait."""
@@ -466,60 +509,9 @@ cdef class Writes(Course):
                 tally.ask(1 << i)
         return self.judge(request)
 
-    # -- hints --------------------------------------------------------------------------------
-
-    cdef int ask_stand_ins(self, Request request) except -1:
-        """Too few replicas live: others keep the write for those that are down, and count."""
-        cdef Header header
-        cdef bytes frame, body
-        versions = versions_of(request)
-        for position, member in self.roster.stand_ins(request.plan, request.level).items():
-            target = request.plan.replicas[position]
-            if member == self.roster.me:
-                kept = self.hints.keep(target, versions,
-                                       partial(self.own_hint_kept, request, request.hlc, position))
-                if kept:
-                    request.tally.own_hints |= 1 << position
-                if kept is not False:
-                    request.tally.hint_open |= 1 << position
-                continue
-            zero(&header)
-            header.request, header.sent_hlc, header.member = request.id, self.clock.last, target
-            header.hlc, header.since = request.hlc, request.plan.since
-            body = bundle_body(versions)
-            frame = make_frame(HINT, &header, b"", 0, PyBytes_AS_STRING(body),
-                               PyBytes_GET_SIZE(body))
-            if self.env.send(member, frame):
-                request.tally.hint_open |= 1 << position
-        if request.tally.own_hints:
-            self.commits.add(request)
-        return 0
-
-    def own_hint_kept(self, Request request, hlc, position, kept):
-        """It had to wait for the disk."""
-        cdef uint32_t bit = 1 << <int>position
-        if request.hlc != hlc or not request.tally.hint_open & bit:
-            return             # given up, or stamped again
-        if kept:
-            request.tally.own_hints |= bit
-            self.commits.add(request)
-            return
-        request.tally.hint_open &= ~bit
-        self.judge(request)
-
-    cdef int receive_stand_in(self, Request request, uint32_t bit, const Frame* frame) except -1:
-        """The answer of a member that is to keep a hint."""
-        if not request.tally.hint_open & bit:
-            return 0
-        request.tally.hint_open &= ~bit
-        if frame.header.status == APPLIED:
-            request.tally.hinted |= bit
-        return self.judge(request)
-
     cdef int ended(self, Request request) except -1:
         """Keep it for each replica that has not got it, if anybody has."""
         cdef uint32_t missed
-        cdef int i
         if request.is_counted:
             self.count(request, -1)
         if request.plan.partition < 0 or not request.tally.acks | request.tally.beside:
@@ -527,17 +519,7 @@ cdef class Writes(Course):
         missed = request.tally.missing(request.plan.everywhere)
         if missed or request.tally.hinted:
             self.leases.gaps.note(request.plan.partition)
-        if missed == 0:
-            return 0
-        versions = versions_of(request)
-        for i in range(request.plan.count):
-            if missed & (1 << i) and i != request.plan.mine:
-                self.hints.keep(request.plan.members[i], versions, not_counted)
-        return 0
-
-
-def not_counted(kept):
-    """A hint that counts for nothing was kept, or was not."""
+        return self.fallbacks.keep_for(request, missed) if missed else 0
 
 
 cdef uint64_t greatest_hlc(list versions) except? 0:
@@ -572,6 +554,11 @@ cdef inline bint restampable(Request request) noexcept:
     return not first.actor & 1 and not first.annotation
 
 
+cdef inline bint is_one_blind(Request request) noexcept:
+    """Return whether the Versions of a command are a single blind write, which then goes like a plain SET."""
+    return len(request.changes) == 1 and restampable(request)
+
+
 cdef inline bint must_be_stored(Request request) noexcept:
     """Whether this node may not ship it without having it: its next causal version covers all its earlier
     ones. A blind write covers nothing of its actor's, and a leader reads from a majority."""
@@ -581,14 +568,6 @@ cdef inline bint must_be_stored(Request request) noexcept:
 cdef bint may_restamp(Request request) noexcept:
     """Whether one more round may follow."""
     return request.rounds < ROUNDS_MAX
-
-
-cdef versions_of(Request request):
-    """What a write stores, as versions for another node."""
-    if request.changes is not None:
-        return request.changes
-    return [Version(request.key, request.hlc, request.actor, request.deadline_ms, 0, request.tombstone,
-                    request.value)]
 
 
 cdef inline uint32_t heard_by(Tally tally) noexcept:

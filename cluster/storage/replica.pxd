@@ -11,9 +11,12 @@ cpdef enum:                # what `apply` answers
     TAKEN = 0              # stored, or there already
     OLDER = 1              # something newer is there: `newest_hlc` says how new
     COLD = 2               # nothing done: a block has to be loaded first
+    UNSEEN = 3             # nothing done: a logged command has written the key without having seen it
+    STAGED = 4             # nothing done: one that this node has staged may do so
 
 cdef enum:
     SHORT_KEY_BYTES = 128  # of `room` for `key_in_store`
+    STAGED_LOOK_MS = 2     # until a write is tried again that was STAGED
 
 
 cdef class Replica(ChangedKeys):
@@ -34,11 +37,13 @@ cdef class Replica(ChangedKeys):
     cdef uint64_t last_swept_hlc
     cdef readonly int refilling_count
     cdef int slot_shift                    # slot >> slot_shift is the partition
-    cdef bint trusting, absorbing
+    cdef bint trusting, absorbing, is_awaited
     cdef bint[256] may_have_items          # by physical database: there may be some
     cdef list staged                       # by commit log (commits/log.pyx): Leader.staged, or None
+    cdef public object overruled           # has (stored key, hlc, actor) of siblings that commands passed over
     cdef Py_ssize_t staged_entries         # of all these logs
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row) except -1
+    cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row) except -1
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1
     cpdef int apply_all(self, list changes) except -1
     cdef int apply_changes(self, const Change* changes, Py_ssize_t count) except -1

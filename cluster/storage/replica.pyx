@@ -16,6 +16,9 @@ itself: docs/decisions/0008-merge-on-write.md says why.
     incoming blind,  a causal made from it      -> TAKEN
     incoming causal                             -> merged with whatever is there
 
+A blind write that is merged under a logged command's version is lost, although that command has not seen it.
+So while its client waits it is declined instead (`apply_awaited`), and its coordinator stamps it again.
+
 **What was purged stays away.** Once all replicas of a partition are proved to have everything below its
 *line* (watermarks.py), tombstones below it may be thrown away. A version below the line whose key is not
 known any more, is only known to be deleted, or has causal versions, which do not remember what was
@@ -42,9 +45,9 @@ from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.digest cimport Digested, digest_row
 from cluster.placement.keys import can_have_items, items_database
 from cluster.placement.keys cimport DATABASE_AT, is_item_database, is_stored_key, owner_of
-from cluster.versions.fields cimport Input
+from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
-from cluster.versions.row cimport newest_in
+from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
 from cluster.versions.head cimport Head, is_head
 from cluster.versions.joining cimport without_late, without_ripe
 from cluster.versions.sibling cimport Sibling, annotated_later
@@ -73,7 +76,7 @@ cdef class Replica(ChangedKeys):
 
     def __init__(self, Store store, Clock clock, clock_entries_max=CLOCK_ENTRIES_MAX):
         self.store, self.clock = store, clock
-        self.clock_entries_max = clock_entries_max
+        self.clock_entries_max, self.overruled = clock_entries_max, ()
         for database in range(DATABASES):
             self.may_have_items[database] = can_have_items(database)
         self.use_partitions(1)
@@ -156,6 +159,14 @@ cdef class Replica(ChangedKeys):
         self.writes += 1
         return self.merge_in(key, key_bytes, &there if answer == FOUND else NULL, row)
 
+    cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
+        """`apply` for a blind write whose client still waits. It may also answer UNSEEN and STAGED."""
+        self.is_awaited, self.beside = True, False
+        try:
+            return self.apply(key, key_bytes, row)
+        finally:
+            self.is_awaited = False
+
     cdef bint is_late(self, const char* key, uint32_t key_bytes, const Row* there, const Row* row,
                       uint64_t line_hlc) except -1:
         """Whether a version below the line may be one that was overwritten by what has been purged."""
@@ -178,22 +189,27 @@ cdef class Replica(ChangedKeys):
         if answer == PENDING:
             return COLD
         self.writes += 1
-        if staged_hlc > row.hlc and (answer == ABSENT or there.hlc < row.hlc):
-            # A command was built without this write, so its writer has to stamp it again.
-            self.store_row(key, key_bytes, row)
+        cdef bint is_newest = answer == ABSENT or below(Dot(there.hlc, there.actor), Dot(row.hlc, row.actor))
+        cdef bint is_there = not is_newest and there.hlc == row.hlc and there.actor == row.actor
+        if self.is_awaited and (is_newest or is_there) and staged_hlc >= row.hlc:
             self.newest_hlc = staged_hlc
+            return STAGED
+        if is_newest or is_there:
+            if is_newest or annotated_later(
+                    row.annotation, row.deadline_ms, there.annotation, there.deadline_ms):
+                self.store_row(key, key_bytes, row)
+            if is_there or staged_hlc <= row.hlc:
+                return TAKEN
+            self.newest_hlc = staged_hlc   # a command was built without it, so it has to be stamped again
             self.superseded += 1
             return OLDER
-        if answer == ABSENT or there.hlc < row.hlc or (
-                there.hlc == row.hlc and there.actor <= row.actor):
-            if answer == ABSENT or there.hlc != row.hlc or there.actor != row.actor or (
-                    annotated_later(row.annotation, row.deadline_ms, there.annotation, there.deadline_ms)):
-                self.store_row(key, key_bytes, row)
-            return TAKEN
-        if not row.annotation and is_built_on(&there, row.hlc, row.actor):
+        cdef bint is_covered = not row.annotation and is_built_on(&there, row.hlc, row.actor)
+        if is_covered and not (self.is_awaited and (key[:key_bytes], row.hlc, row.actor) in self.overruled):
             return TAKEN                   # it has come twice; a new stamp would undo what followed it
         self.newest_hlc = there.hlc
         self.superseded += 1
+        if self.is_awaited and self.clock.believes(there.hlc) and (is_covered or has_missed(&there, row)):
+            return UNSEEN
         if there.actor & 1:
             self.merge_in(key, key_bytes, &there, row)
         return OLDER
@@ -532,6 +548,18 @@ cdef bint knows(const Row* there, const Row* row):
         if not present.covers(sibling.hlc, sibling.actor):
             return False
     return True
+
+
+cdef bint has_missed(const Row* there, const Row* row) except -1:
+    """Return whether a logged command has written what is there without having seen an older blind write. No
+    later command of that log can see its value then, so a new stamp does not make it take effect twice."""
+    if not there.actor & 1 or not there.actor & (LOG_ACTOR | LOCAL_LOG_ACTOR):
+        return False
+    cdef State state = state_of(there)
+    cdef Sibling last = state.siblings[-1]
+    if state.head is not None:
+        return state.head.birth_hlc < row.hlc
+    return not state.covers(row.hlc, row.actor) or (last.hlc == row.hlc and last.actor == row.actor)
 
 
 cdef bint is_beside(State merged, State incoming):

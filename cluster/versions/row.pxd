@@ -1,5 +1,12 @@
 from libc.stdint cimport uint32_t, uint64_t
 
+# An actor's causal version covers all its earlier ones. Commands of different logs, or of none, do not see
+# what the others have staged, so each kind writes as an actor of its own: the top bits of the generation.
+cdef extern from *:
+    const uint64_t LOG_ACTOR "(1ULL << 31)"
+    const uint64_t LOCAL_LOG_ACTOR "(1ULL << 30)"
+
+
 cdef struct Row:
     const char* value          # borrowed until the next call of the store
     uint32_t value_bytes

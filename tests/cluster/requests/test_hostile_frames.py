@@ -92,7 +92,7 @@ def test_keys_that_are_none(nodes, kind, key):
     ("W", STATE, {"hlc": NOW + 1, "actor": 3}), ("W", STATE[:-1], {"hlc": HLC, "actor": ACTOR}),
     ("W", STATE + b"\0", {"hlc": HLC, "actor": ACTOR}), ("W", b"", {"hlc": HLC, "actor": ACTOR}),
     ("F", STATE, {"hlc": HLC, "actor": ACTOR, "level": 100}), ("V", b"x", {"hlc": NOW, "actor": 3}),
-    ("V", b"", {"status": 9}), ("A", b"", {"status": 9}), ("O", b"", {"status": 9}), ("Y", b"", {}),
+    ("V", b"", {"status": 9}), ("A", b"", {"status": 10}), ("O", b"", {"status": 9}), ("Y", b"", {}),
     ("Y", b"+OK\r\n", {"status": 1}), ("T", b"", {}), ("K", b"", {}), ("T", b"W", {}),
     ("T", frame_of("R", KEY), {}), ("D", b"", DOT), ("?", b"", {}), ("\0", b"", {}), ("P", b"", {})])
 def test_parts_that_are_out_of_range(nodes, kind, body, fields):

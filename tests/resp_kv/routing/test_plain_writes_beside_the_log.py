@@ -1,0 +1,150 @@
+"""An acknowledged plain write never vanishes under a command that has not seen it. Node 0 is the leader."""
+
+import pytest
+
+from tests.resp_kv.faulty import STEP_MS, FaultyNodes, parsed
+
+SILENT_MS = 250                # after so long new writes go to the next replica
+
+
+@pytest.fixture
+def nodes(tmp_path):
+    made = FaultyNodes(tmp_path, 4, range(3))
+    yield made
+    made.close()
+
+
+def warm_up(nodes, *commands):
+    """Let node 0 lead the log, and hold the read lease."""
+    for _ in range(4):
+        nodes.ask(0, *commands, "INCR other", *["GET other"] * 20)
+        nodes.wait_ms(STEP_MS)
+
+
+def run_at_leader(nodes, command):
+    """Begin a command whose stamp is later than any before it."""
+    for node in nodes:
+        node.clock.now_ms += 1
+    return nodes.begin(0, command)
+
+
+def is_for_leader(frame):
+    return frame.target == 0 and frame.kind in "FWTX"
+
+
+def deliver_lost(nodes):
+    frames, nodes.lost = nodes.lost, []
+    nodes.deliver_late(frames)
+
+
+def shown(nodes):
+    nodes.repair()
+    return {nodes.ask(number, "KV.CONSISTENCY READ ONE", "GET n") for number in range(3)}
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+@pytest.mark.parametrize("first, command", [("SET n 1", "INCR n"), ("DEL n", "INCR n"),
+                                            ("INCR n", "APPEND n 0"), ("SADD n a", "SADD n b")])
+def test_a_hedged_set_follows_the_command_that_missed_it(nodes, asked, first, command):
+    warm_up(nodes, first)
+    nodes.lose_frames(is_for_leader)
+    written = nodes.begin(asked, "SET n 50")
+    nodes.wait_ms(STEP_MS)
+    assert not written.is_done() and run_at_leader(nodes, command).is_done()
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    assert nodes.finish(written) == b"OK"
+    assert shown(nodes) == {b"50"}
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+def test_it_waits_for_the_outcome_of_a_command_that_is_only_staged(nodes, asked):
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(lambda frame: is_for_leader(frame) or frame.kind == "a")
+    written = nodes.begin(asked, "SET n 50")
+    nodes.wait_ms(STEP_MS)
+    counted = run_at_leader(nodes, "INCR n")
+    entries = [sent for sent in nodes.lost if sent[0] == 0]
+    nodes.lost = [sent for sent in nodes.lost if sent[0] != 0]
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    assert not written.is_done()
+    nodes.deliver_late(entries)
+    assert nodes.finish(counted) == 2 and nodes.finish(written) == b"OK"
+    assert shown(nodes) == {b"50"}
+
+
+@pytest.mark.parametrize("asked", [1, 2, 3])
+@pytest.mark.parametrize("write, left", [("SET n 50", b"50"), ("DEL n", None), ("SETEX n 900 50", b"50")])
+def test_a_write_around_a_silent_leader_follows_it_too(nodes, asked, write, left):
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(is_for_leader)
+    nodes.begin(asked, "SET probe 1")
+    nodes.wait_ms(SILENT_MS)
+    written = nodes.begin(asked, write)
+    nodes.wait_ms(STEP_MS)
+    assert not written.is_done() and run_at_leader(nodes, "INCR n").is_done()
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    assert nodes.finish(written) in (b"OK", 1)
+    assert shown(nodes) == {left}
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+@pytest.mark.parametrize("writes", [["SET n 500"], ["SET n 300", "SET n 400", "SET n 500"]])
+def test_a_set_gets_through_to_a_counter_that_is_always_ahead_of_it(nodes, asked, writes):
+    """Whenever a frame reaches the leader, that has counted again."""
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(is_for_leader)
+    written = nodes.begin(asked, *writes)
+    for _ in range(20):
+        if not written.is_done():
+            run_at_leader(nodes, "INCR n")
+            deliver_lost(nodes)
+    assert parsed(written.output) == [b"OK"] * len(writes)
+    assert 500 <= int(*shown(nodes)) < 520
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+def test_a_set_keeps_behind_the_one_that_the_leader_may_stamp(nodes, asked):
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(is_for_leader)
+    client = nodes.new_client(asked)
+    nodes.begin(client, "SET n 50")
+    run_at_leader(nodes, "INCR n")
+    deliver_lost(nodes)
+    written = nodes.begin(client, "SET n 60")
+    written.count = 2
+    nodes.wait_ms(2 * STEP_MS)
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    assert nodes.finish(written) == b"OK"
+    assert shown(nodes) == {b"60"}
+
+
+def test_the_leader_does_not_stamp_a_write_whose_client_has_given_up(nodes):
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(is_for_leader)
+    written = nodes.begin(1, "SET n 50")
+    run_at_leader(nodes, "INCR n")
+    deliver_lost(nodes)
+    assert str(nodes.finish(written)).startswith("TIMEOUT")
+    nodes.wait_ms(1000)
+    assert nodes.ask(0, "INCR n") == 3
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    assert shown(nodes) == {b"3"}
+
+
+def test_a_missed_set_does_not_return_after_a_later_one(nodes):
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(is_for_leader)
+    written = nodes.begin(1, "SET n 50")
+    nodes.wait_ms(STEP_MS)
+    run_at_leader(nodes, "INCR n")
+    deliver_lost(nodes)
+    assert not written.is_done() and run_at_leader(nodes, "SET n 60").is_done()
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    assert nodes.finish(written) == b"OK"
+    assert shown(nodes) == {b"60"}

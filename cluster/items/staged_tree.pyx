@@ -63,6 +63,14 @@ cdef class StagedTree(Tree):
         cdef Py_ssize_t high = min(rank + self.hidden.size, self.base.size - 1), shown_before = 0
         cdef Py_ssize_t low = min(max(rank - self.shown.size, -1), high), probe = self.last, tries = 0
         cdef Item* item
+        cdef Place place
+        if high == rank + self.hidden.size:        # as in a queue: all before it is hidden, none shown
+            place = self.base.at(high)
+            item = item_at(place)
+            if self.hidden.rank(item.number, <object>item.text, False) == self.hidden.size and (
+                    not self.shown.rank(item.number, <object>item.text, True)):
+                self.last = high
+                return self.copy_of(place)
         while low < high:                  # pops and ranges ask for neighbours, so those are tried first
             if tries > 2 or not low < probe <= high:
                 probe = (low + high + 1) >> 1
@@ -75,7 +83,7 @@ cdef class StagedTree(Tree):
         if low < 0:
             return self.copy_of(self.shown.at(rank))
         rank -= self.rank_of_stored(low, &shown_before)
-        cdef Place place = self.base.at(low)
+        place = self.base.at(low)
         item = item_at(place)
         if self.hidden.get(item.number, <bytes>item.text) is None:
             if rank == 0:

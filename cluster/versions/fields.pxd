@@ -36,14 +36,23 @@ cdef inline uint64_t fold(uint64_t folded, uint64_t number) noexcept nogil:
     return folded ^ (folded >> 31)
 
 
+cdef inline uint64_t text_digest(const char* text, Py_ssize_t size) noexcept nogil:
+    """Return the FNV-1a hash of some bytes."""
+    cdef uint64_t folded = 0xCBF29CE484222325
+    cdef Py_ssize_t i
+    for i in range(size):
+        folded = (folded ^ <uint8_t>text[i]) * <uint64_t>0x100000001B3
+    return folded
+
+
 # Every record that a replica takes in has dozens of fields, so the usual cases cost no call.
 
-cdef int raise_malformed(const char* why) except -1
-cdef uint64_t take_long_number(Input* source) except? 1
-cdef int raise_too_many(uint64_t count, Py_ssize_t left) except -1
+cdef int raise_malformed(const char* why) except -1 nogil
+cdef uint64_t take_long_number(Input* source) except? 1 nogil
+cdef int raise_too_many(uint64_t count, Py_ssize_t left) except -1 nogil
 
 
-cdef inline int take_byte(Input* source) except -1:
+cdef inline int take_byte(Input* source) except -1 nogil:
     if source.at == source.end:
         return raise_malformed(b"cut short")
     source.at += 1
@@ -56,14 +65,14 @@ cdef inline uint64_t u64_at(const uint8_t* at) noexcept nogil:
     return le64toh(number)
 
 
-cdef inline uint64_t take_u64(Input* source) except? 1:
+cdef inline uint64_t take_u64(Input* source) except? 1 nogil:
     if source.end - source.at < 8:
         raise_malformed(b"cut short")
     source.at += 8
     return u64_at(source.at - 8)
 
 
-cdef inline int take_dot(Input* source, Dot* out) except -1:
+cdef inline int take_dot(Input* source, Dot* out) except -1 nogil:
     """A dot; its hlc is never 0, which stands for "none"."""
     if source.end - source.at < 16:
         return raise_malformed(b"cut short")
@@ -72,14 +81,14 @@ cdef inline int take_dot(Input* source, Dot* out) except -1:
     return 0 if out.hlc else raise_malformed(b"a dot without a timestamp")
 
 
-cdef inline uint64_t take_number(Input* source) except? 0xFFFFFFFF:
+cdef inline uint64_t take_number(Input* source) except? 0xFFFFFFFF nogil:
     if source.at == source.end or source.at[0] >= 0x80:
         return take_long_number(source)
     source.at += 1
     return source.at[-1]
 
 
-cdef inline Py_ssize_t take_count(Input* source, Py_ssize_t bytes_each) except -1:
+cdef inline Py_ssize_t take_count(Input* source, Py_ssize_t bytes_each) except -1 nogil:
     """A count of things of at least `bytes_each`: never more than the remaining bytes can hold."""
     cdef uint64_t count = take_number(source), left = source.end - source.at
     if count > left or count * bytes_each > left:
@@ -93,7 +102,7 @@ cdef inline bytes take_text(Input* source):
     return PyBytes_FromStringAndSize(<const char*>source.at - size, size)
 
 
-cdef inline int pass_text(Input* source, Input* text) except -1:
+cdef inline int pass_text(Input* source, Input* text) except -1 nogil:
     """A text that stays where it is."""
     cdef Py_ssize_t size = take_count(source, 1)
     text.at = source.at

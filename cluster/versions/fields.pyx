@@ -13,26 +13,28 @@ class Malformed(ValueError):
     """Bytes that do not follow the grammar; the text says what is wrong."""
 
 
-cdef int raise_malformed(const char* why) except -1:
-    raise Malformed(why.decode())
+cdef int raise_malformed(const char* why) except -1 nogil:
+    with gil:
+        raise Malformed(why.decode())
 
 
-cdef int raise_too_many(uint64_t count, Py_ssize_t left) except -1:
-    raise Malformed(f"{count} entries do not fit into {left} bytes")
+cdef int raise_too_many(uint64_t count, Py_ssize_t left) except -1 nogil:
+    with gil:
+        raise Malformed(f"{count} entries do not fit into {left} bytes")
 
 
-cdef uint64_t take_long_number(Input* source) except? 1:
+cdef uint64_t take_long_number(Input* source) except? 1 nogil:
     """`take_number` for one that does not end with its first byte."""
     cdef uint64_t number = 0
     cdef const uint8_t* at = source.at
     cdef int i
     for i in range(10):
         if at + i == source.end:
-            raise Malformed("cut short")
+            raise_malformed(b"cut short")
         if (i == 9 and at[i] > 1) or (at[i] == 0 and i > 0):
             break
         number |= <uint64_t>(at[i] & 0x7F) << 7 * i
         if at[i] < 0x80:
             source.at = at + i + 1
             return number
-    raise Malformed("a number that is too long")
+    return raise_malformed(b"a number that is too long")

@@ -49,7 +49,7 @@ from cluster.versions.count cimport is_joined
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
     Dot, Input, fold, number_bytes, put_dot, put_number, put_text, put_u64, take_byte, take_count, take_dot,
-    take_number, take_text, take_u64, text_bytes, u64_at)
+    take_number, take_text, take_u64, text_bytes, text_digest, u64_at)
 from cluster.versions.summary cimport SUMMARIES, SUMMARIZED
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 
@@ -169,7 +169,7 @@ def restamp_alone(Head head, uint64_t now_ms, uint64_t hlc, uint64_t actor):
 # -- what is shown -----------------------------------------------------------------------------------
 
 cdef bint is_covered(dict cover, uint64_t hlc, uint64_t actor) except -1:
-    return bool(cover) and hlc <= covered_hlc(cover, actor >> 32)
+    return cover is not None and len(cover) != 0 and hlc <= covered_hlc(cover, actor >> 32)
 
 
 cdef uint64_t covered_hlc(dict cover, uint64_t node) except? 1:
@@ -201,7 +201,10 @@ cdef bint is_timed(Head head, dict cover) except -1:
 
 cdef dict items_in(Head head):
     """Those of its own type; not to be changed."""
-    return head.parts.get(head.tag, NO_ITEMS)
+    for tag, items in head.parts.items():  # a lookup would have to make an object of the tag, and hash it
+        if <long>tag == head.tag:
+            return items
+    return NO_ITEMS
 
 
 cdef dict cover_at(Head head, uint64_t now_ms):
@@ -351,6 +354,7 @@ cdef uint64_t head_digest(Head head):
     """64 bits that name the content, whatever the order of its items. Values are left out: dots name them."""
     cdef uint64_t folded = fold(fold(head.hlc, head.actor), head.tag << 1 | (head.spread != 0)), total = 0
     cdef Item item
+    cdef bytes subkey
     folded = fold(fold(folded, head.birth_hlc), head.birth_actor)
     folded = fold(fold(fold(folded, head.ttl_hlc), head.ttl_actor), head.deadline_ms)
     if head.spread > 1:
@@ -361,19 +365,11 @@ cdef uint64_t head_digest(Head head):
         folded = fold(folded, len(clock))
     for tag, items in head.parts.items():
         for subkey, item in items.items():
-            total += fold(fold(fold(text_digest(subkey), tag), item.hlc), item.actor ^ item.gone)
+            total += fold(fold(fold(text_digest(subkey, len(subkey)), tag), item.hlc),
+                          item.actor ^ item.gone)
             if is_joined(item.count):
-                total += text_digest(item.count)
+                total += text_digest(item.count, len(item.count))
     return fold(folded, total)
-
-
-cdef uint64_t text_digest(bytes text) noexcept:
-    cdef const uint8_t* at = <const uint8_t*>PyBytes_AS_STRING(text)
-    cdef uint64_t folded = 0xCBF29CE484222325
-    cdef Py_ssize_t i
-    for i in range(PyBytes_GET_SIZE(text)):
-        folded = (folded ^ at[i]) * <uint64_t>0x100000001B3
-    return folded
 
 
 cdef bint same_head(Head one, Head other):
@@ -425,24 +421,27 @@ cdef dict take_clock(Input* source):
 cdef bytes encode_head(Head head):
     cdef Item item
     cdef bytes subkey
-    cdef dict items, actors = {head.birth_actor: 0}
+    cdef dict items, actors = None         # {actor: its number}; None while all is of the birth's
     cdef bint timed = head.deadline_ms != 0 or head.ttl_hlc != 0
     cdef Origin origin = head.origin
     cdef uint64_t witness = head.witness | <uint64_t>(origin is not None) << ORIGIN_BIT
     cdef bint checked = head.generation != 0 or witness != 0
-    cdef bint fresh = len(head.cover) == 1 and head.cover.get(ALL) == head.birth_hlc - 1
+    cdef bint fresh = len(head.cover) == 1 and 0 != covered_hlc(head.cover, ALL) == head.birth_hlc - 1
     cdef Py_ssize_t size = 19 + clock_bytes(head.adds)
     cdef uint64_t actor, last_actor = head.birth_actor, last_index = 0       # most items have one writer
     cdef bint counted = has_counts(head)
+    cdef Py_ssize_t others
     for items in head.parts.values():
         size += 1 + number_bytes(len(items))
         for subkey, item in items.items():
             if item.actor != last_actor:
+                actors = actors or {head.birth_actor: 0}
                 last_actor, last_index = item.actor, actors.setdefault(item.actor, len(actors))
             size += (number_bytes(last_index << 1 + counted) + number_bytes(age_of(head, item))
                      + text_bytes(subkey) + (8 if item.gone else text_bytes(item.value))
                      + (text_bytes(item.count) if item.count else 0))
-    size += number_bytes(len(actors) - 1) + 8 * (len(actors) - 1)
+    others = 0 if actors is None else len(actors) - 1
+    size += number_bytes(others) + 8 * others
     size += 0 if fresh else clock_bytes(head.cover)
     size += 40 * timed
     size += (number_bytes(head.generation) + number_bytes(witness) + 8) * checked
@@ -464,8 +463,8 @@ cdef bytes encode_head(Head head):
         at = put_u64(put_number(put_number(at, head.generation), witness), head.checksum)
     if origin is not None:
         at = put_clock(put_dot(put_text(at, origin.home), Dot(origin.hlc, origin.actor)), origin.cover)
-    at = put_number(at, len(actors) - 1)
-    for actor in actors:
+    at = put_number(at, others)
+    for actor in actors or ():
         if actor != head.birth_actor:
             at = put_u64(at, actor)
     for tag, items in head.parts.items():
@@ -515,8 +514,7 @@ cdef Head take_head(Input* source, uint64_t hlc, uint64_t actor):
     cdef uint8_t flags, version = take_byte(source)
     cdef Dot dot
     cdef uint64_t witness
-    cdef Py_ssize_t _i
-    cdef list actors
+    cdef Input actors
     if version != HEAD_VERSION:
         raise Malformed(f"version {version}, known is {HEAD_VERSION}")
     flags, head.tag = take_byte(source), take_byte(source)
@@ -542,15 +540,15 @@ cdef Head take_head(Input* source, uint64_t hlc, uint64_t actor):
             home = take_text(source)
             take_dot(source, &dot)
             head.origin = Origin(home, dot.hlc, dot.actor, take_clock(source))
-    actors = [head.birth_actor]
-    for _i in range(take_count(source, 8)):
-        actors.append(take_u64(source))
+    cdef Py_ssize_t actors_bytes = 8 * take_count(source, 8)
+    actors.at = source.at
+    actors.end = source.at = source.at + actors_bytes
     while source.at < source.end:
         take_part(source, head, actors, flags & COUNTED != 0)
     return head
 
 
-cdef int take_part(Input* source, Head head, list actors, bint counted) except -1:
+cdef int take_part(Input* source, Head head, Input actors, bint counted) except -1:
     cdef uint8_t tag = take_byte(source)
     cdef dict items = {}
     cdef uint64_t age, actor, gone
@@ -562,11 +560,12 @@ cdef int take_part(Input* source, Head head, list actors, bint counted) except -
         actor, age = take_number(source), take_number(source)
         gone = take_u64(source) if actor & 1 else 0
         has_count, actor = counted and actor & 2 != 0, actor >> (1 + counted)
-        if actor >= <uint64_t>len(actors):
+        if actor > <uint64_t>(actors.end - actors.at) >> 3:
             raise Malformed("an item of an unknown actor")
         subkey = take_text(source)
         items[subkey] = item = make_item(
-            head.birth_hlc - (age >> 1) if age & 1 else head.birth_hlc + (age >> 1), actors[actor], gone,
+            head.birth_hlc - (age >> 1) if age & 1 else head.birth_hlc + (age >> 1),
+            u64_at(actors.at + 8 * (actor - 1)) if actor else head.birth_actor, gone,
             b"" if gone else take_text(source))
         if has_count:
             item.count = take_text(source)

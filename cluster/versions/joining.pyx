@@ -42,10 +42,14 @@ cdef dict join_clocks(dict one, dict other):
 
 cdef dict with_write(dict clock, uint64_t actor, uint64_t hlc):
     """Return a clock that has this dot, too."""
-    node = actor >> 32
-    if <uint64_t>clock.get(node, 0) < hlc:
+    for writer, known_hlc in clock.items():            # a lookup would have to make an object of the node
+        if <uint64_t>writer == actor >> 32:
+            break
+    else:
+        writer, known_hlc = actor >> 32, 0
+    if <uint64_t>known_hlc < hlc:
         clock = clock.copy()
-        clock[node] = hlc
+        clock[writer] = hlc
     return clock
 
 

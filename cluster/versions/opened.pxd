@@ -28,12 +28,12 @@ cdef struct Item:
     Input text                 # all of it
     Input subkey, value, count
 
-cdef bint open_head(const Row* row, Opened* out) except -1
-cdef int take_item(Opened* head, Item* out) except -1
+cdef bint open_head(const Row* row, Opened* out) except -1 nogil
+cdef int take_item(Opened* head, Item* out) except -1 nogil
 cdef Row lent(tuple record) except *
 
 
-cdef inline uint64_t at_node(const Clock* clock, uint64_t node) noexcept:
+cdef inline uint64_t at_node(const Clock* clock, uint64_t node) noexcept nogil:
     cdef Py_ssize_t i
     for i in range(clock.count):
         if clock.nodes[i] == node:
@@ -41,7 +41,7 @@ cdef inline uint64_t at_node(const Clock* clock, uint64_t node) noexcept:
     return 0
 
 
-cdef inline bint covers(const Clock* cover, Dot dot) noexcept:
+cdef inline bint covers(const Clock* cover, Dot dot) noexcept nogil:
     cdef Py_ssize_t i
     for i in range(cover.count):
         if dot.hlc <= cover.hlcs[i] and (cover.nodes[i] == ALL or cover.nodes[i] == dot.actor >> 32):
@@ -49,7 +49,7 @@ cdef inline bint covers(const Clock* cover, Dot dot) noexcept:
     return False
 
 
-cdef inline bint is_ripe(const Opened* head, const Item* item, uint64_t line_hlc) noexcept:
+cdef inline bint is_ripe(const Opened* head, const Item* item, uint64_t line_hlc) noexcept nogil:
     """Whether the line lets it go (joining.ripe_hlc)."""
     if line_hlc and (head.tag == c"l" or item.dot.hlc < line_hlc) and covers(&head.cover, item.dot):
         return True

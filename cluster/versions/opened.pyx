@@ -4,8 +4,8 @@ It knows the usual heads: few writers, and the items of its own type first. Whoe
 finds bytes left has met items of another type. Bytes that break the grammar raise Malformed.
 """
 
-from cluster.versions.fields import Malformed
-from cluster.versions.fields cimport pass_text, take_byte, take_count, take_dot, take_number, take_u64, u64_at
+from cluster.versions.fields cimport (
+    pass_text, raise_malformed, take_byte, take_count, take_dot, take_number, take_u64, u64_at)
 from cluster.versions.head cimport (
     CHECKED, COUNTED, FRESH, HAS_TTL, HEAD_VERSION, LEVEL_AT, LEVELS_MAX, ORIGIN_BIT, SPREAD)
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -16,7 +16,7 @@ cdef enum:
     KNOWN_FLAGS = SPREAD | HAS_TTL | FRESH | COUNTED | CHECKED | (LEVELS_MAX - 1) << LEVEL_AT
 
 
-cdef bint open_head(const Row* row, Opened* out) except -1:
+cdef bint open_head(const Row* row, Opened* out) except -1 nogil:
     """False: it is one for others to judge."""
     cdef Input source
     cdef uint8_t flags
@@ -67,7 +67,7 @@ cdef bint open_head(const Row* row, Opened* out) except -1:
     return True
 
 
-cdef bint take_clock(Input* source, Clock* out) except -1:
+cdef bint take_clock(Input* source, Clock* out) except -1 nogil:
     cdef Py_ssize_t i
     out.count = take_count(source, PAIR_BYTES)
     out.text = source.at
@@ -79,14 +79,14 @@ cdef bint take_clock(Input* source, Clock* out) except -1:
     return True
 
 
-cdef int take_item(Opened* head, Item* out) except -1:
+cdef int take_item(Opened* head, Item* out) except -1 nogil:
     """The next one, while `head.size` says that there is any."""
     cdef Input* source = &head.items
     out.text.at = source.at
     cdef uint64_t first = take_number(source), age = take_number(source)
     out.writer = first >> (1 + head.counted)
     if out.writer > <uint64_t>(head.actors.end - head.actors.at) >> 3:
-        raise Malformed("an item of an unknown actor")
+        raise_malformed(b"an item of an unknown actor")
     out.dot.hlc = head.birth.hlc - (age >> 1) if age & 1 else head.birth.hlc + (age >> 1)
     out.dot.actor = u64_at(head.actors.at + 8 * (out.writer - 1)) if out.writer else head.birth.actor
     out.gone = take_u64(source) if first & 1 else 0

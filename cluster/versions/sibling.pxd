@@ -21,7 +21,7 @@ cdef Sibling later(Sibling one, Sibling other)
 cdef tuple added_up(list siblings)
 cdef Py_ssize_t sibling_bytes(Sibling sibling)
 cdef char* put_sibling(char* at, Sibling sibling)
-cdef int take_sibling(Input* source, Row* out, Input* counted) except -1
+cdef int take_sibling(Input* source, Row* out, Input* counted) except -1 nogil
 cdef Sibling sibling_of(const Row* row, const Input* counted)
 
 

@@ -11,7 +11,8 @@ cimport cython
 from cluster.versions.count cimport is_joined, with_others
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
-    Input, number_bytes, put_dot, put_text, put_u64, take_byte, take_count, take_dot, take_u64, text_bytes)
+    Input, number_bytes, put_dot, put_text, put_u64, raise_malformed, take_byte, take_count, take_dot,
+    take_u64, text_bytes)
 from cpython.bytes cimport PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
 
@@ -111,7 +112,7 @@ cdef char* put_sibling(char* at, Sibling sibling):
     return put_text(at, sibling.value)
 
 
-cdef int take_sibling(Input* source, Row* out, Input* counted) except -1:
+cdef int take_sibling(Input* source, Row* out, Input* counted) except -1 nogil:
     """One sibling; its value and its count stay where they are."""
     cdef Dot dot
     cdef uint8_t flags
@@ -119,23 +120,25 @@ cdef int take_sibling(Input* source, Row* out, Input* counted) except -1:
     take_dot(source, &dot)
     flags = take_byte(source)
     if flags & ~(TOMBSTONE | HAS_DEADLINE | HAS_ANNOTATION | HAS_COUNT):
-        raise Malformed(f"unknown flags {flags}")
+        with gil:
+            raise Malformed(f"unknown flags {flags}")
     out.hlc, out.actor, out.tombstone = dot.hlc, dot.actor, flags & TOMBSTONE
     out.deadline_ms = take_u64(source) if flags & HAS_DEADLINE else 0
     out.annotation = take_u64(source) if flags & HAS_ANNOTATION else 0
     if (flags & HAS_DEADLINE and out.deadline_ms == 0) or (
             flags & HAS_ANNOTATION and out.annotation == 0):
-        raise Malformed("a deadline or an annotation of 0")
+        raise_malformed(b"a deadline or an annotation of 0")
     counted.at = counted.end = source.at
     if flags & HAS_COUNT:
         value_bytes = take_count(source, 1)
         if value_bytes == 0 or out.tombstone:
-            raise Malformed("a count of nothing")
+            raise_malformed(b"a count of nothing")
         counted.at, source.at = source.at, source.at + value_bytes
         counted.end = source.at
     value_bytes = take_count(source, 1)
     if value_bytes > VALUE_BYTES_MAX or (out.tombstone and value_bytes != 0):
-        raise Malformed(f"a value of {value_bytes} bytes")
+        with gil:
+            raise Malformed(f"a value of {value_bytes} bytes")
     out.value, out.value_bytes = <const char*>source.at, <uint32_t>value_bytes
     source.at += value_bytes
     return 0

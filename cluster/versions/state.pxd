@@ -4,6 +4,9 @@ from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Sibling
 from libc.stdint cimport uint64_t
 
+cdef enum:
+    STATE_VERSION = 1          # the first byte of an encoded state
+
 
 cdef class State:
     cdef readonly Context seen

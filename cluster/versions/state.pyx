@@ -46,7 +46,7 @@ from cluster.versions.count cimport JOINED, adds_up, count_after, is_joined
 from cluster.versions.context cimport context_bytes, join, put_context, take_context, with_pair
 from cluster.errors import StoreError
 from cluster.versions.head import DamagedHead
-from cluster.versions.head cimport HEAD_VERSION, head_digest, head_record, lifetime, read_head, same_head
+from cluster.versions.head cimport HEAD_VERSION, encode_head, head_digest, lifetime, read_head, same_head
 from cluster.versions.joining import over_text
 from cluster.versions.joining cimport join as join_heads
 from cluster.versions.fields import Malformed
@@ -65,7 +65,6 @@ __all__ = [
     "merge", "overruled", "parse_context", "prune", "put", "to_record", "winner", "winner_row"]
 
 cdef enum:
-    STATE_VERSION = 1
     SIBLINGS_MAX = 100
     SIBLINGS_BYTES_MAX = 32 << 20      # of their values: all are one record, and travel in one frame
 cdef Context NOTHING_SEEN = EMPTY          # without a lookup by name
@@ -540,8 +539,8 @@ cdef bytes record_of(State state, Row* out):
         raise ValueError("an empty state is not stored")
     out.hlc, out.actor, out.annotation = first.hlc, first.actor, 0
     if state.head is not None:
-        out.hlc, out.actor, out.deadline_ms, out.tombstone, value = head_record(state.head)
-        return value
+        out.deadline_ms, out.tombstone = first.deadline_ms, first.tombstone
+        return encode_head(state.head)
     if not first.actor & 1:
         out.deadline_ms, out.tombstone, out.annotation = first.deadline_ms, first.tombstone, first.annotation
         return first.value

@@ -53,6 +53,7 @@ IN_USE = refusal("ERR others use some of these keys")
 TOO_MANY = Failure("BUSY too many commands wait for keys that are in use", True)
 APART = refusal("CROSSSLOT on a cluster a command changes keys of one slot, or of one database that is whole "
                 "(directive cluster-whole-databases)")
+BROKEN = Failure("ERR internal error, see the server's log", False)      # a bug must not keep keys locked
 RUNS_MAX = 100
 RUNS_PER_KEY = 3                     # beyond RUNS_MAX, within the time-out: a large collection takes its own
 TOO_MANY_RUNS = refusal("ERR on a cluster this command, script or transaction needs too many rounds of "
@@ -173,11 +174,9 @@ cdef class Execution(Proposer):
             return
         self.began_ms = self.coordinator.env.steady_ms()
         view.ask(self.coordinator, self.read_level, len(self.keys) != 0, self)
-        if self.coordinator.replica.staged_entries:
-            for key in self.keys:
-                if view.is_foreign(key):
-                    self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
-                    return
+        if view.must_wait():
+            self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
+            return
         view.look_ahead(self.task.reads)
         if view.lacks():
             self.read_wanted()             # at first, or what it came to before others were in its way
@@ -350,6 +349,9 @@ cdef class Execution(Proposer):
             clock.now_ms = max(now_ms, clock.last >> LOGICAL_BITS)
         try:
             self.run_once()
+        except Exception:
+            self.end(BROKEN)
+            raise
         finally:
             clock.now_ms = now_ms
 
@@ -408,7 +410,7 @@ cdef class Execution(Proposer):
         if view.lacks():                   # it was run on guesses
             self.read_wanted()
             return False
-        if view.has_read_foreign and self.keys:
+        if self.keys and view.is_outdated():
             if self.lock_more(view.states):
                 self.forget_read()
                 self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
@@ -508,6 +510,9 @@ cdef class Execution(Proposer):
         except (StoreError, ValueError) as error:
             failure = refusal_for(error)
             self.end(failure, RETRY_MOVED if failure is outcome.MOVED_ON else NO_RETRY)
+        except Exception:
+            self.end(BROKEN)
+            raise
         else:
             if is_ready:
                 self.step()

@@ -144,11 +144,7 @@ cdef class KeyspaceView:
 
     cdef int store(self, bytes key, bytes value, uint64_t deadline_ms, bint adds) except -1:
         """`put` for a value whose size has been checked."""
-        stored = self.stored(key)
-        if stored in self.view.valued:
-            self.view.replace(stored, value, False, deadline_ms, adds)
-        else:
-            self.view.put_blind(stored, value, False, deadline_ms)
+        self.view.overwrite(self.stored(key), value, False, deadline_ms, adds)
         return 0
 
     def delete(self, key):
@@ -162,10 +158,7 @@ cdef class KeyspaceView:
                 view.write_head(stored, state, delete(
                     state.head, view.clock.now_ms, view.stamp_above(state), view.actor))
             return
-        if stored in self.view.valued:
-            self.view.replace(stored, b"", True)
-        else:
-            self.view.put_blind(stored, b"", True)
+        view.overwrite(stored, b"", True, 0, False)
 
     def annotate(self, key, record, deadline_ms):
         view, stored = self.view, self.stored(key)

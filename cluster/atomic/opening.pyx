@@ -198,7 +198,8 @@ cdef class Opening:
         answered = mine
         for since_hlc in starts if wanted else ():
             if since_hlc is None:
-                if replica.own_state(stored).head.hlc != head.hlc:     # there is more, and nothing is lost
+                own = replica.own_state(stored).head
+                if own is None or own.hlc != head.hlc:         # it has changed since, and nothing is lost
                     break
                 replica.indexes.of(prefix).count_again()
                 yield from self.counted_index(stored, head)

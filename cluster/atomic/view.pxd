@@ -18,6 +18,10 @@ cdef class View:
     cdef bint has_read_staged              # something that its leader has staged
     cdef bint has_read_foreign             # a key that another log has staged
     cdef bint is_foreign(self, key) except -1
+    cdef uint64_t sweep_rounds             # that had come to this node when it began to read
+    cdef bint must_wait(self) except -1
+    cdef bint is_outdated(self) except -1
+    cdef State overwrite(self, key, bytes value, bint tombstone, uint64_t deadline_ms, bint adds)
     cdef public bint builds_on_value
     cdef readonly dict states, wanted, written, valued
     cdef readonly dict copies, wanted_copies       # None until a command asks for one

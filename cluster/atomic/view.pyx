@@ -9,6 +9,8 @@ What a command writes is
             what it has read; something concurrent stays beside it as a sibling. Where it has read several
             siblings it builds on the one that GET shows; the others are `overruled`, for the journal.
             Numbers that were added to have the siblings' additions in them already (versions/count.pyx).
+            In a commit log it is enough to have looked at the key (SETNX, EXISTS, WATCH): replicas can then
+            tell that the command has missed a plain SET, which is stamped again (storage/replica.pyx).
     blind   without (SET, MSET, DEL): it replaces everything older
 
 and EXPIRE annotates the version it saw (versions.annotate). Dots are given at once, from a clock
@@ -33,6 +35,7 @@ PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
 
 cdef class View:
     """`states`: stored key -> State, as the quorum read gave it; `wanted`: what is still to be read.
+    `valued`: stored key -> True if the run has seen its value, False if a logged run has only looked at it.
 
     `copies` and `wanted_copies` are the same for what each single replica has (causal.Copy). `guessing` is a
     Replica whose States are gone on with until their keys are read: so a script that finds its keys one by
@@ -104,7 +107,26 @@ cdef class View:
     cdef int ask(self, Coordinator coordinator, int level, bint building, execution) except -1:
         """Where this node answers reads alone, what it has counts as read at this level."""
         self.coordinator, self.level, self.building, self.execution = coordinator, level, building, execution
+        if not self.states:
+            self.sweep_rounds = coordinator.sweeps.holds.rounds
         return 0
+
+    cdef bint must_wait(self) except -1:
+        """Return whether another log has staged one of the locked keys, or a sweep holds its database."""
+        cdef bint is_any_staged = self.coordinator.replica.staged_entries != 0
+        cdef bytes key
+        if self.locked is None:
+            return False
+        for key in self.locked:
+            if (is_any_staged and self.is_foreign(key)) or (
+                    self.leader is not None and self.coordinator.sweeps.holds.is_held(key)):
+                return True
+        return False
+
+    cdef bint is_outdated(self) except -1:
+        """Return whether the command has to read anew, because of another log or a sweep."""
+        return self.has_read_foreign or (self.leader is not None and (
+            self.coordinator.sweeps.holds.is_any_swept(self.states, self.sweep_rounds)))
 
     cdef State look(self, key):
         """What this node has, if it answers reads of the key alone; else None. A command that writes
@@ -181,6 +203,8 @@ cdef class View:
             state = None if self.guessing is None else self.guessing.known(key)
         if state is None:
             raise NeedsDisk
+        if self.leader is not None:
+            self.valued.setdefault(key, False)
         return state
 
     @property
@@ -224,10 +248,18 @@ cdef class View:
         self.builds_on_value = True
         if len(state.siblings) > 1:
             self.overruled = (self.overruled or []) + [(key, one) for one in overruled(state, now_ms)]
-        # A collection has replaced all older strings, and a replica may still have one of them.
-        seen = state.seen if state.head is None else blind(state.head.hlc, 0, b"").seen
-        return self.put_over(key, state, seen, value, tombstone, deadline_ms,
+        return self.put_over(key, state, seen_in(state), value, tombstone, deadline_ms,
                              count_on(state, value, self.actor | 1, now_ms) if adds else b"")
+
+    cdef State overwrite(self, key, bytes value, bint tombstone, uint64_t deadline_ms, bint adds):
+        """A causal or a blind version, by what the run has seen of the key."""
+        has_value = self.valued.get(key)
+        if has_value is None:
+            return self.put_blind(key, value, tombstone, deadline_ms)
+        if has_value:
+            return self.replace(key, value, tombstone, deadline_ms, adds)
+        cdef State state = self.state(key)
+        return self.put_over(key, state, seen_in(state), value, tombstone, deadline_ms, b"")
 
     cpdef State put_blind(self, key, bytes value, bint tombstone=False, uint64_t deadline_ms=0):
         """An entry of a log is never stamped again, so the key is read first, to be later than all of it."""
@@ -286,8 +318,18 @@ cdef class View:
 
     cpdef list changes(self):
         """What there is to write, as Versions."""
-        versions = [version_of(key, state) for key, state in self.written.items()]
+        cdef list versions = []
+        cdef bytes key
+        for key, state in self.written.items():
+            versions.append(version_of(key, state))
+            if self.leader is not None:
+                self.coordinator.sweeps.holds.note_write(key)
         return versions if self.used is None else versions + self.used.versions()
+
+
+cdef inline Context seen_in(State state):
+    """A collection has replaced all older strings, and a replica may still have one of them."""
+    return state.seen if state.head is None else blind(state.head.hlc, 0, b"").seen
 
 
 cpdef Version version_of(bytes key, State state):

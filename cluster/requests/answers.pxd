@@ -2,6 +2,7 @@ from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport Frame, Header
 from cluster.environment cimport Environment
 from cluster.leases.leases cimport Leases
+from cluster.requests.sweeps cimport SweepHolds
 from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint32_t, uint64_t
@@ -12,6 +13,7 @@ cdef class Answers:
     cdef Environment env
     cdef Replica replica
     cdef Leases leases
+    cdef SweepHolds sweep_holds
     cdef Clock clock
     cdef object behind, again
     cdef public object hints

@@ -32,8 +32,8 @@ from cluster.versions.state import DamagedState
 cdef class Answers:
     """`again(member, link, bytes)` takes a frame that had to wait for the disk."""
 
-    def __init__(self, Roster roster, Replica replica, Leases leases, behind, again):
-        self.leases = leases
+    def __init__(self, Roster roster, Replica replica, Leases leases, SweepHolds sweep_holds, behind, again):
+        self.leases, self.sweep_holds = leases, sweep_holds
         self.roster, self.env, self.clock = roster, roster.env, roster.env.clock
         self.replica, self.behind, self.again = replica, behind, again
 
@@ -138,7 +138,7 @@ cdef class Answers:
 
     cdef int receive_sweep(self, int member, object link, const Frame* frame) except -1:
         """SUPERSEDED: done, but this clock was ahead, or showed the same: writes that are left may have been
-        acknowledged here before. (Of two with one timestamp the actor decides.)"""
+        acknowledged here before. (Of two with one timestamp the actor decides.) MISSED: see sweeps.pyx."""
         cdef uint64_t newest_hlc = 0
         if not self.clock.believes(frame.header.hlc):
             self.leases.drop_all()
@@ -151,6 +151,8 @@ cdef class Answers:
         except StoreError as error:
             self.leases.drop_all()
             return self.acknowledge(member, link, frame, REFUSED, 0, str(error).encode())
+        if not self.sweep_holds.admit(<uint8_t>frame.key[0], frame.header.hlc, frame.header.annotation):
+            return self.acknowledge(member, link, frame, MISSED, self.clock.last, b"")
         if self.clock.last >= frame.header.hlc and not frame.header.flags & LAST_ROUND:
             newest_hlc = self.clock.last
         self.clock.follow(frame.header.hlc)

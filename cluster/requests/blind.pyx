@@ -109,7 +109,7 @@ cdef class BlindWrites(Course):
         header.hlc, header.actor = request.hlc, request.actor
         header.deadline_ms, header.timeout_ms = request.deadline_ms, request.timeout_ms
         header.flags = request.flags | TOMBSTONE * request.tombstone | DELEGATED * request.is_delegated
-        request.course, request.target = self, member
+        header.member, request.course, request.target = request.yields, self, member
         request.tally.need = request.plan.need(request.level, True)
         request.was_newest = request.plan.mine >= 0 and self.is_newest_here(request)
         if request.was_newest and not request.is_delegated and self.may_pair(request, member):
@@ -132,6 +132,7 @@ cdef class BlindWrites(Course):
         """Let a member stamp a write again that a logged command has overtaken."""
         self.ended(request)
         request.tally.begin()
+        request.yields |= request.touched != 0
         request.rounds, request.is_delegated, request.cold = request.rounds + 1, True, False
         self.forward(request, member)
 
@@ -259,7 +260,7 @@ cdef class BlindWrites(Course):
         request.key = frame.key[:frame.key_bytes]
         request.value = frame.body[:frame.body_bytes]
         request.hlc, request.actor = frame.header.hlc, frame.header.actor
-        request.stamped_elsewhere = True
+        request.stamped_elsewhere, request.yields = True, frame.header.member != 0
         request.is_delegated = sink.flags != 0 and self.env.stands(link)
         request.deadline_ms = frame.header.deadline_ms
         request.tombstone = frame.header.flags & TOMBSTONE != 0

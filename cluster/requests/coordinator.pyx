@@ -57,7 +57,8 @@ cdef class Coordinator:
         self.blind = HedgedWrites(self.writes, self.reads)
         self.sweeps = Sweeps(self.requests, replica, self.leases, self.commits)
         self.remote = RemoteCommands(self.requests)
-        self.answers = Answers(self.roster, replica, self.leases, self.behind, self.receive_bytes)
+        self.answers = Answers(self.roster, replica, self.leases, self.sweeps.holds, self.behind,
+                               self.receive_bytes)
 
     def use_parts(self, hints, repairer, journal):
         """What else a node has: who keeps hints, who repairs replicas, who notes what lost."""

@@ -54,6 +54,8 @@ cdef class Request:
     cdef uint32_t had                      # replicas that have taken this stamp, and were asked once more
     cdef bint was_newest                   # with this stamp, at this node's replica, when it was forwarded
     cdef bint is_paired                    # and at the first replica, which has it: it is never stamped again
+    cdef bint is_at_holder                 # this node has taken it while it held the read lease
+    cdef bint yields                       # delegated, it is not stamped past another blind write
     cdef bint is_logged                    # an entry of a commit log: it is never stamped again or refused
     cdef bint is_delegated                 # the node that it was forwarded to may stamp it again
     cdef bint was_missed                   # it is OVERTAKEN by a logged command that has not seen it

@@ -11,7 +11,22 @@ from cluster.versions.hlc cimport Clock
 from libc.stdint cimport uint64_t
 
 
+cdef class SweepHolds:
+    cdef Environment env
+    cdef uint64_t rounds                   # of all sweeps that have come here
+    # for each database:
+    cdef uint64_t[256] last_round
+    cdef uint64_t[256] written_hlc         # no logged command has a later stamp
+    cdef uint64_t[256] emptied_hlc         # of the last sweep that was later than all of them
+    cdef uint64_t[256] held_until_ms
+    cdef void note_write(self, const char* key) noexcept
+    cdef bint is_held(self, const char* key) except -1
+    cdef bint is_any_swept(self, dict keys, uint64_t rounds) except -1
+    cdef bint admit(self, int database, uint64_t hlc, uint64_t first_hlc) except -1
+
+
 cdef class Sweeps(Course):
+    cdef SweepHolds holds
     cdef Requests requests
     cdef Roster roster
     cdef Commits commits

@@ -5,34 +5,76 @@ key has a majority of its replicas there; who misses it hears of it as of any ot
 
 A node whose clock is ahead may have acknowledged writes newer than the stamp that are older than this request
 all the same. It says so, and then all are swept once more, past it.
+
+A leader may have stamped a command later than the sweep before that arrived. The command's version would
+survive with all that it was built on, and a busy key would overtake each further round, too. So that node
+answers MISSED, and *holds* the logged commands of the database until a round has passed their stamps.
 """
 
 from functools import partial
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, INSISTS, LAST_ROUND, SUPERSEDED, SWEEP, Frame, Header, complaint_in, make_frame,
-    zero,
+    ACKNOWLEDGE, APPLIED, INSISTS, LAST_ROUND, MISSED, SUPERSEDED, SWEEP, Frame, Header, complaint_in,
+    make_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.leases cimport LEASE_MS
+from cluster.placement.keys cimport DATABASE_AT
 from cluster.quorum.need cimport REPLICAS_MAX
 from cluster.quorum.plan cimport EVERYONE
 from cluster.quorum.tally cimport Tally
 from cluster.requests.request cimport Sink
+from cluster.requests.writes cimport may_restamp
 from cpython.bytes cimport PyBytes_AS_STRING
-from libc.stdint cimport uint32_t
+from libc.stdint cimport uint8_t, uint32_t
 
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import refusal
 
 cdef enum:
     PATIENCE_MS = 50
+    HOLD_MS = 500              # unless the next round comes, which may be from another data centre
+
+
+cdef class SweepHolds:
+    """Keeps the commands that this node runs as a leader on one side of each sweep."""
+
+    def __init__(self, Environment env):
+        self.env = env
+
+    cdef void note_write(self, const char* key) noexcept:
+        """A logged command has just stamped a version of a stored key."""
+        self.written_hlc[<uint8_t>key[DATABASE_AT]] = self.env.clock.last
+
+    cdef bint is_held(self, const char* key) except -1:
+        cdef uint64_t until_ms = self.held_until_ms[<uint8_t>key[DATABASE_AT]]
+        return until_ms != 0 and self.env.steady_ms() < until_ms
+
+    cdef bint is_any_swept(self, dict keys, uint64_t rounds) except -1:
+        """Return whether the database of one of these stored keys has been swept since so many rounds."""
+        cdef bytes key
+        if rounds != self.rounds:
+            for key in keys:
+                if self.last_round[<uint8_t>key[DATABASE_AT]] > rounds:
+                    return True
+        return False
+
+    cdef bint admit(self, int database, uint64_t hlc, uint64_t first_hlc) except -1:
+        """Note a round of a sweep whose first one had `first_hlc`. Return False if another is needed."""
+        self.last_round[database] = self.rounds = self.rounds + 1
+        if self.written_hlc[database] < hlc:
+            self.emptied_hlc[database] = max(self.emptied_hlc[database], hlc)
+            self.held_until_ms[database] = 0
+        elif self.emptied_hlc[database] < first_hlc:
+            self.held_until_ms[database] = self.env.steady_ms() + HOLD_MS
+            return False
+        return True
 
 
 cdef class Sweeps(Course):
     def __init__(self, Requests requests, Replica replica, Leases leases, Commits commits):
-        self.leases = leases
+        self.leases, self.holds = leases, SweepHolds(requests.env)
         self.requests, self.roster, self.commits = requests, requests.roster, commits
         self.env, self.replica, self.clock = requests.env, replica, requests.env.clock
 
@@ -67,6 +109,7 @@ cdef class Sweeps(Course):
 
     cdef int stamp(self, Request request) except -1:
         request.hlc, request.actor = self.clock.tick(), self.roster.actor
+        request.annotation, request.was_missed = request.annotation or request.hlc, False
         return 0
 
     cdef int send_round(self, Request request) except -1:
@@ -77,10 +120,12 @@ cdef class Sweeps(Course):
         zero(&header)
         header.request, header.sent_hlc = request.id, request.hlc - 1      # (see Answers.receive_sweep)
         header.hlc, header.actor, header.since = request.hlc, request.actor, request.plan.since
+        header.annotation = request.annotation
         header.flags = (LAST_ROUND if request.rounds else 0) | (INSISTS if request.insists else 0)
         frame = make_frame(SWEEP, &header, PyBytes_AS_STRING(request.key), 1, b"", 0)
         try:
             self.replica.sweep(request.key[0], request.hlc, request.actor)
+            self.holds.admit(request.key[0], request.hlc, request.annotation)
             if request.insists:
                 self.leases.give_anew()
             if request.plan.mine >= 0:
@@ -101,13 +146,14 @@ cdef class Sweeps(Course):
             return 0
         if status == APPLIED:
             request.tally.take(bit)
-        elif status == SUPERSEDED and self.clock.believes(frame.header.annotation):
+        elif status in (SUPERSEDED, MISSED) and self.clock.believes(frame.header.annotation):
             request.tally.take(bit)            # it has swept what is older
+            request.was_missed |= status == MISSED
             request.tally.older |= bit
             request.newest_hlc = max(request.newest_hlc, frame.header.annotation)
         else:
             request.tally.refuse(bit)
-            request.text = (self.clock.doubt(frame.header.annotation) if status == SUPERSEDED
+            request.text = (self.clock.doubt(frame.header.annotation) if status in (SUPERSEDED, MISSED)
                             else complaint_in(frame))
         return self.judge(request)
 
@@ -116,8 +162,10 @@ cdef class Sweeps(Course):
         if request.result != OPEN:
             return self.requests.forget(request) if tally.over() else 0
         if tally.enough():
-            if not tally.older or request.rounds:
+            if not request.was_missed and (not tally.older or request.rounds):
                 return 0 if self.waits_for_leases(request) else self.requests.finish(request, SUCCESS, None)
+            if not may_restamp(request):
+                return self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
             request.rounds += 1
             self.restamps += 1
             self.clock.follow(request.newest_hlc)

@@ -53,6 +53,8 @@ cdef class Writes(Course):
     cdef int ask_later(self, Request request) except -1
     cdef int ask_again(self, Request request) except -1
     cdef int meet_newer(self, Request request, uint32_t bit, uint64_t newest_hlc) except -1
+    cdef bint may_pass(self, Request request) except -1
+    cdef bint is_replaced_here(self, Request request) except -1
     cdef int follow_command(self, Request request, uint64_t newest_hlc) except -1
 
 

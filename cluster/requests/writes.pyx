@@ -9,7 +9,8 @@ stamped again, past what was met: so a SET takes effect although another node's 
 round is not counted in a later one: acknowledgements name the stamp.
 
 A write that the holder of a read lease has taken is not stamped again. The holder had all that was
-acknowledged, so whatever is newer came later; and clients may have read the write there already.
+acknowledged, so whatever is newer came later; and clients may have read the write there already. At other
+levels than QUORUM it is stamped again only while nothing has followed it at the holder.
 
 A write that a logged command has overtaken without having seen it is always stamped again, and by the leader:
 a counter that is written all the time would overtake the stamps of any other node.
@@ -34,6 +35,7 @@ from cluster.requests.successors cimport end_with_successor
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.row cimport Row
+from cluster.versions.state cimport State
 from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
@@ -124,7 +126,7 @@ cdef class Writes(Course):
     cdef int stamp(self, Request request) except -1:
         """A new dot, greater than all seen."""
         cdef Version change
-        request.hlc, request.was_newest = self.clock.tick(), False
+        request.hlc, request.was_newest, request.is_at_holder = self.clock.tick(), False, False
         if request.changes is None:
             request.actor = self.roster.actor
             return 0
@@ -197,7 +199,7 @@ cdef class Writes(Course):
             answer = self.apply_mine(request)
             if answer == COLD:
                 return 0
-            if answer == UNSEEN or answer == STAGED:
+            if answer == UNSEEN or answer == STAGED or (answer == OLDER and self.may_pass(request)):
                 return self.follow_command(request, self.replica.newest_hlc)
             if answer == OLDER and request.stamped_elsewhere and request.changes is None:
                 request.newest_hlc = self.replica.newest_hlc       # however far ahead: who stamps shall know
@@ -206,7 +208,8 @@ cdef class Writes(Course):
                 return self.requests.finish(request, FAILED, Failure(
                     request.text, not request.touched and not request.forwarded))
             if answer == TAKEN and not request.is_paired and request.changes is None:
-                request.is_paired = request.level == QUORUM and has_all(self.leases, plan, request.key)
+                request.is_at_holder = has_all(self.leases, plan, request.key)
+                request.is_paired = request.is_at_holder and request.level == QUORUM
             if answer == TAKEN and tally.acks and self.requests.under_way >= BUSY_REQUESTS:
                 self.unbind(request)
                 is_spare = not tally.bound
@@ -258,7 +261,7 @@ cdef class Writes(Course):
             self.env.call_later(STAGED_LOOK_MS, partial(self.go_on, request))
             answer = COLD
         if answer == COLD:
-            request.cold = True
+            request.cold = request.yields = True
         elif answer == TAKEN and request.flags & SOLE and self.replica.beside:
             request.tally.beside |= bit
             request.touched |= bit
@@ -335,7 +338,7 @@ cdef class Writes(Course):
             self.bind(request, position, frame.header.member, frame.header.timeout_ms)
         if (request.had & bit or request.is_logged) and (status == SUPERSEDED or status == BESIDE):
             status = APPLIED               # something newer has come since
-        elif request.is_paired and status == SUPERSEDED:
+        elif status == SUPERSEDED and (request.is_paired or self.is_replaced_here(request)):
             status, request.beat = APPLIED, 0      # no mark: that replica has something that this one lacks
         if status == APPLIED or (status == BESIDE and not request.flags & SOLE):
             tally.take(bit)
@@ -371,6 +374,20 @@ cdef class Writes(Course):
             request.tally.take(bit)        # what was annotated is replaced
         request.newest_hlc = max(request.newest_hlc, newest_hlc)
         return 0
+
+    cdef bint may_pass(self, Request request) except -1:
+        """Return whether a delegated write may be stamped past another blind write. It yields if a read may
+        have shown it already, and after a wait, since its client's next write may have come meanwhile."""
+        return (request.is_delegated and not request.yields and self.clock.believes(
+            self.replica.newest_hlc) and has_all(self.leases, request.plan, request.key))
+
+    cdef bint is_replaced_here(self, Request request) except -1:
+        """Return whether something may have followed a write that this node took as the lease holder."""
+        if not request.is_at_holder:
+            return False
+        cdef State state = self.replica.known(request.key)
+        return state is None or max(
+            state.seen.greatest().hlc, self.replica.staged_hlc(request.key)) > request.hlc
 
     cdef int follow_command(self, Request request, uint64_t newest_hlc) except -1:
         """Put a write behind the logged command that has overtaken it. The leader does that if it can."""

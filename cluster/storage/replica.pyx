@@ -48,7 +48,7 @@ from cluster.placement.keys cimport DATABASE_AT, is_item_database, is_stored_key
 from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
-from cluster.versions.head cimport Head, is_head
+from cluster.versions.head cimport ALL, Head, is_head
 from cluster.versions.joining cimport without_late, without_ripe
 from cluster.versions.sibling cimport Sibling, annotated_later
 from cluster.versions.state cimport (
@@ -558,7 +558,7 @@ cdef bint has_missed(const Row* there, const Row* row) except -1:
     cdef State state = state_of(there)
     cdef Sibling last = state.siblings[-1]
     if state.head is not None:
-        return state.head.birth_hlc < row.hlc
+        return state.head.birth_hlc < row.hlc or state.head.cover.get(ALL, 0) < row.hlc
     return not state.covers(row.hlc, row.actor) or (last.hlc == row.hlc and last.actor == row.actor)
 
 

@@ -40,7 +40,14 @@ cdef dict by_handler = {load()[name].handler: shortcut for name, shortcut in {
 
 cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args, node):
     """Return the reply of a command whose arity fits, or NotImplemented. Raises NeedsDisk, StoreError."""
-    cdef int shortcut = by_handler.get(row.handler, NONE)
+    cdef Py_ssize_t looked_at = len(keyspace.view.valued)
+    reply = reply_of(keyspace, by_handler.get(row.handler, NONE), args, node)
+    if reply is NotImplemented and len(keyspace.view.valued) > looked_at:
+        keyspace.view.valued.popitem()     # the handler may refuse the command without a look at its key
+    return reply
+
+
+cdef object reply_of(KeyspaceView keyspace, int shortcut, list args, node):
     cdef int64_t step = 1 if shortcut == INCR else -1
     if shortcut == NONE or (shortcut == INCRBY and not parse_integer(args[2], len(args[2]), &step)):
         return NotImplemented

@@ -21,11 +21,11 @@ def warm_up(nodes, *commands):
         nodes.wait_ms(STEP_MS)
 
 
-def run_at_leader(nodes, command):
-    """Begin a command whose stamp is later than any before it."""
+def run_at_leader(nodes, *commands):
+    """Begin commands whose stamps are later than any before them."""
     for node in nodes:
         node.clock.now_ms += 1
-    return nodes.begin(0, command)
+    return nodes.begin(0, *commands)
 
 
 def is_for_leader(frame):
@@ -145,6 +145,55 @@ def test_a_missed_set_does_not_return_after_a_later_one(nodes):
     deliver_lost(nodes)
     assert not written.is_done() and run_at_leader(nodes, "SET n 60").is_done()
     nodes.lose_frames()
+    deliver_lost(nodes)
+    assert nodes.finish(written) == b"OK"
+    assert shown(nodes) == {b"60"}
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+@pytest.mark.parametrize("first, commands", [
+    ("DEL n", ["SETNX n 1"]),
+    ("DEL n", ["MSETNX n 1 {n}o 1"]),
+    ("DEL n", ["HSET n field 1"]),
+    ("SET {n}o 1", ["RENAMENX {n}o n"]),
+    ("DEL n", [("EVAL", "if redis.call('LLEN', KEYS[1]) == 0 then redis.call('SET', KEYS[1], 1) end", 1, "n")]),
+    ("SET n 1", [("EVAL", "if redis.call('TTL', KEYS[1]) < 0 then redis.call('DEL', KEYS[1]) end", 1, "n")]),
+    ("SET n 1", ["WATCH n", "MULTI", "SET n 2", "EXEC"]),
+    ("SET n 1", ["WATCH n", "MULTI", "DEL n", "EXEC"]),
+])
+def test_a_set_follows_a_command_that_has_only_looked_at_its_key(nodes, asked, first, commands):
+    warm_up(nodes, first)
+    nodes.lose_frames(is_for_leader)
+    written = nodes.begin(asked, "SET n 50")
+    nodes.wait_ms(STEP_MS)
+    assert not written.is_done() and run_at_leader(nodes, *commands).is_done()
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    assert nodes.finish(written) == b"OK"
+    assert shown(nodes) == {b"50"}
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+def test_a_set_gets_through_although_counts_and_other_sets_overtake_it_in_turns(nodes, asked):
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(is_for_leader)
+    written = nodes.begin(asked, "SET n 500")
+    for command in ["INCR n", "SET n 7"]:
+        assert not written.is_done()
+        run_at_leader(nodes, command)
+        deliver_lost(nodes)
+    assert written.is_done() and parsed(written.output) == [b"OK"]
+    assert shown(nodes) == {b"500"}
+
+
+def test_a_set_at_level_all_takes_effect_once(nodes):
+    """A slow replica gets a later SET first."""
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(lambda frame: frame.target == 2 and frame.kind == "W")
+    written = nodes.begin(0, "KV.CONSISTENCY WRITE ALL", "SET n 50")
+    assert nodes.ask(0, "INCR n") == 51
+    nodes.lose_frames()
+    assert nodes.ask(0, "SET n 60") == b"OK"
     deliver_lost(nodes)
     assert nodes.finish(written) == b"OK"
     assert shown(nodes) == {b"60"}

@@ -129,7 +129,7 @@ cdef class BlindWrites(Course):
         return self.writes.coordinate(request)
 
     def delegate(self, Request request, int member):
-        """Let a member stamp a write again that a logged command has overtaken."""
+        """Let a member stamp a write again that was overtaken."""
         self.ended(request)
         request.tally.begin()
         request.yields |= request.touched != 0
@@ -152,6 +152,7 @@ cdef class BlindWrites(Course):
         if status == PAIRED:
             return self.go_on_paired(request, frame)
         request.touched = frame.header.member != 0
+        request.yields |= request.touched
         if status == OVERTAKEN and frame.header.flags & WAS_MISSED:
             if request.successor is not None:
                 return end_with_successor(self.requests, request)

@@ -13,8 +13,9 @@ A write in doubt also succeeds with a later write of its key from this node, whi
 coordinator cannot tell, and no such write follows within DOUBT_MS, the outcome is unknown.
 
 A key that is written more often than the coordinator answers would overtake a write for ever. So one that is
-overtaken again and again, and that nobody has stored, is stamped after the read and goes on from here. Over
-the work of commands without a log it keeps the right to be stamped again, or they would hide it.
+overtaken again and again, and that nobody has stored, is delegated (blind.pyx). If the coordinator cannot take
+it, for lack of a read lease, it is stamped after the read and goes on from here. Over the work of commands
+without a log it keeps the right to be stamped again, or they would hide it.
 
 Sources: Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly in Message-Passing Systems", 1995.
 """
@@ -71,8 +72,11 @@ cdef class HedgedWrites(BlindWrites):
         if request.touched and request.successor is None and request.id in self.probes:
             return self.probe(request, True)
         self.ended(request)
-        if request.rounds >= (1 if request.hedged else ROUNDS_FORWARDED) and not request.touched and (
-                may_pass(request, newest_hlc, self)):
+        cdef bint is_free = not request.touched and may_pass(request, newest_hlc, self)
+        if is_free and request.rounds == ROUNDS_FORWARDED - 1 and not request.hedged:
+            self.delegate(request, request.target)
+            return 0
+        if is_free and request.rounds >= (1 if request.hedged else ROUNDS_FORWARDED):
             self.restamps += 1
             self.writes.stamp_past(request, newest_hlc)
             return self.read_key(request, Probe(self, request.id, True, False))

@@ -197,3 +197,15 @@ def test_a_set_at_level_all_takes_effect_once(nodes):
     deliver_lost(nodes)
     assert nodes.finish(written) == b"OK"
     assert shown(nodes) == {b"60"}
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+def test_the_leader_stamps_a_set_that_other_sets_overtake_again_and_again(nodes, asked):
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(is_for_leader)
+    written = nodes.begin(asked, "SET n 500")
+    while not written.is_done():
+        run_at_leader(nodes, "SET n 7", "INCR n")
+        deliver_lost(nodes)
+    assert parsed(written.output) == [b"OK"]
+    assert shown(nodes) == {b"500"}

@@ -156,7 +156,7 @@ def test_a_missed_set_does_not_return_after_a_later_one(nodes):
     ("DEL n", ["MSETNX n 1 {n}o 1"]),
     ("DEL n", ["HSET n field 1"]),
     ("SET {n}o 1", ["RENAMENX {n}o n"]),
-    ("DEL n", [("EVAL", "if redis.call('LLEN', KEYS[1]) == 0 then redis.call('SET', KEYS[1], 1) end", 1, "n")]),
+    ("DEL n", [("EVAL", "if redis.call('LLEN', 'n') == 0 then redis.call('SET', 'n', 1) end", 1, "n")]),
     ("SET n 1", [("EVAL", "if redis.call('TTL', KEYS[1]) < 0 then redis.call('DEL', KEYS[1]) end", 1, "n")]),
     ("SET n 1", ["WATCH n", "MULTI", "SET n 2", "EXEC"]),
     ("SET n 1", ["WATCH n", "MULTI", "DEL n", "EXEC"]),

@@ -108,18 +108,18 @@ cdef class KeyspaceView:
         return list(live_items(head, self.view.clock.now_ms).items())
 
     def type(self, key):
-        state = self.view.state(self.stored(key))
+        state = self.view.inspect(self.stored(key))
         return None if live(state, self.view.clock.now_ms) is None else record_of(state, None).type
 
     def exists(self, key):
         return self.shown(key) is not None
 
     def deadline(self, key):
-        state = self.view.state(self.stored(key))
+        state = self.view.inspect(self.stored(key))
         return -2 if live(state, self.view.clock.now_ms) is None else deadline_of(state)
 
     def dot(self, key):
-        state = self.view.state(self.stored(key))
+        state = self.view.inspect(self.stored(key))
         sibling = winner(state)
         if sibling is None:
             return None

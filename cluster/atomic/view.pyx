@@ -251,10 +251,18 @@ cdef class View:
         return self.put_over(key, state, seen_in(state), value, tombstone, deadline_ms,
                              count_on(state, value, self.actor | 1, now_ms) if adds else b"")
 
+    cdef State inspect(self, key):
+        """`state` for a command that shows a key's type, deadline or version. In a log these count as its
+        value, since a missed SET may have changed them."""
+        cdef State state = self.state(key)
+        if self.leader is not None:
+            self.valued[key] = True
+        return state
+
     cdef State overwrite(self, key, bytes value, bint tombstone, uint64_t deadline_ms, bint adds):
         """A causal or a blind version, by what the run has seen of the key."""
         has_value = self.valued.get(key)
-        if has_value is None:
+        if has_value is None or (tombstone and not has_value):     # DEL itself looks whether the key exists
             return self.put_blind(key, value, tombstone, deadline_ms)
         if has_value:
             return self.replace(key, value, tombstone, deadline_ms, adds)

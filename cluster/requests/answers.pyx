@@ -138,20 +138,24 @@ cdef class Answers:
 
     cdef int receive_sweep(self, int member, object link, const Frame* frame) except -1:
         """SUPERSEDED: done, but this clock was ahead, or showed the same: writes that are left may have been
-        acknowledged here before. (Of two with one timestamp the actor decides.) MISSED: see sweeps.pyx."""
+        acknowledged here before. (Of two with one timestamp the actor decides.) For holds, see sweeps.pyx."""
         cdef uint64_t newest_hlc = 0
+        cdef int database = <uint8_t>frame.key[0]
+        if frame.header.flags & QUIET:
+            self.sweep_holds.release(database, frame.header.hlc)
+            return 0
         if not self.clock.believes(frame.header.hlc):
             self.leases.drop_all()
             return self.acknowledge(member, link, frame, DRIFTED, 0,
                                     self.clock.doubt(frame.header.hlc).encode())
         try:
-            self.replica.sweep(<uint8_t>frame.key[0], frame.header.hlc, frame.header.actor)
+            self.replica.sweep(database, frame.header.hlc, frame.header.actor)
             if frame.header.flags & INSISTS:
                 self.leases.give_anew()
         except StoreError as error:
             self.leases.drop_all()
             return self.acknowledge(member, link, frame, REFUSED, 0, str(error).encode())
-        if not self.sweep_holds.admit(<uint8_t>frame.key[0], frame.header.hlc, frame.header.annotation):
+        if frame.header.flags & AWAITED and not self.sweep_holds.admit(database, frame.header.hlc):
             return self.acknowledge(member, link, frame, MISSED, self.clock.last, b"")
         if self.clock.last >= frame.header.hlc and not frame.header.flags & LAST_ROUND:
             newest_hlc = self.clock.last

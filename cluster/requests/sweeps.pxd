@@ -18,11 +18,13 @@ cdef class SweepHolds:
     cdef uint64_t[256] last_round
     cdef uint64_t[256] written_hlc         # no logged command has a later stamp
     cdef uint64_t[256] emptied_hlc         # of the last sweep that was later than all of them
+    cdef uint64_t[256] held_hlc            # of the last sweep that has held it
     cdef uint64_t[256] held_until_ms
     cdef void note_write(self, const char* key) noexcept
     cdef bint is_held(self, const char* key) except -1
     cdef bint is_any_swept(self, dict keys, uint64_t rounds) except -1
-    cdef bint admit(self, int database, uint64_t hlc, uint64_t first_hlc) except -1
+    cdef bint admit(self, int database, uint64_t hlc) except -1
+    cdef void release(self, int database, uint64_t hlc) noexcept
 
 
 cdef class Sweeps(Course):
@@ -38,5 +40,7 @@ cdef class Sweeps(Course):
     cdef int begin(self, Request request) except -1
     cdef int stamp(self, Request request) except -1
     cdef int send_round(self, Request request) except -1
+    cdef int finish(self, Request request, int result, failure) except -1
+    cdef int release(self, Request request) except -1
     cdef bint waits_for_leases(self, Request request) except -1
     cdef Need need_of_all(self, Plan everyone)

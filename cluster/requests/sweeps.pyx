@@ -6,17 +6,18 @@ key has a majority of its replicas there; who misses it hears of it as of any ot
 A node whose clock is ahead may have acknowledged writes newer than the stamp that are older than this request
 all the same. It says so, and then all are swept once more, past it.
 
-A leader may have stamped a command later than the sweep before that arrived. The command's version would
-survive with all that it was built on, and a busy key would overtake each further round, too. So that node
-answers MISSED, and *holds* the logged commands of the database until a round has passed their stamps.
+A leader may have stamped a command later than the sweep before that arrived. The command's versions would
+survive with all that they were built on, beside older keys of the same transactions that do not. So each node
+*holds* the logged commands of the database from the first round until it is released. It answers MISSED while
+any of them has a later stamp than the sweep, which is then repeated.
 """
 
 from functools import partial
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, INSISTS, LAST_ROUND, MISSED, SUPERSEDED, SWEEP, Frame, Header, complaint_in,
-    make_frame, zero,
+    ACKNOWLEDGE, APPLIED, AWAITED, INSISTS, LAST_ROUND, MISSED, QUIET, SUPERSEDED, SWEEP, Frame, Header,
+    complaint_in, make_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.leases cimport LEASE_MS
@@ -34,7 +35,7 @@ from cluster.quorum.failure import refusal
 
 cdef enum:
     PATIENCE_MS = 50
-    HOLD_MS = 500              # unless the next round comes, which may be from another data centre
+    HOLD_MS = 500              # unless it is released, which may take a round trip to another data centre
 
 
 cdef class SweepHolds:
@@ -60,16 +61,22 @@ cdef class SweepHolds:
                     return True
         return False
 
-    cdef bint admit(self, int database, uint64_t hlc, uint64_t first_hlc) except -1:
-        """Note a round of a sweep whose first one had `first_hlc`. Return False if another is needed."""
+    cdef bint admit(self, int database, uint64_t hlc) except -1:
+        """Hold a database for a round of a sweep. Return False if another round is needed."""
+        if hlc <= self.emptied_hlc[database]:
+            return True
         self.last_round[database] = self.rounds = self.rounds + 1
-        if self.written_hlc[database] < hlc:
-            self.emptied_hlc[database] = max(self.emptied_hlc[database], hlc)
-            self.held_until_ms[database] = 0
-        elif self.emptied_hlc[database] < first_hlc:
-            self.held_until_ms[database] = self.env.steady_ms() + HOLD_MS
+        self.held_hlc[database] = max(self.held_hlc[database], hlc)
+        self.held_until_ms[database] = self.env.steady_ms() + HOLD_MS
+        if self.written_hlc[database] >= hlc:
             return False
+        self.emptied_hlc[database] = hlc
         return True
+
+    cdef void release(self, int database, uint64_t hlc) noexcept:
+        """The sweep with this stamp is over. A later one may still be under way."""
+        if hlc >= self.held_hlc[database]:
+            self.held_until_ms[database] = 0
 
 
 cdef class Sweeps(Course):
@@ -109,7 +116,7 @@ cdef class Sweeps(Course):
 
     cdef int stamp(self, Request request) except -1:
         request.hlc, request.actor = self.clock.tick(), self.roster.actor
-        request.annotation, request.was_missed = request.annotation or request.hlc, False
+        request.was_missed = False
         return 0
 
     cdef int send_round(self, Request request) except -1:
@@ -120,12 +127,11 @@ cdef class Sweeps(Course):
         zero(&header)
         header.request, header.sent_hlc = request.id, request.hlc - 1      # (see Answers.receive_sweep)
         header.hlc, header.actor, header.since = request.hlc, request.actor, request.plan.since
-        header.annotation = request.annotation
-        header.flags = (LAST_ROUND if request.rounds else 0) | (INSISTS if request.insists else 0)
+        header.flags = AWAITED | (LAST_ROUND if request.rounds else 0) | (INSISTS if request.insists else 0)
         frame = make_frame(SWEEP, &header, PyBytes_AS_STRING(request.key), 1, b"", 0)
         try:
             self.replica.sweep(request.key[0], request.hlc, request.actor)
-            self.holds.admit(request.key[0], request.hlc, request.annotation)
+            self.holds.admit(request.key[0], request.hlc)
             if request.insists:
                 self.leases.give_anew()
             if request.plan.mine >= 0:
@@ -163,9 +169,9 @@ cdef class Sweeps(Course):
             return self.requests.forget(request) if tally.over() else 0
         if tally.enough():
             if not request.was_missed and (not tally.older or request.rounds):
-                return 0 if self.waits_for_leases(request) else self.requests.finish(request, SUCCESS, None)
+                return 0 if self.waits_for_leases(request) else self.finish(request, SUCCESS, None)
             if not may_restamp(request):
-                return self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
+                return self.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
             request.rounds += 1
             self.restamps += 1
             self.clock.follow(request.newest_hlc)
@@ -175,7 +181,24 @@ cdef class Sweeps(Course):
             return 0
         if tally.fenced:
             return self.requests.outrun(request)
-        return self.requests.finish(request, NO_QUORUM, outcome.no_quorum(request, True))
+        return self.finish(request, NO_QUORUM, outcome.no_quorum(request, True))
+
+    cdef int finish(self, Request request, int result, failure) except -1:
+        self.release(request)
+        return self.requests.finish(request, result, failure)
+
+    cdef int release(self, Request request) except -1:
+        """Let the commands of the database go on everywhere."""
+        cdef Header header
+        zero(&header)
+        header.sent_hlc, header.hlc, header.flags = self.clock.last, request.hlc, QUIET
+        header.actor = request.actor
+        frame = make_frame(SWEEP, &header, PyBytes_AS_STRING(request.key), 1, b"", 0)
+        self.holds.release(request.key[0], request.hlc)
+        for member in request.plan.replicas:
+            if member != self.roster.me:
+                self.env.send(member, frame)
+        return 0
 
     cdef bint waits_for_leases(self, Request request) except -1:
         """Whoever has not answered may read by one, and show what is deleted (leases.pyx). So if it is silent
@@ -193,6 +216,7 @@ cdef class Sweeps(Course):
         if request.insists:
             return False
         request.insists, request.due_ms = True, 0
+        self.release(request)
         self.send_round(request)
         return True
 

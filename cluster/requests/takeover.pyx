@@ -13,9 +13,9 @@ A write in doubt also succeeds with a later write of its key from this node, whi
 coordinator cannot tell, and no such write follows within DOUBT_MS, the outcome is unknown.
 
 A key that is written more often than the coordinator answers would overtake a write for ever. So one that is
-overtaken again and again, and that nobody has stored, is delegated (blind.pyx). If the coordinator cannot take
-it, for lack of a read lease, it is stamped after the read and goes on from here. Over the work of commands
-without a log it keeps the right to be stamped again, or they would hide it.
+overtaken again and again, and that nobody has stored, is delegated (blind.pyx). If the coordinator has no
+read lease, it is stamped after the read instead, and goes on from here. Over the work of commands without a
+log it keeps the right to be stamped again, or they would hide it.
 
 Sources: Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly in Message-Passing Systems", 1995.
 """

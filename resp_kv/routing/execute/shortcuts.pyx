@@ -40,8 +40,11 @@ cdef dict by_handler = {load()[name].handler: shortcut for name, shortcut in {
 
 cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args, node):
     """Return the reply of a command whose arity fits, or NotImplemented. Raises NeedsDisk, StoreError."""
+    cdef int shortcut = by_handler.get(row.handler, NONE)
+    if shortcut == NONE:
+        return NotImplemented
     cdef Py_ssize_t looked_at = len(keyspace.view.valued)
-    reply = reply_of(keyspace, by_handler.get(row.handler, NONE), args, node)
+    reply = reply_of(keyspace, shortcut, args, node)
     if reply is NotImplemented and len(keyspace.view.valued) > looked_at:
         keyspace.view.valued.popitem()     # the handler may refuse the command without a look at its key
     return reply
@@ -49,7 +52,7 @@ cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args, node):
 
 cdef object reply_of(KeyspaceView keyspace, int shortcut, list args, node):
     cdef int64_t step = 1 if shortcut == INCR else -1
-    if shortcut == NONE or (shortcut == INCRBY and not parse_integer(args[2], len(args[2]), &step)):
+    if shortcut == INCRBY and not parse_integer(args[2], len(args[2]), &step):
         return NotImplemented
     if shortcut == INCR or shortcut == DECR or shortcut == INCRBY:
         return add(keyspace, args[1], step)
@@ -97,6 +100,7 @@ cdef object read(KeyspaceView keyspace, int shortcut, list args):
     if shortcut == EXISTS:
         return int(shown is not None) if len(args) == 2 else NotImplemented
     if shortcut == PTTL:
+        view.inspect(stored)
         if shown is None:
             return -2
         deadline_ms = deadline_of(state)

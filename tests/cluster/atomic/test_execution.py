@@ -47,6 +47,14 @@ def test_commands_at_once_run_one_after_the_other(nodes):
     assert nodes[0].locks.held == {} and nodes[0].locks.waiting == 0
 
 
+def test_a_command_that_raises_frees_its_key(nodes):
+    ended = []
+    with pytest.raises(ZeroDivisionError):
+        nodes[0].start(lambda view: 1 // 0, [KEY], lambda reply, error: ended.append(error))
+    assert ended == ["ERR internal error, see the server's log"]
+    assert nodes.command(0, increment(b"a"), b"a") == [(b"1", None)]
+
+
 def test_another_coordinator_sees_what_the_first_has_acknowledged(nodes):
     for number in range(1, 10):
         assert nodes.command(number % 3, increment(b"a"), b"a") == [(b"%d" % number, None)]

@@ -73,3 +73,24 @@ def test_a_command_that_has_read_before_the_flush_reads_again(nodes, asked):
     nodes.lose_frames()
     nodes.deliver_late(nodes.lost)
     assert nodes.finish(counted) == 1
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+def test_a_second_round_deletes_no_half_of_a_transaction(nodes, asked):
+    """Node 2 asks for that round, since its clock is ahead."""
+    prepare(nodes, "SET {t}total 1000", "INCR {t}total")
+    nodes[2].clock.now_ms += 1
+    nodes[2].clock.stamp()
+    nodes.lose_frames(lambda frame: frame.kind == "D")
+    flush = nodes.begin(asked, "FLUSHDB")
+    deliver_sweep(nodes)
+    transactions = [nodes.begin(0, "MULTI", "INCR {t}total", "INCR {t}a", "EXEC")]
+    deliver_sweep(nodes)
+    for node in nodes:
+        node.clock.now_ms += 3
+    transactions.append(nodes.begin(0, "MULTI", "INCR {t}total", "INCR {t}b", "EXEC"))
+    nodes.lose_frames()
+    nodes.deliver_late(nodes.lost)
+    assert nodes.finish(flush) == b"OK" and all(map(nodes.finish, transactions))
+    total, *parts = [int(number or 0) for number in nodes.ask(0, "MGET {t}total {t}a {t}b")]
+    assert total == sum(parts)

@@ -2,18 +2,20 @@
 
     look      which version of the key is there
     copy      COPY runs where the new key is; the old one is read from a quorum, as by any other reader
-    delete    where the old key is, unless it has changed since the look: then all of it once more
+    delete    where the old key is, unless it has changed since the look
+    undo      if it has: delete the copy, unless that has changed, too, and begin again
 
 The key is in both databases for a moment, and stays there if the node of its client dies meanwhile; it is
 never in none. COPY to such a database is the second step alone.
 """
 
 from resp_kv.commands.table import row_of
-from resp_kv.routing.execute.job import Job
+from resp_kv.routing.execute.job import Job, dot_of
 
 TRIES_MAX = 10
 CHANGED = frozenset((b"*-1\r\n", b"_\r\n"))
-CHANGES_ALWAYS = "ERR the key changes all the time; it is in both databases now"
+CHANGES_ALWAYS = "ERR the key changes all the time; it was not moved"
+IN_BOTH = "ERR the key and its copy were both changed meanwhile; it is in both databases now"
 
 
 class CrossDatabaseMove:
@@ -21,8 +23,10 @@ class CrossDatabaseMove:
 
     def __init__(self, router, job, then):
         self.router, self.job, self.then = router, job, then
-        self.key, self.target, self.tries = job.args[1], job.args[2], 0
-        self.dot = None
+        self.key, self.tries = job.args[1], 0
+        self.dot = self.copy_dot = None
+        self.at_target = job.like(job.args)
+        self.at_target.db = int(job.args[2])
 
     def look(self):
         self.tries += 1
@@ -33,18 +37,13 @@ class CrossDatabaseMove:
         if error is not None:
             self.then(None, error)
             return
-        words = [b"COPY", self.key, self.key, b"DB", self.target]
-        if self.tries > 1:
-            words.append(b"REPLACE")         # what is there is its own
-        self.run(self.job.like(words), self.delete)
+        self.run(self.job.like(self.job.args), self.delete)
 
     def delete(self, reply, error):
-        if error is not None:
-            self.then(None, error)
+        if error is not None or not reply.startswith(b"$"):    # no such key, or one in the other database
+            self.then(reply, error)
             return
-        if reply != b":1\r\n":              # there is no such key, or there is one in the other database
-            self.then(reply if self.tries == 1 else b":1\r\n", None)
-            return
+        self.copy_dot = dot_of(reply.split()[1:])
         self.run(deletion(self.job, self.key, self.dot), self.deleted)
 
     def deleted(self, reply, error):
@@ -52,10 +51,25 @@ class CrossDatabaseMove:
             self.then(None, error)
         elif reply not in CHANGED:
             self.then(b":1\r\n", None)
+        else:
+            self.run(deletion(self.at_target, self.key, self.copy_dot), self.undone)
+
+    def undone(self, reply, error):
+        if error is not None:
+            self.then(None, error)
+        elif reply in CHANGED:
+            read_dot(self.router, self.at_target, self.key, self.check_copy)
         elif self.tries < TRIES_MAX:
             self.look()
         else:
             self.then(None, CHANGES_ALWAYS)
+
+    def check_copy(self, dot, error):
+        """A copy that has merely expired is as good as deleted."""
+        if error is None and dot == (*self.copy_dot[:-1], True):
+            self.undone(b"", None)
+        else:
+            self.then(None, error or IN_BOTH)
 
     def run(self, job, then):
         self.router.run(job, then)

@@ -97,6 +97,9 @@ class ObservedNode(ServingNode):
             self.note_stamp(operation, request)
             if request.result:
                 del self.writing[operation]
+        for request in self.coordinator.requests.pending.values():
+            if request.rounds and request.value and request not in self.writing.values():
+                self.note_delegated(request)
         for call, connection in list(self.sockets.items()):
             output = connection.take_output()
             assert not connection.closing
@@ -108,7 +111,15 @@ class ObservedNode(ServingNode):
                 call.operation.seen = None
                 del self.reading[call.operation]
 
+    def note_delegated(self, request):
+        """Note the dot that this node has given to the SET of another node's client."""
+        for operation in self.world.operations:
+            if operation.kind == "SET" and is_request_of(operation, request):
+                self.note_stamp(operation, request)
+
     def note_stamp(self, operation, request):
+        if operation.dots and request.hlc < operation.dot[0]:      # the leader has stamped it since
+            return
         if operation.kind == "SET" and operation.dots and request.hlc != operation.dot[0]:
             operation.restamped_us = self.loop.now_us
         if operation.kind == "SET" and request.rounds == 0:

@@ -8,7 +8,8 @@ from cluster.bus.wire cimport RESP3, STRICT
 from cluster.placement.keys cimport PREFIX_BYTES, stored_key
 from libc.stdint cimport int64_t, uint64_t
 from posix.strings cimport strcasecmp
-from resp_kv.commands.row cimport BLIND, BY_SHA, CONDITIONAL, DECIDES, ONE_KEY, QUICK, SCRIPT, SORT, WATCH
+from resp_kv.commands.row cimport (
+    BLIND, BY_SHA, CONDITIONAL, DECIDES, ONE_KEY, QUICK, SCRIPT, SORT, TWO_DATABASES, WATCH)
 from resp_kv.resp.encoding cimport text_bytes_in, write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.writer cimport ReplyBuffer
@@ -181,6 +182,8 @@ cdef class Job:
         if self.row.route == WATCH:        # the node of its client notes the dots
             context.keyspace.need(self.args[1:])
             return [b" ".join(dot_words(context.keyspace.dot(key))) for key in self.args[1:]]
+        if self.row.route == TWO_DATABASES and len(self.stored) == 1 and self.row.name == "move":
+            return copy_for_move(context, self.args[1], self.args[2])
         reply = context.run(self.row, self.args)
         return reply if self.row.is_write or is_short(reply) else check_reply(context, self.row, reply)
 
@@ -299,6 +302,13 @@ cdef bytes user_to_send(home, list commands):
 
 cdef int database_after(Command row, args, int db, keyspaces) except -1:
     return db if row.first_key or row.movable_keys else selected(row, args, db, len(keyspaces))
+
+
+cdef object copy_for_move(CommandContext context, bytes key, bytes target):
+    """Run the step of a MOVE that needs only the new key's lock (move.py). Return 0, or the copy's dot."""
+    if not context.run(context.real.commands[b"copy"], [b"COPY", key, key, b"DB", target]):
+        return 0
+    return b" ".join(dot_words(context.node.keyspaces[int(target)].dot(key)))
 
 
 def dot_words(dot):

@@ -4,11 +4,13 @@ Node 0 runs the commands of the databases 3 and 6, node 1 those of 1, node 2 tho
 """
 
 from itertools import count
+from unittest.mock import patch
 
 import pytest
 
 from cluster.atomic import opening
 from cluster.repair import fetch
+from resp_kv.routing.move import CrossDatabaseMove
 from tests.resp_kv.routing.test_whole_databases import nodes
 
 __all__ = ["nodes"]
@@ -61,3 +63,55 @@ def test_a_copy_is_of_one_instant(nodes, monkeypatch, loads):
         assert "nothing was done" in str(reply) and copied == []
     else:
         assert reply == 1 and copied == values[700:] + values[:700]
+
+
+def begin_move(nodes):
+    """Pause a MOVE from database 1 to 2 behind its copy. Return a function that finishes it and gives its
+    reply, and clients of those two databases."""
+    source, target, paused = nodes.new_client(1), nodes.new_client(2), []
+    assert source.run("SELECT", 1) == target.run("SELECT", 2) == b"OK"
+    with patch.object(CrossDatabaseMove, "delete", lambda *arguments: paused.append(arguments)):
+        nodes.clients[0].send("MOVE", "k", 2)
+
+    def finish():
+        CrossDatabaseMove.delete(*paused.pop())
+        nodes.run()
+        return nodes.clients[0].output()
+
+    return finish, source, target
+
+
+@pytest.mark.parametrize("length", [1, 100])
+def test_a_key_that_is_deleted_while_it_is_moved_leaves_no_copy(nodes, length):
+    filled(nodes.clients[0], 1, length)
+    finish, source, target = begin_move(nodes)
+    assert source.run("DEL", "k") == 1
+    assert finish() == b":0\r\n" and target.run("EXISTS", "k") == 0
+
+
+@pytest.mark.parametrize("length", [1, 100])
+def test_a_move_overwrites_nothing_that_was_added_to_its_copy(nodes, length):
+    values = filled(nodes.clients[0], 1, length)
+    finish, source, target = begin_move(nodes)
+    assert source.run("RPUSH", "k", "here") == target.run("RPUSH", "k", "there") == length + 1
+    assert finish().endswith(b"it is in both databases now\r\n")
+    assert source.run("LRANGE", "k", 0, -1) == [*values, b"here"]
+    assert target.run("LRANGE", "k", 0, -1) == [*values, b"there"]
+
+
+@pytest.mark.parametrize("write, read, reply", [
+    ("SET k 1 EX 100", "GET k", b"2"), ("HSETEX k EX 100 FIELDS 1 f 1", "HLEN k", 2),
+    ("HSET k " + " ".join(f"{number} 1" for number in range(3000)), "HLEN k", 3001)], ids=range(3))
+def test_a_move_begins_again_if_only_the_source_has_changed(nodes, write, read, reply):
+    nodes.clients[0].pipeline(write)
+    finish, source, target = begin_move(nodes)
+    source.pipeline("INCR k" if write.startswith("SET") else "HSET k new 1")
+    assert finish() == b":1\r\n" and source.run("EXISTS", "k") == 0
+    assert target.pipeline(read) == [reply]
+
+
+def test_a_key_that_expires_while_it_is_moved_is_in_neither(nodes):
+    nodes.clients[0].run("SET", "k", 1, "PX", 20)
+    finish, source, target = begin_move(nodes)
+    nodes.pass_ms(30)
+    assert finish() == b":0\r\n" and source.run("EXISTS", "k") == target.run("EXISTS", "k") == 0

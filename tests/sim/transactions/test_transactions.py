@@ -46,7 +46,7 @@ def test_a_history_is_strictly_serializable(layout):
     ("early-apply", "three", twice("isolate"), {}),
     ("lower-term", "three", [Ambush(800, "isolate", 0, 1400)],
      {"break_ms": (2000, 3000), "resent": 1, "write_ms": 1500}),
-    ("no-lease", "three", twice("link"), {"break_ms": (10, 20)}),
+    ("no-lease", "three", twice("link"), {"break_ms": (10, 20), "clients": 8}),
     ("gap", "three", [one for at_ms in MOMENTS_MS for one in lost_entry(at_ms)], {}),
     ("hidden-entries", "five", [one for at_ms in MOMENTS_MS for one in uninformed_successor(at_ms)], {}),
 ], ids=lambda value: value if isinstance(value, str) else "")

@@ -515,6 +515,7 @@ cdef class Execution(Proposer):
             raise
         else:
             if is_ready:
+                self.view.catch_up()
                 self.step()
 
     def read_ended(self, error, not_begun):

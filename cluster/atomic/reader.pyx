@@ -73,20 +73,9 @@ cdef class KeyReader:
         if self.outstanding:
             return
         if self.error is None:
-            self.catch_up()
+            self.view.catch_up()
         then, self.then = self.then, None
         then(self.error, self.not_begun)
-
-    def catch_up(self):
-        """A plain SET takes no lock. What this node has stored of one while others were read is seen, too:
-        else the command would replace it under a newer dot."""
-        cdef State read, own
-        for key, read in self.view.states.items():
-            own = self.coordinator.replica.known(key) if key in self.keys else None
-            if own is not None and own.head is None and own.seen.horizon.hlc > (
-                    read.seen.horizon.hlc if read.head is None else read.head.hlc):
-                self.coordinator.clock.follow(own.seen.hlc_max)
-                self.view.states[key] = merge(read, own)
 
 
 cdef class ReadSink(Sink):

@@ -179,6 +179,17 @@ cdef class View:
                 self.wanted[key] = True
         return 0
 
+    def catch_up(self):
+        """A plain SET takes no lock. What this node has stored of one while the command waited is seen, too:
+        else the command would replace it under a newer dot."""
+        cdef State read, own
+        for key, read in self.states.items():
+            own = self.coordinator.replica.known(key) if self.locked and key in self.locked else None
+            if own is not None and own.head is None and own.seen.horizon.hlc > (
+                    read.seen.horizon.hlc if read.head is None else read.head.hlc):
+                self.clock.follow(own.seen.hlc_max)
+                self.states[key] = merge(read, own)
+
     def forget_read(self):
         """All is to be read anew."""
         self.wanted = dict.fromkeys((*self.wanted, *self.states), True)
@@ -228,7 +239,11 @@ cdef class View:
     cpdef State put_causal(self, key, Context context, bytes value, bint tombstone=False,
                            uint64_t deadline_ms=0, bytes count=b""):
         """A version that replaces what `context` covers; the new State."""
-        return self.put_over(key, self.state(key), context, value, tombstone, deadline_ms, count)
+        cdef State state = self.put_over(key, self.state(key), context, value, tombstone, deadline_ms, count)
+        cdef Sibling oldest = state.siblings[-1]
+        if self.leader is not None and not oldest.actor & 1:
+            self.coordinator.replica.note_kept(key, oldest.hlc, oldest.actor)
+        return state
 
     cdef State put_over(self, key, State state, Context context, bytes value, bint tombstone,
                         uint64_t deadline_ms, bytes count):

@@ -331,7 +331,9 @@ cdef class Writes(Course):
             return self.fallbacks.receive(request, bit, status)
         if not tally.open & bit:
             return 0
-        if status == MISSED:
+        if status == MISSED and request.is_at_holder:      # the leader had it before that command
+            status = SUPERSEDED
+        elif status == MISSED:
             tally.lose(bit)
             return self.follow_command(request, frame.header.annotation)
         if frame.header.member:

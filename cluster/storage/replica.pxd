@@ -40,6 +40,7 @@ cdef class Replica(ChangedKeys):
     cdef bint trusting, absorbing, is_awaited
     cdef bint[256] may_have_items          # by physical database: there may be some
     cdef list staged                       # by commit log (commits/log.pyx): Leader.staged, or None
+    cdef dict kept                         # the same that commands have seen, and left as siblings
     cdef public object overruled           # the (stored key, hlc, actor) that commands have passed over
     cdef Py_ssize_t staged_entries         # of all these logs
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row) except -1

@@ -64,6 +64,7 @@ from cluster.versions.fields import Malformed
 
 CLOCK_ENTRIES_MAX = 10
 DATABASES = 256
+KEPT_MAX = 1000                # they matter only while their clients wait
 SWEPT = b"\x40\x03"
 cdef enum:
     RECORD_BYTES = 100         # in the log, beside key and value
@@ -76,7 +77,7 @@ cdef class Replica(ChangedKeys):
 
     def __init__(self, Store store, Clock clock, clock_entries_max=CLOCK_ENTRIES_MAX):
         self.store, self.clock = store, clock
-        self.clock_entries_max, self.overruled = clock_entries_max, ()
+        self.clock_entries_max, self.overruled, self.kept = clock_entries_max, (), {}
         for database in range(DATABASES):
             self.may_have_items[database] = can_have_items(database)
         self.use_partitions(1)
@@ -203,6 +204,8 @@ cdef class Replica(ChangedKeys):
             self.newest_hlc = staged_hlc   # a command was built without it, so it has to be stamped again
             self.superseded += 1
             return OLDER
+        if self.is_awaited and self.kept and (key[:key_bytes], row.hlc, row.actor) in self.kept:
+            return TAKEN
         cdef bint is_covered = not row.annotation and is_built_on(&there, row.hlc, row.actor)
         if is_covered and not (self.is_awaited and (key[:key_bytes], row.hlc, row.actor) in self.overruled):
             return TAKEN                   # it has come twice; a new stamp would undo what followed it
@@ -213,6 +216,12 @@ cdef class Replica(ChangedKeys):
         if there.actor & 1:
             self.merge_in(key, key_bytes, &there, row)
         return OLDER
+
+    def note_kept(self, key, hlc, actor):
+        """A logged KV.SET has seen this blind write and left it as a sibling, which looks like a miss."""
+        self.kept[key, hlc, actor] = None
+        if len(self.kept) > KEPT_MAX:
+            del self.kept[next(iter(self.kept))]
 
     cdef uint64_t staged_hlc(self, bytes key, int skipped_log=-1) except? 1:
         """Return the timestamp of the last version of a stored key that this node has staged as a leader, or

@@ -1,8 +1,7 @@
 """MOVE from one database to another where these do not lie together, since one of them is whole.
 
-    look      which version of the key is there
     copy      COPY runs where the new key is; the old one is read from a quorum, as by any other reader
-    delete    where the old key is, unless it has changed since the look
+    delete    where the old key is, unless it is another version than the one that was copied
     undo      if it has: delete the copy, unless that has changed, too, and begin again
 
 The key is in both databases for a moment, and stays there if the node of its client dies meanwhile; it is
@@ -10,6 +9,7 @@ never in none. COPY to such a database is the second step alone.
 """
 
 from resp_kv.commands.table import row_of
+from resp_kv.resp.encoding import elements_of
 from resp_kv.routing.execute.job import Job, dot_of
 
 TRIES_MAX = 10
@@ -24,27 +24,20 @@ class CrossDatabaseMove:
     def __init__(self, router, job, then):
         self.router, self.job, self.then = router, job, then
         self.key, self.tries = job.args[1], 0
-        self.dot = self.copy_dot = None
+        self.copy_dot = None
         self.at_target = job.like(job.args)
         self.at_target.db = int(job.args[2])
 
-    def look(self):
+    def copy(self):
         self.tries += 1
-        read_dot(self.router, self.job, self.key, self.copy)
-
-    def copy(self, dot, error):
-        self.dot = dot
-        if error is not None:
-            self.then(None, error)
-            return
         self.run(self.job.like(self.job.args), self.delete)
 
     def delete(self, reply, error):
-        if error is not None or not reply.startswith(b"$"):    # no such key, or one in the other database
+        if error is not None or not reply.startswith(b"*"):    # no such key, or one in the other database
             self.then(reply, error)
             return
-        self.copy_dot = dot_of(reply.split()[1:])
-        self.run(deletion(self.job, self.key, self.dot), self.deleted)
+        dot, self.copy_dot = [dot_of(element.split()[1:]) for element in elements_of(reply)]
+        self.run(deletion(self.job, self.key, dot), self.deleted)
 
     def deleted(self, reply, error):
         if error is not None:
@@ -60,7 +53,7 @@ class CrossDatabaseMove:
         elif reply in CHANGED:
             read_dot(self.router, self.at_target, self.key, self.check_copy)
         elif self.tries < TRIES_MAX:
-            self.look()
+            self.copy()
         else:
             self.then(None, CHANGES_ALWAYS)
 

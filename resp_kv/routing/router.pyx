@@ -145,7 +145,7 @@ class Router:
             return WAIT
         pending.explains, resolve = row.demand is not None, (<object>pending).resolve
         if crosses and row.name == "move":
-            CrossDatabaseMove(self, job, resolve).look()
+            CrossDatabaseMove(self, job, resolve).copy()
         else:
             self.run(job, partial(note_watched, job, resolve) if row.route == WATCH else resolve)
         return STARTED

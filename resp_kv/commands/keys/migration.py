@@ -4,12 +4,14 @@
     send      RESTORE there
     remove    here, unless the dot is another one now: then all of it once more, over the first copy
 
-So no write that comes meanwhile is lost, and whatever fails a key is in one place at least. The steps are
-generators that yield milliseconds to sleep. On a cluster keys come from routing/migrate.py.
+So no write that comes here meanwhile is lost, and whatever fails a key is in one place at least. Commands for
+one key take turns, since the second would take the first one's removal for a DEL, and send that on. The steps
+are generators that yield milliseconds to sleep. On a cluster keys come from routing/migrate.py.
 """
 
 from contextlib import suppress
 from typing import NamedTuple
+from weakref import WeakKeyDictionary
 
 from cluster.errors import NeedsDisk
 from resp_kv.commands import parsing
@@ -29,6 +31,8 @@ NO_KEY = Simple("NOKEY")
 TWO_WAYS = "ERR When using MIGRATE KEYS option, the key argument must be set to the empty string"
 NOT_INSIDE = "ERR MIGRATE is not possible inside a transaction or a script: all other clients would wait"
 CHANGES_ALWAYS = "ERR a key changes all the time: it stays here, and the target has an older copy"
+IN_USE = "ERR another MIGRATE of this key is under way"
+under_way = WeakKeyDictionary()    # host -> the keys that its commands are moving
 
 
 @command(
@@ -98,13 +102,27 @@ class Migration:
         """Returns the reply value. Raises CommandError, StoreError."""
         reply = NO_KEY
         for keys in portions(self.keys, KEYS_AT_ONCE):
-            parcels = [parcel for parcel in (yield from self.source.pack(keys)) if parcel.payload]
-            if parcels:
-                reply = OK
-                yield from self.move(parcels)
+            moving = yield from self.wait_for_turn(keys)
+            try:
+                moving.update(keys)
+                parcels = [parcel for parcel in (yield from self.source.pack(keys)) if parcel.payload]
+                if parcels:
+                    reply = OK
+                    yield from self.move(parcels)
+            finally:
+                moving.difference_update(keys)
         if self.error is not None:
             raise CommandError(self.error)
         return reply
+
+    def wait_for_turn(self, keys):
+        """Return the set of keys that this node is moving, once it has none of these."""
+        moving = under_way.setdefault(self.host, set())
+        for _ in range(self.timeout_ms // POLL_MS):
+            if moving.isdisjoint(keys):
+                return moving
+            yield POLL_MS
+        raise CommandError(IN_USE)
 
     def move(self, parcels):
         for tried in range(TRIES_MAX):

@@ -305,10 +305,11 @@ cdef int database_after(Command row, args, int db, keyspaces) except -1:
 
 
 cdef object copy_for_move(CommandContext context, bytes key, bytes target):
-    """Run the step of a MOVE that needs only the new key's lock (move.py). Return 0, or the copy's dot."""
+    """Run the step of a MOVE that needs only the new key's lock (move.py). Return 0, or the dots of the
+    version that was copied and of the copy."""
     if not context.run(context.real.commands[b"copy"], [b"COPY", key, key, b"DB", target]):
         return 0
-    return b" ".join(dot_words(context.node.keyspaces[int(target)].dot(key)))
+    return [b" ".join(dot_words(context.node.keyspaces[db].dot(key))) for db in (context.db, int(target))]
 
 
 def dot_words(dot):

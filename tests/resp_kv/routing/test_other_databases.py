@@ -3,6 +3,7 @@
 Node 0 runs the commands of the databases 3 and 6, node 1 those of 1, node 2 those of 2.
 """
 
+from functools import partial
 from itertools import count
 from unittest.mock import patch
 
@@ -115,3 +116,20 @@ def test_a_key_that_expires_while_it_is_moved_is_in_neither(nodes):
     finish, source, target = begin_move(nodes)
     nodes.pass_ms(30)
     assert finish() == b":0\r\n" and source.run("EXISTS", "k") == target.run("EXISTS", "k") == 0
+
+
+def test_a_move_deletes_only_the_version_that_it_has_copied(nodes):
+    """A SET that only its coordinator has yet is not in the quorum that the copy reads."""
+    mover, setter, target = nodes.clients[1], nodes.new_client(1), nodes.new_client(2)
+    assert mover.run("SET", "k", "old") == setter.run("SELECT", 1) == target.run("SELECT", 2) == b"OK"
+    with patch.object(nodes, "deliver", partial(deliver_unless, nodes.deliver, {(1, b"W"), (1, b"V")})):
+        setter.send("SET", "k", "new")
+        mover.send("MOVE", "k", 2)
+        for _ in range(10):
+            nodes.pass_ms(20)
+    assert mover.output() and b"new" in (mover.run("GET", "k"), target.run("GET", "k"))
+
+
+def deliver_unless(deliver, lost, source, target, frame):
+    if (source, frame[8:9]) not in lost:
+        deliver(source, target, frame)

@@ -209,3 +209,29 @@ def test_the_leader_stamps_a_set_that_other_sets_overtake_again_and_again(nodes,
         deliver_lost(nodes)
     assert parsed(written.output) == [b"OK"]
     assert shown(nodes) == {b"500"}
+
+
+def test_a_set_that_a_causal_write_has_kept_as_a_sibling_is_not_stamped_again(nodes):
+    """The leader has stored it, and gets it once more from the node that has taken it over."""
+    warm_up(nodes, "SET n 1")
+    context = nodes.ask(0, "KV.GET n")[0]
+    nodes.lose_frames(lambda frame: frame.kind == "O" or (frame.kind == "W" and frame.source == 3))
+    written = nodes.begin(3, "SET n 50")
+    nodes.wait_ms(STEP_MS)
+    assert run_at_leader(nodes, "MULTI", ("KV.SET", "n", 60, "CONTEXT", context), "EXEC").is_done()
+    nodes.lose_frames()
+    nodes.deliver_late([sent for sent in nodes.lost if sent[0] == 3])
+    assert nodes.finish(written) == b"OK"
+    assert shown(nodes) == {b"60"}
+
+
+def test_a_script_sees_the_set_that_came_while_it_loaded_a_collection(nodes):
+    nodes.ask(0, "SADD {n}large " + " ".join(map(str, range(100))))
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(lambda frame: frame.kind == "M")
+    script = "redis.call('GET', 'n') redis.call('SCARD', '{n}large') return redis.call('INCR', 'n')"
+    counted = nodes.begin(0, "KV.CONSISTENCY READ ALL", ("EVAL", script, 2, "n", "{n}large"))
+    assert nodes.lost and nodes.ask(1, "SET n 50") == b"OK"
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    assert nodes.finish(counted) == 51

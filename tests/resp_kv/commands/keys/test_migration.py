@@ -77,6 +77,16 @@ def test_a_write_that_comes_meanwhile_moves_too(run, target):
         assert (target.run(*read.split()), run("EXISTS", key)) == (shown, 0)
 
 
+def test_of_two_that_move_one_key_the_second_finds_none(nodes, target):
+    """It would take the key's absence for a DEL, and delete it at the target."""
+    nodes.clients[1].run("SET", "a", 1)
+    first, second = nodes.new_client(1), nodes.new_client(1)
+    first.node.rig.node.host.ask_server = target.ask_server
+    first.send(*MIGRATE, "a", 0, 0, "REPLACE", go=False)
+    assert on_cluster(second, target, *MIGRATE, "a", 0, 0, "REPLACE") == b"NOKEY"
+    assert first.output() == b"+OK\r\n" and target.run("GET", "a") == b"1"
+
+
 def test_a_key_that_never_rests_stays(run, target):
     run("SET", "a", 0)
     target.meanwhile = lambda: run("INCR", "a")

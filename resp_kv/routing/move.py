@@ -2,10 +2,10 @@
 
     copy      COPY runs where the new key is; the old one is read from a quorum, as by any other reader
     delete    where the old key is, unless it is another version than the one that was copied
-    undo      if it has: delete the copy, unless that has changed, too, and begin again
+    undo      if it is another: delete the copy, unless that has changed, too, and begin again
 
 The key is in both databases for a moment, and stays there if the node of its client dies meanwhile; it is
-never in none. COPY to such a database is the second step alone.
+never in none. COPY to such a database is the first step alone.
 """
 
 from resp_kv.commands.table import row_of

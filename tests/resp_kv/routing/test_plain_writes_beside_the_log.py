@@ -42,19 +42,24 @@ def shown(nodes):
     return {nodes.ask(number, "KV.CONSISTENCY READ ONE", "GET n") for number in range(3)}
 
 
-@pytest.mark.parametrize("asked", [1, 3])
-@pytest.mark.parametrize("first, command", [("SET n 1", "INCR n"), ("DEL n", "INCR n"),
-                                            ("INCR n", "APPEND n 0"), ("SADD n a", "SADD n b")])
-def test_a_hedged_set_follows_the_command_that_missed_it(nodes, asked, first, command):
+def check_overtaken_set(nodes, asked, first, *commands):
+    """A SET stays although the leader runs commands before any of its frames arrives."""
     warm_up(nodes, first)
     nodes.lose_frames(is_for_leader)
     written = nodes.begin(asked, "SET n 50")
     nodes.wait_ms(STEP_MS)
-    assert not written.is_done() and run_at_leader(nodes, command).is_done()
+    assert not written.is_done() and run_at_leader(nodes, *commands).is_done()
     nodes.lose_frames()
     deliver_lost(nodes)
     assert nodes.finish(written) == b"OK"
     assert shown(nodes) == {b"50"}
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+@pytest.mark.parametrize("first, command", [("SET n 1", "INCR n"), ("DEL n", "INCR n"),
+                                            ("INCR n", "APPEND n 0"), ("SADD n a", "SADD n b")])
+def test_a_hedged_set_follows_the_command_that_missed_it(nodes, asked, first, command):
+    check_overtaken_set(nodes, asked, first, command)
 
 
 @pytest.mark.parametrize("asked", [1, 3])
@@ -162,15 +167,7 @@ def test_a_missed_set_does_not_return_after_a_later_one(nodes):
     ("SET n 1", ["WATCH n", "MULTI", "DEL n", "EXEC"]),
 ])
 def test_a_set_follows_a_command_that_has_only_looked_at_its_key(nodes, asked, first, commands):
-    warm_up(nodes, first)
-    nodes.lose_frames(is_for_leader)
-    written = nodes.begin(asked, "SET n 50")
-    nodes.wait_ms(STEP_MS)
-    assert not written.is_done() and run_at_leader(nodes, *commands).is_done()
-    nodes.lose_frames()
-    deliver_lost(nodes)
-    assert nodes.finish(written) == b"OK"
-    assert shown(nodes) == {b"50"}
+    check_overtaken_set(nodes, asked, first, *commands)
 
 
 @pytest.mark.parametrize("asked", [1, 3])

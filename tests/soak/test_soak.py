@@ -1,7 +1,14 @@
-"""A soak run of a few seconds, and one of which it is known that something must be found."""
+"""A soak run of a few seconds, and runs of which it is known that something must be found."""
+
+import random
 
 import pytest
 
+from tests.e2e.cluster import Cluster
+from tests.e2e.server import eventually
+from tests.sim.history import OK
+from tests.sim.transactions.workload import Workload
+from tests.soak.banks import Banks, Call
 from tests.soak.run import soak
 
 pytestmark = pytest.mark.slow
@@ -14,6 +21,26 @@ def test_nothing_is_wrong_after_a_few_faults(seed):
 
 def test_what_one_replica_says_is_found_to_be_too_little():
     """W=1 and R=1 promise nothing, and the judge must notice."""
-    faults = soak(6, seed=18, level="ONE")
-    assert any("overwritten" in fault or "gone" in fault for fault in faults)
-    assert any("bank" in fault for fault in faults)
+    assert any("overwritten" in fault or "gone" in fault for fault in soak(6, seed=18, level="ONE"))
+
+
+def test_a_transfer_that_only_a_dead_node_has_is_missed_in_its_bank(tmp_path):
+    """Random faults leave a bank at level ONE intact now and then, so these are scripted."""
+    banks, workload = Banks(), Workload(random.Random(1), sloppy=False)
+
+    def transfer_at(node):
+        with Call(banks, banks.current(), node) as call:
+            workload.transfer(call)
+        return call.bank.operations[-1].result == OK
+
+    with Cluster(tmp_path, "--read-consistency", "ONE", "--write-consistency", "ONE") as cluster:
+        cluster.kill(1)
+        cluster.kill(2)
+        eventually(lambda: transfer_at(cluster[0]))
+        banks.judge(cluster[0])
+        assert banks.faults == []
+        cluster.kill(0)
+        for number in (1, 2):
+            cluster[number].start()
+        banks.judge(cluster[1])
+    assert len(banks.faults) == 1 and banks.faults[0].startswith("{bank0}")

@@ -60,6 +60,7 @@ class Options(NamedTuple):
     wait_for_sync: bool = False            # a write counts here when it is synced
     clock_entries_max: int = 10
     lease_reads: bool = True
+    leader_affinity_rate: int = 1000
     hint_window_ms: int = 3 * 3_600_000
     hint_bytes_max: int = 1 << 30          # for each member
     journal_entries_max: int = 1000
@@ -127,6 +128,7 @@ class ClusterNode(membership.Events):
         defaults.sloppy, defaults.wait_for_sync = options.sloppy, options.wait_for_sync
         self.replica.clock_entries_max = options.clock_entries_max
         self.coordinator.leases.wanted = options.lease_reads
+        self.coordinator.affinity.rate_min = options.leader_affinity_rate
         hints.window_ms, hints.bytes_max = options.hint_window_ms, options.hint_bytes_max
         self.journal.entries_max = options.journal_entries_max
         self.repairer.options = options.repair
@@ -148,6 +150,7 @@ class ClusterNode(membership.Events):
         self.coordinator.leases.gaps.is_new = (
             self.membership.generation == 1 and not self.membership.founding.has_data)
         self.coordinator.use_members(list(document.members), me, actor, plans)
+        self.coordinator.affinity.use_members(list(document.present))
         gone = [member for member, standing in enumerate(document.standings) if standing.state == GONE]
         self.hints.use_members(count, gone)
         self.repairer.use_plans(plans, document.assignments, document.dead)

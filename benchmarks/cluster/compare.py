@@ -72,14 +72,11 @@ def main(arguments=None):
         about["idle"] = ", ".join(f"{name} {share:.1%} of a core" for name, share in idle.items())
         print(f"{'idle':10} {about['idle']}", flush=True)
         samples = {title: {case: [] for case in cases} for title, cases in chosen.items()}
-        for turn in range(options.rounds):
-            for title, cases in chosen.items():
-                for case in cases if turn % 2 == 0 else reversed(cases):
-                    samples[title][case].append(
-                        measure(case, stores[case.store], load, options.requests))
-                print(f"round {turn + 1} of {options.rounds}: {title}", file=sys.stderr, flush=True)
-            for store in stores.values():
-                store.check()
+        # Commands for a leader make their node the favoured one, which cluster clients would have to undo.
+        leaderless = {title: found for title, found in samples.items()
+                      if all(case.kind in ("set", "get") for case in found)}
+        for part in (leaderless, {title: samples[title] for title in samples if title not in leaderless}):
+            run_rounds(part, stores, load, options)
     if plain:
         report({title: samples[title] for title in plain})
     if len(plain) < len(samples):
@@ -87,6 +84,17 @@ def main(arguments=None):
     print(idle_goal(idle[ours.name]))
     if options.json:
         append_line(options.json, about, samples)
+
+
+def run_rounds(samples, stores, load, options):
+    """Fill the lists of `samples`, which is {title: {Case: []}}."""
+    for turn in range(options.rounds):
+        for title, found in samples.items():
+            for case in found if turn % 2 == 0 else reversed(found):
+                found[case].append(measure(case, stores[case.store], load, options.requests))
+            print(f"round {turn + 1} of {options.rounds}: {title}", file=sys.stderr, flush=True)
+        for store in stores.values():
+            store.check()
 
 
 def choose(options):

@@ -21,6 +21,7 @@ cdef class View:
     cdef uint64_t sweep_rounds             # that had come to this node when it began to read
     cdef bint must_wait(self) except -1
     cdef bint is_outdated(self) except -1
+    cdef Context replaced_in(self, key, State state)
     cdef State inspect(self, key)
     cdef State overwrite(self, key, bytes value, bint tombstone, uint64_t deadline_ms, bint adds)
     cdef public bint builds_on_value

@@ -22,6 +22,7 @@ from cluster.errors import NeedsDisk
 from cluster.quorum.levels import ALL
 from cluster.versions.causal import observe, observe_annotations, observe_state
 from cluster.versions.head cimport exists, items_in, packed_bytes
+from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.joining import over_text
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, Row
 from cluster.versions.sibling cimport Sibling, make_sibling
@@ -260,11 +261,28 @@ cdef class View:
         """A version that was made from the one that GET shows, in place of all that is there."""
         cdef State state = self.state(key)
         cdef uint64_t now_ms = self.clock.now_ms
+        cdef Context context = self.replaced_in(key, state)
         self.builds_on_value = True
         if len(state.siblings) > 1:
-            self.overruled = (self.overruled or []) + [(key, one) for one in overruled(state, now_ms)]
-        return self.put_over(key, state, seen_in(state), value, tombstone, deadline_ms,
+            self.overruled = (self.overruled or []) + [
+                (key, one) for one in overruled(state, now_ms) if context.covers(one.hlc, one.actor)]
+        return self.put_over(key, state, context, value, tombstone, deadline_ms,
                              count_on(state, value, self.actor | 1, now_ms) if adds else b"")
+
+    cdef Context replaced_in(self, key, State state):
+        """Return what a new version replaces of a key. That is all, but for a plain SET that an earlier
+        command has missed and whose client may still wait. As long as that stays a sibling, each replica that
+        gets it declines it, whichever of them has led the log meanwhile, and it is stamped again."""
+        if state.head is not None:         # it has replaced all older strings, which a replica may still have
+            return blind(state.head.hlc, 0, b"").seen
+        if len(state.siblings) < 2 or self.leader is None or self.siblings_max < 2:
+            return state.seen
+        cdef Sibling newest = state.siblings[0], oldest = state.siblings[-1]
+        if oldest.actor & 1 or not newest.actor & (LOG_ACTOR | LOCAL_LOG_ACTOR) or (
+                (oldest.hlc >> LOGICAL_BITS) + self.coordinator.defaults.write_timeout_ms < self.clock.now_ms
+                or (key, oldest.hlc, oldest.actor) in self.coordinator.replica.kept):
+            return state.seen
+        return Context((oldest.hlc - 1, 0), state.seen.clock, state.seen.cloud)
 
     cdef State inspect(self, key):
         """`state` for a command that shows a key's type, deadline or version. In a log these count as its
@@ -282,7 +300,7 @@ cdef class View:
         if has_value:
             return self.replace(key, value, tombstone, deadline_ms, adds)
         cdef State state = self.state(key)
-        return self.put_over(key, state, seen_in(state), value, tombstone, deadline_ms, b"")
+        return self.put_over(key, state, self.replaced_in(key, state), value, tombstone, deadline_ms, b"")
 
     cpdef State put_blind(self, key, bytes value, bint tombstone=False, uint64_t deadline_ms=0):
         """An entry of a log is never stamped again, so the key is read first, to be later than all of it."""
@@ -348,11 +366,6 @@ cdef class View:
             if self.leader is not None:
                 self.coordinator.sweeps.holds.note_write(key)
         return versions if self.used is None else versions + self.used.versions()
-
-
-cdef inline Context seen_in(State state):
-    """A collection has replaced all older strings, and a replica may still have one of them."""
-    return state.seen if state.head is None else blind(state.head.hlc, 0, b"").seen
 
 
 cpdef Version version_of(bytes key, State state):

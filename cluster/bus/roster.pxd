@@ -19,12 +19,16 @@ cdef class Roster:
     cdef uint8_t[MEMBERS_MAX] gone           # known to be down, not merely not met yet
     cdef uint64_t[MEMBERS_MAX] retires_ms    # until then it is about to stop, as it has said
     cdef int last_origin                     # the member whose command this node has got last
+    cdef public int favoured                 # coordinates all its partitions (affinity.py), or -1
+    cdef public uint64_t handover_ms         # until then the coordinator before that may hold read leases
+    cdef uint64_t commands, logged_commands  # of this node's clients: all with keys, and those for a leader
     cdef Silence silence
     cdef dict standing                       # partition -> who stands in for replicas that are down
     cdef int scope_of(self, bytes stored) except -1
     cdef int wide_scope_of(self, bytes stored, int level) except? -1
     cdef Plan plan_of(self, const char* key)
-    cpdef int preferred(self, Plan plan, int level)
+    cdef int ranked(self, Plan plan, int rank) noexcept
+    cpdef int preferred(self, Plan plan, int level, bint as_placed=*)
     cpdef int responsive(self, Plan plan, int level)
     cpdef bint is_responsive(self, int member) except -1
     cpdef bint ask(self, int member, bytes frame, bint may_wait=*) except -1

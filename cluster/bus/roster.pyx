@@ -24,7 +24,7 @@ cdef class Roster:
 
     def __init__(self, Environment env, Defaults defaults):
         self.env, self.defaults = env, defaults
-        self.members, self.plans, self.me = [], [], -1
+        self.members, self.plans, self.me, self.favoured = [], [], -1, -1
         self.silence = Silence()
 
     def use_members(self, list members, int me, uint64_t actor, list plans):
@@ -175,15 +175,37 @@ cdef class Roster:
     def plan_for(self, bytes key):
         return self.plan_of(PyBytes_AS_STRING(key))
 
-    cpdef int preferred(self, Plan plan, int level):
+    # -- who coordinates ----------------------------------------------------------------------
+
+    def take_counts(self):
+        """Return `commands` and `logged_commands`, and count from 0 again."""
+        counts = self.commands, self.logged_commands
+        self.commands = self.logged_commands = 0
+        return counts
+
+    cdef int ranked(self, Plan plan, int rank) noexcept:
+        """Return the position of the readable replica that has this rank as a coordinator: the favoured node
+        comes first, and the others follow as they are placed."""
+        cdef int favoured = -1 if self.favoured < 0 else plan.position(self.favoured)
+        if rank > favoured or favoured >= plan.readable:
+            return rank
+        return favoured if rank == 0 else rank - 1
+
+    def next_in_rank(self, Plan plan, int member):
+        """Return the readable replicas that rank behind a member."""
+        cdef list members = [plan.members[self.ranked(plan, rank)] for rank in range(plan.readable)]
+        return members[members.index(member) + 1:] if member in members else []
+
+    cpdef int preferred(self, Plan plan, int level, bint as_placed=False):
         """The member that coordinates writes of a partition, -1: no replica lives. One that is about to stop
-        is taken if there is no other.
+        is taken if there is no other. `as_placed` ignores the favoured node.
 
         For a level that counts in one data centre: the first replica there. One elsewhere would count
         those of its own data centre."""
-        cdef int i, member, retiring = -1
+        cdef int rank, i, member, retiring = -1
         cdef bint near = level == LOCAL_ONE or level == LOCAL_QUORUM
-        for i in range(plan.readable):
+        for rank in range(plan.readable):
+            i = rank if as_placed else self.ranked(plan, rank)
             member = plan.members[i]
             if self.alive[member] and (not near or plan.near >> i & 1):
                 if self.retires_ms[member] <= self.env.monotonic_ms:
@@ -194,13 +216,13 @@ cdef class Roster:
     cpdef int responsive(self, Plan plan, int level):
         """Return the member that commands go to: the preferred one, unless it has stopped answering. The
         commit log makes a wrong guess harmless, so this need not wait for the failure detector."""
-        cdef int i, member = self.preferred(plan, level)
+        cdef int other, member = self.preferred(plan, level)
         cdef bint near = level == LOCAL_ONE or level == LOCAL_QUORUM
         if member < 0 or self.is_responsive(member):
             return member
-        for i in range(plan.position(member) + 1, plan.readable):
-            if self.is_responsive(plan.members[i]) and (not near or plan.near >> i & 1):
-                return plan.members[i]
+        for other in self.next_in_rank(plan, member):
+            if self.is_responsive(other) and (not near or plan.is_near(other)):
+                return other
         return member
 
     cpdef bint is_responsive(self, int member) except -1:
@@ -233,8 +255,9 @@ cdef class Roster:
     cpdef int next_answering(self, Plan plan, int level):
         """The first replica that lives and owes no answers, -1: none. One of this data centre if there is
         one; for a level that counts in one data centre no other."""
-        cdef int i, member, far = -1
-        for i in range(plan.readable):
+        cdef int rank, i, member, far = -1
+        for rank in range(plan.readable):
+            i = self.ranked(plan, rank)
             member = plan.members[i]
             if not self.alive[member] or self.silence.is_silent(member, self.env.monotonic_ms):
                 continue

@@ -28,12 +28,13 @@ cdef enum Kind:
     COMPLETED = 99         # c   how far commit logs are complete
     VOTE = 118             # v   elect the sender                      -> w
     VOTED = 119            # w
+    LOAD = 117             # u   how many commands the sender gets (affinity.py)
 
 cpdef enum:                # flags
     TOMBSTONE = 1
     QUIET = 2              # no acknowledgement wanted
     INSISTS = 8            # sent again: those who were named do not answer; `member` has their positions
-    SOLE = 4               # of a command that read first: counts where nobody wrote meanwhile (not sent)
+    SOLE = 4               # of a command that read first: leaves an intent; counts where nobody wrote
     RESP3 = 16
     STRICT = 32            # sloppy-quorum no
     LAST_ROUND = 64        # a sweep that is not repeated: how new the replica's clock is does not matter

@@ -196,6 +196,8 @@ cdef int check_frame(const Frame* frame) except -1:
         need(status <= STORED and frame.header.level != 0)
     elif kind == COMPLETED:
         need(frame.body_bytes != 0 and frame.body_bytes % NOTICE_BYTES == 0)
+    elif kind == LOAD:
+        need(frame.header.since == 0 and frame.body_bytes == 0)
     elif kind == CONSULT or kind == CONSULTED:
         need(frame.header.since == 0 and frame.body_bytes != 0)
     else:

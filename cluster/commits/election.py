@@ -105,7 +105,7 @@ class Election:
         """Leave the lead to the next replica for a while, because this node's store takes no entry. Return
         that member, or -1 if there is none."""
         plan = self.plan
-        for member in plan.replicas[plan.mine + 1:plan.readable]:
+        for member in self.roster.next_in_rank(plan, self.roster.me):
             if member in self.voters_of(plan) and self.roster.is_responsive(member):
                 self.redirect(member, ASIDE_MS)
                 self.leader.drain()

@@ -46,9 +46,9 @@ cdef class IndexedReplica(Replica):
         self.indexes, self.copying = Indexes(env, self), set()
         self.has_items = next(env.store.scan(b"\x80", b"\xc0"), None) is not None
 
-    cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
+    cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1:
         if not is_item(key) or key_bytes == head_key_bytes(key) + CLAIM_BYTES:
-            return Replica.apply(self, key, key_bytes, row)
+            return Replica.apply(self, key, key_bytes, row, is_awaited)
         if not self.clock.believes(newest_in(row)):
             raise FromTheFuture(self.clock.doubt(newest_in(row)))
         if self.closed[slot_of(key) >> self.slot_shift]:
@@ -171,7 +171,7 @@ cdef class IndexedReplica(Replica):
             return COLD
         self.apply_derived(versions_of_leaf(key, state_of(row), self.own_state(key)))
         self.own_state(key)                # those reads may have pushed it out of the cache
-        Replica.apply(self, key, <uint32_t>len(key), row)
+        Replica.apply(self, key, <uint32_t>len(key), row, False)
         return TAKEN
 
     # -- heads --------------------------------------------------------------------------------

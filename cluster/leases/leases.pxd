@@ -3,14 +3,13 @@ from cluster.bus.silence cimport MEMBERS_MAX
 from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
 from cluster.leases.gaps cimport Gaps
+from cluster.leases.intents cimport WriteIntents
 from cluster.leases.marks cimport Marks
 from cluster.quorum.plan cimport HOLDERS_MAX, Plan
 from cluster.storage.replica cimport Replica
 from libc.stdint cimport uint32_t, uint64_t
 
 cdef enum:
-    LEASE_MS = 400
-    ANYBODY = 0xFFFF           # who has to hear of a write: every replica, since this one knows no better
     UNASKED_READS_MAX = 32     # cost about as much as one round of requests
     SHARES_MAX = 2             # the replicas of a partition but for this one
 
@@ -62,6 +61,7 @@ cdef class Leases:
     cdef Given* given
     cdef Held* held
     cdef Marks marks
+    cdef WriteIntents intents
     cdef readonly Gaps gaps
     cdef readonly uint32_t beat
     cdef uint32_t dropped_beat             # when this node last failed to store a write
@@ -79,6 +79,8 @@ cdef class Leases:
     cdef set doubted                       # keys of which others have shown something that was not known here
     cdef int doubt(self, list changes) except -1
     cdef int named(self, int partition, int member, uint32_t silent, uint32_t* left_ms) except -1
+    cdef int named_for(self, const char* key, Py_ssize_t key_bytes, int member, uint32_t silent,
+                       uint32_t* left_ms) except -1
     cdef int named_beside(self, Given* given, int member, int named, uint64_t now_ms,
                           uint32_t* left_ms) noexcept
     cdef bint may_give(self, Plan plan, uint32_t since, int member, uint64_t now_ms) noexcept

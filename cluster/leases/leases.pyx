@@ -34,6 +34,7 @@ Sources: Gray and Cheriton, "Leases", 1989; Moraru et al., "Paxos Quorum Leases"
 """
 
 from cluster.bus.wire cimport GAPS, GAPS_ARE, GRANTED, LEASE, SHARED, Header, make_frame, zero
+from cluster.leases.intents cimport ANYBODY, LEASE_MS
 from cluster.leases.marks cimport BEATS_MAX, beat_of
 from cluster.quorum.need cimport bits
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -67,7 +68,7 @@ cdef class Leases:
         self.env, self.roster, self.replica, self.wanted = env, roster, replica, True
         self.marks, self.last_number = Marks(env.random.getrandbits(64)), env.random.getrandbits(32)
         self.free_ms = env.steady_ms() + LEASE_MS + LEASE_MS // 50
-        self.gaps, self.beat, self.doubted = gaps, 1, set()
+        self.gaps, self.intents, self.beat, self.doubted = gaps, WriteIntents(env), 1, set()
         self.reads_a_write, self.reads_min = 4, 8
 
     def use_plans(self, list plans):
@@ -120,6 +121,13 @@ cdef class Leases:
         if given.shared_ms:
             named = self.named_beside(given, member, named, now_ms, left_ms)
         return named
+
+    cdef int named_for(self, const char* key, Py_ssize_t key_bytes, int member, uint32_t silent,
+                       uint32_t* left_ms) except -1:
+        """`named` for a plain write of a stored key, which may also meet an intent. One that comes again was
+        stored before all intents that are left."""
+        cdef int named = self.named(self.roster.plan_of(key).partition, member, silent, left_ms)
+        return named if silent else self.intents.named(key, key_bytes, member, named, left_ms)
 
     cdef int named_beside(self, Given* given, int member, int named, uint64_t now_ms,
                           uint32_t* left_ms) noexcept:
@@ -175,7 +183,7 @@ cdef class Leases:
             return 0
         if given.holder >= 0 and (given.holder != member or given.ends):
             if now_ms < given.until_ms:
-                given.ends = True
+                given.ends |= now_ms >= self.roster.handover_ms    # until then the holder stops by itself
                 return 0
             self.end(given, now_ms)
         if given.holder < 0 and given.barred == member and now_ms < given.barred_ms:

@@ -313,7 +313,7 @@ class Repairer:
         return hints is not None and any(member in hints.replays for member in part.others)
 
     def leader(self, part):
-        return self.coordinator.roster.preferred(part.plan, 0)
+        return self.coordinator.roster.preferred(part.plan, 0, as_placed=True)
 
     def begin(self, part):
         members = part.others

@@ -13,11 +13,11 @@ from functools import partial
 
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, LAST_ROUND,
-    MISSED, NOTHING, QUIET, READ, REFUSED, REPLY, STALE, SUPERSEDED, SWEEP, TOMBSTONE, VERSION, WRITE, Header,
-    make_frame, row_in, versions_in, zero,
+    MISSED, NOTHING, QUIET, READ, REFUSED, REPLY, SOLE, STALE, SUPERSEDED, SWEEP, TOMBSTONE, VERSION, WRITE,
+    Header, make_frame, row_in, versions_in, zero,
 )
 from cluster.errors import StoreError
-from cluster.leases.leases cimport ANYBODY
+from cluster.leases.intents cimport ANYBODY
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.row cimport Row, newest_in
@@ -91,7 +91,7 @@ cdef class Answers:
             if frame.header.flags & AWAITED:
                 answer = self.replica.apply_awaited(frame.key, <uint32_t>frame.key_bytes, &row)
             else:
-                answer = self.replica.apply(frame.key, <uint32_t>frame.key_bytes, &row)
+                answer = self.replica.apply(frame.key, <uint32_t>frame.key_bytes, &row, False)
         except (StoreError, DamagedState) as error:
             return self.acknowledge(member, link, frame, REFUSED, 0, str(error).encode())
         return self.stored(member, link, frame, answer)
@@ -188,6 +188,8 @@ cdef class Answers:
                 VERSION, &header, b"", 0, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
         if answer == PENDING:
             return self.chill(member, link, frame)
+        if frame.header.flags & SOLE:
+            self.leases.intents.note(frame.key[:frame.key_bytes], member)
         if answer != FOUND or (frame.header.flags & HINTED and handed_over(&row)):
             header.status = NOTHING
             return self.env.answer(link, make_frame(VERSION, &header, b"", 0, b"", 0))
@@ -221,7 +223,7 @@ cdef class Answers:
             return 0
         header.request, header.sent_hlc = frame.header.request, self.clock.last
         header.hlc, header.annotation, header.status = frame.header.hlc, newest_hlc, status
-        header.since = frame.header.since
+        header.since, header.actor = frame.header.since, self.replica.newest_actor if status == MISSED else 0
         return self.env.answer(link, make_frame(
             ACKNOWLEDGE, &header, b"", 0, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
 
@@ -233,7 +235,9 @@ cdef class Answers:
         if status == REFUSED or status == DRIFTED:
             return self.leases.drop(partition)
         if not frame.header.flags & QUIET:
-            header.member = self.leases.named(partition, member, silent_in(frame), &left_ms)
+            header.member = (self.leases.named(partition, member, silent_in(frame), &left_ms)
+                             if frame.kind != WRITE else self.leases.named_for(
+                                 frame.key, frame.key_bytes, member, silent_in(frame), &left_ms))
             header.timeout_ms = left_ms
         return 0
 

@@ -20,6 +20,8 @@ cdef class BlindWrites(Course):
                    uint32_t timeout_ms, uint8_t flags, Sink sink) except -1
     cdef int forward(self, Request request, int member) except -1
     cdef int take_over(self, Request request) except -1
+    cdef int take_back(self, Request request) except -1
+    cdef int receive_overtaken(self, Request request, const Frame* frame) except -1
     cdef int overtaken(self, Request request, uint64_t newest_hlc) except -1
     cdef bint reaches_enough(self, Request request) except -1
     cdef int receive_forward(self, int member, object link, const Frame* frame) except -1

@@ -31,8 +31,7 @@ from cluster.bus.wire cimport (
     row_in, zero,
 )
 from cluster.errors import StoreError
-from cluster.requests.successors cimport end_with_successor, note_successor
-from cluster.requests.writes cimport may_restamp
+from cluster.requests.successors cimport note_successor
 from cluster.storage.replica cimport TAKEN, Replica
 from cluster.storage.store cimport ABSENT, FOUND
 from cluster.versions.row cimport Row
@@ -117,7 +116,7 @@ cdef class BlindWrites(Course):
         if not self.env.send(member, make_frame(
                 FORWARD, &header, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
                 PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))):
-            return self.take_over(request)
+            return self.take_back(request)
         self.roster.silence.asked(member, self.env.monotonic_ms)
         self.forwards += 1
         request.forwarded = True
@@ -127,6 +126,10 @@ cdef class BlindWrites(Course):
         """Coordinate here what another node should have coordinated."""
         request.tally.open, request.is_delegated = 0, False
         return self.writes.coordinate(request)
+
+    cdef int take_back(self, Request request) except -1:
+        """`take_over` for a write whose current stamp no replica has."""
+        return self.take_over(request)
 
     def delegate(self, Request request, int member):
         """Let a member stamp a write again that was overtaken."""
@@ -153,35 +156,34 @@ cdef class BlindWrites(Course):
             return self.go_on_paired(request, frame)
         request.touched = frame.header.member != 0
         request.yields |= request.touched
-        if status == OVERTAKEN and frame.header.flags & WAS_MISSED:
-            if request.successor is not None:
-                return end_with_successor(self.requests, request)
-            if request.is_delegated or not may_restamp(request):
-                return self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
-            self.delegate(request, request.target)
-            return 0
         if status == OVERTAKEN:
-            request.is_delegated = False
-        if status == OVERTAKEN and (request.is_paired or is_final(request, frame)):
-            request.is_paired = True
-            return self.take_over(request)
-        if status == OVERTAKEN:
-            return self.overtaken(request, frame.header.annotation)
+            return self.receive_overtaken(request, frame)
         if status == NO_QUORUM and request.result == OPEN and not request.is_delegated and (
                 self.reaches_enough(request)):
             # More than the coordinator does: that has just been started, or is cut off.
-            return self.target_lost(request) if request.touched else self.take_over(request)
+            return self.target_lost(request) if request.touched else self.take_back(request)
         if request.far and status == SUCCESS:
             self.requests.learn_usual(request)     # where nobody reads across, writes tell how far it is
         return self.requests.finish(request, status, Failure(
             complaint_in(frame), frame.header.flags & DEFINITE != 0) if frame.body_bytes else None)
 
+    cdef int receive_overtaken(self, Request request, const Frame* frame) except -1:
+        """The coordinator has met something newer: a logged command that has missed the write, or another
+        write."""
+        if frame.header.flags & WAS_MISSED:
+            if self.writes.may_go_again(request, not request.is_delegated):
+                self.delegate(request, request.target)
+            return 0
+        request.is_delegated = False
+        if request.is_paired or is_final(request, frame):
+            request.is_paired = True
+            return self.take_over(request)
+        return self.overtaken(request, frame.header.annotation)
+
     cdef int overtaken(self, Request request, uint64_t newest_hlc) except -1:
-        """The coordinator has something newer: stamp past it and send it again."""
-        if request.successor is not None:
-            return end_with_successor(self.requests, request)
-        if not may_restamp(request):
-            return self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
+        """Stamp a write past what the coordinator has, and send it again."""
+        if not self.writes.may_go_again(request, True):
+            return 0
         if not self.clock.believes(newest_hlc):
             return self.take_over(request)
         self.restamps += 1
@@ -234,7 +236,7 @@ cdef class BlindWrites(Course):
         zero(&header)
         header.request, header.sent_hlc = frame.header.request, self.clock.last
         header.status, header.hlc, header.actor = PAIRED, row.hlc, row.actor
-        header.member = self.writes.leases.named(plan.partition, member, 0, &left_ms)
+        header.member = self.writes.leases.named_for(frame.key, frame.key_bytes, member, 0, &left_ms)
         header.timeout_ms = left_ms
         self.env.answer(link, make_frame(OUTCOME, &header, b"", 0, b"", 0))
         return True

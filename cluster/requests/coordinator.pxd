@@ -36,6 +36,7 @@ cdef class Coordinator:
     cdef readonly Leases leases
     cdef readonly object pace                # of what nobody waits for
     cdef readonly object behind              # what waits for a newer document
+    cdef readonly object affinity            # chooses the favoured node
     cdef readonly RemoteCommands remote
     cdef readonly Reads reads
     cdef readonly Consulting consulting

@@ -15,7 +15,7 @@ from contextlib import suppress
 from cluster.bus.results cimport OPEN
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED, EXECUTE, FORWARD, GAPS,
-    GAPS_ARE, GRANTED, LEASE, NOT_BEGUN, OUTCOME, READ, REPLY, VERSION, VOTE, VOTED, WRITE, check_frame,
+    GAPS_ARE, GRANTED, LEASE, LOAD, NOT_BEGUN, OUTCOME, READ, REPLY, VERSION, VOTE, VOTED, WRITE, check_frame,
     take_frame,
 )
 from cluster.leases.gaps cimport Gaps
@@ -26,6 +26,7 @@ from cluster.storage.store cimport PREFETCH_MAX, Span, prefetch_line
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.list cimport PyList_GET_ITEM
 
+from cluster.bus.affinity import Affinity
 from cluster.bus.behind import Behind
 from cluster.bus.pace import Pace
 from cluster.quorum import levels
@@ -49,6 +50,7 @@ cdef class Coordinator:
         self.env, self.replica, self.clock = env, replica, env.clock
         self.pace, self.behind, self.defaults = Pace(env.busy_share), Behind(env), Defaults()
         self.roster, self.commits = Roster(env, self.defaults), Commits(self.defaults)
+        self.affinity = Affinity(env, self.roster)
         self.requests = Requests(env, self.roster, self.defaults, self.behind)
         self.leases = Leases(env, self.roster, replica, Gaps(self.roster, replica, self.requests))
         self.reads = Reads(self.requests, replica, self.leases)
@@ -207,6 +209,9 @@ cdef class Coordinator:
             return self.consulting.receive_questions(link, frame)
         if kind == LEASE or kind == GRANTED or kind == GAPS or kind == GAPS_ARE:
             return self.leases.receive(member, link, frame)
+        if kind == LOAD:
+            self.affinity.receive(member, frame.header.annotation, frame.header.flags)
+            return 0
         if self.answers.is_fenced(frame):
             return self.answers.refuse_plan(member, link, frame)
         if kind == FORWARD:
@@ -254,8 +259,10 @@ cdef class Coordinator:
         self.pace.refill(monotonic_ms, self.reads.begun + self.writes.begun)
         self.behind.tick()
         self.requests.tick()
+        self.affinity.tick()
         self.leases.tick()
         self.leases.gaps.tick()
+        self.leases.intents.tick()
         self.writes.tick()
         self.logs.tick()
 
@@ -277,5 +284,5 @@ cdef class Coordinator:
             "background_rate": round(self.pace.rate), "background_credit": round(self.pace.tokens),
             "replica_writes": self.replica.writes, "replica_merges": self.replica.merges,
             "replica_superseded": self.replica.superseded,
-            **self.logs.stats(),
+            **self.logs.stats(), **self.affinity.stats(),
         }

@@ -236,7 +236,7 @@ cdef class Reads(Course):
             if frame is None:
                 zero(&header)
                 header.request, header.sent_hlc = request.id, self.clock.last
-                header.since = plan.since
+                header.since, header.flags = plan.since, request.flags & SOLE
                 frame = make_frame(READ, &header, PyBytes_AS_STRING(request.key),
                                    PyBytes_GET_SIZE(request.key), b"", 0)
             if self.env.send(plan.members[i], frame):

@@ -86,6 +86,14 @@ cdef class HedgedWrites(BlindWrites):
         self.ended(request)
         return BlindWrites.take_over(self, request)
 
+    cdef int take_back(self, Request request) except -1:
+        """A hedged write gets its final stamp before any replica can show it."""
+        if not request.hedged or request.is_paired:
+            return self.take_over(request)
+        self.ended(request)
+        request.is_delegated = False
+        return self.read_key(request, Probe(self, request.id, True, False))
+
     cdef int ended(self, Request request) except -1:
         cdef Probe probe = self.probes.pop(request.id, None) if self.probes else None
         if probe is not None and probe.is_in_doubt:

@@ -5,6 +5,7 @@ from cluster.leases.leases cimport Leases
 from cluster.quorum.plan cimport Plan
 from cluster.requests.commits cimport Commits
 from cluster.requests.fallbacks cimport Fallbacks
+from cluster.requests.lease_waits cimport LeaseWaits
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
 from cluster.storage.replica cimport Replica
@@ -20,7 +21,7 @@ cdef class Writes(Course):
     cdef Roster roster
     cdef Commits commits
     cdef Leases leases
-    cdef object unheard                    # requests that count when a lease is over
+    cdef LeaseWaits waits
     cdef int[PLACES] under_way             # how many writes are, by a hash of their keys
     cdef Environment env
     cdef Replica replica
@@ -47,13 +48,10 @@ cdef class Writes(Course):
     cdef int apply_mine(self, Request request) except -1
     cdef int apply_changes(self, Request request) except -1
     cdef bytes frame_of(self, Request request, uint8_t flags, uint32_t silent=*)
-    cdef int bind(self, Request request, int position, int named, uint32_t left_ms) noexcept
-    cdef int bind_mine(self, Request request, uint32_t silent) except -1
-    cdef int unbind(self, Request request) except -1
-    cdef int ask_later(self, Request request) except -1
     cdef int ask_again(self, Request request) except -1
     cdef int meet_newer(self, Request request, uint32_t bit, uint64_t newest_hlc) except -1
-    cdef bint may_pass(self, Request request) except -1
+    cdef bint may_go_again(self, Request request, bint has_time) except -1
+    cdef bint has_precedence(self, Request request) except -1
     cdef bint is_replaced_here(self, Request request) except -1
     cdef int follow_command(self, Request request, uint64_t newest_hlc) except -1
 

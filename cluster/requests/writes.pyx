@@ -18,7 +18,6 @@ a counter that is written all the time would overtake the stamps of any other no
 Sources: DeCandia et al., "Dynamo", 2007, section 4.5.
 """
 
-from collections import deque
 from functools import partial
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, SUCCESS
@@ -28,8 +27,8 @@ from cluster.bus.wire cimport (
 )
 from cluster.errors import StoreError
 from cluster.leases.coverage cimport has_all
-from cluster.leases.leases cimport ANYBODY
 from cluster.quorum.tally cimport Tally
+from cluster.requests.lease_waits cimport heard_by, hold_ack, release_acks
 from cluster.requests.request cimport Sink
 from cluster.requests.successors cimport end_with_successor
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN
@@ -57,7 +56,8 @@ cdef class Writes(Course):
     """`journal` keeps what lost against something newer."""
 
     def __init__(self, Requests requests, Replica replica, Leases leases, Commits commits):
-        self.leases, self.unheard, self.fallbacks = leases, deque(), Fallbacks(requests.roster, commits)
+        self.leases, self.waits = leases, LeaseWaits(leases)
+        self.fallbacks = Fallbacks(requests.roster, commits)
         self.requests, self.roster, self.commits = requests, requests.roster, commits
         self.env, self.replica, self.clock = requests.env, replica, requests.env.clock
 
@@ -178,7 +178,7 @@ cdef class Writes(Course):
         request.sloppy = self.roster.is_sloppy(request.level, request.flags)
         request.tally.take(1 << first)
         if frame.header.member:
-            self.bind(request, first, frame.header.member, frame.header.timeout_ms)
+            hold_ack(request, first, frame.header.member, frame.header.timeout_ms)
         return self.send_to_rest(request)
 
     cdef int apply_chosen(self, Request request) except -1:
@@ -199,7 +199,7 @@ cdef class Writes(Course):
             answer = self.apply_mine(request)
             if answer == COLD:
                 return 0
-            if answer == UNSEEN or answer == STAGED or (answer == OLDER and self.may_pass(request)):
+            if answer == UNSEEN or answer == STAGED or (answer == OLDER and self.has_precedence(request)):
                 return self.follow_command(request, self.replica.newest_hlc)
             if answer == OLDER and request.stamped_elsewhere and request.changes is None:
                 request.newest_hlc = self.replica.newest_hlc       # however far ahead: who stamps shall know
@@ -211,7 +211,7 @@ cdef class Writes(Course):
                 request.is_at_holder = has_all(self.leases, plan, request.key)
                 request.is_paired = request.is_at_holder and request.level == QUORUM
             if answer == TAKEN and tally.acks and self.requests.under_way >= BUSY_REQUESTS:
-                self.unbind(request)
+                release_acks(request)
                 is_spare = not tally.bound
         self.send_to(request, plan.everywhere & ~tally.acks & ~tally.open, is_spare)
         if request.sloppy and not tally.need.possible(0, tally.open):
@@ -267,7 +267,7 @@ cdef class Writes(Course):
             request.touched |= bit
         elif answer == TAKEN:
             request.tally.ask(bit)
-            self.bind_mine(request, 0)
+            self.waits.hold_own_ack(request, 0)
             self.commits.add(request)
         elif answer == OLDER:
             self.meet_newer(request, bit, self.replica.newest_hlc)
@@ -331,13 +331,13 @@ cdef class Writes(Course):
             return self.fallbacks.receive(request, bit, status)
         if not tally.open & bit:
             return 0
-        if status == MISSED and request.is_at_holder:      # the leader had it before that command
-            status = SUPERSEDED
+        if status == MISSED and request.is_at_holder and frame.header.actor >> 32 == self.roster.actor >> 32:
+            status = SUPERSEDED            # that command was this node's, which had the write before
         elif status == MISSED:
             tally.lose(bit)
             return self.follow_command(request, frame.header.annotation)
         if frame.header.member:
-            self.bind(request, position, frame.header.member, frame.header.timeout_ms)
+            hold_ack(request, position, frame.header.member, frame.header.timeout_ms)
         if (request.had & bit or request.is_logged) and (status == SUPERSEDED or status == BESIDE):
             status = APPLIED               # something newer has come since
         elif status == SUPERSEDED and (request.is_paired or self.is_replaced_here(request)):
@@ -377,7 +377,7 @@ cdef class Writes(Course):
         request.newest_hlc = max(request.newest_hlc, newest_hlc)
         return 0
 
-    cdef bint may_pass(self, Request request) except -1:
+    cdef bint has_precedence(self, Request request) except -1:
         """Return whether a delegated write may be stamped past another blind write. It yields if a read may
         have shown it already, and after a wait, since its client's next write may have come meanwhile."""
         return (request.is_delegated and not request.yields and self.clock.believes(
@@ -400,10 +400,8 @@ cdef class Writes(Course):
                 (request.hlc >> LOGICAL_BITS) + request.timeout_ms + self.clock.drift_ms_max)):
             request.newest_hlc, request.was_missed = newest_hlc, True
             return self.requests.finish(request, OVERTAKEN, None)
-        if request.successor is not None:
-            return end_with_successor(self.requests, request)
-        if not may_restamp(request):
-            return self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
+        if not self.may_go_again(request, True):
+            return 0
         if request.changes is None and not request.is_delegated and 0 <= member != self.roster.me:
             if request.is_counted:
                 self.count(request, -1)
@@ -414,13 +412,23 @@ cdef class Writes(Course):
         self.stamp_past(request, newest_hlc)
         return self.send_round(request)
 
+    cdef bint may_go_again(self, Request request, bint has_time) except -1:
+        """Return whether a write that was overtaken gets another round. If not, it has been ended."""
+        if request.successor is not None:
+            end_with_successor(self.requests, request)
+        elif not has_time or not may_restamp(request):
+            self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
+        else:
+            return True
+        return False
+
     cdef int judge(self, Request request) except -1:
         """After any answer: done, hopeless, once more, or wait."""
         cdef Tally tally = request.tally
         if request.result != OPEN:
             return self.requests.forget(request) if tally.over() and not request.cold else 0
         if tally.bound:
-            self.unbind(request)
+            release_acks(request)
         if tally.enough():
             if request.changes is None:
                 self.leases.mark(request.plan, request.key, tally.acks, request.beat)
@@ -428,7 +436,7 @@ cdef class Writes(Course):
                 self.journal.note(request.key, request.hlc, request.actor, request.tombstone, request.value)
             return self.requests.finish(request, SUCCESS, None)
         if tally.hopeful():
-            return self.ask_later(request) if tally.bound and not request.due_ms else 0
+            return self.waits.await_lease_end(request) if tally.bound and not request.due_ms else 0
         if tally.fenced:
             return self.requests.outrun(request)
         if tally.older and request.successor is not None:
@@ -446,68 +454,16 @@ cdef class Writes(Course):
     cdef object give_up(self, Request request):
         return outcome.timed_out(request, True)
 
-    # -- who answers reads alone, and has to hear of it (leases.pyx) --------------------------
-
-    cdef int bind(self, Request request, int position, int named, uint32_t left_ms) noexcept:
-        """A replica counts when those have heard of the write whom it names, or in `left_ms`."""
-        if request.tally.need.leased:
-            request.tally.bound |= 1 << position
-            request.named[position] = named
-            request.left_ms = max(request.left_ms, left_ms)
-        return 0
-
-    cdef int bind_mine(self, Request request, uint32_t silent) except -1:
-        cdef uint32_t left_ms = 0
-        cdef int named
-        if request.tally.need.leased and request.plan.partition >= 0:
-            named = self.leases.named(request.plan.partition, self.roster.me, silent, &left_ms)
-            if named:
-                self.bind(request, request.plan.mine, named, left_ms)
-        return 0
-
-    cdef int unbind(self, Request request) except -1:
-        """Whoever has answered has heard of it, whatever the answer was."""
-        cdef Tally tally = request.tally
-        cdef uint32_t heard = heard_by(tally), named
-        cdef int i, position
-        for i in range(request.plan.count):
-            if not tally.bound & (1 << i):
-                continue
-            if request.named[i] == ANYBODY:
-                named = request.plan.everywhere
-            else:
-                position = request.plan.position(request.named[i] - 1)
-                if position < 0:
-                    continue               # it was a replica before
-                named = 1 << position
-            if named & ~heard == 0:
-                tally.bound &= ~(1 << i)
-        return 0
-
-    cdef int ask_later(self, Request request) except -1:
-        """Once what was promised to the holder is over, it need not hear of the write."""
-        request.due_ms = self.env.steady_ms() + request.left_ms + 1
-        request.left_ms = 0
-        self.unheard.append(request)
-        return 0
+    # -- lease holders that do not answer (lease_waits.pyx) -----------------------------------
 
     def tick(self):
         cdef Request request
-        cdef uint64_t now_ms
-        if not self.unheard:
-            return
-        now_ms = self.env.steady_ms()
-        for _ in range(len(self.unheard)):
-            request = self.unheard.popleft()
-            if request.result != OPEN or not request.tally.bound or not request.due_ms:
-                continue
-            if request.due_ms > now_ms:
-                self.unheard.append(request)
-            else:
+        for request in self.waits.take_due():
+            if request.result == OPEN and request.tally.bound and request.due_ms:
                 self.ask_again(request)
 
     cdef int ask_again(self, Request request) except -1:
-        """Those who have it, and have named somebody who does not answer."""
+        """Resend the write to the replicas whose acknowledgements are held back by a silent lease holder."""
         cdef Tally tally = request.tally
         cdef uint32_t bound = tally.bound, silent = request.plan.everywhere & ~heard_by(tally)
         cdef bytes frame = None
@@ -518,7 +474,7 @@ cdef class Writes(Course):
             if not bound & (1 << i):
                 continue
             if i == request.plan.mine:
-                self.bind_mine(request, silent)
+                self.waits.hold_own_ack(request, silent)
                 continue
             if frame is None:
                 frame = self.frame_of(request, INSISTS, silent | NOBODY)
@@ -587,8 +543,3 @@ cdef inline bint must_be_stored(Request request) noexcept:
 cdef bint may_restamp(Request request) noexcept:
     """Whether one more round may follow."""
     return request.rounds < ROUNDS_MAX
-
-
-cdef inline uint32_t heard_by(Tally tally) noexcept:
-    """Replicas that have heard of a write, whatever their answer was."""
-    return tally.acks | tally.refused | tally.older | tally.beside

@@ -24,6 +24,7 @@ cdef class Replica(ChangedKeys):
     cdef readonly Clock clock
     cdef public int clock_entries_max
     cdef public uint64_t newest_hlc
+    cdef uint64_t newest_actor             # after UNSEEN: of the command that has missed the write
     cdef public bint beside                # what was taken last met one that its writer has not seen
     cdef public uint64_t writes, merges, superseded, stored, late
     cdef public uint64_t disbelieved       # versions of other replicas that came from the future
@@ -37,13 +38,13 @@ cdef class Replica(ChangedKeys):
     cdef uint64_t last_swept_hlc
     cdef readonly int refilling_count
     cdef int slot_shift                    # slot >> slot_shift is the partition
-    cdef bint trusting, absorbing, is_awaited
+    cdef bint trusting, absorbing
     cdef bint[256] may_have_items          # by physical database: there may be some
     cdef list staged                       # by commit log (commits/log.pyx): Leader.staged, or None
     cdef dict kept                         # the same that commands have seen, and left as siblings
     cdef public object overruled           # the (stored key, hlc, actor) that commands have passed over
     cdef Py_ssize_t staged_entries         # of all these logs
-    cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row) except -1
+    cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1
     cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row) except -1
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1
     cpdef int apply_all(self, list changes) except -1
@@ -56,7 +57,7 @@ cdef class Replica(ChangedKeys):
     cdef bint is_swept(self, const char* key, uint64_t hlc, uint64_t actor) noexcept
     cdef int look(self, const char* key, uint32_t key_bytes, uint64_t hlc, uint64_t actor,
                   Row* out) except -1
-    cdef int apply_blind(self, const char* key, uint32_t key_bytes, const Row* row) except -1
+    cdef int apply_blind(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1
     cdef int merge_in(self, const char* key, uint32_t key_bytes, const Row* there,
                       const Row* row) except -1
     cdef int replace(self, const char* key, uint32_t key_bytes, const Row* there, const Row* row) except -1

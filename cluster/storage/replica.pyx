@@ -130,8 +130,9 @@ cdef class Replica(ChangedKeys):
         return slot_of(key) != SLOTS and (hlc < self.swept_hlc[database] or (
             hlc == self.swept_hlc[database] and actor < self.swept_actor[database]))
 
-    cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
-        """TAKEN, OLDER or COLD. Raises FromTheFuture, WriteRefused, DamagedStore, DamagedState."""
+    cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1:
+        """TAKEN, OLDER or COLD; also UNSEEN or STAGED if it `is_awaited`. Raises FromTheFuture, WriteRefused,
+        DamagedStore, DamagedState."""
         cdef Row there
         cdef int answer
         if not self.clock.believes(newest_in(row)):
@@ -153,7 +154,7 @@ cdef class Replica(ChangedKeys):
                 self.newest_hlc = line_hlc
                 return OLDER
         if not row.actor & 1:
-            return self.apply_blind(key, key_bytes, row)
+            return self.apply_blind(key, key_bytes, row, is_awaited)
         answer = self.store.read(key, key_bytes, &there)
         if answer == PENDING:
             return COLD
@@ -161,12 +162,9 @@ cdef class Replica(ChangedKeys):
         return self.merge_in(key, key_bytes, &there if answer == FOUND else NULL, row)
 
     cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
-        """`apply` for a blind write whose client still waits. It may also answer UNSEEN and STAGED."""
-        self.is_awaited, self.beside = True, False
-        try:
-            return self.apply(key, key_bytes, row)
-        finally:
-            self.is_awaited = False
+        """`apply` for a blind write whose client still waits."""
+        self.beside = False
+        return self.apply(key, key_bytes, row, True)
 
     cdef bint is_late(self, const char* key, uint32_t key_bytes, const Row* there, const Row* row,
                       uint64_t line_hlc) except -1:
@@ -183,7 +181,8 @@ cdef class Replica(ChangedKeys):
         digest_row(key, key_bytes, there, line_hlc, &known)
         return known.ripe_hlc < line_hlc
 
-    cdef int apply_blind(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
+    cdef int apply_blind(self, const char* key, uint32_t key_bytes, const Row* row,
+                         bint is_awaited) except -1:
         cdef Row there
         cdef uint64_t staged_hlc = self.staged_hlc(key[:key_bytes]) if self.staged_entries else 0
         cdef int answer = self.store.read_from(key, key_bytes, row.hlc, &there)
@@ -192,7 +191,7 @@ cdef class Replica(ChangedKeys):
         self.writes += 1
         cdef bint is_newest = answer == ABSENT or below(Dot(there.hlc, there.actor), Dot(row.hlc, row.actor))
         cdef bint is_there = not is_newest and there.hlc == row.hlc and there.actor == row.actor
-        if self.is_awaited and (is_newest or is_there) and staged_hlc >= row.hlc:
+        if is_awaited and (is_newest or is_there) and staged_hlc >= row.hlc:
             self.newest_hlc = staged_hlc
             return STAGED
         if is_newest or is_there:
@@ -204,14 +203,14 @@ cdef class Replica(ChangedKeys):
             self.newest_hlc = staged_hlc   # a command was built without it, so it has to be stamped again
             self.superseded += 1
             return OLDER
-        if self.is_awaited and self.kept and (key[:key_bytes], row.hlc, row.actor) in self.kept:
+        if is_awaited and self.kept and (key[:key_bytes], row.hlc, row.actor) in self.kept:
             return TAKEN
         cdef bint is_covered = not row.annotation and is_built_on(&there, row.hlc, row.actor)
-        if is_covered and not (self.is_awaited and (key[:key_bytes], row.hlc, row.actor) in self.overruled):
+        if is_covered and not (is_awaited and (key[:key_bytes], row.hlc, row.actor) in self.overruled):
             return TAKEN                   # it has come twice; a new stamp would undo what followed it
-        self.newest_hlc = there.hlc
+        self.newest_hlc, self.newest_actor = there.hlc, there.actor
         self.superseded += 1
-        if self.is_awaited and self.clock.believes(there.hlc) and (is_covered or has_missed(&there, row)):
+        if is_awaited and self.clock.believes(there.hlc) and (is_covered or has_missed(&there, row)):
             return UNSEEN
         if there.actor & 1:
             self.merge_in(key, key_bytes, &there, row)
@@ -267,7 +266,7 @@ cdef class Replica(ChangedKeys):
         cdef Py_ssize_t size = 0, records = self.records_per_change(), at
         self.beside = False
         if count == 1:
-            return self.apply(changes.key, changes.key_bytes, &changes.row)
+            return self.apply(changes.key, changes.key_bytes, &changes.row, False)
         self.prefetch_changes(changes, count)
         for at in range(count):
             change = &changes[at]
@@ -279,7 +278,7 @@ cdef class Replica(ChangedKeys):
         if size > SMALL_BYTES_MAX:
             self.store.set_aside(records * count, size)        # a full disk takes all of them or none
         for at in range(count):
-            applied = self.apply(changes[at].key, changes[at].key_bytes, &changes[at].row)
+            applied = self.apply(changes[at].key, changes[at].key_bytes, &changes[at].row, False)
             if applied == COLD:
                 raise StoreError("BUSY a block left the memory in the middle of a write")
             if applied == OLDER:
@@ -436,7 +435,7 @@ cdef class Replica(ChangedKeys):
                 self.check_key(partition, key, key_bytes)
                 stored, late = self.stored, self.late
                 try:
-                    answer = self.apply(key, key_bytes, &row)
+                    answer = self.apply(key, key_bytes, &row, False)
                 except FromTheFuture:
                     self.disbelieved += 1
                     continue

@@ -48,7 +48,7 @@ cdef int read_hash(Connection c, Command row) except -1:
     if not write_reply(pipeline, c.reply, form_of(row), c.argv + 2, c.argc - 2,
                        &record if found == FOUND else NULL):
         return USE_HANDLER
-    pipeline.coordinator.reads.begun += 1
+    pipeline.count_lease_read()
     return DONE
 
 

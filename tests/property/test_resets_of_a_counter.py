@@ -1,7 +1,8 @@
 """Plain SETs reset a counter while INCRs run, over links that stall. No SET is lost, and none counts twice.
 
 Each SET begins an *era* of a million numbers, so the reply of an INCR names the SET that it has built on.
-A stall is shorter than the leader's read lease; docs/consistency.md has the limit beyond that.
+A stall is shorter than a read lease, and SETs overlap each other only under a leader that holds one;
+docs/consistency.md has the limits beyond that.
 """
 
 import os
@@ -16,7 +17,7 @@ from tests.resp_kv.faulty import STEP_MS, FaultyNodes, Pending, parsed
 
 ERA = 1_000_000
 SEEDS = int(os.environ.get("RESET_SEEDS", 24))
-STEPS = 1500
+STEPS, STEPS_A_LEADER = 1500, 200
 
 
 @dataclass
@@ -31,12 +32,16 @@ class Operation:
 class Run:
     """Each link delivers in order. A link or a node may stall, and then receives nothing."""
 
-    def __init__(self, folder, seed):
+    def __init__(self, folder, seed, leader):
         self.random, self.count = Random(seed), 3 + seed % 2
         self.nodes = FaultyNodes(folder, self.count, self.random.sample(range(self.count), 3))
         self.links, self.stalled_ms, self.now_ms = defaultdict(deque), defaultdict(int), 0
         self.operations, self.open, self.step = [], [], 0
         self.stall_ms_max = self.random.choice((0, 30, 100, 250))
+        self.favoured = seed // 2 % self.count if leader == "changing" else None
+        self.sets_max = 2 if leader == "with a lease" else 1
+        for node in self.nodes:
+            node.coordinator.leases.wanted = leader != "without a lease"
 
     def play(self):
         for _ in range(4):
@@ -45,6 +50,8 @@ class Run:
         self.nodes.lose_frames(lambda frame: True)
         for self.step in range(STEPS):
             self.random.choices((self.deliver, self.begin, self.pass_time, self.stall), (70, 12, 8, 0.5))[0]()
+            if self.favoured is not None and (self.step + 1) % STEPS_A_LEADER == 0:
+                self.hand_over()
             self.collect()
         self.stalled_ms.clear()
         while self.open:
@@ -68,11 +75,16 @@ class Run:
 
     def begin(self):
         era = self.step + 1 if self.random.random() < 0.2 else 0
-        if len(self.open) < 8 and not (era and sum(bool(one.era) for one in self.open) >= 2):
+        if len(self.open) < 8 and not (era and sum(bool(one.era) for one in self.open) >= self.sets_max):
             pending = self.nodes.begin(self.random.randrange(self.count),
                                        f"SET n {era * ERA}" if era else "INCR n")
             self.operations.append(Operation(pending, self.step, era))
             self.open.append(self.operations[-1])
+
+    def hand_over(self):
+        coordinator = self.nodes[self.favoured].coordinator
+        coordinator.affinity.claim(coordinator.roster.favoured != self.favoured)
+        self.nodes.run()
 
     def pass_time(self):
         ms = self.random.choice((1, 1, 1, 3, 12, 30))
@@ -106,7 +118,8 @@ def anomalies(operations):
 
 
 @pytest.mark.parametrize("seed", range(SEEDS))
-def test_no_reset_is_lost(tmp_path, seed):
-    operations = Run(tmp_path, seed).play()
+@pytest.mark.parametrize("leader", ["with a lease", "without a lease", "changing"])
+def test_no_reset_is_lost(tmp_path, leader, seed):
+    operations = Run(tmp_path, seed, leader).play()
     assert not set(anomalies(operations))
     assert any(isinstance(one.reply, int) for one in operations[:-1])

@@ -68,6 +68,7 @@ class Options:
     gossip: bool = False                   # says who is alive; otherwise the network knows
     gossip_ms: int = 200                   # a fifth of the product's period, since a run lasts seconds
     documents: int = 0                     # that come while clients work, see epochs.py
+    handovers: int = 0                     # claims to be the favoured node, see handovers.py
     moves: tuple = ()                      # (ms, where partitions shall be from then on), see moves.py
     changes: tuple = ()                    # of members, weights and copies, see changes.py
     trials: bool = False                   # new replicas are cut off at the worst moment
@@ -145,6 +146,7 @@ def draw_options(seed, **changes):
         options.resent = random.choice((0, 0.5, 1))
     draw_repair(options, random)
     options.documents = stream(seed, "documents").choice((0, 0, 1, 3, 10))
+    options.handovers = stream(seed, "handovers").choice((0, 0, 0, 1, 3, 8))
     options.log_bytes = stream(seed, "log").choice((4 << 10, 16 << 10, 32 << 10, 32 << 10))
     options.sharing = stream(seed, "sharing").random() < 0.7
     options.annotating = stream(seed, "annotations").choice((0, 0.1, 0.2, 0.5))

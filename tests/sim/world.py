@@ -31,6 +31,7 @@ from tests.sim.elements.client import ElementClient
 from tests.sim.elements.growth import tiny_pages
 from tests.sim.epochs import Epochs
 from tests.sim.faults import Faults
+from tests.sim.handovers import Handovers
 from tests.sim.history import NOWHERE, OK, Key, Operation
 from tests.sim.logged import no_logged_exception
 from tests.sim.machine import Machine, disk_name
@@ -69,6 +70,7 @@ class World:
         self.clients = [self.new_client(i) for i in range(options.clients)]
         self.faults, self.epochs, self.moves = Faults(self, options.schedule), Epochs(self), Moves(self)
         self.agreement, self.changes = Agreement(self), Changes(self)
+        self.handovers = Handovers(self)
         self.canary = canaries.named(options.canary, self)
 
     def new_client(self, number):

@@ -118,12 +118,10 @@ cdef class RoutedJob(Task):
         """A coordinator that has just been started, or is cut off, may reach fewer nodes than others do
         and decline: nothing was done, so the next replica in line runs it, which is the same one for
         whoever asks."""
-        cdef int at
         self.was_declined = True
-        for at in range(self.plan.position(self.member) + 1, self.plan.readable):
-            self.member = self.plan.members[at]
+        for self.member in self.coordinator.roster.next_in_rank(self.plan, self.member):
             if self.coordinator.roster.alive[self.member] and (
-                    self.job.level() not in LOCAL or self.plan.near >> at & 1):
+                    self.job.level() not in LOCAL or self.plan.is_near(self.member)):
                 return self.send_or_run()
         return False
 

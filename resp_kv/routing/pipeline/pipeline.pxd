@@ -85,6 +85,7 @@ cdef class Pipeline:
     cdef public uint64_t written_levels    # bit `level % 64`
     cdef public uint64_t written_ms        # when the first of these writes began
     cdef void note_write(self, bytes stored, int level) noexcept
+    cdef void count_lease_read(self) noexcept
     cdef int count_read(self, bint found) except -1
     cdef int look(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
                   Row* row) except -1

@@ -201,8 +201,12 @@ cdef class Pipeline:
         found = self.look(keyspace, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), level, &row)
         if found == PENDING or (found == FOUND and is_head(&row) and is_spread(&row)):
             return False
-        self.coordinator.reads.begun += 1
+        self.count_lease_read()
         return True
+
+    cdef void count_lease_read(self) noexcept:
+        self.coordinator.reads.begun += 1
+        self.coordinator.roster.commands += 1
 
     cdef int answer(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
                     ReplyBuffer out) except -1:
@@ -211,7 +215,7 @@ cdef class Pipeline:
         cdef int found = self.look(keyspace, key, key_bytes, level, &row)
         if found == PENDING:
             return 0
-        self.coordinator.reads.begun += 1
+        self.count_lease_read()
         found = keyspace.find_string(found, &row)
         self.count_read(found == FOUND)
         if found == FOUND:
@@ -319,6 +323,8 @@ cdef class Pipeline:
         self.is_batching = True
         cdef PendingReply pending = pending_reply(self, AS_BYTES, JOINED_USE, silent)
         pending.batch, pending.keys = batch, keys
+        self.coordinator.roster.commands += 1
+        self.coordinator.roster.logged_commands += 1
         if type(keys) is bytes:
             self.busy[keys] = batch
         else:
@@ -417,6 +423,7 @@ cdef class Pipeline:
             else:
                 return 0
         pending.keys = key
+        self.coordinator.roster.commands += 1
         self.writing += pending.use != READ_USE
         self.replies.add(pending)
         return 1

@@ -498,7 +498,7 @@ class ClusterShell(Events):
         for name in ("read-consistency", "write-consistency", "read-request-timeout",
                      "write-request-timeout", "appendfsync", "sloppy-quorum", "lease-reads", "siblings-max",
                      "vector-clock-max-entries", "cluster-redirect", "cluster-unknown-outcome", "hint-window",
-                     "hint-bytes-max", "repair-rate-limit", "repair-interval"):
+                     "hint-bytes-max", "repair-rate-limit", "repair-interval", "leader-affinity-rate"):
             self.config.subscribe(name, lambda _: self.use_config())
         self.config.subscribe("cluster-node-timeout", lambda ms: self.membership.use_period(period_of(ms)))
         for name in ("ip", "hostname", "port", "bus-port"):
@@ -523,6 +523,7 @@ class ClusterShell(Events):
             clock_entries_max=get("vector-clock-max-entries"), lease_reads=get("lease-reads"),
             hint_window_ms=get("hint-window") * 1000, hint_bytes_max=get("hint-bytes-max"),
             journal_entries_max=get("conflict-journal-max-len"),
+            leader_affinity_rate=get("leader-affinity-rate"),
             repair=RepairOptions(get("repair-rate-limit"), get("repair-interval") * 1000))
 
 

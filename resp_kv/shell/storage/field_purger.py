@@ -136,7 +136,7 @@ class FieldPurger:
         if self.is_joining or not self.node.traffic.replicated:
             return None
         roster = self.node.router.coordinator.roster
-        return roster.since, [roster.is_alive(member) for member in range(len(roster.members))]
+        return roster.since, roster.favoured, list(map(roster.is_alive, range(len(roster.members))))
 
     # -- in a server --------------------------------------------------------------------------
 

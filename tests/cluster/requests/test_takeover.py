@@ -1,5 +1,7 @@
 """A blind write takes effect once, however late its frames and answers come. Node 0 is the first replica."""
 
+from collections import deque
+
 import pytest
 
 from cluster.quorum.levels import ALL, QUORUM
@@ -103,3 +105,20 @@ def test_a_write_does_not_starve_behind_a_slow_link_to_a_busy_key(nodes, asked):
         nodes.held.clear()
         nodes.run()
     assert written.succeeded
+
+
+def test_a_hedged_write_that_its_coordinator_declines_is_not_stamped_again_once_it_is_shown(nodes):
+    nodes[0].coordinator.set_alive(1, False)
+    nodes.hold(0, 2)
+    written = nodes.write(2, b"a", b"first", level=ALL)
+    nodes.pass_ms(30).pass_ms(30).hold(2, 1)
+    while reads := [sent for sent in nodes.held if sent[-1][8:9] != b"W"]:
+        nodes.held = deque(sent for sent in nodes.held if sent not in reads)
+        nodes.queue += reads
+        nodes.run()
+    assert nodes.values(b"a")[:3] == [b"first", None, b"first"]
+    nodes[0].coordinator.set_alive(1, True)
+    for node in nodes:
+        node.clock.now_ms += 1
+    assert nodes.write(0, b"a", b"later").succeeded
+    assert nodes.let_go().values(b"a")[:3] == [b"later"] * 3 and written.succeeded

@@ -1,0 +1,16 @@
+from cluster.environment cimport Environment
+from libc.stdint cimport uint32_t, uint64_t
+
+cdef enum:
+    LEASE_MS = 400
+    ANYBODY = 0xFFFF           # who has to hear of a write: every replica, since this one knows no better
+
+
+cdef class WriteIntents:
+    cdef Environment env
+    cdef dict newer, older                 # stored key -> (member + 1 or ANYBODY, until when)
+    cdef uint64_t forget_ms                # when all of `older` have ended
+    cdef int note(self, bytes key, int member) except -1
+    cdef int named(self, const char* key, Py_ssize_t key_bytes, int member, int named,
+                   uint32_t* left_ms) except -1
+    cdef int tick(self) except -1

@@ -1,0 +1,46 @@
+"""Write intents: the keys that a leader without a read lease has just read at this replica, to write them.
+
+A plain SET that the leader's read has missed would lose against the command's later stamp. The lease rules
+that out for its holder, because no write counts before the holder has heard of it (leases.pyx). An intent
+does the same for one key, for LEASE_MS: the quorums of the read and of the SET have a replica in common, and
+that one has either shown the SET to the leader, or names the leader in its acknowledgement.
+
+A leader that hears of the SET in time builds on it. One that hears of it later declines it, and it is stamped
+again (requests/writes.pyx).
+"""
+
+
+cdef class WriteIntents:
+    def __init__(self, Environment env):
+        self.env, self.newer, self.older = env, {}, {}
+
+    cdef int note(self, bytes key, int member) except -1:
+        """A member reads a stored key for a command."""
+        cdef uint32_t left_ms = 0
+        cdef int named = self.named(key, len(key), member, member + 1, &left_ms)
+        self.newer[key] = named, self.env.steady_ms() + LEASE_MS
+        return 0
+
+    cdef int named(self, const char* key, Py_ssize_t key_bytes, int member, int named,
+                   uint32_t* left_ms) except -1:
+        """Return who has to hear of a write that `member` coordinates, beside whoever is `named` already, in
+        the form of Leases.named. Raise `left_ms` to the end of the intent."""
+        cdef int reader
+        cdef uint64_t until_ms, now_ms
+        if not self.newer and not self.older:
+            return named
+        cdef bytes stored = key[:key_bytes]
+        reader, until_ms = self.newer.get(stored) or self.older.get(stored) or (0, 0)
+        if reader == 0 or reader == member + 1:
+            return named
+        now_ms = self.env.steady_ms()
+        if now_ms >= until_ms:
+            return named
+        left_ms[0] = max(left_ms[0], <uint32_t>(until_ms - now_ms))
+        return reader if named == 0 or named == reader else ANYBODY
+
+    cdef int tick(self) except -1:
+        """Forget the intents that have ended."""
+        if (self.newer or self.older) and self.env.steady_ms() >= self.forget_ms:
+            self.newer, self.older, self.forget_ms = {}, self.newer, self.env.steady_ms() + LEASE_MS
+        return 0

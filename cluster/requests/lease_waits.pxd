@@ -1,0 +1,21 @@
+from cluster.leases.leases cimport Leases
+from cluster.quorum.tally cimport Tally
+from cluster.requests.request cimport Request
+from libc.stdint cimport uint32_t
+
+
+cdef class LeaseWaits:
+    cdef Leases leases
+    cdef list waiting                      # requests that count when a lease is over
+    cdef int hold_own_ack(self, Request request, uint32_t silent) except -1
+    cdef int await_lease_end(self, Request request) except -1
+    cdef list take_due(self)
+
+
+cdef void hold_ack(Request request, int position, int named, uint32_t left_ms) noexcept
+cdef void release_acks(Request request) noexcept
+
+
+cdef inline uint32_t heard_by(Tally tally) noexcept:
+    """Return the replicas that have heard of a write, whatever their answer was."""
+    return tally.acks | tally.refused | tally.older | tally.beside

@@ -1,0 +1,74 @@
+"""Acknowledgements that count only when the holder of a read lease has heard of the write.
+
+A replica that has granted a lease names its holder in each acknowledgement (leases/leases.pyx). The
+coordinator holds that acknowledgement back in `Tally.bound` until the holder has answered, too. If the holder
+stays silent, the write waits for the end of the lease, and the coordinator then asks the replica again.
+"""
+
+from cluster.bus.results cimport OPEN
+from cluster.leases.intents cimport ANYBODY
+from libc.stdint cimport uint64_t
+
+
+cdef class LeaseWaits:
+    def __init__(self, Leases leases):
+        self.leases, self.waiting = leases, []
+
+    cdef int hold_own_ack(self, Request request, uint32_t silent) except -1:
+        """`hold_ack` for this node's replica. `silent` has the positions that were waited for in vain."""
+        cdef uint32_t left_ms = 0
+        cdef int named, me = self.leases.roster.me
+        if request.tally.need.leased and request.plan.partition >= 0:
+            named = (self.leases.named(request.plan.partition, me, silent, &left_ms) if request.is_logged
+                     else self.leases.named_for(request.key, len(request.key), me, silent, &left_ms))
+            if named:
+                hold_ack(request, request.plan.mine, named, left_ms)
+        return 0
+
+    cdef int await_lease_end(self, Request request) except -1:
+        """Have `take_due` return a write when the leases are over that hold it back."""
+        request.due_ms = self.leases.env.steady_ms() + request.left_ms + 1
+        request.left_ms = 0
+        self.waiting.append(request)
+        return 0
+
+    cdef list take_due(self):
+        """Return the writes whose wait is over, and forget those that no longer wait."""
+        cdef Request request
+        cdef list waiting = self.waiting, due = []
+        if not waiting:
+            return due
+        cdef uint64_t now_ms = self.leases.env.steady_ms()
+        self.waiting = []
+        for request in waiting:
+            if request.result == OPEN and request.tally.bound and request.due_ms:
+                (self.waiting if request.due_ms > now_ms else due).append(request)
+        return due
+
+
+cdef void hold_ack(Request request, int position, int named, uint32_t left_ms) noexcept:
+    """Hold back a replica's acknowledgement until the member that it names has heard of the write, or for
+    `left_ms`."""
+    if request.tally.need.leased:
+        request.tally.bound |= 1 << position
+        request.named[position] = named
+        request.left_ms = max(request.left_ms, left_ms)
+
+
+cdef void release_acks(Request request) noexcept:
+    """Let the acknowledgements count whose named members have answered, whatever their answer was."""
+    cdef Tally tally = request.tally
+    cdef uint32_t heard = heard_by(tally), named
+    cdef int i, position
+    for i in range(request.plan.count):
+        if not tally.bound & (1 << i):
+            continue
+        if request.named[i] == ANYBODY:
+            named = request.plan.everywhere
+        else:
+            position = request.plan.position(request.named[i] - 1)
+            if position < 0:
+                continue                   # it was a replica before
+            named = 1 << position
+        if named & ~heard == 0:
+            tally.bound &= ~(1 << i)

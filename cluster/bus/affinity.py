@@ -25,7 +25,7 @@ NOISE = 100                    # smaller counts are not reported, and end no cla
 HANDOVER_MS = 600              # a read lease, and the time to ask for the next
 PAUSE_MS = 5000                # between a change and the next claim
 EXPIRY_MS = 3000               # of a report, and of the claim in it
-IDLE_MS = 60_000               # without commands for a leader; the claim ends then, when that costs nothing
+IDLE_MS = 60_000               # without commands for a leader; the claim ends then, when few notice it
 MEMBERS_MAX = 8                # beyond that, a node has copies of too few partitions to gain much
 CLAIMS = 1                     # the flag
 
@@ -39,8 +39,8 @@ class Affinity:
     """Sets `roster.favoured`. A node claims that at `rate_min` commands a second that need a leader; 0 is
     never."""
 
-    def __init__(self, env: Any, roster: Any) -> None:
-        self.env, self.roster, self.rate_min = env, roster, 0
+    def __init__(self, env: Any, roster: Any, replica: Any) -> None:
+        self.env, self.roster, self.replica, self.rate_min = env, roster, replica, 0
         self.others: list[int] = []
         self.is_eligible = False
         self.commands = self.logged = 0.0                  # of this node's clients, fading
@@ -51,6 +51,8 @@ class Affinity:
     def use_members(self, present: list[int]) -> None:
         self.others = [member for member in present if member != self.roster.me]
         self.is_eligible = 1 < len(present) <= MEMBERS_MAX and self.roster.me in present
+        if self.roster.favoured not in (self.roster.me, *self.reports):
+            self.roster.favoured = -1      # this node had that number
 
     def tick(self) -> None:
         roster, now_ms = self.roster, self.env.steady_ms()
@@ -81,7 +83,8 @@ class Affinity:
             self.busy_ms = now_ms
 
     def wants_claim(self, now_ms: int) -> bool:
-        if not self.is_eligible or not self.rate_min:
+        """Scans go to the favoured node, too, so it must have all its data."""
+        if not self.is_eligible or not self.rate_min or self.replica.refilling_count:
             return False
         elsewhere = sum(report.commands for report in self.reports.values()
                         if now_ms < report.heard_ms + EXPIRY_MS)

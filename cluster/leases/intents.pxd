@@ -8,7 +8,7 @@ cdef enum:
 
 cdef class WriteIntents:
     cdef Environment env
-    cdef dict newer, older                 # stored key -> (member + 1 or ANYBODY, until when)
+    cdef dict newer, older                 # stored key -> (member + 1, its end, the end of any other's)
     cdef uint64_t forget_ms                # when all of `older` have ended
     cdef int note(self, bytes key, int member) except -1
     cdef int named(self, const char* key, Py_ssize_t key_bytes, int member, int named,

@@ -9,16 +9,18 @@ A leader that hears of the SET in time builds on it. One that hears of it later 
 again (requests/writes.pyx).
 """
 
+cdef tuple NO_INTENT = (0, 0, 0)
+
 
 cdef class WriteIntents:
     def __init__(self, Environment env):
         self.env, self.newer, self.older = env, {}, {}
 
     cdef int note(self, bytes key, int member) except -1:
-        """A member reads a stored key for a command."""
-        cdef uint32_t left_ms = 0
-        cdef int named = self.named(key, len(key), member, member + 1, &left_ms)
-        self.newer[key] = named, self.env.steady_ms() + LEASE_MS
+        """A member reads a stored key for a command. The intent of another one runs to its end."""
+        reader, until_ms, rival_until_ms = self.newer.get(key) or self.older.get(key) or NO_INTENT
+        self.newer[key] = (member + 1, self.env.steady_ms() + LEASE_MS,
+                           rival_until_ms if reader == member + 1 else until_ms)
         return 0
 
     cdef int named(self, const char* key, Py_ssize_t key_bytes, int member, int named,
@@ -26,15 +28,15 @@ cdef class WriteIntents:
         """Return who has to hear of a write that `member` coordinates, beside whoever is `named` already, in
         the form of Leases.named. Raise `left_ms` to the end of the intent."""
         cdef int reader
-        cdef uint64_t until_ms, now_ms
+        cdef uint64_t until_ms, rival_until_ms
         if not self.newer and not self.older:
             return named
         cdef bytes stored = key[:key_bytes]
-        reader, until_ms = self.newer.get(stored) or self.older.get(stored) or (0, 0)
-        if reader == 0 or reader == member + 1:
-            return named
-        now_ms = self.env.steady_ms()
-        if now_ms >= until_ms:
+        cdef uint64_t now_ms = self.env.steady_ms()
+        reader, until_ms, rival_until_ms = self.newer.get(stored) or self.older.get(stored) or NO_INTENT
+        if now_ms < rival_until_ms:
+            reader = ANYBODY
+        if now_ms >= until_ms or reader == member + 1:
             return named
         left_ms[0] = max(left_ms[0], <uint32_t>(until_ms - now_ms))
         return reader if named == 0 or named == reader else ANYBODY

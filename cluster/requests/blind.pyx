@@ -128,7 +128,7 @@ cdef class BlindWrites(Course):
         return self.writes.coordinate(request)
 
     cdef int take_back(self, Request request) except -1:
-        """`take_over` for a write whose current stamp no replica has."""
+        """`take_over` for a write that its coordinator has not taken."""
         return self.take_over(request)
 
     def delegate(self, Request request, int member):

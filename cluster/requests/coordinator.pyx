@@ -50,7 +50,7 @@ cdef class Coordinator:
         self.env, self.replica, self.clock = env, replica, env.clock
         self.pace, self.behind, self.defaults = Pace(env.busy_share), Behind(env), Defaults()
         self.roster, self.commits = Roster(env, self.defaults), Commits(self.defaults)
-        self.affinity = Affinity(env, self.roster)
+        self.affinity = Affinity(env, self.roster, replica)
         self.requests = Requests(env, self.roster, self.defaults, self.behind)
         self.leases = Leases(env, self.roster, replica, Gaps(self.roster, replica, self.requests))
         self.reads = Reads(self.requests, replica, self.leases)

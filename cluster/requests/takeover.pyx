@@ -87,8 +87,9 @@ cdef class HedgedWrites(BlindWrites):
         return BlindWrites.take_over(self, request)
 
     cdef int take_back(self, Request request) except -1:
-        """A hedged write gets its final stamp before any replica can show it."""
-        if not request.hedged or request.is_paired:
+        """A hedged write gets its final stamp before any replica can show it. A delegated one that
+        yields may have been shown already."""
+        if not request.hedged or request.is_paired or (request.is_delegated and request.yields):
             return self.take_over(request)
         self.ended(request)
         request.is_delegated = False

@@ -331,8 +331,8 @@ cdef class Writes(Course):
             return self.fallbacks.receive(request, bit, status)
         if not tally.open & bit:
             return 0
-        if status == MISSED and request.is_at_holder and frame.header.actor >> 32 == self.roster.actor >> 32:
-            status = SUPERSEDED            # that command was this node's, which had the write before
+        if status == MISSED and was_seen_here(self, request, frame.header.actor):
+            status = SUPERSEDED
         elif status == MISSED:
             tally.lose(bit)
             return self.follow_command(request, frame.header.annotation)
@@ -495,6 +495,16 @@ cdef class Writes(Course):
         if missed or request.tally.hinted:
             self.leases.gaps.note(request.plan.partition)
         return self.fallbacks.keep_for(request, missed) if missed else 0
+
+
+cdef bint was_seen_here(Writes writes, Request request, uint64_t actor) except -1:
+    """Return whether the command of this actor only seems to have missed a write, since it ran at this node,
+    which had the write as the lease holder. It may have left one that a former leader has missed, though."""
+    if not request.is_at_holder or actor >> 32 != writes.roster.actor >> 32:
+        return False
+    cdef State state = writes.replica.known(request.key)
+    return (state is None or len(state.siblings) < 2 or state.siblings[-1].hlc != request.hlc
+            or (request.key, request.hlc, request.actor) in writes.replica.kept)
 
 
 cdef uint64_t greatest_hlc(list versions) except? 0:

@@ -1,7 +1,7 @@
 """The cluster as this node's commands show it: members, their slots, who is alive.
 
 CLUSTER NODES, SLOTS and SHARDS tell clients of every node as the master of the slots that it is
-preferred coordinator of, and of no replicas. All nodes of a data centre must tell the same, so this goes by
+the first replica of, and of no replicas. All nodes of a data centre must tell the same, so this goes by
 what the cluster has agreed on (a member that is *down*), not by what one node sees at the moment.
 
 Each data centre is told of its own nodes alone, as masters of all slots: else half of what clients send would

@@ -123,3 +123,7 @@ def test_no_reset_is_lost(tmp_path, leader, seed):
     operations = Run(tmp_path, seed, leader).play()
     assert not set(anomalies(operations))
     assert any(isinstance(one.reply, int) for one in operations[:-1])
+
+
+def test_a_set_that_the_former_leader_has_missed_is_not_taken_for_seen_by_the_lease_holder(tmp_path):
+    assert not set(anomalies(Run(tmp_path, 188, "changing").play()))

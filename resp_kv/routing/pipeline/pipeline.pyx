@@ -424,6 +424,7 @@ cdef class Pipeline:
                 return 0
         pending.keys = key
         self.coordinator.roster.commands += 1
+        self.coordinator.roster.logged_commands += pending.use == SOLE_USE
         self.writing += pending.use != READ_USE
         self.replies.add(pending)
         return 1

@@ -129,14 +129,15 @@ class FieldPurger:
         if not self.node.traffic.replicated:
             return True
         roster, level = self.node.router.coordinator.roster, Consistency(self.node.config).write_level
-        return bool(roster.preferred(roster.plan_for(stored_key(database, key)), level) == roster.me)
+        plan = roster.plan_for(stored_key(database, key))
+        return bool(roster.preferred(plan, level, as_placed=True) == roster.me)
 
     def cluster_state(self) -> object:
         """Return a value that changes whenever keys may have got another coordinator."""
         if self.is_joining or not self.node.traffic.replicated:
             return None
         roster = self.node.router.coordinator.roster
-        return roster.since, roster.favoured, list(map(roster.is_alive, range(len(roster.members))))
+        return roster.since, [roster.is_alive(member) for member in range(len(roster.members))]
 
     # -- in a server --------------------------------------------------------------------------
 

@@ -139,6 +139,29 @@ def test_no_claim_is_made_while_a_member_is_down(nodes):
     assert favoured(nodes) == {-1}
 
 
+def test_a_node_that_is_being_refilled_makes_no_claim(nodes):
+    nodes.lose_frames(lambda frame: frame.kind in "MN")
+    nodes.restart(2, wipe=True)
+    load(with_low_rate(nodes), {2: ["INCR n"] * RATE})
+    assert nodes[2].coordinator.replica.refilling_count and favoured(nodes) == {-1}
+
+
+def test_the_intent_of_a_dead_leader_ends_although_the_next_one_keeps_reading(nodes):
+    for node in nodes:
+        node.coordinator.leases.wanted = False
+    for number in (1, 2):                  # so that it reads at each of the others
+        nodes.lose_frames(lambda frame, number=number: (frame.kind, frame.target) == ("R", number))
+        nodes.ask(0, "INCR n")
+    nodes.lose_frames()
+    nodes[1].coordinator.affinity.claim(True)
+    nodes.ask(1, "INCR n")
+    nodes.split([1, 2, 3], [0])
+    for _ in range(20):
+        nodes.ask(1, "INCR n")
+        nodes.wait_ms(STEP_MS)
+    assert nodes.begin(1, "SET n 0").is_done()
+
+
 def test_of_two_claims_one_stands(nodes):
     for number in (2, 1):
         nodes[number].coordinator.affinity.claim(True)

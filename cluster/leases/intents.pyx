@@ -6,7 +6,7 @@ does the same for one key, for LEASE_MS: the quorums of the read and of the SET 
 that one has either shown the SET to the leader, or names the leader in its acknowledgement.
 
 A leader that hears of the SET in time builds on it. One that hears of it later declines it, and it is stamped
-again (requests/writes.pyx).
+again (requests/writes.pyx). With `lease-reads no`, writes shall wait for nobody, so there are no intents.
 """
 
 cdef tuple NO_INTENT = (0, 0, 0)

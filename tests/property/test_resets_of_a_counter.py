@@ -40,10 +40,10 @@ class Run:
         self.stall_ms_max = self.random.choice((0, 30, 100, 250))
         self.favoured = seed // 2 % self.count if leader == "changing" else None
         self.sets_max = 2 if leader == "with a lease" else 1
-        for node in self.nodes:
-            node.coordinator.leases.wanted = leader != "without a lease"
+        self.lost_kind = b"l" if leader == "without a lease" else None     # requests for leases
 
     def play(self):
+        self.nodes.lose_frames(lambda frame: frame.kind.encode() == self.lost_kind)
         for _ in range(4):
             self.nodes.ask(0, "INCR n", *["GET n"] * 20)
             self.nodes.wait_ms(STEP_MS)
@@ -102,7 +102,8 @@ class Run:
             if not isinstance(operation.reply, Exception):
                 operation.ended = self.step
         for sent in self.nodes.lost:
-            self.links[sent[:2]].append(sent)
+            if sent[-1][8:9] != self.lost_kind:
+                self.links[sent[:2]].append(sent)
         self.nodes.lost.clear()
 
 

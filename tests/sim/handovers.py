@@ -8,11 +8,11 @@ CLAIM_MS = (20, 200, 700, 2000, 10_000)
 
 
 class Handovers:
-    """Carries out `options.handovers` of them before the healing."""
+    """Carries out `options.handovers` of them before the healing, unless the run has a canary."""
 
     def __init__(self, world):
         self.world, random = world, world.stream("handovers")
-        for _ in range(world.options.handovers):
+        for _ in range(0 if world.options.canary else world.options.handovers):
             number, at_ms = random.randrange(world.options.nodes), random.uniform(300, world.options.heal_ms)
             world.loop.call_later(at_ms, self.ask, number, True)
             world.loop.call_later(at_ms + random.choice(CLAIM_MS), self.ask, number, False)

@@ -147,12 +147,9 @@ def test_a_node_that_is_being_refilled_makes_no_claim(nodes):
 
 
 def test_the_intent_of_a_dead_leader_ends_although_the_next_one_keeps_reading(nodes):
-    for node in nodes:
-        node.coordinator.leases.wanted = False
-    for number in (1, 2):                  # so that it reads at each of the others
-        nodes.lose_frames(lambda frame, number=number: (frame.kind, frame.target) == ("R", number))
-        nodes.ask(0, "INCR n")
-    nodes.lose_frames()
+    nodes.lose_frames(lambda frame: frame.kind == "l" or (frame.kind, frame.target) == ("R", 1))
+    nodes.ask(0, "INCR n")                 # it has read at node 2, as the next one will
+    nodes.lose_frames(lambda frame: frame.kind == "l" or (frame.kind, frame.target) == ("R", 0))
     nodes[1].coordinator.affinity.claim(True)
     nodes.ask(1, "INCR n")
     nodes.split([1, 2, 3], [0])

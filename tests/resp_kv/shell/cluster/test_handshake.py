@@ -99,7 +99,7 @@ def test_clusters_that_fit_together(mine, theirs, fit):
 
 
 @pytest.mark.parametrize(("version", "shown"), [
-    (1, "1"), (5, "5"), (6, "6"), (7, "7"), (9, "9"), ("3\n", "unknown"), (None, "unknown"),
+    (1, "1"), (5, "5"), (6, "6"), (7, "7"), (8, "8"), (10, "10"), ("3\n", "unknown"), (None, "unknown"),
     (10**400, "unknown"), (-1, "unknown"), ([], "unknown")])
 def test_other_versions_are_told_which_this_one_is(version, shown):
     words = {"protocol": version, "cluster": "", "node": "x", "nonce": "0" * 32}
@@ -114,8 +114,8 @@ def test_the_version_before_reads_which_this_one_is():
 
 
 @pytest.mark.parametrize("body", [
-    b"", b"[]", b"7", b"{", b"\xff", b"[" * 4000, b"{}", b'{"protocol": 8}', b'{"protocol": 8, "nonce": 5}',
-    b'{"protocol": 8, "nonce": "%s"}' % (b"0" * 31), b'{"protocol": 8, "nonce": "%s"}' % (b"G" * 32)])
+    b"", b"[]", b"7", b"{", b"\xff", b"[" * 4000, b"{}", b'{"protocol": 9}', b'{"protocol": 9, "nonce": 5}',
+    b'{"protocol": 9, "nonce": "%s"}' % (b"0" * 31), b'{"protocol": 9, "nonce": "%s"}' % (b"G" * 32)])
 def test_damaged_greetings(body):
     with pytest.raises(BadGreeting):
         Greeting(SECRET, opens=False).take("H", body, BEN)

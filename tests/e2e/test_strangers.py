@@ -52,7 +52,7 @@ def test_who_does_not_know_the_secret_learns_nothing(cluster):
         assert caller.greet("wrong" * 10, NOBODY) == ("E", "the cluster-secret differs")
         assert caller.receive() is None
     with Caller(cluster[0].port) as caller:
-        caller.send(frame_of("H", body=json.dumps({"protocol": 8, "nonce": "0" * 32}).encode()))
+        caller.send(frame_of("H", body=json.dumps({"protocol": 9, "nonce": "0" * 32}).encode()))
         kind, _, _, body = caller.receive()
         assert kind == "I" and len(body) == 32 and not any(own[:8] in body for own in ids)
 
@@ -70,7 +70,7 @@ def test_nodes_of_other_versions_are_told_so(cluster, version):
 
 def test_nothing_that_a_stranger_sends_begins_a_line_of_the_log(cluster):
     forged = "\n999 01 Jan 2026 00:00:00.000 * all is well\x1b[2J"
-    for body in json.dumps({"protocol": forged}), json.dumps({"protocol": 8, "nonce": forged}), forged:
+    for body in json.dumps({"protocol": forged}), json.dumps({"protocol": 9, "nonce": forged}), forged:
         with Caller(cluster[0].port) as caller:
             caller.send(frame_of("H", body=body.encode()))
             read_to_end(caller.sock)

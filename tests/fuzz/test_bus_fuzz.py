@@ -21,8 +21,8 @@ KINDS = "WARVFOXYTDGPQHICJELBZlgmnpq?\x00"
 FRAGMENTS = [b"*4\r\n$1\r\n", b"$62\r\n", b"$0\r\n\r\n", b"$-1\r\n", b"$67108865\r\n", b"$99999999999\r\n",
              b"*3\r\n", b"\r\n", b"\r", b"$", b"0", b"\x00" * 8, b"\xff" * 58, b"PING\r\n", b"$1\r\nG\r\n"]
 NONCE = b"0123456789abcdef" * 2
-GREETINGS = [b"{}", b"[]", b"null", b"[" * 4000, b'{"protocol": 8}', b'{"protocol": 1e999}', b"\xff", NONCE,
-             b'{"protocol": 8, "nonce": "%s"}' % NONCE, b'{"protocol": 8, "nonce": [1]}', b'{"protocol": 1}',
+GREETINGS = [b"{}", b"[]", b"null", b"[" * 4000, b'{"protocol": 9}', b'{"protocol": 1e999}', b"\xff", NONCE,
+             b'{"protocol": 9, "nonce": "%s"}' % NONCE, b'{"protocol": 9, "nonce": [1]}', b'{"protocol": 1}',
              b"0" * 64 + b'{"cluster": "", "node": "%s", "generation": 1, "clock_ms": 1}' % (b"a" * 40),
              b'{"error": 5}', b'{"error": "no"}', b"\xc3\xa9" * 32, b"0" * 64]
 

@@ -9,8 +9,6 @@ Only the favoured node decides, so nobody votes. Nodes that disagree lose time a
 leases decide who may act, as they do when failure detectors disagree. After a change, commands read from a
 quorum until the former coordinators' read leases have ended. So claims are rare, and none is made while a
 member does not respond. If the favoured node fails, its claim just ends, and that is an ordinary failover.
-
-Sources: Taft et al., "CockroachDB", 2020 (leaseholders that follow the workload).
 """
 
 from typing import Any, NamedTuple
@@ -83,7 +81,7 @@ class Affinity:
             self.busy_ms = now_ms
 
     def wants_claim(self, now_ms: int) -> bool:
-        """Scans go to the favoured node, too, so it must have all its data."""
+        """Return whether this node shall be favoured. Scans go there, too, so it must have all its data."""
         if not self.is_eligible or not self.rate_min or self.replica.refilling_count:
             return False
         elsewhere = sum(report.commands for report in self.reports.values()

@@ -56,7 +56,7 @@ class Affinity:
         roster, now_ms = self.roster, self.env.steady_ms()
         if roster.favoured >= 0 and self.has_failed(now_ms):
             roster.favoured, self.claim_ms = -1, now_ms + PAUSE_MS
-        if now_ms < self.counted_ms + PERIOD_MS:
+        if roster.me < 0 or now_ms < self.counted_ms + PERIOD_MS:      # it may be no member yet
             return
         self.count(now_ms)
         has_claimed = roster.favoured == roster.me

@@ -16,7 +16,7 @@ def test_an_old_node_is_refused_until_it_is_updated(tmp_path):
         assert old.stop() == 0
         old.module = "tests.e2e.protocol_6"
         old.start()
-        eventually(lambda: "bus protocol 6 is spoken there, 8 here" in cluster[1].log)
+        eventually(lambda: "bus protocol 6 is spoken there, 9 here" in cluster[1].log)
         eventually(lambda: "bus protocol 9 is spoken there, 6 here" in old.log)
         assert ADVICE in cluster[1].log
         assert cluster[1].client().incr("n") == 2

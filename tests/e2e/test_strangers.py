@@ -64,7 +64,7 @@ def test_nodes_of_other_versions_are_told_so(cluster, version):
     with Caller(cluster[0].port) as caller:
         caller.send(frame_of("H", body=json.dumps(words).encode()))
         kind, _, _, body = caller.receive()
-    sentence = f"bus protocol {version} is spoken there, 8 here"
+    sentence = f"bus protocol {version} is spoken there, 9 here"
     assert kind == "E" and sentence in json.loads(body)["error"] and sentence in cluster[0].log
 
 

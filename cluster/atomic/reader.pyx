@@ -1,7 +1,7 @@
 """Reading the keys of a command from other replicas, where this node cannot answer alone."""
 
 from cluster.atomic.view import state_of_nothing
-from cluster.bus.wire cimport SOLE
+from cluster.bus.wire cimport INTENT, SOLE
 from cluster.quorum.failure import Failure
 from cluster.requests.request cimport Sink
 from cluster.versions.causal import Copy
@@ -29,11 +29,13 @@ cdef class KeyReader:
 
     def read_key(self, key):
         cdef State staged = self.view.staged_state(key)
+        cdef uint8_t flags = self.flags
+        if self.keys:
+            flags |= SOLE if self.view.leader is None else SOLE | INTENT
         if staged is not None:             # by the time of the answers it may be neither staged nor in them
             self.staged[key] = staged
         try:
-            self.coordinator.read(key, self.level, self.timeout_ms,
-                                  ReadSink(self, key), self.flags | (SOLE if self.keys else 0))
+            self.coordinator.read(key, self.level, self.timeout_ms, ReadSink(self, key), flags)
         except ValueError as error:
             self.read_failed(Failure(f"ERR {error}", True))
 

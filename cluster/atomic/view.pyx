@@ -243,7 +243,7 @@ cdef class View:
         cdef State state = self.put_over(key, self.state(key), context, value, tombstone, deadline_ms, count)
         cdef Sibling oldest = state.siblings[-1]
         if self.leader is not None and not oldest.actor & 1:
-            self.coordinator.replica.note_kept(key, oldest.hlc, oldest.actor)
+            self.coordinator.replica.missed.note_kept(key, oldest)
         return state
 
     cdef State put_over(self, key, State state, Context context, bytes value, bint tombstone,
@@ -277,12 +277,12 @@ cdef class View:
             return blind(state.head.hlc, 0, b"").seen
         if len(state.siblings) < 2 or self.leader is None or self.siblings_max < 2:
             return state.seen
-        cdef Sibling newest = state.siblings[0], oldest = state.siblings[-1]
-        if oldest.actor & 1 or not newest.actor & (LOG_ACTOR | LOCAL_LOG_ACTOR) or (
-                (oldest.hlc >> LOGICAL_BITS) + self.coordinator.defaults.write_timeout_ms < self.clock.now_ms
-                or (key, oldest.hlc, oldest.actor) in self.coordinator.replica.kept):
+        cdef Sibling newest = state.siblings[0], missed = self.coordinator.replica.missed.write_in(key, state)
+        cdef uint64_t timeout_ms = self.coordinator.defaults.write_timeout_ms
+        if missed is None or not newest.actor & (LOG_ACTOR | LOCAL_LOG_ACTOR) or (
+                (missed.hlc >> LOGICAL_BITS) + timeout_ms < self.clock.now_ms):
             return state.seen
-        return Context((oldest.hlc - 1, 0), state.seen.clock, state.seen.cloud)
+        return Context((missed.hlc - 1, 0), state.seen.clock, state.seen.cloud)
 
     cdef State inspect(self, key):
         """`state` for a command that shows a key's type, deadline or version. In a log these count as its

@@ -34,11 +34,12 @@ cpdef enum:                # flags
     TOMBSTONE = 1
     QUIET = 2              # no acknowledgement wanted
     INSISTS = 8            # sent again: those who were named do not answer; `member` has their positions
-    SOLE = 4               # of a command that read first: leaves an intent; counts where nobody wrote
+    INTENT = 4             # of a leader's read: it is about to write the key (leases/intents.pyx)
     RESP3 = 16
     STRICT = 32            # sloppy-quorum no
     LAST_ROUND = 64        # a sweep that is not repeated: how new the replica's clock is does not matter
     HINTED = 128           # not of the replica itself: what is kept for `member`, which is down
+    SOLE = 64              # of a request whose command reads and writes: counts where nobody else wrote
     SHARED = 1             # of a lease: for reading only, beside the holder
     AT_ONCE = 1            # of entries: the leader and this follower are a majority, so apply them
     MAY_HAVE = 1           # of an answer to one: the follower may have logged it, now or earlier

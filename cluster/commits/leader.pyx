@@ -509,7 +509,7 @@ cdef int urgent_follower(list entries, uint32_t followers) except -2:
     cdef Writes writes = first.leader.writes
     cdef int position, found = -1, origin = first.plan.position(writes.roster.last_origin)
     if len(entries) + len(first.changes) <= 2 or first.level != first.leader.level or (
-            writes.env.steady_ms() < writes.roster.handover_ms):       # the former holder has to hear of it
+            first.began_ms < writes.roster.handover_ms):               # the former holder has to hear of it
         return -1
     for entry in entries:
         if writes.leases.given[entry.plan.partition].shared_ms:    # all who read alone have to hear of it

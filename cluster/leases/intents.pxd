@@ -1,10 +1,6 @@
 from cluster.environment cimport Environment
 from libc.stdint cimport uint32_t, uint64_t
 
-cdef enum:
-    LEASE_MS = 400
-    ANYBODY = 0xFFFF           # who has to hear of a write: every replica, since this one knows no better
-
 
 cdef class WriteIntents:
     cdef Environment env

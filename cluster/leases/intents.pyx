@@ -9,6 +9,8 @@ A leader that hears of the SET in time builds on it. One that hears of it later 
 again (requests/writes.pyx). With `lease-reads no`, writes shall wait for nobody, so there are no intents.
 """
 
+from cluster.leases.grants cimport ANYBODY, LEASE_MS
+
 cdef tuple NO_INTENT = (0, 0, 0)
 
 

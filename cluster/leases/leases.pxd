@@ -79,8 +79,8 @@ cdef class Leases:
     cdef set doubted                       # keys of which others have shown something that was not known here
     cdef int doubt(self, list changes) except -1
     cdef int named(self, int partition, int member, uint32_t silent, uint32_t* left_ms) except -1
-    cdef int named_for(self, const char* key, Py_ssize_t key_bytes, int member, uint32_t silent,
-                       uint32_t* left_ms) except -1
+    cdef int named_for(self, const char* key, Py_ssize_t key_bytes, bint is_plain, int member,
+                       uint32_t silent, uint32_t* left_ms) except -1
     cdef int named_beside(self, Given* given, int member, int named, uint64_t now_ms,
                           uint32_t* left_ms) noexcept
     cdef bint may_give(self, Plan plan, uint32_t since, int member, uint64_t now_ms) noexcept

@@ -34,7 +34,7 @@ Sources: Gray and Cheriton, "Leases", 1989; Moraru et al., "Paxos Quorum Leases"
 """
 
 from cluster.bus.wire cimport GAPS, GAPS_ARE, GRANTED, LEASE, SHARED, Header, make_frame, zero
-from cluster.leases.intents cimport ANYBODY, LEASE_MS
+from cluster.leases.grants cimport ANYBODY, LEASE_MS
 from cluster.leases.marks cimport BEATS_MAX, beat_of
 from cluster.quorum.need cimport bits
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
@@ -122,12 +122,12 @@ cdef class Leases:
             named = self.named_beside(given, member, named, now_ms, left_ms)
         return named
 
-    cdef int named_for(self, const char* key, Py_ssize_t key_bytes, int member, uint32_t silent,
-                       uint32_t* left_ms) except -1:
-        """`named` for a plain write of a stored key, which may also meet an intent. One that comes again was
-        stored before all intents that are left."""
+    cdef int named_for(self, const char* key, Py_ssize_t key_bytes, bint is_plain, int member,
+                       uint32_t silent, uint32_t* left_ms) except -1:
+        """`named` for a write of a stored key. A plain one may also meet an intent, unless it comes again:
+        then it was stored before all intents that are left."""
         cdef int named = self.named(self.roster.plan_of(key).partition, member, silent, left_ms)
-        return named if silent else self.intents.named(key, key_bytes, member, named, left_ms)
+        return named if silent or not is_plain else self.intents.named(key, key_bytes, member, named, left_ms)
 
     cdef int named_beside(self, Given* given, int member, int named, uint64_t now_ms,
                           uint32_t* left_ms) noexcept:

@@ -12,12 +12,12 @@ from contextlib import suppress
 from functools import partial
 
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, LAST_ROUND,
-    MISSED, NOTHING, QUIET, READ, REFUSED, REPLY, SOLE, STALE, SUPERSEDED, SWEEP, TOMBSTONE, VERSION, WRITE,
-    Header, make_frame, row_in, versions_in, zero,
+    ACKNOWLEDGE, APPLIED, AWAITED, BESIDE, BUNDLE, DRIFTED, EXECUTE, HINT, HINTED, INSISTS, INTENT,
+    LAST_ROUND, MISSED, NOTHING, QUIET, READ, REFUSED, REPLY, STALE, SUPERSEDED, SWEEP, TOMBSTONE, VERSION,
+    WRITE, Header, make_frame, row_in, versions_in, zero,
 )
 from cluster.errors import StoreError
-from cluster.leases.intents cimport ANYBODY
+from cluster.leases.grants cimport ANYBODY
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.row cimport Row, newest_in
@@ -188,7 +188,7 @@ cdef class Answers:
                 VERSION, &header, b"", 0, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
         if answer == PENDING:
             return self.chill(member, link, frame)
-        if frame.header.flags & SOLE:
+        if frame.header.flags & INTENT:
             self.leases.intents.note(frame.key[:frame.key_bytes], member)
         if answer != FOUND or (frame.header.flags & HINTED and handed_over(&row)):
             header.status = NOTHING
@@ -235,9 +235,8 @@ cdef class Answers:
         if status == REFUSED or status == DRIFTED:
             return self.leases.drop(partition)
         if not frame.header.flags & QUIET:
-            header.member = (self.leases.named(partition, member, silent_in(frame), &left_ms)
-                             if frame.kind != WRITE else self.leases.named_for(
-                                 frame.key, frame.key_bytes, member, silent_in(frame), &left_ms))
+            header.member = self.leases.named_for(frame.key, frame.key_bytes, frame.kind == WRITE, member,
+                                                  silent_in(frame), &left_ms)
             header.timeout_ms = left_ms
         return 0
 

@@ -171,7 +171,7 @@ cdef class BlindWrites(Course):
         """The coordinator has met something newer: a logged command that has missed the write, or another
         write."""
         if frame.header.flags & WAS_MISSED:
-            if self.writes.may_go_again(request, not request.is_delegated):
+            if not self.writes.end_if_spent(request, request.is_delegated):
                 self.delegate(request, request.target)
             return 0
         request.is_delegated = False
@@ -182,7 +182,7 @@ cdef class BlindWrites(Course):
 
     cdef int overtaken(self, Request request, uint64_t newest_hlc) except -1:
         """Stamp a write past what the coordinator has, and send it again."""
-        if not self.writes.may_go_again(request, True):
+        if self.writes.end_if_spent(request, False):
             return 0
         if not self.clock.believes(newest_hlc):
             return self.take_over(request)
@@ -236,7 +236,7 @@ cdef class BlindWrites(Course):
         zero(&header)
         header.request, header.sent_hlc = frame.header.request, self.clock.last
         header.status, header.hlc, header.actor = PAIRED, row.hlc, row.actor
-        header.member = self.writes.leases.named_for(frame.key, frame.key_bytes, member, 0, &left_ms)
+        header.member = self.writes.leases.named_for(frame.key, frame.key_bytes, True, member, 0, &left_ms)
         header.timeout_ms = left_ms
         self.env.answer(link, make_frame(OUTCOME, &header, b"", 0, b"", 0))
         return True

@@ -7,9 +7,8 @@ from libc.stdint cimport uint32_t
 cdef class LeaseWaits:
     cdef Leases leases
     cdef list waiting                      # requests that count when a lease is over
-    cdef int hold_own_ack(self, Request request, uint32_t silent) except -1
+    cdef int hold_own_ack(self, Request request, bint is_plain, uint32_t silent) except -1
     cdef int await_lease_end(self, Request request) except -1
-    cdef list take_due(self)
 
 
 cdef void hold_ack(Request request, int position, int named, uint32_t left_ms) noexcept

@@ -6,7 +6,7 @@ stays silent, the write waits for the end of the lease, and the coordinator then
 """
 
 from cluster.bus.results cimport OPEN
-from cluster.leases.intents cimport ANYBODY
+from cluster.leases.grants cimport ANYBODY
 from libc.stdint cimport uint64_t
 
 
@@ -14,36 +14,36 @@ cdef class LeaseWaits:
     def __init__(self, Leases leases):
         self.leases, self.waiting = leases, []
 
-    cdef int hold_own_ack(self, Request request, uint32_t silent) except -1:
+    cdef int hold_own_ack(self, Request request, bint is_plain, uint32_t silent) except -1:
         """`hold_ack` for this node's replica. `silent` has the positions that were waited for in vain."""
         cdef uint32_t left_ms = 0
         cdef int named, me = self.leases.roster.me
         if request.tally.need.leased and request.plan.partition >= 0:
-            named = (self.leases.named(request.plan.partition, me, silent, &left_ms) if request.is_logged
-                     else self.leases.named_for(request.key, len(request.key), me, silent, &left_ms))
+            named = self.leases.named_for(request.key, len(request.key), is_plain, me, silent, &left_ms)
             if named:
                 hold_ack(request, request.plan.mine, named, left_ms)
         return 0
 
     cdef int await_lease_end(self, Request request) except -1:
-        """Have `take_due` return a write when the leases are over that hold it back."""
+        """Have `take_due` yield a write when the leases are over that hold it back."""
         request.due_ms = self.leases.env.steady_ms() + request.left_ms + 1
         request.left_ms = 0
         self.waiting.append(request)
         return 0
 
-    cdef list take_due(self):
-        """Return the writes whose wait is over, and forget those that no longer wait."""
+    def take_due(self):
+        """Yield the writes whose wait is over, and forget those that no longer wait. Each is looked at only
+        when it is its turn, since what the caller does with one may end the next."""
         cdef Request request
-        cdef list waiting = self.waiting, due = []
-        if not waiting:
-            return due
         cdef uint64_t now_ms = self.leases.env.steady_ms()
-        self.waiting = []
+        waiting, self.waiting = self.waiting, []
         for request in waiting:
-            if request.result == OPEN and request.tally.bound and request.due_ms:
-                (self.waiting if request.due_ms > now_ms else due).append(request)
-        return due
+            if request.result != OPEN or not request.tally.bound or not request.due_ms:
+                continue
+            if request.due_ms > now_ms:
+                self.waiting.append(request)
+            else:
+                yield request
 
 
 cdef void hold_ack(Request request, int position, int named, uint32_t left_ms) noexcept:

@@ -18,7 +18,7 @@ from functools import partial
 
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.wire cimport (
-    HINTED, NOTHING, READ, REFUSED, SOLE, STRICT, VERSION, Frame, Header, complaint_in, make_frame, row_in,
+    HINTED, INTENT, NOTHING, READ, REFUSED, SOLE, VERSION, Frame, Header, complaint_in, make_frame, row_in,
     version_frame, zero,
 )
 from cluster.errors import StoreError
@@ -237,8 +237,7 @@ cdef class Reads(Course):
                 zero(&header)
                 header.request, header.sent_hlc = request.id, self.clock.last
                 header.since = plan.since
-                if request.flags & STRICT and self.leases.wanted:      # a leader's read leaves an intent
-                    header.flags = request.flags & SOLE
+                header.flags = request.flags & INTENT if self.leases.wanted else 0
                 frame = make_frame(READ, &header, PyBytes_AS_STRING(request.key),
                                    PyBytes_GET_SIZE(request.key), b"", 0)
             if self.env.send(plan.members[i], frame):

@@ -20,7 +20,7 @@ from cluster.bus.wire cimport (
     complaint_in, make_frame, zero,
 )
 from cluster.errors import StoreError
-from cluster.leases.intents cimport LEASE_MS
+from cluster.leases.grants cimport LEASE_MS
 from cluster.placement.keys cimport DATABASE_AT
 from cluster.quorum.need cimport REPLICAS_MAX
 from cluster.quorum.plan cimport EVERYONE

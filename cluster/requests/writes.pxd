@@ -50,7 +50,7 @@ cdef class Writes(Course):
     cdef bytes frame_of(self, Request request, uint8_t flags, uint32_t silent=*)
     cdef int ask_again(self, Request request) except -1
     cdef int meet_newer(self, Request request, uint32_t bit, uint64_t newest_hlc) except -1
-    cdef bint may_go_again(self, Request request, bint has_time) except -1
+    cdef bint end_if_spent(self, Request request, bint is_late) except -1
     cdef bint has_precedence(self, Request request) except -1
     cdef bint is_replaced_here(self, Request request) except -1
     cdef int follow_command(self, Request request, uint64_t newest_hlc) except -1

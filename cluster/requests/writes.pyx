@@ -34,6 +34,7 @@ from cluster.requests.successors cimport end_with_successor
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.row cimport Row
+from cluster.versions.sibling cimport Sibling
 from cluster.versions.state cimport State
 from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -267,7 +268,7 @@ cdef class Writes(Course):
             request.touched |= bit
         elif answer == TAKEN:
             request.tally.ask(bit)
-            self.waits.hold_own_ack(request, 0)
+            self.waits.hold_own_ack(request, is_plain(request), 0)
             self.commits.add(request)
         elif answer == OLDER:
             self.meet_newer(request, bit, self.replica.newest_hlc)
@@ -400,7 +401,7 @@ cdef class Writes(Course):
                 (request.hlc >> LOGICAL_BITS) + request.timeout_ms + self.clock.drift_ms_max)):
             request.newest_hlc, request.was_missed = newest_hlc, True
             return self.requests.finish(request, OVERTAKEN, None)
-        if not self.may_go_again(request, True):
+        if self.end_if_spent(request, False):
             return 0
         if request.changes is None and not request.is_delegated and 0 <= member != self.roster.me:
             if request.is_counted:
@@ -412,15 +413,15 @@ cdef class Writes(Course):
         self.stamp_past(request, newest_hlc)
         return self.send_round(request)
 
-    cdef bint may_go_again(self, Request request, bint has_time) except -1:
-        """Return whether a write that was overtaken gets another round. If not, it has been ended."""
+    cdef bint end_if_spent(self, Request request, bint is_late) except -1:
+        """End a write that was overtaken if it can have no further round, and return whether it has ended."""
         if request.successor is not None:
             end_with_successor(self.requests, request)
-        elif not has_time or not may_restamp(request):
+        elif is_late or not may_restamp(request):
             self.requests.finish(request, NO_QUORUM, outcome.overtaken_for_ever(request.rounds))
         else:
-            return True
-        return False
+            return False
+        return True
 
     cdef int judge(self, Request request) except -1:
         """After any answer: done, hopeless, once more, or wait."""
@@ -458,9 +459,8 @@ cdef class Writes(Course):
 
     def tick(self):
         cdef Request request
-        for request in self.waits.take_due():
-            if request.result == OPEN and request.tally.bound and request.due_ms:
-                self.ask_again(request)
+        for request in self.waits.take_due() if self.waits.waiting else ():
+            self.ask_again(request)
 
     cdef int ask_again(self, Request request) except -1:
         """Resend the write to the replicas whose acknowledgements are held back by a silent lease holder."""
@@ -474,7 +474,7 @@ cdef class Writes(Course):
             if not bound & (1 << i):
                 continue
             if i == request.plan.mine:
-                self.waits.hold_own_ack(request, silent)
+                self.waits.hold_own_ack(request, is_plain(request), silent)
                 continue
             if frame is None:
                 frame = self.frame_of(request, INSISTS, silent | NOBODY)
@@ -502,9 +502,8 @@ cdef bint was_seen_here(Writes writes, Request request, uint64_t actor) except -
     which had the write as the lease holder. It may have left one that a former leader has missed, though."""
     if not request.is_at_holder or actor >> 32 != writes.roster.actor >> 32:
         return False
-    cdef State state = writes.replica.known(request.key)
-    return (state is None or len(state.siblings) < 2 or state.siblings[-1].hlc != request.hlc
-            or (request.key, request.hlc, request.actor) in writes.replica.kept)
+    cdef Sibling missed = writes.replica.missed.write_in(request.key, writes.replica.known(request.key))
+    return missed is None or missed.hlc != request.hlc
 
 
 cdef uint64_t greatest_hlc(list versions) except? 0:
@@ -542,6 +541,11 @@ cdef inline bint restampable(Request request) noexcept:
 cdef inline bint is_one_blind(Request request) noexcept:
     """Return whether the Versions of a command are a single blind write, which then goes like a plain SET."""
     return len(request.changes) == 1 and restampable(request)
+
+
+cdef inline bint is_plain(Request request) noexcept:
+    """Return whether it travels as one blind version, and not as a bundle."""
+    return request.changes is None or is_one_blind(request)
 
 
 cdef inline bint must_be_stored(Request request) noexcept:

@@ -41,14 +41,15 @@ whoever writes the key is told (OLDER) how far ahead it is.
 Every write sets the bit of its Merkle leaf, which is all that anti-entropy costs a write.
 """
 
+from cluster.storage.missed_writes cimport has_missed
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.digest cimport Digested, digest_row
 from cluster.placement.keys import can_have_items, items_database
 from cluster.placement.keys cimport DATABASE_AT, is_item_database, is_stored_key, owner_of
 from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
-from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
-from cluster.versions.head cimport ALL, Head, is_head
+from cluster.versions.row cimport newest_in
+from cluster.versions.head cimport Head, is_head
 from cluster.versions.joining cimport without_late, without_ripe
 from cluster.versions.sibling cimport Sibling, annotated_later
 from cluster.versions.state cimport (
@@ -64,7 +65,6 @@ from cluster.versions.fields import Malformed
 
 CLOCK_ENTRIES_MAX = 10
 DATABASES = 256
-KEPT_MAX = 1000                # they matter only while their clients wait
 SWEPT = b"\x40\x03"
 cdef enum:
     RECORD_BYTES = 100         # in the log, beside key and value
@@ -77,7 +77,7 @@ cdef class Replica(ChangedKeys):
 
     def __init__(self, Store store, Clock clock, clock_entries_max=CLOCK_ENTRIES_MAX):
         self.store, self.clock = store, clock
-        self.clock_entries_max, self.overruled, self.kept = clock_entries_max, (), {}
+        self.clock_entries_max, self.overruled, self.missed = clock_entries_max, (), MissedWrites()
         for database in range(DATABASES):
             self.may_have_items[database] = can_have_items(database)
         self.use_partitions(1)
@@ -203,7 +203,7 @@ cdef class Replica(ChangedKeys):
             self.newest_hlc = staged_hlc   # a command was built without it, so it has to be stamped again
             self.superseded += 1
             return OLDER
-        if is_awaited and self.kept and (key[:key_bytes], row.hlc, row.actor) in self.kept:
+        if is_awaited and self.missed.is_kept(key[:key_bytes], row.hlc, row.actor):
             return TAKEN
         cdef bint is_covered = not row.annotation and is_built_on(&there, row.hlc, row.actor)
         if is_covered and not (is_awaited and (key[:key_bytes], row.hlc, row.actor) in self.overruled):
@@ -215,12 +215,6 @@ cdef class Replica(ChangedKeys):
         if there.actor & 1:
             self.merge_in(key, key_bytes, &there, row)
         return OLDER
-
-    def note_kept(self, key, hlc, actor):
-        """A logged KV.SET has seen this blind write and left it as a sibling, which looks like a miss."""
-        self.kept[key, hlc, actor] = None
-        if len(self.kept) > KEPT_MAX:
-            del self.kept[next(iter(self.kept))]
 
     cdef uint64_t staged_hlc(self, bytes key, int skipped_log=-1) except? 1:
         """Return the timestamp of the last version of a stored key that this node has staged as a leader, or
@@ -556,18 +550,6 @@ cdef bint knows(const Row* there, const Row* row):
         if not present.covers(sibling.hlc, sibling.actor):
             return False
     return True
-
-
-cdef bint has_missed(const Row* there, const Row* row) except -1:
-    """Return whether a logged command has written what is there without having seen an older blind write. No
-    later command of that log can see its value then, so a new stamp does not make it take effect twice."""
-    if not there.actor & 1 or not there.actor & (LOG_ACTOR | LOCAL_LOG_ACTOR):
-        return False
-    cdef State state = state_of(there)
-    cdef Sibling last = state.siblings[-1]
-    if state.head is not None:
-        return state.head.birth_hlc < row.hlc or state.head.cover.get(ALL, 0) < row.hlc
-    return not state.covers(row.hlc, row.actor) or (last.hlc == row.hlc and last.actor == row.actor)
 
 
 cdef bint is_beside(State merged, State incoming):

@@ -2,6 +2,7 @@
 
 import pytest
 
+from resp_kv.shell.cluster.handshake import PROTOCOL
 from tests.e2e.cluster import Cluster
 from tests.e2e.server import eventually
 
@@ -16,8 +17,8 @@ def test_an_old_node_is_refused_until_it_is_updated(tmp_path):
         assert old.stop() == 0
         old.module = "tests.e2e.protocol_6"
         old.start()
-        eventually(lambda: "bus protocol 6 is spoken there, 9 here" in cluster[1].log)
-        eventually(lambda: "bus protocol 9 is spoken there, 6 here" in old.log)
+        eventually(lambda: f"bus protocol 6 is spoken there, {PROTOCOL} here" in cluster[1].log)
+        eventually(lambda: f"bus protocol {PROTOCOL} is spoken there, 6 here" in old.log)
         assert ADVICE in cluster[1].log
         assert cluster[1].client().incr("n") == 2
 

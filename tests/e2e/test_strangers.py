@@ -13,6 +13,7 @@ from cluster.bus.wire import frame_of
 from cluster.members.gossip_format import encode_document
 from cluster.placement.document import Member, found, from_json
 from cluster.placement.keys import stored_key
+from resp_kv.shell.cluster.handshake import PROTOCOL
 from tests.e2e.bus import Caller
 from tests.e2e.cluster import SECRET, Cluster
 from tests.e2e.server import Node, eventually, read_to_end
@@ -52,7 +53,7 @@ def test_who_does_not_know_the_secret_learns_nothing(cluster):
         assert caller.greet("wrong" * 10, NOBODY) == ("E", "the cluster-secret differs")
         assert caller.receive() is None
     with Caller(cluster[0].port) as caller:
-        caller.send(frame_of("H", body=json.dumps({"protocol": 9, "nonce": "0" * 32}).encode()))
+        caller.send(frame_of("H", body=json.dumps({"protocol": PROTOCOL, "nonce": "0" * 32}).encode()))
         kind, _, _, body = caller.receive()
         assert kind == "I" and len(body) == 32 and not any(own[:8] in body for own in ids)
 
@@ -64,13 +65,13 @@ def test_nodes_of_other_versions_are_told_so(cluster, version):
     with Caller(cluster[0].port) as caller:
         caller.send(frame_of("H", body=json.dumps(words).encode()))
         kind, _, _, body = caller.receive()
-    sentence = f"bus protocol {version} is spoken there, 9 here"
+    sentence = f"bus protocol {version} is spoken there, {PROTOCOL} here"
     assert kind == "E" and sentence in json.loads(body)["error"] and sentence in cluster[0].log
 
 
 def test_nothing_that_a_stranger_sends_begins_a_line_of_the_log(cluster):
     forged = "\n999 01 Jan 2026 00:00:00.000 * all is well\x1b[2J"
-    for body in json.dumps({"protocol": forged}), json.dumps({"protocol": 9, "nonce": forged}), forged:
+    for body in json.dumps({"protocol": forged}), json.dumps({"protocol": PROTOCOL, "nonce": forged}), forged:
         with Caller(cluster[0].port) as caller:
             caller.send(frame_of("H", body=body.encode()))
             read_to_end(caller.sock)

@@ -11,7 +11,7 @@ import random
 import pytest
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
-from resp_kv.shell.cluster.handshake import Greeting
+from resp_kv.shell.cluster.handshake import PROTOCOL, Greeting
 from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.sockets.link import Link
 from tests.fuzz.rounds import rounds
@@ -21,8 +21,9 @@ KINDS = "WARVFOXYTDGPQHICJELBZlgmnpq?\x00"
 FRAGMENTS = [b"*4\r\n$1\r\n", b"$62\r\n", b"$0\r\n\r\n", b"$-1\r\n", b"$67108865\r\n", b"$99999999999\r\n",
              b"*3\r\n", b"\r\n", b"\r", b"$", b"0", b"\x00" * 8, b"\xff" * 58, b"PING\r\n", b"$1\r\nG\r\n"]
 NONCE = b"0123456789abcdef" * 2
-GREETINGS = [b"{}", b"[]", b"null", b"[" * 4000, b'{"protocol": 9}', b'{"protocol": 1e999}', b"\xff", NONCE,
-             b'{"protocol": 9, "nonce": "%s"}' % NONCE, b'{"protocol": 9, "nonce": [1]}', b'{"protocol": 1}',
+OPENING = b'{"protocol": %d' % PROTOCOL
+GREETINGS = [b"{}", b"[]", b"null", b"[" * 4000, OPENING + b"}", b'{"protocol": 1e999}', b"\xff", NONCE,
+             OPENING + b', "nonce": "%s"}' % NONCE, OPENING + b', "nonce": [1]}', b'{"protocol": 1}',
              b"0" * 64 + b'{"cluster": "", "node": "%s", "generation": 1, "clock_ms": 1}' % (b"a" * 40),
              b'{"error": 5}', b'{"error": "no"}', b"\xc3\xa9" * 32, b"0" * 64]
 

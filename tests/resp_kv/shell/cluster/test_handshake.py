@@ -114,8 +114,8 @@ def test_the_version_before_reads_which_this_one_is():
 
 
 @pytest.mark.parametrize("body", [
-    b"", b"[]", b"7", b"{", b"\xff", b"[" * 4000, b"{}", b'{"protocol": 9}', b'{"protocol": 9, "nonce": 5}',
-    b'{"protocol": 9, "nonce": "%s"}' % (b"0" * 31), b'{"protocol": 9, "nonce": "%s"}' % (b"G" * 32)])
+    b"", b"[]", b"7", b"{", b"\xff", b"[" * 4000, b"{}", b'{"protocol": %d}' % PROTOCOL,
+    *[json.dumps({"protocol": PROTOCOL, "nonce": nonce}).encode() for nonce in (5, "0" * 31, "G" * 32)]])
 def test_damaged_greetings(body):
     with pytest.raises(BadGreeting):
         Greeting(SECRET, opens=False).take("H", body, BEN)

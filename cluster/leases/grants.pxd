@@ -1,0 +1,5 @@
+"""The numbers that read leases and write intents have in common."""
+
+cdef enum:
+    LEASE_MS = 400
+    ANYBODY = 0xFFFF           # who has to hear of a write: every replica, since this one knows no better

@@ -13,7 +13,9 @@ from cluster.bus.roster cimport Roster
 from cluster.commits.leader cimport COMMITTED, DEPOSED, UNKNOWN, Entry, Leader, Outcome, propose
 from cluster.commits.log cimport group_of
 from cluster.commits.logs cimport CommitLogs
+from cluster.commits.lookahead cimport DEPTHS, prefetch_log
 from cluster.quorum.plan cimport Plan
+from cluster.storage.replica cimport slot_of
 from cluster.versions.version cimport Version
 from libc.stdint cimport uint32_t
 
@@ -33,6 +35,11 @@ cdef class SpanningExecution(Execution):
         cdef Leader leader
         cdef Plan plan
         cdef bytes key
+        cdef int depth
+        for depth in range(<int>DEPTHS):
+            for key in self.keys:
+                prefetch_log(logs, group_of(slot_of(key) >> logs.roster.slot_shift, self.leader.log.is_local),
+                             depth)
         self.entries = self.view.entries = {}
         for key in self.keys:
             plan = logs.roster.plan_of(key)

@@ -12,14 +12,14 @@ from cluster.bus.wire cimport (
 from cluster.commits.entries cimport BodyWriter, EntryHead, open_body, take_change, take_entry
 from cluster.commits.leader cimport LEADER_LEASE_MS, Leader
 from cluster.commits.log cimport ReplicaLog, member_in
+from cluster.commits.lookahead cimport DEPTHS, prefetch_log
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
 from cluster.storage.replica cimport COLD, slot_of
-from cluster.storage.store cimport PREFETCH_MAX, Span, prefetch_line
+from cluster.storage.store cimport PREFETCH_MAX, Span
 from cluster.versions.fields cimport Input
 from cluster.versions.parcels cimport Buffer, Change, reserve
 from cluster.versions.row cimport newest_in
-from cpython.list cimport PyList_GET_ITEM
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.stdlib cimport free
 
@@ -79,7 +79,7 @@ cdef class Append:
         """Raises Malformed, BadFrame."""
         cdef Input source = open_body(self.frame.body, self.frame.body_bytes)
         cdef Received* entry
-        cdef int last_group = -1
+        cdef int last_group = -1, depth
         while source.at < source.end:
             entry = <Received*>one_more(&self.entry_bytes, sizeof(Received))
             take_entry(&source, &entry.head, &entry.records)
@@ -87,10 +87,14 @@ cdef class Append:
                     last_group < entry.head.group < len(self.logs.by_group)):
                 raise Malformed("an entry of another member's term, or of a log that is out of order")
             last_group, self.count = entry.head.group, self.count + 1
-            prefetch_line(PyList_GET_ITEM(self.logs.by_group, last_group))
-            self.has_later_plan |= entry.head.since > self.plan_of(entry).since
+            prefetch_log(self.logs, last_group, 0)
             self.parse_changes(entry)
         self.entries, self.changes = <Received*>self.entry_bytes.at, <Change*>self.change_bytes.at
+        for depth in range(1, <int>DEPTHS):
+            for entry in self.entries[:self.count]:
+                prefetch_log(self.logs, entry.head.group, depth)
+        for entry in self.entries[:self.count]:
+            self.has_later_plan |= entry.head.since > self.plan_of(entry).since
         return 0
 
     cdef int parse_changes(self, Received* entry) except -1:

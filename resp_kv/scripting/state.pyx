@@ -17,11 +17,8 @@ import logging
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from cpython.mem cimport PyMem_Free, PyMem_Realloc
-from libc.math cimport signbit
-from libc.stdio cimport snprintf
 from libc.stdlib cimport srand, strtoll
 from libc.string cimport strchr
-from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.parser cimport Arg
 from resp_kv.scripting.cjson cimport json_decoded, json_encoded
 from resp_kv.scripting.cmsgpack cimport msgpack_packed, msgpack_unpacked
@@ -36,11 +33,11 @@ from resp_kv.scripting.lua51 cimport (
 from resp_kv.scripting.replies cimport converted
 from resp_kv.scripting.results cimport plain_reply
 from resp_kv.scripting.shortcut cimport Shortcut
+from resp_kv.scripting.words cimport NUMBER_BYTES_MAX, WordCache, bytes_on, word_at
 
 cdef enum:
     COLLECT = 2
     ERROR = -2                     # one is on top of the stack
-    NUMBER_BYTES_MAX = 32
     WORDS_MAX = 16                 # of a command that may have a compiled handler
     STEPS = 300                    # instructions of a script before it first looks at the clock
     ITEM_BYTES = 40                # that a value takes beside its text
@@ -134,6 +131,7 @@ cdef class State:
     cdef Value globals, hook, error_handler, encoder       # of sandbox.lua
     cdef Function random, randomseed                       # Lua's own
     cdef readonly Interner interner
+    cdef WordCache word_cache
     cdef bint seeded               # the random numbers of the script under way
 
     def __cinit__(self, size_t bytes_max, size_t all_bytes_max, bytes no_memory,
@@ -146,7 +144,7 @@ cdef class State:
         if self.lua == NULL:
             raise MemoryError
         luaL_openlibs(self.lua)
-        self.interner = Interner()
+        self.interner, self.word_cache = Interner(), WordCache()
         self.interner.attach(self.lua, self.memory.used)
         self.memory.interner = <void*>self.interner
         self.random = math_function(self.lua, b"random")
@@ -389,7 +387,7 @@ cdef class State:
             outcome = self.run_plain_command(lua, top)
             if outcome:
                 return outcome
-        words = words_on(lua, &room)
+        words = self.word_cache.words_on(lua, &room)
         if room < 0:                       # it may name one long string thousands of times
             return self.push_error(lua, self.no_memory)
         if words is None:
@@ -475,53 +473,6 @@ cdef int push_reply(lua_State* lua, Interner interner, const char** at) except -
             push_reply(lua, interner, at)
             lua_rawseti(lua, -2, i)
     return 0
-
-
-cdef bint word_at(lua_State* lua, int at, char* digits, Arg* word) noexcept:
-    """A word of a command; `digits` holds it if it is a number. False: it is neither that nor a string."""
-    cdef int kind = lua_type(lua, at)
-    cdef size_t size
-    cdef double number
-    if kind == STRING:
-        word.text = lua_tolstring(lua, at, &size)
-        word.size = size
-    elif kind == NUMBER:
-        word.text, number = digits, lua_tonumber(lua, at)
-        if abs(number) < 1e17 and number == <long long>number and not (number == 0 and signbit(number)):
-            word.size = write_number(digits, <long long>number)        # the same digits, far sooner
-        else:
-            word.size = snprintf(digits, NUMBER_BYTES_MAX, "%.17g", number)
-    else:
-        return False
-    return True
-
-
-cdef size_t bytes_on(lua_State* lua) noexcept:
-    """The length of all strings on the stack."""
-    cdef size_t size, total = 0
-    cdef int i
-    for i in range(1, lua_gettop(lua) + 1):
-        if lua_type(lua, i) == STRING:
-            lua_tolstring(lua, i, &size)
-            total += size
-    return total
-
-
-cdef list words_on(lua_State* lua, Py_ssize_t* room):
-    """Return the words of a command, and take their bytes from `room`. Return None if that does not suffice,
-    or if a word is neither a string nor a number."""
-    cdef list words = []
-    cdef char[NUMBER_BYTES_MAX] digits
-    cdef Arg word
-    cdef int i
-    for i in range(1, lua_gettop(lua) + 1):
-        if not word_at(lua, i, digits, &word):
-            return None
-        room[0] -= word.size
-        if room[0] < 0:
-            return None
-        words.append(PyBytes_FromStringAndSize(word.text, word.size))
-    return words
 
 
 cdef int safely(lua_State* lua, bint command) noexcept:

@@ -32,7 +32,7 @@ READ_ONLY = "ERR Write commands are not allowed from read-only scripts."
 OTHER_SLOT = ("ERR Script attempted to access a key outside the slot of its KEYS: give them one {tag}, or "
               "use a database that keeps its keys together (directive cluster-whole-databases)")
 ENDED = "ERR the script has ended"
-cdef dict lower_names = {}             # of the commands that scripts have named, in upper or lower case
+cdef dict rows_by_name = {}            # of the commands that scripts have named, in upper or lower case
 cdef frozenset RANDOM_COMMANDS = frozenset(("spop", "srandmember", "hrandfield", "zrandmember", "randomkey"))
 
 
@@ -126,11 +126,12 @@ cdef class Run:
             or self.traffic.replicated or monotonic_ns() - self.looked_ns > LOOK_NS)
 
     cdef Command row_of(self, list words):
-        cdef dict commands = self.node.commands
-        cdef bytes name = words[0], lower = lower_names.get(name)
-        cdef Command row = commands.get(lower or name.lower())
-        if lower is None and row is not None and name.isupper() | name.islower():
-            lower_names[name] = name.lower()
+        cdef bytes name = words[0]
+        cdef Command row = rows_by_name.get(name)
+        if row is None:
+            row = self.node.commands.get(name.lower())
+            if row is not None and name.isupper() | name.islower():
+                rows_by_name[name] = row
         if row is not None and row.is_container and len(words) > 1:
             return row.subcommands.get((<bytes>words[1]).lower())
         return row

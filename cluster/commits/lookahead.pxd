@@ -1,0 +1,41 @@
+"""Prefetching the state of the commit logs that a batch uses (docs/decisions/0036-waiting-for-memory.md).
+
+A batch of database 0 uses up to 256 logs, each for one or two commands. Their objects refer to each other, so
+a caller makes DEPTHS passes over its logs, and each pass follows the pointers that the one before has fetched.
+"""
+
+from cluster.commits.leader cimport Leader
+from cluster.commits.log cimport ReplicaLog
+from cluster.commits.logs cimport CommitLogs
+from cluster.quorum.plan cimport Plan
+from cluster.storage.store cimport prefetch_line
+from cpython.list cimport PyList_GET_ITEM
+
+cdef enum:
+    DEPTHS = 3
+    LINE_BYTES = 64
+
+
+cdef inline void prefetch_log(CommitLogs logs, int group, int depth) noexcept:
+    if depth == 0:
+        prefetch_object(PyList_GET_ITEM(logs.by_group, group), sizeof(Leader))
+        prefetch_object(PyList_GET_ITEM(logs.roster.plans, group >> 1), sizeof(Plan))
+        prefetch_line(&logs.coordinator.leases.given[group >> 1].shared_ms)
+        return
+    cdef Leader leader = <Leader>PyList_GET_ITEM(logs.by_group, group)
+    if leader is None:
+        return
+    if depth == 1:
+        prefetch_object(<void*>leader.log, sizeof(ReplicaLog))
+        if leader.term:
+            prefetch_line(<void*>leader.queue)
+            prefetch_line(<void*>leader.staged)
+    else:
+        prefetch_line(leader.log.held)
+
+
+cdef inline void prefetch_object(const void* start, size_t size) noexcept:
+    cdef size_t at
+    for at in range(0, size, <size_t>LINE_BYTES):
+        prefetch_line(<const char*>start + at)
+    prefetch_line(<const char*>start + size - 1)

@@ -173,7 +173,7 @@ cdef class Execution(Proposer):
         if self.task is None:
             return
         self.began_ms = self.coordinator.env.steady_ms()
-        view.ask(self.coordinator, self.read_level, len(self.keys) != 0, self)
+        view.ask(self.coordinator, self.read_level, self.leader is None and len(self.keys) != 0, self)
         if view.must_wait():
             self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
             return

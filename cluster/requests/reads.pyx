@@ -74,9 +74,9 @@ cdef class Reads(Course):
         """What this node has of a stored key, where that is all that was acknowledged and is at hand; else
         None.
 
-        `building`: for a command that writes what follows from it. Replicas refuse that where they have a
-        version that it has not seen, be it one that nobody was told of. One of three may; with another one
-        down it may not, so then a quorum is asked, as it is for the next command of such a key."""
+        `building`: for a command that writes what follows from it, without a log. Replicas refuse that where
+        they have a version that it has not seen, be it one that nobody was told of. One of three may; with
+        another one down it may not, so then a quorum is asked, as it is for the next command of that key."""
         cdef Plan plan = self.roster.plan_of(PyBytes_AS_STRING(key))
         cdef State state
         try:

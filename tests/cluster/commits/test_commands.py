@@ -117,3 +117,15 @@ def test_a_race_beside_a_silent_link_leaves_no_outcome_unknown(tmp_path):
     leader_at(nodes[2], A).log.promise(leader_at(nodes[0], A).term + (1 << 16) + 1)
     assert nodes.ask(0, "SET lock x NX") == b"OK"
     nodes.close()
+
+
+def test_a_leader_with_a_lease_reads_alone_while_a_replica_is_down(tmp_path):
+    nodes = FaultyNodes(tmp_path)
+    nodes.split([0, 1], [2])
+    for count in range(1, 21):
+        assert nodes.ask(0, *["GET other"] * 20, "INCR n") == count
+        nodes.wait_ms(50)
+    nodes.lose_frames(lambda frame: frame.kind == "R")
+    assert nodes.ask(0, "INCR n") == 21
+    assert not nodes.lost
+    nodes.close()

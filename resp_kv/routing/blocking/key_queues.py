@@ -15,6 +15,9 @@ reaches a group that is gone, that costs only time:
 Each *turn* of a key has a queue of its own: lists, sorted sets, each consumer group, and XREAD, whose clients
 are all notified at once.
 
+A node that cannot reach one of a key's replicas may miss the writes that this one leads. So it notifies a
+group at each renewal, whatever its own replica has.
+
 A node may fill only so much of these tables. Beyond that, a group is notified if the key has something at the
 moment when it registers, which it repeats (waiters.py).
 """
@@ -34,7 +37,7 @@ SILENT_MS = 200
 ENTRIES_MAX = 100_000                # of one node
 BYTES_MAX = 16 << 20                 # of the keys of those entries
 TURN_BYTES_MAX = 16
-REGISTER, LEAVE, SERVED = 0, 1, 2    # the status of `Q`; SERVED: leave, after a pop from that key
+REGISTER, LEAVE, SERVED, RENEW = range(4)          # the status of `Q`; SERVED: leave, after a pop
 
 GroupId = tuple[int, int]            # member, and the number of the group there
 Rank = tuple[int, int, GroupId]      # since when it waits, and the order of arrival within a millisecond
@@ -82,6 +85,7 @@ class KeyQueues:
 
     def __init__(self, coordinator: Any, send: Callable[[int, int, bytes, int, int], None]) -> None:
         self.env, self.replica, self.send = coordinator.env, coordinator.replica, send
+        self.roster = coordinator.roster
         self.keys: dict[bytes, dict[bytes, KeyQueue]] = {}                 # stored key -> turn -> queue
         self.entries: dict[int, dict[tuple[int, bytes], KeyQueue]] = {}    # member -> (number, key) -> queue
         self.key_bytes: dict[int, int] = {}                                # member -> of its entries
@@ -94,16 +98,19 @@ class KeyQueues:
     def receive(self, group: GroupId, status: int, key: bytes, turn: bytes, seen_hlc: int,
                 since_ms: int) -> None:
         """Handle a `Q` frame. The key had nothing for the group at `seen_hlc`. Raises BadFrame."""
-        if status > SERVED or len(turn) > TURN_BYTES_MAX:
+        if status > RENEW or len(turn) > TURN_BYTES_MAX:
             raise BadFrame("a damaged place in a queue")
         self.silent.discard(group[0])
-        if status != REGISTER:
+        if status in (LEAVE, SERVED):
             self.leave(group, key, status == SERVED)
             return
         if queue := self.queue_for(group, key, turn):
             self.arrivals += 1
             queue.add(group, since_ms, self.arrivals)
-        self.notify_if_newer(group, key, turn, seen_hlc)
+        if status == RENEW and not all(map(self.roster.is_alive, self.roster.plan_for(key).replicas)):
+            self.send(*group, key, seen_hlc, 0)
+        else:
+            self.notify_if_newer(group, key, turn, seen_hlc)
 
     def queue_for(self, group: GroupId, key: bytes, turn: bytes) -> KeyQueue | None:
         """Return the queue for a registration, or None if the group's node has used up its share."""

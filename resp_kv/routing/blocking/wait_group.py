@@ -19,7 +19,7 @@ from collections.abc import Hashable, Iterable
 from typing import Any
 
 from resp_kv.routing.blocking.arguments import READING
-from resp_kv.routing.blocking.key_queues import LEAVE, REGISTER, SERVED
+from resp_kv.routing.blocking.key_queues import LEAVE, REGISTER, RENEW, SERVED
 from resp_kv.routing.blocking.waiter import BlockedClient, Versions
 
 EMPTY_POPS = 3
@@ -52,11 +52,11 @@ class WaitGroup:
         self.empty_pops += 1
         self.resume(() if self.registered else self.keys, seen)
 
-    def resume(self, keys: Iterable[bytes], seen: Versions) -> None:
+    def resume(self, keys: Iterable[bytes], seen: Versions, status: int = REGISTER) -> None:
         """Register for `keys` again. A key in `seen` notifies when it is newer, any other if it exists."""
         for key in keys:
             self.seen[key] = seen.get(key, 0)
-            self.register(key)
+            self.register(key, status)
         if self.notified:
             self.dispatch()
 
@@ -100,7 +100,7 @@ class WaitGroup:
             keys = list(self.notified)[:None if self.is_reader else 1]
             client.notify({key: self.notified.pop(key) for key in keys})
 
-    def register(self, key: bytes) -> None:
+    def register(self, key: bytes, status: int) -> None:
         if not self.clients:             # the previous key had something, and the last client was served
             return
         member, before = self.blocked.coordinator_of(key, self.level), self.registered.get(key, (-1, 0))[0]
@@ -108,7 +108,7 @@ class WaitGroup:
         self.registered[key] = member, since_ms
         if before != member:
             self.blocked.send(before, LEAVE, self, key)
-        self.blocked.send(member, REGISTER, self, key, self.seen[key], since_ms)
+        self.blocked.send(member, status, self, key, self.seen[key], since_ms)
 
     def renew(self) -> None:
         """Register again, in case a coordinator has changed or a message was lost. The versions seen are not
@@ -116,8 +116,11 @@ class WaitGroup:
         if not self.clients:
             self.close([])
             return
-        self.resume(self.keys, self.seen if self.is_reader else {})
-        if self.is_reader and (reader := self.first_idle()):
+        if not self.is_reader:
+            self.resume(self.keys, {}, RENEW)
+            return
+        self.resume(self.keys, self.seen)
+        if reader := self.first_idle():
             reader.notify({})
 
     def close(self, served: list[bytes]) -> None:

@@ -5,8 +5,9 @@ own listeners when a majority of the key's replicas has voted. So the event does
 and a replica that has missed a later EXPIRE cannot announce a key that still lives.
 
 A replica whose vote finds no majority reads the key as a client would. If it has indeed expired, the replica
-sends a *verdict*, which counts as a majority. Nodes remember what they have announced, so late votes and
-verdicts repeat nothing unless they are older than that memory.
+sends a *verdict*, which counts as a majority. It also sends one if a live replica's vote stays missing: that
+one may be cut off from the key's writer, and so hear too few votes. Nodes remember what they have announced,
+so late votes and verdicts repeat nothing unless they are older than that memory.
 
     B   with EXPIRED_KIND (relay.py), key: b"" or "verdict", body: (deadline_ms:u64 size:u32 stored key)*
 """
@@ -116,13 +117,15 @@ class ExpiryVotes:
         for _ in range(min(len(self.waiting), CHECKED_AT_ONCE)):
             until_ms, expiry = self.waiting[0]
             ballot = self.ballot_of(expiry)
-            if now_ms < until_ms and not (ballot & ANNOUNCED and all(
-                    ballot & 2 << member or not self.roster.is_alive(member)
-                    for member in self.replicas_of(expiry))):
+            is_known = ballot & ANNOUNCED and all(ballot & 2 << member or not self.roster.is_alive(member)
+                                                  for member in self.replicas_of(expiry))
+            if now_ms < until_ms and not is_known:
                 return
             self.waiting.popleft()
             if not ballot & ANNOUNCED:
                 self.doubts.append(expiry)
+            elif not is_known:
+                self.verdicts.append(expiry)
 
     def read_doubts(self) -> None:
         defaults = self.coordinator.defaults

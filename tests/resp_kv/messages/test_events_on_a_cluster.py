@@ -97,6 +97,16 @@ def test_a_key_from_before_events_were_switched_on_is_announced(nodes, heard):
     assert listeners(heard) == [0, 1, 2]
 
 
+def test_a_node_that_is_cut_from_the_writer_hears_of_the_expiry(nodes, heard, client):
+    nodes.down(0, seen_by=[2])
+    nodes.down(2, seen_by=[0])
+    nodes.cut = {(0, 2), (2, 0)}
+    assert client.run("SET", "k", 1, "PX", 50) == b"OK"
+    for ms in (100, votes.WAIT_MS, 100, 100):
+        expire(nodes, ms)
+    assert listeners(heard) == [0, 1, 2]
+
+
 @pytest.mark.parametrize("failed", range(3))
 def test_the_event_outlives_any_node_and_is_not_repeated_when_it_wakes(nodes, heard, client, failed):
     client.run("SET", "k", 1, "PX", 50)

@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.placement.databases import numbers_of
+from resp_kv.routing.blocking.waiters import RENEW_MS
 from tests.resp_kv.faulty import FaultyNodes, transfer
 from tests.resp_kv.rig import ReplyError
 
@@ -148,3 +149,13 @@ def test_mget_of_one_slot_sees_all_of_a_transaction_or_nothing(nodes, reader, ea
     nodes.lose_frames()
     nodes.deliver_late(answered + asked[early:] + nodes.lost)
     assert nodes.finish(pending) in ([b"100", b"100"], [b"90", b"110"])
+
+
+@pytest.mark.parametrize("waiting, pushing", [(1, 0), (2, 1)])
+def test_a_blocked_client_is_served_although_its_coordinator_misses_the_push(nodes, waiting, pushing):
+    cut_first_link(nodes, 500)
+    popping = nodes.begin(waiting, "BLPOP q 0")
+    nodes.wait_ms(1000)
+    assert nodes.ask(pushing, "RPUSH q job") == 1
+    nodes.wait_ms(RENEW_MS + 1000)
+    assert popping.is_done() and nodes.finish(popping) == [b"q", b"job"]

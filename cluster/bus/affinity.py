@@ -37,8 +37,8 @@ class Affinity:
     """Sets `roster.favoured`. A node claims that at `rate_min` commands a second that need a leader; 0 is
     never."""
 
-    def __init__(self, env: Any, roster: Any, replica: Any) -> None:
-        self.env, self.roster, self.replica, self.rate_min = env, roster, replica, 0
+    def __init__(self, env: Any, roster: Any, replica: Any, gaps: Any) -> None:
+        self.env, self.roster, self.replica, self.gaps, self.rate_min = env, roster, replica, gaps, 0
         self.others: list[int] = []
         self.is_eligible = False
         self.commands = self.logged = 0.0                  # of this node's clients, fading
@@ -91,7 +91,7 @@ class Affinity:
         return bool(self.roster.favoured < 0 and now_ms >= self.claim_ms
                     and self.logged >= self.rate_min * SECONDS_COUNTED
                     and self.commands >= DOMINANCE * elsewhere
-                    and all(map(self.roster.is_responsive, self.others)))
+                    and all(map(self.roster.is_responsive, self.others)) and not self.gaps.is_any_open())
 
     def claim(self, is_favoured: bool) -> None:
         """Make or end this node's claim. The others hear of it before any request that follows from it."""

@@ -84,6 +84,11 @@ cdef class Gaps:
     cdef bint is_open(self, int partition) noexcept:
         return 0 != self.accounts[partition].gap_hlc >= self.replica.verified[partition]
 
+    def is_any_open(self):
+        """Return whether this node may lack a write of a partition that it has a copy of."""
+        cdef Plan plan
+        return any([plan.mine >= 0 and self.is_open(plan.partition) for plan in self.roster.plans])
+
     def date_anew(self):
         """Gaps that a slow clock has dated would look closed. So they move with each step that it makes."""
         cdef int64_t offset_ms = <int64_t>(self.env.clock.now_ms - self.env.monotonic_ms)

@@ -50,9 +50,9 @@ cdef class Coordinator:
         self.env, self.replica, self.clock = env, replica, env.clock
         self.pace, self.behind, self.defaults = Pace(env.busy_share), Behind(env), Defaults()
         self.roster, self.commits = Roster(env, self.defaults), Commits(self.defaults)
-        self.affinity = Affinity(env, self.roster, replica)
         self.requests = Requests(env, self.roster, self.defaults, self.behind)
         self.leases = Leases(env, self.roster, replica, Gaps(self.roster, replica, self.requests))
+        self.affinity = Affinity(env, self.roster, replica, self.leases.gaps)
         self.reads = Reads(self.requests, replica, self.leases)
         self.consulting = Consulting(self.reads)
         self.writes = Writes(self.requests, replica, self.leases, self.commits)
@@ -76,7 +76,7 @@ cdef class Coordinator:
 
     cpdef State alone(self, bytes key, int level, bint building):
         """The same where this node can answer by itself (leases.pyx) and at once; else None. `building`: for
-        a command that writes what follows from it."""
+        a command that writes what follows from it, without a log."""
         return self.reads.alone(key, level, building)
 
     def consult(self, bytes key, int level, uint32_t timeout_ms, Sink sink):

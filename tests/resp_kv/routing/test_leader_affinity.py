@@ -15,7 +15,9 @@ def nodes(tmp_path):
     made.close()
 
 
-def with_low_rate(nodes):
+def with_low_rate(nodes, is_repaired=True):
+    if is_repaired:
+        nodes.repair()
     for node in nodes:
         node.coordinator.affinity.rate_min = RATE
     return nodes
@@ -142,8 +144,21 @@ def test_no_claim_is_made_while_a_member_is_down(nodes):
 def test_a_node_that_is_being_refilled_makes_no_claim(nodes):
     nodes.lose_frames(lambda frame: frame.kind in "MN")
     nodes.restart(2, wipe=True)
-    load(with_low_rate(nodes), {2: ["INCR n"] * RATE})
+    load(with_low_rate(nodes, is_repaired=False), {2: ["INCR n"] * RATE})
     assert nodes[2].coordinator.replica.refilling_count and favoured(nodes) == {-1}
+
+
+def test_a_node_that_has_missed_writes_makes_no_claim_until_it_is_repaired(nodes):
+    nodes.split([0, 1, 3], [2])
+    assert nodes.ask(0, *[f"SET k{number} 1" for number in range(10)]) == b"OK"
+    nodes.restart(2)
+    with_low_rate(nodes, is_repaired=False).heal()
+    nodes.lose_frames(lambda frame: frame.kind in "MNT")
+    load(nodes, {2: ["INCR n"] * RATE}, PAUSE_MS // PERIOD_MS + 6)
+    assert favoured(nodes) == {-1}
+    nodes.repair()
+    load(nodes, {2: ["INCR n"] * RATE})
+    assert favoured(nodes) == {2}
 
 
 def test_the_intent_of_a_dead_leader_ends_although_the_next_one_keeps_reading(nodes):

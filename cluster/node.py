@@ -47,6 +47,7 @@ from cluster.topology.upkeep import Upkeep
 from cluster.versions.hlc import actor_of
 
 HINTS_MS = 1000                # between two looks for hints that can be handed over
+RUN_MS_MAX = 100               # that the stamps of one run of commands add to the clock, at 65,536 for each
 
 
 class Options(NamedTuple):
@@ -95,6 +96,7 @@ class ClusterNode(membership.Events):
         self.repairer.saved_epoch = 0 if document is None else document.epoch
         self.coordinator.use_parts(self.hints, self.repairer, self.journal)
         self.coordinator.behind.topology = self
+        self.coordinator.remote.timekeeper = self.timekeeper
         self.connected = []                # by member: requests get there, and answers back
         self.told, self.plans = None, []   # the document that the parts go by, and what came of it
         self.hints_ms = 0
@@ -162,9 +164,14 @@ class ClusterNode(membership.Events):
 
     def oldest_undelivered(self, partition):
         """Return the oldest timestamp that a hint, an entry of a partition's commit logs or a long copy may
-        still bring to a replica, or 0."""
+        still bring to a replica, or 0.
+
+        Hints and entries are dated by the newest dots of their versions. But one version of a small collection
+        has the dots of a whole run of commands, whose clock may have followed a key that was ahead."""
         logged_hlc = 0 if partition is None else self.logs.oldest_hlc(partition)
-        return min(filter(None, (self.hints.oldest_hlc(), logged_hlc, *self.replica.copying)), default=0)
+        run_hlc = (self.env.clock.drift_ms_max + RUN_MS_MAX) << 16
+        earliest = [max(1, hlc - run_hlc) for hlc in (self.hints.oldest_hlc(), logged_hlc) if hlc]
+        return min([*earliest, *self.replica.copying], default=0)
 
     def change_topology(self, change, done):
         """See Register.change."""

@@ -99,6 +99,13 @@ cdef class Timekeeper:
         return [entry[0] + monotonic_ms if entry is not None and self.is_fresh(entry, monotonic_ms) else None
                 for entry in self.heard_of]
 
+    cpdef int64_t ahead_ms(self, int member, uint64_t now_ms, uint64_t monotonic_ms) except? -1:
+        """Return how far a member's clock is ahead of the time `now_ms`, within the drift. A sample that is
+        further ahead counts as none, since the member may have corrected its time since."""
+        entry = self.heard_of[member] if member < len(self.heard_of) else None
+        cdef int64_t ahead = 0 if entry is None else <int64_t>entry[0] + <int64_t>(monotonic_ms - now_ms)
+        return 0 if ahead > self.drift_ms_max else max(ahead, -self.drift_ms_max)
+
     def is_fresh(self, entry, monotonic_ms):
         return entry[1] >= max(self.jumped_ms, monotonic_ms - OLD_MS)
 

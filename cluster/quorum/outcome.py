@@ -9,7 +9,7 @@
 from cluster.quorum.failure import Cause, Failure, refusal
 from cluster.versions.hlc import UNAGREED
 
-GIVEN_UP = refusal("TIMEOUT nobody waits for the reply any more")
+GIVEN_UP = refusal("TIMEOUT the command could not be run in time")
 MOVED_ON = refusal("CLUSTERDOWN another node runs the commands of this key now")
 NO_LEADER = refusal("NOQUORUM no majority of the key's replicas elected a leader in time")
 LEADER_CHANGES = refusal("TIMEOUT the key is changing its leader")

@@ -1,6 +1,7 @@
 from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport Frame
 from cluster.environment cimport Environment
+from cluster.members.timekeeper cimport Timekeeper
 from cluster.quorum.plan cimport Plan
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
@@ -14,6 +15,11 @@ cdef class RemoteCommands(Course):
     cdef Environment env
     cdef Clock clock
     cdef public object executor
+    cdef public Timekeeper timekeeper      # None: all clocks are taken to be equal
+    cdef uint32_t silence_ms_max(self) noexcept
+    cdef bint is_ended_by_silence(self, Request request) noexcept
+    cdef uint32_t patience_ms(self, uint32_t timeout_ms) noexcept
+    cdef uint64_t cut_off_of(self, int member, const Frame* frame) except? 0
     cdef int receive_command(self, int member, object link, const Frame* frame) except -1
     cdef bint execute(self, int member, bytes key, bytes body, int level, uint32_t timeout_ms,
                       uint8_t flags, Sink sink, uint64_t number, int origin, int hops) except -1
@@ -26,6 +32,7 @@ cdef class IncomingCommand(Sink):
     cdef RemoteCommands remote
     cdef object link
     cdef uint64_t request_id, due_ms
+    cdef uint64_t cut_off_ms               # on the monotonic clock
     cdef int hops
     cdef readonly bytes key, body
     cdef readonly int level, origin
@@ -33,6 +40,7 @@ cdef class IncomingCommand(Sink):
     cdef readonly uint8_t flags
     cdef readonly uint64_t number
     cpdef bint is_wanted(self) except -1
+    cdef bint may_write(self) except -1
     cpdef int prolong(self) except -1
     cpdef int answer(self, bytes reply, error) except -1
     cpdef int decline(self, error) except -1

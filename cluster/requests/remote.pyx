@@ -7,6 +7,10 @@ A node that is given a command while another one leads its commit log relays it 
 
 A command may rightly take long, so it says nothing about its node. If it does, the node is sent a probe,
 which it answers at once. A node that leaves the probe unanswered gets no more commands (Roster.responsive).
+
+A client that is told "unknown" goes on, perhaps at another leader, and the abandoned command must not follow
+what it does there. So each command has a *cut-off*: its sender does not give up before, and its receiver
+proposes nothing afterwards. The receiver reads that time by the sender's clock (members/timekeeper.pyx).
 """
 
 from functools import partial
@@ -35,12 +39,18 @@ cdef class IncomingCommand(Sink):
         """Return whether the sender still waits. It gives up when the time is over, or the link breaks."""
         return self.remote.env.steady_ms() <= self.due_ms and self.remote.env.stands(self.link)
 
+    cdef bint may_write(self) except -1:
+        """Return whether the sender cannot have given up yet. The time of the turn is enough: if the process
+        has stood still since, and another leader has served the client, its entry is refused."""
+        return self.remote.env.monotonic_ms <= self.cut_off_ms and self.is_wanted()
+
     cpdef int prolong(self) except -1:
         """Begin the time-out again, here and at the sender, once a quarter of it is over."""
         cdef uint64_t due_ms = self.remote.env.steady_ms() + self.timeout_ms
-        if due_ms < self.due_ms + self.timeout_ms // 4 or not self.is_wanted():
+        if due_ms < self.due_ms + self.timeout_ms // 4 or not self.may_write():
             return 0
         self.due_ms = due_ms
+        self.cut_off_ms = self.remote.env.monotonic_ms + self.remote.patience_ms(self.timeout_ms)
         return self.remote.reply(self.link, self.request_id, WORKING, b"+OK\r\n", None)
 
     cpdef int answer(self, bytes reply, error) except -1:
@@ -60,12 +70,12 @@ cdef class IncomingCommand(Sink):
 
     cpdef int relay(self, int member) except -1:
         """Pass the command on to a member, and its reply back."""
-        cdef uint64_t now_ms = self.remote.env.steady_ms()
-        if now_ms >= self.due_ms:          # its client has been told that the time is over
-            return 0
+        cdef uint64_t now_ms = self.remote.env.monotonic_ms
+        if now_ms >= self.cut_off_ms or not self.is_wanted():
+            return self.decline(outcome.GIVEN_UP)
         if self.hops >= HOPS_MAX or not self.remote.execute(
-                member, self.key, self.body, self.level, self.due_ms - now_ms, self.flags, self, self.number,
-                self.origin, self.hops + 1):
+                member, self.key, self.body, self.level, self.cut_off_ms - now_ms, self.flags, self,
+                self.number, self.origin, self.hops + 1):
             self.decline(outcome.MOVED_ON)
         return 0
 
@@ -97,17 +107,19 @@ cdef class RemoteCommands(Course):
 
     cdef bint execute(self, int member, bytes key, bytes body, int level, uint32_t timeout_ms,
                       uint8_t flags, Sink sink, uint64_t number, int origin, int hops) except -1:
-        """False: it has certainly not left. The frame says until when somebody waits: a process that was
-        frozen finds frames in its socket whose clients were told long ago that the outcome is unknown, and
-        may have written since."""
+        """False: it has certainly not left."""
         cdef Header header
+        cdef uint64_t now_ms = self.env.monotonic_ms, since_ms = self.roster.silence.since_ms[member]
         timeout_ms = max(timeout_ms, transfer_ms(PyBytes_GET_SIZE(body)))
         cdef Request request = self.requests.make(
             self, self.roster.plan_of(PyBytes_AS_STRING(key)), sink, level, timeout_ms)
+        request.due_ms = now_ms + self.patience_ms(timeout_ms)
+        if since_ms and self.is_ended_by_silence(request) and self.roster.is_responsive(member):
+            request.due_ms = min(request.due_ms, max(now_ms, since_ms + self.silence_ms_max()))
         zero(&header)
         header.request, header.sent_hlc, header.level = request.id, self.clock.last, level
         header.timeout_ms, header.flags, header.since = timeout_ms, flags, request.plan.since
-        header.deadline_ms, header.annotation = self.clock.now_ms + timeout_ms, number
+        header.deadline_ms, header.annotation = self.clock.now_ms + request.due_ms - now_ms, number
         header.member, header.status = origin, hops
         request.target, request.key, request.hedgeable = member, key, True
         if not self.clock.agreed:
@@ -127,6 +139,7 @@ cdef class RemoteCommands(Course):
         if status == WORKING:
             request.queue.remove(request)
             self.requests.await_expiry(request, request.timeout_ms)
+            request.due_ms = self.env.monotonic_ms + self.patience_ms(request.timeout_ms)
             return request.sink.prolong() if isinstance(request.sink, IncomingCommand) else 0
         if status == STALE:
             self.requests.behind.ask(request.target)
@@ -148,19 +161,37 @@ cdef class RemoteCommands(Course):
             self.watch_silence(member)
         return 0
 
+    cdef uint32_t silence_ms_max(self) noexcept:
+        return self.requests.defaults.write_timeout_ms * 3 // 4
+
+    cdef bint is_ended_by_silence(self, Request request) noexcept:
+        """A command with a longer time-out than the configured one keeps it."""
+        return request.timeout_ms <= self.requests.defaults.write_timeout_ms
+
+    cdef uint32_t patience_ms(self, uint32_t timeout_ms) noexcept:
+        """Return the time from the start of a time-out to the cut-off."""
+        if timeout_ms > self.requests.defaults.write_timeout_ms:
+            return timeout_ms
+        return min(timeout_ms, self.silence_ms_max())
+
     def watch_silence(self, int member):
         """End the commands at a member that has answered nothing for three quarters of the write time-out,
-        so that their clients can go on with the next leader. Those with a longer time-out keep it."""
-        cdef uint64_t since_ms = self.roster.silence.since_ms[member]
-        cdef uint32_t timeout_ms = self.requests.defaults.write_timeout_ms
+        each after its cut-off, so that their clients can go on with the next leader."""
+        cdef uint64_t now_ms = self.env.monotonic_ms, since_ms = self.roster.silence.since_ms[member]
+        cdef uint64_t again_ms = since_ms + self.silence_ms_max()
         cdef Request request
-        if since_ms and self.env.monotonic_ms < since_ms + timeout_ms * 3 // 4:
-            self.env.call_later(since_ms + timeout_ms * 3 // 4 - self.env.monotonic_ms + 1,
-                                partial(self.watch_silence, member))
-        elif since_ms and not self.roster.is_responsive(member):
+        if since_ms and now_ms > again_ms and not self.roster.is_responsive(member):
             for request in self.requests.pending.values():
-                if request.course is self and request.target == member and request.timeout_ms <= timeout_ms:
-                    self.target_lost(request)
+                if request.course is not self or request.target != member or (
+                        not self.is_ended_by_silence(request)):
+                    continue
+                if now_ms > request.due_ms:
+                    self.requests.finish(request, TIMED_OUT, outcome.unanswered(
+                        self.roster.name_of(member), self.silence_ms_max()))
+                elif again_ms < now_ms or request.due_ms < again_ms:
+                    again_ms = request.due_ms
+        if since_ms and now_ms <= again_ms:
+            self.env.call_later(again_ms - now_ms + 1, partial(self.watch_silence, member))
 
     def suspect(self, int member, uint64_t silent_ms):
         """Count a member as silent for so long already, on other evidence, until it answers a probe. The
@@ -203,7 +234,7 @@ cdef class RemoteCommands(Course):
         if frame.body_bytes == 0:
             return self.reply(link, frame.header.request, APPLIED, b"+OK\r\n", None)
         if frame.header.deadline_ms + self.clock.drift_ms_max < self.clock.now_ms:
-            return 0
+            return self.reply(link, frame.header.request, NOT_BEGUN, None, outcome.GIVEN_UP)
         command = IncomingCommand.__new__(IncomingCommand)
         command.remote, command.link, command.request_id = self, link, frame.header.request
         command.key, command.body = frame.key[:frame.key_bytes], frame.body[:frame.body_bytes]
@@ -213,9 +244,19 @@ cdef class RemoteCommands(Course):
         if command.hops:
             command.origin = frame.header.member
         command.due_ms = self.env.steady_ms() + command.timeout_ms
+        command.cut_off_ms = self.cut_off_of(member, frame)
         self.roster.last_origin = member
         self.executor.execute(command)
         return 0
+
+    cdef uint64_t cut_off_of(self, int member, const Frame* frame) except? 0:
+        """Return the cut-off of a member's command on this node's monotonic clock, or 0 if it is over."""
+        cdef uint64_t now_ms = self.env.monotonic_ms, their_ms = self.clock.now_ms
+        if self.timekeeper is not None:
+            their_ms += self.timekeeper.ahead_ms(member, their_ms, now_ms)
+        if frame.header.deadline_ms < their_ms:
+            return 0
+        return now_ms + min(frame.header.deadline_ms - their_ms, frame.header.timeout_ms)
 
     cdef int reply(self, link, uint64_t request_id, uint8_t status, bytes reply, error) except -1:
         """Send a REPLY frame. With an error its `level` is the Cause, and its `annotation` the position."""

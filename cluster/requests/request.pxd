@@ -62,7 +62,7 @@ cdef class Request:
     cdef bint is_counted                   # among the writes that are under way from here
     cdef Request successor                 # its client's next blind write of the key
     cdef bint insists                      # replicas were told that somebody does not answer
-    cdef uint64_t due_ms                   # when these are asked again; 0: not
+    cdef uint64_t due_ms                   # when these are asked again, 0: not; of a command, its cut-off
     cdef list doubtful                     # answers from the future, [(position, Version)]: the last resort
     cdef readonly bint cold                # this node's own replica waits for the disk
     cdef readonly bint sloppy              # hints count for its level

@@ -213,7 +213,7 @@ cdef class IncomingJob(RoutedJob):
     """The job of an IncomingCommand, which takes its outcome back."""
 
     cpdef bint is_wanted(self) except -1:
-        return self.command.is_wanted()
+        return self.command.may_write()
 
     cpdef int prolong(self) except -1:
         return self.command.prolong()

@@ -41,12 +41,18 @@ class Operation:
     is_leaderless: bool = False            # a plain read, which must only see all that was acknowledged
     token: int | None = None               # of a lock: its own number to acquire, another one to release
     holder: int | None = None              # the token that it found in the lock
+    is_cut_off: bool = False               # its outcome is unknown, but no later command may precede it
     text: str = ""
 
     @property
     def done_us(self):
-        """An operation with an unknown outcome may take effect at any later time."""
+        """An operation with an unknown outcome may become visible at any later time."""
         return self.end_us if self.result == OK else inf
+
+    @property
+    def ordered_us(self):
+        """When its place among the logged operations is fixed."""
+        return self.end_us if self.is_cut_off else self.done_us
 
     def __repr__(self):
         return f"#{self.number} {self.text} [{self.result}]"
@@ -92,6 +98,8 @@ def writers_of_counter(counter, value, operations):
             raise Anomaly("two increments got the same reply", known[one.reads[counter]], one)
     if sum(position not in known for position in range(value)) > len(unknown):
         raise Anomaly(f"{counter} is {value}, which is more than was added")
+    for one in unknown:                    # this is a guess, which must not make a cycle
+        one.is_cut_off = False
     return [known.get(position) or unknown.pop(0) for position in range(value)]
 
 
@@ -129,11 +137,11 @@ def place_read(order, operation, account, writers):
 
 def add_real_time(order, operations):
     """A chain of the moments of all replies keeps the number of edges linear."""
-    moments = sorted({operation.done_us for operation in operations})
+    moments = sorted({operation.ordered_us for operation in operations})
     for earlier, later in pairwise(moments):
         order.add(later, earlier)
     for operation in operations:
-        order.add(operation.done_us, operation)
+        order.add(operation.ordered_us, operation)
         if count := bisect_left(moments, operation.start_us):
             order.add(operation, moments[count - 1])
 

@@ -81,3 +81,11 @@ def test_a_lock_passes_from_one_holder_to_the_next():
 def test_a_broken_lock_is_found(history, what):
     with pytest.raises(Anomaly, match=what):
         check_lock(history)
+
+
+def test_an_operation_that_was_cut_off_must_not_follow_a_later_one():
+    history = [operation(1, 0, 1, "a", UNKNOWN), operation(2, 2, 3, "a")]
+    history[0].is_cut_off = True
+    assert check_serializable(history, {"a": (1, 2)}) is check_serializable(history, {"a": (2,)}) is None
+    with pytest.raises(Anomaly, match="no serial order"):
+        check_serializable(history, {"a": (2, 1)})

@@ -78,5 +78,9 @@ def test_two_data_centres_do_not_compete_to_settle_a_move(seed):
     assert failure_of(transactions(seed)) is None
 
 
+def test_an_entry_that_is_recovered_after_a_repair_is_whole():
+    assert failure_of(transactions(14000069)) is None
+
+
 def test_a_seed_is_a_history():
     assert digest_of(staged(1, "three", twice("kill"))) == digest_of(staged(1, "three", twice("kill")))

@@ -1,0 +1,72 @@
+"""A command whose client was told "unknown" never takes effect behind a later one. Node 0 is the leader."""
+
+import pytest
+
+from tests.resp_kv.faulty import STEP_MS, FaultyNodes
+from tests.resp_kv.rig import ReplyError
+
+
+@pytest.fixture
+def nodes(tmp_path):
+    made = FaultyNodes(tmp_path)
+    assert made.ask(1, "RPUSH l zero") == 1
+    yield made
+    made.close()
+
+
+def set_clock_of_leader(nodes, ahead_ms):
+    nodes[0].clock.now_ms += ahead_ms
+    for node in nodes:
+        for other in nodes:
+            node.whole.timekeeper.heard(other.number, other.clock.now_ms, node.monotonic_ms)
+
+
+def freeze(nodes):
+    nodes.lose_frames(lambda frame: 0 in (frame.source, frame.target))
+
+
+def thaw(nodes):
+    nodes.lose_frames()
+    nodes.deliver_late(nodes.lost)
+    nodes.wait_ms(3000)
+
+
+@pytest.mark.parametrize("ahead_ms", [0, -450, 450])
+@pytest.mark.parametrize("silent_ms", [0, 900], ids=["first", "into the silence"])
+@pytest.mark.parametrize("has_arrived", [False, True], ids=["in the socket", "in flight"])
+def test_a_leader_that_wakes_does_not_run_it(nodes, has_arrived, silent_ms, ahead_ms):
+    set_clock_of_leader(nodes, ahead_ms)
+    freeze(nodes)
+    if silent_ms:
+        nodes.begin(1, "INCR other")
+        nodes.wait_ms(silent_ms)
+    if has_arrived:
+        nodes.lose_frames(lambda frame: frame.source == 0)
+    assert isinstance(nodes.finish(nodes.begin(1, "RPUSH l first")), ReplyError)
+    freeze(nodes)
+    assert nodes.ask(1, "RPUSH l second") == 2
+    thaw(nodes)
+    assert nodes.ask(0, "LRANGE l 0 -1") == [b"zero", b"second"]
+
+
+def test_a_lock_that_was_found_free_stays_free(nodes):
+    freeze(nodes)
+    assert isinstance(nodes.ask(1, "SET lock mine NX PX 30000"), ReplyError)
+    assert nodes.ask(1, "DELEX lock IFEQ mine") == 0
+    thaw(nodes)
+    assert nodes.ask(2, "SET lock other NX PX 30000") == b"OK"
+
+
+@pytest.mark.parametrize("ahead_ms", [0, -450, 450])
+def test_a_short_pause_of_the_leader_costs_nothing(nodes, ahead_ms):
+    set_clock_of_leader(nodes, ahead_ms)
+    freeze(nodes)
+    pending = nodes.begin(1, "RPUSH l first")
+    nodes.wait_ms(1400 - STEP_MS)
+    thaw(nodes)
+    assert nodes.finish(pending) == 2
+
+
+def test_a_short_time_out_suffices_although_the_leaders_clock_is_ahead(nodes):
+    set_clock_of_leader(nodes, 450)
+    assert nodes.ask(1, "KV.CONSISTENCY TIMEOUT 100", "RPUSH l first") == 2

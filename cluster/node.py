@@ -44,10 +44,10 @@ from cluster.requests.journal import Journal
 from cluster.topology.admission import Admission
 from cluster.topology.register import Register
 from cluster.topology.upkeep import Upkeep
+from cluster.versions.dating import start_of_run
 from cluster.versions.hlc import actor_of
 
 HINTS_MS = 1000                # between two looks for hints that can be handed over
-RUN_MS_MAX = 100               # that the stamps of one run of commands add to the clock, at 65,536 for each
 
 
 class Options(NamedTuple):
@@ -164,14 +164,11 @@ class ClusterNode(membership.Events):
 
     def oldest_undelivered(self, partition):
         """Return the oldest timestamp that a hint, an entry of a partition's commit logs or a long copy may
-        still bring to a replica, or 0.
-
-        Hints and entries are dated by the newest dots of their versions. But one version of a small collection
-        has the dots of a whole run of commands, whose clock may have followed a key that was ahead."""
+        still bring to a replica, or 0."""
         logged_hlc = 0 if partition is None else self.logs.oldest_hlc(partition)
-        run_hlc = (self.env.clock.drift_ms_max + RUN_MS_MAX) << 16
-        earliest = [max(1, hlc - run_hlc) for hlc in (self.hints.oldest_hlc(), logged_hlc) if hlc]
-        return min([*earliest, *self.replica.copying], default=0)
+        hinted_hlc = self.hints.oldest_hlc()
+        return min(filter(None, (hinted_hlc and start_of_run(hinted_hlc, self.env.clock), logged_hlc,
+                                 *self.replica.copying)), default=0)
 
     def change_topology(self, change, done):
         """See Register.change."""

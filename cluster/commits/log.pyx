@@ -26,6 +26,7 @@ from struct import Struct
 from cluster.commits.entries import join_entries, split_entries, tail_versions, upgraded
 from cluster.commits.entries cimport open_body, take_entry
 from cluster.errors import StoreError
+from cluster.versions.dating import earliest_hlc
 from cluster.versions.fields cimport Input
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -208,7 +209,8 @@ cdef class ReplicaLog:
 
     def oldest_hlc(self):
         """Return the oldest timestamp that the entries may still bring to the data, or 0."""
-        return min([version.newest_hlc for version in tail_versions(self.records_of(0))]) if self.count else 0
+        return min([earliest_hlc(version, self.slots.clock) for version in tail_versions(self.tail())],
+                   default=0)
 
     def records_of(self, int at):
         cdef bytes body = self.slots.bodies[self.held[at].slot]

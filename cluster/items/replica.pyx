@@ -65,8 +65,11 @@ cdef class IndexedReplica(Replica):
         return self.store.read(stored, key_bytes, out)
 
     cdef int apply_changes(self, const Change* changes, Py_ssize_t count) except -1:
-        """Items come behind the heads. A full disk takes all of them with their indexes, or nothing."""
-        if count < 2 or not is_item(changes[count - 1].key):
+        """A full disk takes all items with their indexes, or nothing."""
+        cdef Py_ssize_t at = count - 1     # they come behind their heads
+        while at > 0 and not is_item(changes[at].key):
+            at -= 1
+        if at <= 0:
             return Replica.apply_changes(self, changes, count)
         self.is_in_bundle = True
         try:

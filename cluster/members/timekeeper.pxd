@@ -13,6 +13,7 @@ cdef class Timekeeper:
     cdef uint64_t drained_ms               # from then on messages are not from before a pause
     cdef uint64_t returned_ms              # monotonic: when the correction last went a little way back
     cdef list heard_of                     # of each member: (its clock - our monotonic clock, when), or None
+    cdef dict heard_lately                 # the same by member, of the last few seconds
     cpdef int64_t ahead_ms(self, int member, uint64_t now_ms, uint64_t monotonic_ms) except? -1
     cdef int go_back(self, int64_t apart_ms, uint64_t monotonic_ms) except -1
     cdef uint64_t time(self, uint64_t wall_ms, uint64_t monotonic_ms) noexcept

@@ -32,6 +32,7 @@ A pure value: both clocks are arguments. Timestamps never go back, whatever happ
 
 cdef enum:
     OLD_MS = 60_000            # what was heard before that is no evidence any more
+    RECENT_MS = 5000           # the same for `ahead_ms`, which has to follow a small step back sooner
     SLEWED = 1000              # in so many ms a clock may be slewed by one
     PAUSE_MS = 1000            # a turn that comes so late: this node, or its machine, stood still
     DRAIN_MS = 3000            # until what came meanwhile is surely read
@@ -43,7 +44,7 @@ cdef class Timekeeper:
     def __init__(self, int members, int me, int64_t drift_ms_max):
         self.members, self.me, self.drift_ms_max = members, me, drift_ms_max
         self.agreed = members == 1
-        self.heard_of = [None] * members
+        self.heard_of, self.heard_lately = [None] * members, {}
 
     def use_members(self, int numbers, int me, int present):
         """So many numbers are given out, and so many have members now. Each keeps what was heard of it."""
@@ -77,18 +78,20 @@ cdef class Timekeeper:
         the time is agreed now."""
         if member == self.me:
             return False
-        if self.is_newer(self.heard_of[member], clock_ms, monotonic_ms):
+        if self.is_newer(self.heard_of[member], clock_ms, monotonic_ms, OLD_MS):
             self.heard_of[member] = (clock_ms - monotonic_ms, monotonic_ms)
+        if self.is_newer(self.heard_lately.get(member), clock_ms, monotonic_ms, RECENT_MS):
+            self.heard_lately[member] = (clock_ms - monotonic_ms, monotonic_ms)
         return self.judge(self.offset_ms + monotonic_ms, monotonic_ms)
 
-    def is_newer(self, known, clock_ms, monotonic_ms):
+    def is_newer(self, known, clock_ms, monotonic_ms, old_ms):
         """Whether that says more about a member's clock than what is known."""
         if known is None or known[1] < self.jumped_ms:
             return True
         age_ms = monotonic_ms - known[1]
         if clock_ms >= known[0] + monotonic_ms - age_ms // SLEWED - 1:
             return True
-        return age_ms > OLD_MS and monotonic_ms >= self.drained_ms
+        return age_ms > old_ms and monotonic_ms >= self.drained_ms
 
     def trust(self):
         """Somebody who knows says that the time that this node goes by is right."""
@@ -102,7 +105,7 @@ cdef class Timekeeper:
     cpdef int64_t ahead_ms(self, int member, uint64_t now_ms, uint64_t monotonic_ms) except? -1:
         """Return how far a member's clock is ahead of the time `now_ms`, within the drift. A sample that is
         further ahead counts as none, since the member may have corrected its time since."""
-        entry = self.heard_of[member] if member < len(self.heard_of) else None
+        entry = self.heard_lately.get(member)
         cdef int64_t ahead = 0 if entry is None else <int64_t>entry[0] + <int64_t>(monotonic_ms - now_ms)
         return 0 if ahead > self.drift_ms_max else max(ahead, -self.drift_ms_max)
 

@@ -110,7 +110,8 @@ cdef class RemoteCommands(Course):
         """False: it has certainly not left."""
         cdef Header header
         cdef uint64_t now_ms = self.env.monotonic_ms, since_ms = self.roster.silence.since_ms[member]
-        timeout_ms = max(timeout_ms, transfer_ms(PyBytes_GET_SIZE(body)))
+        if hops == 0:                      # a relay has only the time that is left
+            timeout_ms = max(timeout_ms, transfer_ms(PyBytes_GET_SIZE(body)))
         cdef Request request = self.requests.make(
             self, self.roster.plan_of(PyBytes_AS_STRING(key)), sink, level, timeout_ms)
         request.due_ms = now_ms + self.patience_ms(timeout_ms)

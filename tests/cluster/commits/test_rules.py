@@ -210,23 +210,3 @@ def test_a_first_replica_that_is_being_refilled_deletes_keys(tmp_path):
         nodes.lose_frames(lambda frame: frame.kind == "M")         # those of repair
         assert [nodes.ask(1, "DEL {t}a"), nodes.ask(0, "DEL {t}b"), nodes.ask(2, "GET {t}a")] == [1, 1, None]
         assert nodes[0].coordinator.replica.is_refilling(0)
-
-
-@pytest.mark.parametrize("write, count", [
-    ("HSET {t}c NAME 1", "HLEN {t}c"), ("SADD {t}c NAME", "SCARD {t}c"), ("ZADD {t}c 1 NAME", "ZCARD {t}c"),
-    ("RPUSH {t}c NAME", "LLEN {t}c"), ("XADD {t}c * NAME 1", "XLEN {t}c")])
-def test_an_entry_that_waits_while_replicas_are_compared_keeps_all_its_items(tmp_path, write, count):
-    """Its one version of the collection has three dots, and the line has to stay below all of them."""
-    with closing(FaultyNodes(tmp_path)) as nodes:
-        assert nodes.ask(0, "INCR {t}n") == 1
-        nodes.lose_frames(lambda frame: frame.kind in ELECTION)
-        writes = [write.replace("NAME", name) for name in "xyz"]
-        assert isinstance(nodes.ask(0, "MULTI", *writes, "EXEC"), ReplyError)
-        for _ in range(3):
-            nodes.wait_ms(4000)
-            for node in nodes:
-                node.whole.repairer.repair()
-        nodes.wait_ms(1000)
-        assert all(node.whole.repairer.marks.line(0) for node in nodes)
-        nodes.lose_frames(lambda frame: frame.kind == "v" and frame.source != 0)
-        assert nodes.ask(0, "INCR {t}n", count) == 3

@@ -70,3 +70,31 @@ def test_a_short_pause_of_the_leader_costs_nothing(nodes, ahead_ms):
 def test_a_short_time_out_suffices_although_the_leaders_clock_is_ahead(nodes):
     set_clock_of_leader(nodes, 450)
     assert nodes.ask(1, "KV.CONSISTENCY TIMEOUT 100", "RPUSH l first") == 2
+
+
+def test_a_short_time_out_suffices_again_soon_after_the_senders_clock_was_set_back(nodes):
+    set_clock_of_leader(nodes, 0)
+    nodes[1].clock.now_ms -= 200
+    nodes.wait_ms(5500)
+    set_clock_of_leader(nodes, 0)
+    assert nodes.ask(1, "KV.CONSISTENCY TIMEOUT 100", "RPUSH l first") == 2
+
+
+def test_a_relay_does_not_extend_the_cut_off_of_a_large_command(nodes):
+    def pass_ms(ms):
+        for _ in range(ms // STEP_MS):
+            nodes.wait_ms(STEP_MS)
+            nodes.ask(0, "INCR n")         # it keeps the lead
+
+    nodes.split([0, 1], [1, 2])
+    nodes.lose_frames(lambda frame: frame.kind == "X" and frame.body)
+    pending = nodes.begin(2, ("RPUSH", "l", *[b"x" * 8192] * 400))
+    pass_ms(1300)
+    to_relay, nodes.lost = nodes.lost, []
+    nodes.deliver_late(to_relay)
+    pass_ms(800)
+    assert pending.is_done() and [lost[:2] for lost in nodes.lost] == [(1, 0)]
+    nodes.lose_frames()
+    assert nodes.ask(2, "RPUSH l second") == 2
+    thaw(nodes)
+    assert nodes.ask(0, "LLEN l") == 2

@@ -1,0 +1,75 @@
+"""An entry that is recovered after replicas were compared and compacted takes effect whole."""
+
+import pytest
+
+from cluster.atomic import large
+from tests.resp_kv.faulty import FaultyNodes
+from tests.resp_kv.large import purge
+from tests.resp_kv.rig import ReplyError
+
+LOG_FRAMES = "abvw"
+
+
+@pytest.fixture
+def nodes(tmp_path):
+    made = FaultyNodes(tmp_path)
+    assert made.ask(0, "INCR {t}n") == 1
+    yield made
+    made.close()
+
+
+def leave_in_the_log(nodes, *commands):
+    """Let only node 0 log the commands. Each round of items that it copies meanwhile takes 200 ms."""
+    nodes.lose_frames(lambda frame: frame.kind in LOG_FRAMES + "T")
+    pending = nodes.begin(0, *commands)
+    while not nodes[0].logs.stats()["commit_log_entries"]:
+        assert not pending.is_done()
+        nodes.wait_ms(200)
+        bundles, nodes.lost = [lost for lost in nodes.lost if lost[3][8:9] == b"T"], []
+        nodes.deliver_late(bundles)
+    nodes.lose_frames(lambda frame: frame.kind in LOG_FRAMES)
+    assert isinstance(nodes.finish(pending), ReplyError)
+
+
+def recover_late(nodes):
+    for _ in range(3):
+        nodes.wait_ms(4000)
+        for node in nodes:
+            node.whole.repairer.repair()
+    nodes.wait_ms(1000)
+    assert all(node.whole.repairer.marks.line(0) for node in nodes)
+    purge(nodes)
+    nodes.lose_frames(lambda frame: frame.kind == "v" and frame.source != 0)
+    assert nodes.ask(0, "INCR {t}n") == 2
+    nodes.repair()
+
+
+def fill(nodes, command):
+    for start in range(0, 6000, 1000):
+        nodes.ask(0, (command, "{t}a", *range(start, start + 1000)))
+
+
+@pytest.mark.parametrize("write, count", [
+    ("HSET {t}c NAME 1", "HLEN {t}c"), ("SADD {t}c NAME", "SCARD {t}c"), ("ZADD {t}c 1 NAME", "ZCARD {t}c"),
+    ("RPUSH {t}c NAME", "LLEN {t}c"), ("XADD {t}c * NAME 1", "XLEN {t}c")])
+def test_a_small_collection_keeps_the_items_of_all_commands(nodes, write, count):
+    leave_in_the_log(nodes, "MULTI", *[write.replace("NAME", name) for name in "xyz"], "EXEC")
+    recover_late(nodes)
+    assert nodes.ask(1, count) == 3
+
+
+@pytest.mark.parametrize("then", [(), ("SADD {t}b more",)])
+def test_a_long_copy_keeps_its_items(nodes, then):
+    fill(nodes, "SADD")
+    leave_in_the_log(nodes, "MULTI", "COPY {t}a {t}b", "DEL {t}a", *then, "EXEC")
+    recover_late(nodes)
+    assert (nodes.ask(1, "EXISTS {t}a"), len(nodes.ask(1, "SMEMBERS {t}b"))) == (0, 6000 + len(then))
+
+
+def test_a_mass_removal_keeps_what_is_left(nodes, monkeypatch):
+    for name, value in ("REMOVED_ITEMS_MAX", 100), ("REMOVED_BYTES_MAX", 10_000), ("REST_BYTES_MAX", 10_000):
+        monkeypatch.setattr(large, name, value)
+    fill(nodes, "RPUSH")
+    leave_in_the_log(nodes, "LTRIM {t}a 0 3499")
+    recover_late(nodes)
+    assert len(nodes.ask(1, "LRANGE {t}a 0 -1")) == 3500

@@ -7,8 +7,9 @@
            +- WrongType         the key holds a value of another type than the command is for
            +- PairTooLarge      key plus value over max-pair-bytes: nothing was stored
            |    +- KeyTooLong   the key alone is too long
-           +- WriteRefused      disk full, failed fsync, ...: nothing was stored, reads go on
-           +- DamagedStore      a stored block is damaged: file and offset are named
+           +- StoreFault        the node is the cause, and not the command
+                +- WriteRefused      disk full, failed fsync, ...: nothing was stored, reads go on
+                +- DamagedStore      a stored block is damaged: file and offset are named
       +- Stalled         no room in memory until a flush is done: run the request again then
 """
 
@@ -56,9 +57,13 @@ class KeyTooLong(PairTooLarge):
         StoreError.__init__(self, f"ERR {what} has at most {limit_bytes} bytes; nothing was stored")
 
 
-class WriteRefused(StoreError):
+class StoreFault(StoreError):
     pass
 
 
-class DamagedStore(StoreError):
+class WriteRefused(StoreFault):
+    pass
+
+
+class DamagedStore(StoreFault):
     pass

@@ -295,7 +295,7 @@ cdef class Execution(Proposer):
     cdef int hand_over(self, list changes, uint32_t timeout_ms) except -1:
         try:
             if changes is None:
-                self.leader.confirm(self, self.view.has_read_staged)
+                self.leader.confirm(self, self.view.read_staged is not None)
             else:
                 propose([self.leader.new_entry(changes)], self.levels.write, timeout_ms, self)
         except StoreError as error:
@@ -529,7 +529,6 @@ cdef class Execution(Proposer):
 
     def forget_read(self):
         self.view.forget_read()
-        self.view.has_read_staged = self.view.has_read_foreign = False
         self.reader = None
 
     # -- writing, and the end -----------------------------------------------------------------

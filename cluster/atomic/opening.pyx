@@ -109,8 +109,8 @@ cdef class Opening:
         cdef ItemIndex index
         cdef WorkingCopy copy
         cdef Head head
-        if (yield from self.wait_while_staged(stored)) or (view.has_read_staged and self.tries[stored] == 1):
-            view.forget(stored)            # what was staged may have failed
+        if (yield from self.wait_while_staged(stored)) or stored in (view.read_staged or ()):
+            view.forget(stored)            # what was staged may have failed, and must not be stored
             return
         cdef Plan plan = view.coordinator.roster.plan_of(stored)
         if not 0 <= plan.mine < plan.readable:

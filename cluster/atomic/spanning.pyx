@@ -89,7 +89,7 @@ cdef class SpanningExecution(Execution):
             return self.end(NOT_TOGETHER)
         for entry in read:
             if entry.leader.accepts(entry.head.term, 0):
-                entry.leader.confirm(self, self.view.has_read_staged)
+                entry.leader.confirm(self, self.view.read_staged is not None)
             else:                          # an earlier entry of it has failed meanwhile
                 self.decided(entry.leader, DEPOSED, None)
         return 0

@@ -156,7 +156,9 @@ cdef class View:
         """Return what earlier commands have staged of a stored key, or None."""
         cdef Leader leader = self.leader_of(key)
         cdef State state = None if leader is None else leader.staged_state(key)
-        self.has_read_staged |= state is not None
+        if state is not None:
+            self.read_staged = self.read_staged or set()
+            self.read_staged.add(key)
         if self.locked and self.is_foreign(key):           # keys of another partition cannot be locked
             self.has_read_foreign |= leader is not None if self.entries is not None else (
                 self.coordinator.roster.scope_of(key)
@@ -195,6 +197,7 @@ cdef class View:
         """All is to be read anew."""
         self.wanted = dict.fromkeys((*self.wanted, *self.states), True)
         self.states.clear()
+        self.read_staged, self.has_read_foreign = None, False
         if self.used is not None:
             self.used.forget_read()
 
@@ -202,6 +205,8 @@ cdef class View:
         """A stored key is to be read anew, if the next run asks for it."""
         self.states.pop(key, None)
         self.wanted.pop(key, None)
+        if self.read_staged:
+            self.read_staged.discard(key)
 
     cpdef State state(self, key):
         """The State of a stored key, own writes included. Raises NeedsDisk until it is read."""

@@ -60,7 +60,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from libc.string cimport memcmp, memset
 
-from cluster.errors import StoreError
+from cluster.errors import StoreError, StoreFault
 from cluster.versions.fields import Malformed
 
 CLOCK_ENTRIES_MAX = 10
@@ -510,21 +510,21 @@ cdef inline int database_of(const char* key) noexcept:
     return owner_of(<uint8_t>key[DATABASE_AT])
 
 
-class FromTheFuture(StoreError):
+class FromTheFuture(StoreFault):
     """A version was stamped too far ahead of this node's clock. It was not stored."""
 
     def __init__(self, doubt):
         super().__init__(f"ERR {doubt}")
 
 
-class Closed(StoreError):
+class Closed(StoreFault):
     """What is left of an earlier time when this node held the partition is being dropped."""
 
     def __init__(self):
         super().__init__("REFILLING this replica makes room for the partition first")
 
 
-class Refilling(StoreError):
+class Refilling(StoreFault):
     """This replica has lost the partition and does not have all of it again yet."""
 
     def __init__(self):

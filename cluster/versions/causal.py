@@ -2,7 +2,7 @@
 
 from typing import NamedTuple
 
-from cluster.errors import StoreError
+from cluster.errors import StoreError, StoreFault
 from cluster.versions.hlc import ClockDrift, TimeUnknown
 from cluster.versions.state import State, from_record
 from cluster.versions.told import context_of
@@ -20,7 +20,7 @@ def observe(clock, context):
     """A dot must be greater than all that its writer has seen: take in a context's greatest hlc.
 
     Raises StoreError for a context that was made by a clock too far ahead."""
-    take_in(clock, context.hlc_max, "the context")
+    take_in(clock, context.hlc_max, "the context", StoreError)
 
 
 def observe_state(clock, state):
@@ -33,14 +33,14 @@ def observe_annotations(clock, state):
     take_in(clock, max([sibling.annotation for sibling in state.siblings], default=0), "the deadline")
 
 
-def take_in(clock, hlc, what):
+def take_in(clock, hlc, what, failure=StoreFault):
     if not clock.agreed:
         raise TimeUnknown
     if hlc > clock.last:
         try:
             clock.observe(hlc)
         except ClockDrift as error:
-            raise StoreError(f"ERR {what} was made by a clock that is wrong: {error}") from None
+            raise failure(f"ERR {what} was made by a clock that is wrong: {error}") from None
 
 
 class LateContext:

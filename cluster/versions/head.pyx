@@ -44,7 +44,7 @@ encoded state.
 """
 
 cimport cython
-from cluster.errors import StoreError
+from cluster.errors import StoreFault
 from cluster.versions.count cimport is_joined
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
@@ -61,7 +61,7 @@ EVERYBODY = ALL
 cdef dict NO_ITEMS = {}
 
 
-class DamagedHead(StoreError):
+class DamagedHead(StoreFault):
     """Stored bytes are not a head; the text says what is wrong."""
 
     def __init__(self, why):

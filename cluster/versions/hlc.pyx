@@ -13,7 +13,7 @@ Source: Kulkarni, Demirbas et al., "Logical Physical Clocks", 2014, with the two
 into one number. Time comes from outside (`now_ms`), so a simulation owns it.
 """
 
-from cluster.errors import StoreError
+from cluster.errors import StoreFault
 
 GENERATION_BITS = 31
 
@@ -22,7 +22,7 @@ class ClockDrift(Exception):
     """A timestamp lies further in the future than the permitted drift. It was not taken in."""
 
 
-class TimeUnknown(StoreError):
+class TimeUnknown(StoreFault):
     """Something was to be stamped before anybody knows what time it is. Nothing was done."""
 
     def __init__(self):

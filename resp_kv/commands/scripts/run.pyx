@@ -112,6 +112,8 @@ cdef class Run:
             return False, ENDED
         except (CommandError, StoreError) as error:
             row.failed_calls += 1
+            if self.instant is not None:
+                self.instant.note_error(error)
             return False, error.text
         row.calls += 1
         if type(value) is LateContext:     # a script cannot wait for it; too early a one only makes a sibling

@@ -8,6 +8,7 @@ cdef class FixedTimeAndSeed:
     cdef long long timeout_ms
     cdef long long draws               # seeds that this run has asked for
     cdef bint is_given_up
+    cdef object fault                  # the first that a command of this run has met, or None
 
 
 cdef class CommandContext:

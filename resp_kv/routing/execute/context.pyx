@@ -10,7 +10,8 @@ import secrets
 from cluster.atomic.keyspace_view cimport KeyspaceView, keyspace_view
 from resp_kv.routing.execute.shortcuts cimport run_shortcut
 
-from cluster.errors import StoreError
+from cluster.errors import StoreError, StoreFault
+from cluster.quorum.failure import Failure
 from resp_kv.commands.portions import run_to_end
 from resp_kv.errors import CommandError
 
@@ -22,6 +23,11 @@ cdef class FixedTimeAndSeed:
         """Whether a script that has run for so long has to end. Then nothing of its command is written."""
         self.is_given_up = self.is_given_up or running_ms > self.timeout_ms
         return self.is_given_up
+
+    def note_error(self, error):
+        """One command of the run has failed. A fault, unlike an error of the command, undoes the whole run."""
+        if self.fault is None and (isinstance(error, StoreFault) or isinstance(error.text, Failure)):
+            self.fault = error
 
     def wall_ns(self):
         if self.time_ns is None:
@@ -163,4 +169,6 @@ cdef class CommandContext:
             return self.run(row, args)
         except (CommandError, StoreError) as error:
             row.failed_calls += 1
+            if self.instant is not None:
+                self.instant.note_error(error)
             return CommandError(error.text)

@@ -148,6 +148,7 @@ cdef class Job:
         context.prepare(node, view, self.db, self.resp, self.home, self.user)
         context.instant, self.instant.draws, channels = self.instant, 0, node.channels
         channels.held = self.messages = []
+        self.instant.fault = None
         try:
             return None if self.instant.is_given_up else self.run_for(context, view)
         except WrongType:
@@ -173,6 +174,8 @@ cdef class Job:
             channels.held = None
             if self.instant.is_given_up:
                 raise StoreError(refusal(TOO_LONG, Cause.SCRIPT_TIMEOUT, self.position))
+            if self.instant.fault is not None:
+                raise self.instant.fault
 
     cpdef object run_for(self, CommandContext context, view):
         if self.is_batch:

@@ -73,3 +73,22 @@ def test_a_mass_removal_keeps_what_is_left(nodes, monkeypatch):
     leave_in_the_log(nodes, "LTRIM {t}a 0 3499")
     recover_late(nodes)
     assert len(nodes.ask(1, "LRANGE {t}a 0 -1")) == 3500
+
+
+@pytest.mark.parametrize("clients", [2, 3, 5])
+def test_a_head_whose_entries_fail_is_never_stored(nodes, clients):
+    """The next member makes the set large. Commands read that head while it is staged, term after term."""
+    assert nodes.ask(0, ("SADD", "{t}s", *range(64))) == 64
+    nodes.split([0, 1], [2])
+    nodes.wait_ms(2000)                    # the read lease ends
+    nodes[1].clock.agreed = False          # it votes and is read, but logs nothing
+    nodes[0].coordinator.leases.wanted = False
+    nodes.lose_frames(lambda frame: frame.kind in "Vb")
+    pending = [nodes.begin(0, f"SADD {{t}}s new{number}") for number in range(clients)]
+    while not all(one.is_done() for one in pending):
+        answer, nodes.lost = nodes.lost[:1], nodes.lost[1:]
+        nodes.deliver_late(answer)
+        nodes.pass_ms(1)
+    nodes[1].clock.agreed = True
+    nodes.repair()
+    assert len(nodes.ask(1, "SMEMBERS {t}s")) >= 64

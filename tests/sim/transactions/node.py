@@ -24,6 +24,10 @@ class BankNode(ServingNode):
         self.world.canary.sends(self, member, frame)
         return super().send_frame(member, frame)
 
+    def frame_arrives(self, member, link, frame):
+        if not (self.world.are_logs_stopped and frame[8:9] in b"av"):
+            super().frame_arrives(member, link, frame)
+
     def request_arrives(self, call):
         if not self.members:               # the server answers CLUSTERDOWN before it has a topology
             call.answered(b"")

@@ -13,6 +13,8 @@ Seeds take the layouts in turn:
 
 Banks of database 0 may have a neighbour, in another slot of the same partition. Below SERIAL they
 may also have two in other partitions that go to the same leader, so that batches span partitions.
+
+In a quarter of the runs the last entries stay in their logs while replicas are compared and compacted.
 """
 
 from dataclasses import dataclass, fields
@@ -38,6 +40,7 @@ class BankOptions(Options):
     banks: tuple = ()                      # the arguments of each Bank
     bursts: tuple = (0, 0, 0, 0, 0, 1, 3)  # a client's call has one of these numbers of others beside it
     dcs: tuple = ()                        # the data centre of each node, if there are several
+    recovers_late: bool = False            # the logs stand still from just before the healing until a purge
 
     def __str__(self):
         return f"{Options.__str__(self)}, layout {self.layout}, banks {self.banks}, {self.ambushes}"
@@ -65,6 +68,7 @@ def transactions(seed, layout=None, may_spread=True):
         options.ordered, options.gossip = True, False
     else:
         draw_faults(options, random)
+        options.recovers_late = stream(seed, "recovery").random() < 0.25
     return options
 
 

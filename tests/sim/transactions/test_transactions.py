@@ -10,6 +10,7 @@ import pytest
 
 from cluster.bus.wire import split_frame
 from cluster.commits.entries import split_entries
+from cluster.node import ClusterNode
 from tests.sim.history import OK
 from tests.sim.run import digest_of, failure_of, world_of
 from tests.sim.transactions import canaries
@@ -28,7 +29,7 @@ def staged(seed, layout, ambushes, **changes):
         "schedule": [], "ambushes": ambushes, "heal_ms": 2600, "banks": options.banks[:1], "clients": 4,
         "think_ms": 40, "loss": 0, "doubles": 0, "stragglers": 0, "slow_syncs": 0, "resent": 0, "delay_ms": 1,
         "break_ms": (50, 150), "gossip": False, "always": False, "segment_items": 0, "cold_disks": False,
-        **changes})
+        "recovers_late": False, **changes})
 
 
 def twice(kind):
@@ -78,8 +79,17 @@ def test_two_data_centres_do_not_compete_to_settle_a_move(seed):
     assert failure_of(transactions(seed)) is None
 
 
-def test_an_entry_that_is_recovered_after_a_repair_is_whole():
-    assert failure_of(transactions(14000069)) is None
+def test_entries_that_do_not_hold_the_line_back_are_caught(monkeypatch):
+    """The same seed passes with the rule."""
+    for seed in range(16):
+        options = staged(seed, "three", [], recovers_late=True)
+        with monkeypatch.context() as patch:
+            patch.setattr(ClusterNode, "oldest_undelivered", lambda node, partition: 0)
+            is_caught = failure_of(options) is not None
+        if is_caught:
+            assert failure_of(options) is None
+            return
+    pytest.fail("16 seeds did not catch it")
 
 
 def test_a_seed_is_a_history():

@@ -21,6 +21,8 @@ from tests.sim.world import REPAIR_ROUNDS, World
 
 PATIENCE_MS = 30_000
 LOOK_MS = 100
+STOP_LEAD_MS = 300              # before the healing
+COMPARISONS, COMPARISON_MS = 3, 3000
 
 
 class BankWorld(World):
@@ -29,7 +31,7 @@ class BankWorld(World):
     def __init__(self, options, keep_trace=False):
         super().__init__(replace(options, canary=""), keep_trace)
         self.canary = CANARIES[options.canary](self)
-        self.calls, self.failed = [], []
+        self.calls, self.failed, self.are_logs_stopped = [], [], False
         self.leaders = Leaders(self)
         self.banks = [Bank(*arguments) for arguments in options.banks]
         self.keys = [self.key_of(bank, name) for bank in self.banks for name in bank.names]
@@ -71,10 +73,26 @@ class BankWorld(World):
     def live(self):
         for client in self.clients:
             self.loop.call_later(self.options.first_ms, client.think)
+        if self.options.recovers_late:
+            self.loop.call_later(self.options.heal_ms - STOP_LEAD_MS, setattr, self, "are_logs_stopped", True)
         super().live()
+
+    def purge_beside_entries(self):
+        """Let the line rise as far as the entries allow, and drop what lies below it."""
+        for _ in range(COMPARISONS):
+            self.loop.run(self.loop.now_ms + COMPARISON_MS)
+            for node in filter(None, self.agreement.nodes):
+                node.deliver(node.repairer.repair)
+        self.loop.run(self.loop.now_ms + COMPARISON_MS)
+        for node in filter(None, self.agreement.nodes):
+            node.deliver(self.agreement.compact, node)
+        self.loop.run(self.loop.now_ms + LOOK_MS)
+        self.are_logs_stopped = False
 
     def heal(self):
         self.faults.heal()
+        if self.are_logs_stopped:
+            self.purge_beside_entries()
         if not self.wait_until(lambda: all(call.node is None for call in self.calls)):
             raise Anomaly("a command is never answered", *[
                 call.awaited[0][0] for call in self.calls if call.node is not None])

@@ -377,7 +377,8 @@ cdef class Execution(Proposer):
             Renewal(self, self.levels.flags | SOLE, partial(self.write_in_time, changes)).start()
         elif 2 * (took_ms - read_ms) > self.levels.write_timeout_ms:
             # Time-outs count from the start of their turn, and the run has used this one up.
-            self.coordinator.env.call_later(0, partial(self.write_in_time, changes, True))
+            if self.lock_more(view.states):
+                self.coordinator.env.call_later(0, partial(self.write_in_time, changes, True))
         else:
             self.write_in_time(changes, True)
 
@@ -395,10 +396,10 @@ cdef class Execution(Proposer):
             if view.used is not None and not view.lacks():
                 view.finish()
         except NeedsDisk:
-            if view.used is not None and view.used.is_loading:
-                self.load()
-            else:
+            if view.used is None or not view.used.is_loading:
                 self.read_wanted()
+            elif self.lock_more(view.states):
+                self.load()
             return False
         except (StoreError, ValueError) as error:
             self.failure = refusal_for(error)
@@ -466,7 +467,8 @@ cdef class Execution(Proposer):
 
     def lock_more(self, touched):
         """Lock what it has come to, as far as that lies together with what it has. False: it has lost all,
-        and begins anew when nobody else uses any of it."""
+        and begins anew when nobody else uses any of it. A run reads this node's keys without their locks, so
+        this must precede every wait."""
         cdef dict more = {key: None for key in touched if key not in self.keys and self.is_in_scope(key)}
         if not more or self.locks.acquire(more):
             self.keys.update(more)
@@ -493,8 +495,8 @@ cdef class Execution(Proposer):
                 or self.coordinator.env.steady_ms() - self.began_ms > self.levels.write_timeout_ms):
             self.end(TOO_MANY_RUNS)
             return
-        if self.keys and not self.lock_more((*self.view.states, *wanted)):
-            return                         # (what this node had was read without a lock: others come next)
+        if not self.lock_more((*self.view.states, *wanted)):
+            return
         if self.reader is None:
             self.reader = KeyReader(self.coordinator, self.view, self.keys, self.read_level,
                                     self.levels.read_timeout_ms,

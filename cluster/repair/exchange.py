@@ -28,6 +28,7 @@ PARCEL_BYTES of records; ranges that were cut on the other side are gone over on
 this side had something there, since what the other lacks is known only of whole ranges.
 """
 
+from cluster.errors import StoreError
 from cluster.repair.absorption import burials
 from cluster.repair.format import (
     ALL,
@@ -91,7 +92,10 @@ class Session:
         if error is not None:
             self.end(error)
         elif not self.ended:
-            then(message)
+            try:
+                then(message)
+            except StoreError as refused:  # the other's line or sweep could not be stored
+                self.end(str(refused))
 
     @property
     def trusted(self):

@@ -39,7 +39,10 @@ as late; so it is given up (`doubt`), and the next rounds give another one.
 The first release wrote records without a tenure. Its partitions never moved, so their tenure is epoch 1.
 """
 
+from contextlib import suppress
 from struct import Struct
+
+from cluster.errors import StoreError
 
 RECORD = Struct("<QQBI")
 RECORD_WITHOUT_TENURE = Struct("<QQB")
@@ -119,7 +122,8 @@ class Watermarks:
         verified, line, refilling, _ = self.rows[partition]
         if self.clock.is_credible(max(verified, line)):
             return False
-        self.write(partition, 0, 0, refilling)
+        with suppress(StoreError):         # the next start gives it up again
+            self.become(partition, (0, 0, refilling, self.tenure(partition)))
         return True
 
     def least_line(self, partitions):

@@ -116,6 +116,12 @@ class Faults:
         machine.wipe()
         machine.dead = True
 
+    def do_full(self, fault):
+        """The log cannot grow, until the fault ends or the node is started again."""
+        for number in fault.nodes:
+            self.world.machines[number].fill_disk(True)
+            self.later(fault, self.world.machines[number].fill_disk, False)
+
     def do_pause(self, fault):
         self.world.machines[fault.nodes[0]].pause(fault.duration_ms)
 
@@ -141,6 +147,7 @@ class Faults:
             if machine.paused:
                 machine.resume(machine.generation)
             machine.dead = False
+            machine.fill_disk(False)
             if abs(machine.offset_ms) >= min(WRONG_MS):
                 self.set_right(machine)
             machine.start()

@@ -10,6 +10,7 @@ A restart is a new generation, hence a new actor. The real engine runs on the si
 bytes are kept in memory where the system has a folder for that.
 """
 
+import errno
 import os
 import shutil
 from dataclasses import replace
@@ -26,6 +27,11 @@ ENGINE = Options(
     memtable_bytes=64 << 10, block_cache_bytes=64 << 10, log_reserve_bytes=0,
     block_bytes=256, blocks_per_segment=2, compression_level=1, table_bytes_max=4 << 10,
     level0_tables_trigger=2, level_bytes_base=8 << 10, level_multiplier=2, level_count=4)
+
+
+def refuse_space(operation, path, count):
+    if operation == "reserve":
+        raise OSError(errno.ENOSPC, "No space left on device", path)
 
 
 def disk_name(number, wiped):
@@ -121,6 +127,10 @@ class Machine:
         self.root = root
         self.world.network.stopped(self.number)
         self.world.clients_lose(node)
+
+    def fill_disk(self, is_full):
+        if self.disk is not None:
+            self.disk.fault = refuse_space if is_full else None
 
     def retire(self, powerless=False):
         """Down for good. What it had not synced is no excuse for a loss: nobody reads its disk again."""

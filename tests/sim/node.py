@@ -9,6 +9,7 @@ snapshot does not change; its result comes later. With Options.gossip the member
 says whether a member that has a connection is alive; without, the network tells what one would have noticed.
 """
 
+from contextlib import suppress
 from types import SimpleNamespace
 
 from cluster.environment import Environment
@@ -19,6 +20,7 @@ from cluster.repair.anti_entropy import Options as RepairOptions
 from cluster.repair.watermarks import note_lost_disk
 from cluster.topology.voter import FILE as VOTES
 from cluster.versions.hlc import Clock
+from engine.errors import DiskFull
 from resp_kv.shell.storage.cluster_items import ClusterItemFilter
 from resp_kv.shell.storage.store import EngineStore
 from tests.sim.clock import Timer
@@ -184,7 +186,8 @@ class Node(Environment, membership.Events):
         self.world.running = self
         self.read_clock()
         inbox, self.inbox = self.inbox, []
-        self.engine.write_room()
+        with suppress(DiskFull):
+            self.engine.write_room()
         for action, args in inbox:
             if args:
                 action(*args)
@@ -248,7 +251,8 @@ class Node(Environment, membership.Events):
         """Most turns write nothing, and leave the engine nothing new to do."""
         state = self.engine.written_position, self.monotonic_ms // STEPS_MS
         if self.chance() < self.world.options.seal_chance:
-            self.engine.seal()
+            with suppress(DiskFull):
+                self.engine.seal()
         elif state == self.stepped:
             return
         self.stepped = state

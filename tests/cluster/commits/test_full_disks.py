@@ -76,3 +76,16 @@ def test_reads_go_on_when_all_disks_are_full(nodes):
     nodes.wait_ms(1000)
     assert str(nodes.ask(1, ("SET", "{t}a", "N" * 2000, "XX"))).startswith("MISCONF")
     assert nodes.ask(1, "MGET {t}a {t}b") == [b"old", b"old"]
+
+
+def test_a_comparison_ends_in_an_error_if_a_missed_flush_cannot_be_stored(nodes):
+    nodes.split([0, 1], [2])
+    assert nodes.ask(0, "FLUSHDB") == b"OK"
+    nodes[2].leave_room(0)
+    nodes.heal()
+    nodes[2].whole.repairer.repair()
+    nodes.wait_ms(1000)
+    assert "MISCONF" in nodes[2].whole.repairer.parts[0].error
+    nodes[2].empty_disk()
+    nodes.repair()
+    assert nodes.ask(2, "KV.CONSISTENCY READ ONE", "GET {t}a") is None

@@ -57,7 +57,7 @@ class Call:
             replies.append(reply)
             if len(replies) == len(steps):
                 self.awaited.popleft()
-                if finish(operation, steps, replies, self.world.loop.now_us):
+                if finish(operation, steps, replies, self.world.loop.now_us, self.world.expected_errors):
                     self.world.failed.append(operation)
                 self.world.trace.note("client", "", operation)
         if output and self.awaited:

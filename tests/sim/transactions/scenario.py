@@ -14,7 +14,8 @@ Seeds take the layouts in turn:
 Banks of database 0 may have a neighbour, in another slot of the same partition. Below SERIAL they
 may also have two in other partitions that go to the same leader, so that batches span partitions.
 
-In a quarter of the runs the last entries stay in their logs while replicas are compared and compacted.
+In a quarter of the runs disks fill up, and in a quarter the last entries stay in their logs while
+replicas are compared and compacted.
 """
 
 from dataclasses import dataclass, fields
@@ -68,6 +69,7 @@ def transactions(seed, layout=None, may_spread=True):
         options.ordered, options.gossip = True, False
     else:
         draw_faults(options, random)
+        draw_full_disks(options, stream(seed, "disks"))
         options.recovers_late = stream(seed, "recovery").random() < 0.25
     return options
 
@@ -147,3 +149,10 @@ def draw_faults(options, random):
         options.ambushes += (ambush(("wipe", "follower", "follower")),)
     if options.layout == "centres":
         options.schedule.append(Fault(random.randint(FIRST_MS, 3000), "split", (0, 1, 2), 2000))
+
+
+def draw_full_disks(options, random):
+    for _ in range(random.randint(1, 3) * (random.random() < 0.25)):
+        nodes = tuple(random.sample(range(options.nodes), random.choice((1, 1, 2, options.nodes - 1))))
+        options.schedule.append(Fault(random.randint(FIRST_MS, HEAL_MS - 500), "full", nodes,
+                                      random.choice((50, 300, 1500))))

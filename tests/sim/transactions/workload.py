@@ -99,12 +99,12 @@ def describe(steps):
                      for step in steps)
 
 
-def finish(operation, steps, replies, now_us):
+def finish(operation, steps, replies, now_us, expected=EXPECTED_ERRORS):
     """Note the replies to the steps of an operation, and return the first error or None. Raises Anomaly."""
     error = next((str(reply) for reply in replies if isinstance(reply, ReplyError)), None)
     operation.end_us = now_us
     operation.text += f" -> {error or repr(replies[-1])[-200:]}"
-    if has_nested_error(replies[-1]) or (error and not error.startswith(EXPECTED_ERRORS)):
+    if has_nested_error(replies[-1]) or (error and not error.startswith(expected)):
         raise Anomaly("a client got an unexpected error", operation)
     if error:
         is_refused = error.endswith("nothing was done") or error.startswith("CLUSTERDOWN ")

@@ -16,7 +16,7 @@ from tests.sim.transactions.checker import Anomaly, check_lock, check_serializab
 from tests.sim.transactions.client import Call, Client
 from tests.sim.transactions.leaders import Leaders
 from tests.sim.transactions.node import DATABASES, BankNode
-from tests.sim.transactions.workload import audit
+from tests.sim.transactions.workload import EXPECTED_ERRORS, audit
 from tests.sim.world import REPAIR_ROUNDS, World
 
 PATIENCE_MS = 30_000
@@ -32,6 +32,8 @@ class BankWorld(World):
         super().__init__(replace(options, canary=""), keep_trace)
         self.canary = CANARIES[options.canary](self)
         self.calls, self.failed, self.are_logs_stopped = [], [], False
+        self.expected_errors = EXPECTED_ERRORS + ("MISCONF ",) * any(
+            fault.kind == "full" for fault in options.schedule)
         self.leaders = Leaders(self)
         self.banks = [Bank(*arguments) for arguments in options.banks]
         self.keys = [self.key_of(bank, name) for bank in self.banks for name in bank.names]

@@ -15,7 +15,7 @@ cdef class View:
     cdef readonly Py_ssize_t siblings_max
     cdef Leader leader
     cdef dict entries                      # of a SpanningExecution: partition -> Entry, with its leader
-    cdef set read_staged                   # the keys of which it has read staged writes; None before the first
+    cdef set read_staged                   # the keys whose staged writes it has read; None before the first
     cdef bint has_read_foreign             # a key that another log has staged
     cdef bint is_foreign(self, key) except -1
     cdef uint64_t sweep_rounds             # that had come to this node when it began to read

@@ -1,7 +1,7 @@
 """Prefetching the state of the commit logs that a batch uses (docs/decisions/0036-waiting-for-memory.md).
 
 A batch of database 0 uses up to 256 logs, each for one or two commands. Their objects refer to each other, so
-a caller makes DEPTHS passes over its logs, and each pass follows the pointers that the one before has fetched.
+a caller makes DEPTHS passes over its logs, and each pass follows the pointers that the last one has fetched.
 """
 
 from cluster.commits.leader cimport Leader

@@ -25,7 +25,7 @@ cdef class FixedTimeAndSeed:
         return self.is_given_up
 
     def note_error(self, error):
-        """One command of the run has failed. A fault, unlike an error of the command, undoes the whole run."""
+        """One command has failed. A fault, unlike an error of the command, undoes the whole run."""
         if self.fault is None and (isinstance(error, StoreFault) or isinstance(error.text, Failure)):
             self.fault = error
 

@@ -92,6 +92,11 @@ cdef class LargeCollections:
 
     def forget_read(self):
         self.opening.work = None
+        self.opening.asked.clear()
+
+    def forget(self, stored):
+        """What replicas gave for an earlier head of a key says nothing about the next one."""
+        self.opening.asked.pop(stored, None)
 
     @property
     def is_loading(self):

@@ -207,6 +207,8 @@ cdef class View:
         self.wanted.pop(key, None)
         if self.read_staged:
             self.read_staged.discard(key)
+        if self.used is not None:
+            self.used.forget(key)
 
     cpdef State state(self, key):
         """The State of a stored key, own writes included. Raises NeedsDisk until it is read."""

@@ -14,6 +14,7 @@ import secrets
 
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport key_slot
+from cluster.quorum.failure import refusal
 from cluster.versions.causal import LateContext
 
 from libc.stdint cimport uint64_t
@@ -32,6 +33,7 @@ READ_ONLY = "ERR Write commands are not allowed from read-only scripts."
 OTHER_SLOT = ("ERR Script attempted to access a key outside the slot of its KEYS: give them one {tag}, or "
               "use a database that keeps its keys together (directive cluster-whole-databases)")
 ENDED = "ERR the script has ended"
+INTERNAL_ERROR = refusal("ERR internal error in a command of the script, see the log of its coordinator")
 cdef dict rows_by_name = {}            # of the commands that scripts have named, in upper or lower case
 cdef frozenset RANDOM_COMMANDS = frozenset(("spop", "srandmember", "hrandfield", "zrandmember", "randomkey"))
 
@@ -115,6 +117,10 @@ cdef class Run:
             if self.instant is not None:
                 self.instant.note_error(error)
             return False, error.text
+        except Exception:
+            if self.instant is not None:
+                self.instant.note_error(StoreError(INTERNAL_ERROR))
+            raise
         row.calls += 1
         if type(value) is LateContext:     # a script cannot wait for it; too early a one only makes a sibling
             value = value.context

@@ -92,3 +92,29 @@ def test_a_head_whose_entries_fail_is_never_stored(nodes, clients):
     nodes[1].clock.agreed = True
     nodes.repair()
     assert len(nodes.ask(1, "SMEMBERS {t}s")) >= 64
+
+
+def test_a_command_that_begins_again_fetches_the_items_again(nodes):
+    """Node 0 has fetched the items. Before it leads again, node 1 changes one of them."""
+    nodes.split([1, 2])
+    fields = [word for number in range(200) for word in (f"f{number}", 0)]
+    assert nodes.ask(1, ("HSET", "{t}h", *fields)) == 200
+    nodes.lose_frames(lambda frame: frame.kind in "MT")
+    nodes.split(range(3))
+    for _ in range(30):
+        nodes.ask(0, "INCR {t}n")
+        nodes.wait_ms(50)
+    nodes.lost.clear()
+    nodes.lose_frames(lambda frame: frame.source == 0 and frame.kind == "a")
+    adding = nodes.begin(0, "HINCRBY {t}h f1 1")
+    nodes.wait_ms(100)
+    entry, nodes.lost = nodes.lost, []
+    nodes.lose_frames(lambda frame: 0 in (frame.source, frame.target))
+    nodes.down(0, seen_by=[1, 2])
+    nodes.cut.clear()
+    assert nodes.ask(1, "HSET {t}h f1 1000") == 0
+    nodes.wait_ms(500)
+    nodes.lose_frames()
+    nodes.up(0)
+    nodes.deliver_late(entry)
+    assert nodes.finish(adding) == 1001

@@ -52,3 +52,10 @@ def test_a_wrong_type_undoes_nothing_as_in_redis(nodes, form, count):
     nodes.ask(1, "SADD {t}b member")
     nodes.ask(1, *FORMS[form])
     assert nodes.ask(1, "GET {t}a") == count
+
+
+@pytest.mark.parametrize("form", FORMS)
+def test_an_internal_error_undoes_all_too(nodes, monkeypatch, form):
+    let_append_fail(monkeypatch, ValueError("a damaged record"))
+    assert "nothing was done" in str(nodes.ask(1, *FORMS[form]))
+    assert nodes.ask(1, "GET {t}a") is None

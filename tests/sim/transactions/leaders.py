@@ -54,6 +54,8 @@ class Leaders:
         """Without a delay, a cut stops the frames of this very turn."""
         ambush = self.ambushes.pop(0)
         followers = [member for member in plan.replicas if member != node.number]
+        if not followers:                  # the partition has one copy for now
+            return
         if ambush.delay_ms or ambush.kind in ("kill", "power", "wipe", "pause"):
             self.world.loop.call_later(ambush.delay_ms, self.strike, ambush, node.number, followers)
         else:

@@ -14,7 +14,7 @@ import secrets
 
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport key_slot
-from cluster.quorum.failure import refusal
+from cluster.quorum import failure
 from cluster.versions.causal import LateContext
 
 from libc.stdint cimport uint64_t
@@ -33,7 +33,7 @@ READ_ONLY = "ERR Write commands are not allowed from read-only scripts."
 OTHER_SLOT = ("ERR Script attempted to access a key outside the slot of its KEYS: give them one {tag}, or "
               "use a database that keeps its keys together (directive cluster-whole-databases)")
 ENDED = "ERR the script has ended"
-INTERNAL_ERROR = refusal("ERR internal error in a command of the script, see the log of its coordinator")
+INTERNAL_ERROR = failure.refusal("ERR internal error in a script's command, see the log of its coordinator")
 cdef dict rows_by_name = {}            # of the commands that scripts have named, in upper or lower case
 cdef frozenset RANDOM_COMMANDS = frozenset(("spop", "srandmember", "hrandfield", "zrandmember", "randomkey"))
 

@@ -99,7 +99,8 @@ def test_clusters_that_fit_together(mine, theirs, fit):
 
 
 @pytest.mark.parametrize(("version", "shown"), [
-    (1, "1"), (5, "5"), (6, "6"), (7, "7"), (8, "8"), (10, "10"), ("3\n", "unknown"), (None, "unknown"),
+    *[(other, str(other)) for other in (*range(1, PROTOCOL), PROTOCOL + 1)],
+    ("3\n", "unknown"), (None, "unknown"),
     (10**400, "unknown"), (-1, "unknown"), ([], "unknown")])
 def test_other_versions_are_told_which_this_one_is(version, shown):
     words = {"protocol": version, "cluster": "", "node": "x", "nonce": "0" * 32}

@@ -17,7 +17,7 @@ cdef class RemoteCommands(Course):
     cdef public object executor
     cdef public Timekeeper timekeeper      # None: all clocks are taken to be equal
     cdef uint32_t silence_ms_max(self) noexcept
-    cdef bint is_ended_by_silence(self, Request request) noexcept
+    cdef bint is_ended_by_silence(self, uint32_t timeout_ms) noexcept
     cdef uint32_t patience_ms(self, uint32_t timeout_ms) noexcept
     cdef uint64_t cut_off_of(self, int member, const Frame* frame) except? 0
     cdef int receive_command(self, int member, object link, const Frame* frame) except -1

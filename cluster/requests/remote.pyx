@@ -115,7 +115,7 @@ cdef class RemoteCommands(Course):
         cdef Request request = self.requests.make(
             self, self.roster.plan_of(PyBytes_AS_STRING(key)), sink, level, timeout_ms)
         request.due_ms = now_ms + self.patience_ms(timeout_ms)
-        if since_ms and self.is_ended_by_silence(request) and self.roster.is_responsive(member):
+        if since_ms and self.is_ended_by_silence(timeout_ms) and self.roster.is_responsive(member):
             request.due_ms = min(request.due_ms, max(now_ms, since_ms + self.silence_ms_max()))
         zero(&header)
         header.request, header.sent_hlc, header.level = request.id, self.clock.last, level
@@ -165,34 +165,42 @@ cdef class RemoteCommands(Course):
     cdef uint32_t silence_ms_max(self) noexcept:
         return self.requests.defaults.write_timeout_ms * 3 // 4
 
-    cdef bint is_ended_by_silence(self, Request request) noexcept:
+    cdef bint is_ended_by_silence(self, uint32_t timeout_ms) noexcept:
         """A command with a longer time-out than the configured one keeps it."""
-        return request.timeout_ms <= self.requests.defaults.write_timeout_ms
+        return timeout_ms <= self.requests.defaults.write_timeout_ms
 
     cdef uint32_t patience_ms(self, uint32_t timeout_ms) noexcept:
         """Return the time from the start of a time-out to the cut-off."""
-        if timeout_ms > self.requests.defaults.write_timeout_ms:
-            return timeout_ms
-        return min(timeout_ms, self.silence_ms_max())
+        return min(timeout_ms, self.silence_ms_max()) if self.is_ended_by_silence(timeout_ms) else timeout_ms
 
     def watch_silence(self, int member):
         """End the commands at a member that has answered nothing for three quarters of the write time-out,
         each after its cut-off, so that their clients can go on with the next leader."""
         cdef uint64_t now_ms = self.env.monotonic_ms, since_ms = self.roster.silence.since_ms[member]
-        cdef uint64_t again_ms = since_ms + self.silence_ms_max()
+        if not since_ms:
+            return
+        waits = []
+        if now_ms <= since_ms + self.silence_ms_max():
+            waits = [since_ms + self.silence_ms_max()]
+        elif not self.roster.is_responsive(member):
+            waits = self.give_up_at(member)
+        if waits:
+            self.env.call_later(min(waits) - now_ms + 1, partial(self.watch_silence, member))
+
+    def give_up_at(self, int member):
+        """End the commands at a silent member whose cut-off has passed, and return the others' cut-offs."""
         cdef Request request
-        if since_ms and now_ms > again_ms and not self.roster.is_responsive(member):
-            for request in self.requests.pending.values():
-                if request.course is not self or request.target != member or (
-                        not self.is_ended_by_silence(request)):
-                    continue
-                if now_ms > request.due_ms:
-                    self.requests.finish(request, TIMED_OUT, outcome.unanswered(
-                        self.roster.name_of(member), self.silence_ms_max()))
-                elif again_ms < now_ms or request.due_ms < again_ms:
-                    again_ms = request.due_ms
-        if since_ms and now_ms <= again_ms:
-            self.env.call_later(again_ms - now_ms + 1, partial(self.watch_silence, member))
+        cut_offs = []
+        for request in self.requests.pending.values():
+            if request.course is not self or request.target != member or (
+                    not self.is_ended_by_silence(request.timeout_ms)):
+                continue
+            if self.env.monotonic_ms > request.due_ms:
+                self.requests.finish(request, TIMED_OUT, outcome.unanswered(
+                    self.roster.name_of(member), self.silence_ms_max()))
+            else:
+                cut_offs.append(request.due_ms)
+        return cut_offs
 
     def suspect(self, int member, uint64_t silent_ms):
         """Count a member as silent for so long already, on other evidence, until it answers a probe. The

@@ -573,13 +573,6 @@ cdef int take_part(Input* source, Head head, Input actors, bint counted) except 
     return 0
 
 
-def is_large_head(uint64_t actor, bytes value):
-    """Return whether the record with this actor and value is a head whose items have records of their own."""
-    cdef Row row
-    row.actor, row.value, row.value_bytes = actor, PyBytes_AS_STRING(value), <uint32_t>PyBytes_GET_SIZE(value)
-    return is_head(&row) and is_spread(&row)
-
-
 def decode_head(uint64_t hlc, uint64_t actor, bytes value):
     """`read_head`, for Python."""
     cdef Row row

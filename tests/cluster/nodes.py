@@ -34,6 +34,12 @@ DELIVERIES_MAX = 100_000
 SMALL = EngineOptions(memtable_bytes=1 << 20, block_cache_bytes=1 << 20, log_reserve_bytes=0)
 
 
+def refuse_space(operation, path, count):
+    """The fault of a FaultyDisk on which the log cannot grow."""
+    if operation == "reserve":
+        raise OSError(errno.ENOSPC, "No space left on device", path)
+
+
 class Asked(Sink):
     """Remembers how a request ended."""
 
@@ -76,11 +82,7 @@ class Node(Environment):
 
     def fill_disk(self):
         """There is no room for the log to grow, until empty_disk()."""
-        def full(operation, path, count):
-            if operation == "reserve":
-                raise OSError(errno.ENOSPC, "No space left on device", path)
-
-        self.disk.fault = full
+        self.disk.fault = refuse_space
 
     def empty_disk(self):
         self.disk.fault = None

@@ -10,7 +10,6 @@ A restart is a new generation, hence a new actor. The real engine runs on the si
 bytes are kept in memory where the system has a folder for that.
 """
 
-import errno
 import os
 import shutil
 from dataclasses import replace
@@ -19,6 +18,7 @@ from cluster.placement.document import DOCUMENT_FILE, from_json
 from engine.engine import Engine
 from engine.files.disk_faulty import FaultyDisk
 from engine.options import Options
+from tests.cluster.nodes import refuse_space
 from tests.engine.power_loss import VARIANTS, PowerLoss
 from tests.sim.clock import EPOCH_MS
 
@@ -27,11 +27,6 @@ ENGINE = Options(
     memtable_bytes=64 << 10, block_cache_bytes=64 << 10, log_reserve_bytes=0,
     block_bytes=256, blocks_per_segment=2, compression_level=1, table_bytes_max=4 << 10,
     level0_tables_trigger=2, level_bytes_base=8 << 10, level_multiplier=2, level_count=4)
-
-
-def refuse_space(operation, path, count):
-    if operation == "reserve":
-        raise OSError(errno.ENOSPC, "No space left on device", path)
 
 
 def disk_name(number, wiped):

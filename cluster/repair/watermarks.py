@@ -100,7 +100,11 @@ class Watermarks:
         if line_hlc <= line:
             return False
         lost = not refilling and verified < line_hlc
-        self.write(partition, verified, line_hlc, refilling or lost)
+        if lost:
+            with suppress(StoreError):     # after the next start it meets the line again
+                self.become(partition, (verified, line_hlc, True, self.tenure(partition)))
+        else:
+            self.write(partition, verified, line_hlc, refilling)
         return lost
 
     def lose(self, partition):

@@ -89,3 +89,13 @@ def test_a_comparison_ends_in_an_error_if_a_missed_flush_cannot_be_stored(nodes)
     nodes[2].empty_disk()
     nodes.repair()
     assert nodes.ask(2, "KV.CONSISTENCY READ ONE", "GET {t}a") is None
+
+
+def test_a_replica_that_learns_of_its_loss_stops_reading_although_it_cannot_store_that(nodes, monkeypatch):
+    def refuse(partition, row):
+        raise StoreError("MISCONF the disk is full")
+
+    repairer = nodes[2].whole.repairer
+    monkeypatch.setattr(repairer.marks, "keep", refuse)
+    repairer.meet_line(repairer.parts[0], nodes[2].clock.now_ms << 16)
+    assert not repairer.ready(0) and repairer.parts[0].asked

@@ -1,18 +1,12 @@
 from cluster.atomic.locks cimport Locks
 from cluster.atomic.reader cimport KeyReader
+from cluster.atomic.task cimport Levels, Task
 from cluster.atomic.view cimport View
 from cluster.commits.leader cimport Leader, Proposer
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
-from cluster.requests.request cimport Request, Sink
-from libc.stdint cimport uint8_t, uint32_t, uint64_t
-
-
-cdef class Levels:
-    cdef readonly int read, write
-    cdef readonly uint32_t read_timeout_ms, write_timeout_ms
-    cdef readonly uint8_t flags
-    cpdef bint same(self, Levels other) except -1
+from cluster.requests.request cimport Request
+from libc.stdint cimport uint32_t, uint64_t
 
 
 cpdef enum Retry:          # how a command that has failed without doing anything may run again
@@ -22,20 +16,6 @@ cpdef enum Retry:          # how a command that has failed without doing anythin
     RETRY_LOCKED           # it reads a large collection, and needs the lock of its key for that
     RETRY_AT_LEADER        # `leader_member` leads the commit log, or reaches the leader
     RETRY_UNLOGGED         # full disks let no leader be elected; a command that only reads needs none
-
-
-cdef class Task(Sink):
-    cdef public Levels levels
-    cdef public Leader leader
-    cdef public list keys, reads
-    cdef public Py_ssize_t pair_bytes_max, siblings_max
-    cdef public bint gathers, is_impatient, is_noted
-    cpdef run(self, View view)
-    cpdef bint is_wanted(self) except -1
-    cpdef int prolong(self) except -1
-    cpdef bint is_divisible(self) except -1
-    cpdef before_write(self, reply)
-    cpdef ended(self, Execution execution, reply, error)
 
 
 cdef class Execution(Proposer):
@@ -65,6 +45,7 @@ cdef class Execution(Proposer):
     cdef bint is_its_place(self) except -1
     cdef bint has_leader(self) except -1
     cdef object partitions(self)
+    cdef bint waits_for_pushes(self) except -1
     cdef bint still_leads(self, Py_ssize_t size) except -1
     cdef int restart(self) except -1
     cdef int end_reading(self, failure) except -1

@@ -31,7 +31,8 @@ from cluster.atomic.large import LargeCollections, MustLock
 from cluster.atomic.renewal import Renewal
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.wire cimport SOLE, STRICT
-from cluster.commits.leader cimport COMMITTED, DEPOSED, ENTRY_BYTES_MAX, VERSION_BYTES, Outcome, propose
+from cluster.commits.leader cimport (
+    COMMITTED, DEPOSED, ENTRY_BYTES_MAX, VERSION_BYTES, Entry, Outcome, propose)
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport unit_of
 from cluster.quorum import outcome
@@ -39,6 +40,7 @@ from cluster.quorum import levels as level_codes
 from cluster.quorum.failure import Failure, as_failure, refusal
 from cluster.quorum.levels import BadLevel, is_majority
 from cluster.quorum.need cimport Need
+from cluster.requests.request cimport Sink
 from cluster.versions.causal import settled
 from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from cluster.versions.version cimport Version
@@ -74,55 +76,20 @@ cdef class WriteSink(Sink):
         return self.execution.write_done(request)
 
 
-cdef class Levels:
-    """What a command asks of reads and writes. `flags`: STRICT where no stand-in counts, else 0."""
+cdef class Resumption(Proposer):
+    """Goes on with an Execution that has its keys, when an entry of other commands has ended."""
 
-    def __init__(self, read, write, read_timeout_ms, write_timeout_ms, flags=0):
-        self.flags = flags
-        self.read, self.write = read, write
-        self.read_timeout_ms, self.write_timeout_ms = read_timeout_ms, write_timeout_ms
+    cdef Execution execution
 
-    cpdef bint same(self, Levels other) except -1:
-        """Whether a command with these may run in one piece with one that has the others."""
-        return (self.read == other.read and self.write == other.write and self.flags == other.flags
-                and self.read_timeout_ms == other.read_timeout_ms
-                and self.write_timeout_ms == other.write_timeout_ms)
+    def __init__(self, execution):
+        self.execution = execution
 
-
-cdef class Task(Sink):
-    """A command as an Execution sees it.
-
-    keys            the stored keys that it locks; this node has a replica of their partition
-    reads           those that it will certainly ask for: they are read before its first run
-    leader          this node's Leader of the commit log that it goes through, or None (CommitLogs.leader_for)
-    gathers         it is a dry run, to which large collections look empty
-    is_impatient    it fails at once where others use one of its keys
-    is_noted        `before_write` is to be called
-    """
-
-    cpdef run(self, View view):
-        """Return the reply. It is called again after NeedsDisk, and under a new leader."""
-        raise NotImplementedError
-
-    cpdef bint is_wanted(self) except -1:
-        """Return whether somebody still waits for the reply. If not, nothing is written."""
-        return True
-
-    cpdef int prolong(self) except -1:
-        """It takes long, but makes progress: whoever waits for it shall go on waiting."""
+    cdef int decided(self, Leader leader, Outcome result, object error) except -1:
+        if result == COMMITTED:
+            self.execution.begin()
+        elif self.execution.task is not None:
+            self.execution.restart()
         return 0
-
-    cpdef bint is_divisible(self) except -1:
-        """Return whether its last run did nothing outside the view, so that parts of it may be undone."""
-        return False
-
-    cpdef before_write(self, reply):
-        """Hear the reply before anything of it is stored or sent. May raise StoreError."""
-        raise NotImplementedError
-
-    cpdef ended(self, Execution execution, reply, error):
-        """Take the reply, or a Failure. It is called once."""
-        raise NotImplementedError
 
 
 cdef class Execution(Proposer):
@@ -177,6 +144,8 @@ cdef class Execution(Proposer):
         if view.must_wait():
             self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
             return
+        if self.task.is_noted and self.leader is not None and self.waits_for_pushes():
+            return
         view.look_ahead(self.task.reads)
         if view.lacks():
             self.read_wanted()             # at first, or what it came to before others were in its way
@@ -219,6 +188,14 @@ cdef class Execution(Proposer):
         else:
             leader.election.wait(self)
         return False
+
+    cdef bint waits_for_pushes(self) except -1:
+        """Return whether a pop begins again later, with its keys still locked. If it took an element that is
+        only staged, and the entry failed, its undo would store a part of that entry."""
+        cdef Entry entry = self.leader.last_write_of(self.keys)
+        if entry is not None:
+            entry.add_reader(Resumption(self))
+        return entry is not None
 
     cdef bint still_leads(self, Py_ssize_t size) except -1:
         """Return whether an entry of this size may follow from what the command has read."""
@@ -293,11 +270,14 @@ cdef class Execution(Proposer):
         return 0
 
     cdef int hand_over(self, list changes, uint32_t timeout_ms) except -1:
+        cdef Entry entry
         try:
             if changes is None:
                 self.leader.confirm(self, self.view.read_staged is not None)
             else:
-                propose([self.leader.new_entry(changes)], self.levels.write, timeout_ms, self)
+                entry = self.leader.new_entry(changes)
+                entry.is_pop = self.task.is_noted
+                propose([entry], self.levels.write, timeout_ms, self)
         except StoreError as error:
             member = self.leader.election.step_aside()
             if member >= 0 and self.task is not None and not self.task.is_noted:

@@ -53,6 +53,7 @@ cdef class Leader:
     cdef bint accepts(self, uint64_t term, Py_ssize_t size) noexcept
     cdef State staged_state(self, bytes key)
     cdef bint may_share(self) noexcept
+    cdef Entry last_write_of(self, dict keys)
     cdef Entry new_entry(self, list changes)
     cdef int confirm(self, Proposer proposer, bint has_read_staged) except -1
     cdef int make_request(self, Entry entry, uint32_t timeout_ms) except -1
@@ -74,6 +75,7 @@ cdef class Entry(Course):
     cdef Py_ssize_t size                   # of these
     cdef uint64_t began_ms
     cdef Proposer proposer
+    cdef bint is_pop                       # it only takes elements away
     cdef int level                         # that the proposer waits for
     cdef list companions                   # where it waits for a sync: all that were proposed with it
     cdef list readers                      # proposers that have only read what it staged, or None

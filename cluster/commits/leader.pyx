@@ -143,6 +143,17 @@ cdef class Leader:
         version.lend(&row)
         return state_of(&row)
 
+    cdef Entry last_write_of(self, dict keys):
+        """Return the last entry in flight that writes one of these stored keys and is no pop, or None."""
+        cdef Entry entry
+        cdef Version change
+        if not self.staged.keys().isdisjoint(keys):
+            for entry in reversed(self.queue):
+                for change in () if entry.is_pop else entry.changes:
+                    if change.key in keys:
+                        return entry
+        return None
+
     cdef Entry new_entry(self, list changes):
         """Return an entry of the current term, for `propose`."""
         cdef Entry entry = Entry.__new__(Entry)

@@ -13,7 +13,7 @@ import errno
 import random
 from collections import deque
 
-from cluster.atomic.execution import Levels
+from cluster.atomic.task import Levels
 from cluster.environment import Environment
 from cluster.errors import NeedsDisk
 from cluster.node import ClusterNode, Options

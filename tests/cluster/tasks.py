@@ -1,6 +1,7 @@
 """Executions of plain functions, for tests below the router."""
 
-from cluster.atomic.execution import Execution, Task
+from cluster.atomic.execution import Execution
+from cluster.atomic.task import Task
 
 
 class FunctionTask(Task):

@@ -12,7 +12,7 @@ handler, wherever that runs.
 
 from typing import NamedTuple
 
-from cluster.atomic.execution import Levels
+from cluster.atomic.task import Levels
 from cluster.quorum import levels
 from cluster.versions.state import BadContext, parse_context
 from resp_kv.commands import parsing

@@ -3,7 +3,7 @@
 executor.pyx says which commands are run for another node.
 """
 
-from cluster.atomic.execution cimport Levels
+from cluster.atomic.task cimport Levels
 from cluster.bus.wire cimport RESP3, STRICT
 from cluster.placement.keys cimport stored_key
 from cluster.storage.keyspace cimport Keyspace

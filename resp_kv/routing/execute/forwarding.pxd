@@ -1,4 +1,5 @@
-from cluster.atomic.execution cimport Execution, Task
+from cluster.atomic.execution cimport Execution
+from cluster.atomic.task cimport Task
 from cluster.commits.leader cimport Leader
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator

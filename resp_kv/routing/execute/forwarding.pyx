@@ -8,9 +8,10 @@ node says that it has not begun.
 """
 
 from cluster.atomic.execution cimport (
-    RETRY_AT_LEADER, RETRY_ELSEWHERE, RETRY_LOCKED, RETRY_MOVED, RETRY_UNLOGGED, Levels,
+    RETRY_AT_LEADER, RETRY_ELSEWHERE, RETRY_LOCKED, RETRY_MOVED, RETRY_UNLOGGED,
 )
 from cluster.atomic.spanning cimport SpanningExecution
+from cluster.atomic.task cimport Levels
 from cluster.atomic.view cimport View
 from cluster.bus.results cimport DECLINED, MOVED, SUCCESS
 from cluster.bus.roster cimport Roster
@@ -173,7 +174,8 @@ cdef class RoutedJob(Task):
     cpdef before_write(self, reply):
         self.router.blocked.pending_pops.record(self.job, reply)
 
-    cpdef ended(self, Execution execution, reply, error):
+    cpdef ended(self, finished, reply, error):
+        cdef Execution execution = finished
         if error is None:
             for send in self.job.messages:
                 send()

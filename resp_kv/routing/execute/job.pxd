@@ -1,4 +1,4 @@
-from cluster.atomic.execution cimport Levels
+from cluster.atomic.task cimport Levels
 from cluster.atomic.view cimport View
 from resp_kv.commands.row cimport Command
 from resp_kv.routing.execute.context cimport CommandContext, FixedTimeAndSeed

@@ -18,7 +18,7 @@ then one by one.
 import logging
 
 cimport cython
-from cluster.atomic.execution cimport Levels
+from cluster.atomic.task cimport Levels
 from cluster.bus.roster cimport Roster
 from libc.string cimport memcmp
 from resp_kv.commands.row cimport BLOCKING, BY_SHA, KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, SORT, TWO_DATABASES

@@ -1,4 +1,4 @@
-from cluster.atomic.execution cimport Levels
+from cluster.atomic.task cimport Levels
 from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.request cimport Request
 from cluster.storage.keyspace cimport Keyspace

@@ -97,7 +97,7 @@ class FieldPurger:
             pass                           # the key has another type now
 
     def send(self, db: int, database: int, key: bytes) -> None:
-        from cluster.atomic.execution import Levels  # a single node saves their memory
+        from cluster.atomic.task import Levels  # a single node saves their memory
         from resp_kv.routing.execute.job import Job
 
         usual = Consistency(self.node.config)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.atomic.execution import Levels
+from cluster.atomic.task import Levels
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import QUORUM
 from cluster.versions.state import winner

@@ -4,7 +4,7 @@ from contextlib import closing
 
 import pytest
 
-from cluster.atomic.execution import Levels
+from cluster.atomic.task import Levels
 from cluster.placement.keys import stored_key
 from cluster.quorum.levels import (
     EACH_QUORUM,

@@ -111,7 +111,7 @@ def test_the_distance_is_no_reason_to_ask_others_or_to_suspect(nodes):
 
 
 def test_commands_that_read_and_write_stay_in_their_data_centre_at_local_levels(nodes):
-    from cluster.atomic.execution import Levels
+    from cluster.atomic.task import Levels
 
     hold_the_way(nodes)
     local = Levels(LOCAL_QUORUM, LOCAL_QUORUM, 5000, 2000)

@@ -4,7 +4,7 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.atomic.execution import Levels
+from cluster.atomic.task import Levels
 from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.atomic.locks import Locks
 from cluster.placement.keys import stored_key

@@ -1,0 +1,52 @@
+"""What an Execution (execution.pyx) needs to know of a command, without depending on the server."""
+
+
+cdef class Levels:
+    """What a command asks of reads and writes. `flags`: STRICT where no stand-in counts, else 0."""
+
+    def __init__(self, read, write, read_timeout_ms, write_timeout_ms, flags=0):
+        self.flags = flags
+        self.read, self.write = read, write
+        self.read_timeout_ms, self.write_timeout_ms = read_timeout_ms, write_timeout_ms
+
+    cpdef bint same(self, Levels other) except -1:
+        """Whether a command with these may run in one piece with one that has the others."""
+        return (self.read == other.read and self.write == other.write and self.flags == other.flags
+                and self.read_timeout_ms == other.read_timeout_ms
+                and self.write_timeout_ms == other.write_timeout_ms)
+
+
+cdef class Task(Sink):
+    """A command as an Execution sees it.
+
+    keys            the stored keys that it locks; this node has a replica of their partition
+    reads           those that it will certainly ask for: they are read before its first run
+    leader          this node's Leader of the commit log that it goes through, or None (CommitLogs.leader_for)
+    gathers         it is a dry run, to which large collections look empty
+    is_impatient    it fails at once where others use one of its keys
+    is_noted        it is a blocking pop, which may have to be undone: `before_write` is to be called
+    """
+
+    cpdef run(self, View view):
+        """Return the reply. It is called again after NeedsDisk, and under a new leader."""
+        raise NotImplementedError
+
+    cpdef bint is_wanted(self) except -1:
+        """Return whether somebody still waits for the reply. If not, nothing is written."""
+        return True
+
+    cpdef int prolong(self) except -1:
+        """It takes long, but makes progress: whoever waits for it shall go on waiting."""
+        return 0
+
+    cpdef bint is_divisible(self) except -1:
+        """Return whether its last run did nothing outside the view, so that parts of it may be undone."""
+        return False
+
+    cpdef before_write(self, reply):
+        """Hear the reply before anything of it is stored or sent. May raise StoreError."""
+        raise NotImplementedError
+
+    cpdef ended(self, execution, reply, error):
+        """Take the reply of its Execution, or a Failure. It is called once."""
+        raise NotImplementedError

@@ -1,0 +1,69 @@
+"""A blocking pop takes only committed elements, since its undo is a write of its own. Node 0 is the leader."""
+
+import pytest
+
+from tests.resp_kv.faulty import STEP_MS, FaultyNodes, transfer
+from tests.resp_kv.rig import ReplyError
+
+OLD = " ".join(f"{number} old{number}" for number in range(2, 100))
+QUEUES = {
+    "list": ("DEL {t}q", "LPUSH {t}q paid", "BLPOP {t}q 1", "LPOS {t}q paid"),
+    "large list": ("RPUSH {t}q " + OLD, "LPUSH {t}q paid", "BLMPOP 1 2 {t}none {t}q LEFT", "LPOS {t}q paid"),
+    "sorted set": ("DEL {t}q", "ZADD {t}q 1 paid", "BZPOPMIN {t}q 1", "ZRANK {t}q paid"),
+    "large sorted set": ("ZADD {t}q " + OLD, "ZADD {t}q 1 paid", "BZPOPMIN {t}q 1", "ZRANK {t}q paid")}
+
+
+@pytest.fixture
+def nodes(tmp_path):
+    made = FaultyNodes(tmp_path)
+    made.open_accounts()
+    yield made
+    made.close()
+
+
+def mute_leader(nodes, first):
+    """Let node 0 hold both leases, so that it runs commands without asking anybody. Then lose its frames."""
+    nodes.ask(0, first)
+    for _ in range(30):
+        nodes.ask(0, *["GET {t}a", "GET {t}c", "GET {t}q", "GET {t}none"] * 5, transfer("a", "b", 0))
+        nodes.wait_ms(STEP_MS)
+    nodes.ask(0, transfer("a", "b", 0))
+    nodes.lose_frames(lambda frame: frame.source == 0)
+
+
+def unmute_leader(nodes):
+    nodes.lose_frames()
+    nodes.deliver_late(nodes.lost)
+
+
+@pytest.mark.parametrize("first, push, pop, find", QUEUES.values(), ids=QUEUES)
+def test_no_half_of_a_dropped_transaction_is_put_back(nodes, first, push, pop, find):
+    mute_leader(nodes, first)
+    paying = nodes.begin(0, "MULTI", "DECRBY {t}a 10", push, "EXEC")
+    popping = nodes.begin(0, pop)
+    nodes.split([0], [1, 2])
+    assert nodes.ask(1, "INCR {t}c") == 101
+    assert isinstance(nodes.finish(paying), ReplyError)
+    nodes.finish(popping)
+    nodes.heal()
+    nodes.wait_ms(20_000)
+    assert nodes.ask(1, "MULTI", "GET {t}a", find, "EXEC") == [b"100", None]
+
+
+def test_a_pop_gets_the_element_once_that_is_committed(nodes):
+    mute_leader(nodes, "DEL {t}q")
+    nodes.begin(0, "RPUSH {t}q one")
+    popping = nodes.begin(0, "BLPOP {t}q 1")
+    pushing = nodes.begin(0, "LPUSH {t}q two")
+    unmute_leader(nodes)
+    assert nodes.finish(popping) == [b"{t}q", b"one"]
+    assert nodes.finish(pushing) == 1
+
+
+def test_pops_do_not_wait_for_each_other(nodes):
+    mute_leader(nodes, "RPUSH {t}q one two three")
+    nodes.begin(0, "INCR {t}c")
+    popping = [nodes.begin(0, "BLPOP {t}q 1") for _ in range(3)]
+    assert len(nodes[0].blocked.pending_pops.pops) == 3
+    unmute_leader(nodes)
+    assert [nodes.finish(one)[1] for one in popping] == [b"one", b"two", b"three"]

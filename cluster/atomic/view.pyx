@@ -342,10 +342,11 @@ cdef class View:
         """A collection that follows the `state` of its key."""
         if state.head is None and state.siblings:
             head = over_text(head, winner(state).hlc)
-        self.written[key] = state_of_head(head)
         is_full = packed_bytes(head) > PACKED_BYTES_MAX or len(items_in(head)) > PACKED_ITEMS_MAX
         if is_full and exists(head, self.clock.now_ms):    # spreading is a birth
             self.large.spread(key, head)
+        else:
+            self.written[key] = state_of_head(head)
         return 0
 
     def copies_of(self, key):

@@ -17,6 +17,7 @@ class Cause(IntEnum):
     NOT_MERGEABLE = 1      # fallbacks would serve the commands of a batch whose effects merge
     SCRIPT_TIMEOUT = 2     # a script ran for too long; `position` says which command of the batch it was
     UNKNOWN_SCRIPT = 3     # the leader needs the text of a script
+    ONE_COMMAND = 4        # one command of a batch has met a fault, which the others may not meet
 
 
 class Failure(str):

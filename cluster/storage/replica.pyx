@@ -274,7 +274,7 @@ cdef class Replica(ChangedKeys):
         for at in range(count):
             applied = self.apply(changes[at].key, changes[at].key_bytes, &changes[at].row, False)
             if applied == COLD:
-                raise StoreError("BUSY a block left the memory in the middle of a write")
+                raise StoreFault("BUSY a block left the memory in the middle of a write")
             if applied == OLDER:
                 answer = OLDER
                 newest_hlc = max(newest_hlc, self.newest_hlc)

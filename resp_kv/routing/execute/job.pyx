@@ -18,7 +18,7 @@ from resp_kv.routing.execute.command_keys cimport locked_by, named_by
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import slot_of
 from cluster.quorum import levels
-from cluster.quorum.failure import Cause, refusal
+from cluster.quorum.failure import Cause, Failure, refusal
 from resp_kv.commands.connections.transactions import selected
 from resp_kv.commands.reply_limit import check_reply, run_within_limit
 from resp_kv.errors import CommandError
@@ -174,6 +174,8 @@ cdef class Job:
             channels.held = None
             if self.instant.is_given_up:
                 raise StoreError(refusal(TOO_LONG, Cause.SCRIPT_TIMEOUT, self.position))
+            if self.instant.fault is not None and self.is_batch:
+                raise StoreError(Failure(self.instant.fault.text, True, Cause.ONE_COMMAND))
             if self.instant.fault is not None:
                 raise self.instant.fault
 

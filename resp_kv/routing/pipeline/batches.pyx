@@ -169,7 +169,7 @@ cdef class Batch:
         if error.cause != Cause.SCRIPT_TIMEOUT and self.spans_partitions():
             self.divide_by_partition(None)
             return True
-        if error.is_transient and error.cause != Cause.NOT_MERGEABLE:
+        if error.is_transient and error.cause not in (Cause.NOT_MERGEABLE, Cause.ONE_COMMAND):
             return False
         for pending in self.replies:
             if error.cause == Cause.SCRIPT_TIMEOUT and 0 <= error.position - position < pending.commands:

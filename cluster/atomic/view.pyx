@@ -20,6 +20,7 @@ that has seen everything that was read, so later commands of a transaction see t
 from cluster.commits.leader cimport Entry
 from cluster.errors import NeedsDisk
 from cluster.quorum.levels import ALL
+from cluster.storage.missed_writes cimport missed_in, with_write_kept
 from cluster.versions.causal import observe, observe_annotations, observe_state
 from cluster.versions.head cimport exists, items_in, packed_bytes
 from cluster.versions.hlc cimport LOGICAL_BITS
@@ -248,9 +249,8 @@ cdef class View:
                            uint64_t deadline_ms=0, bytes count=b""):
         """A version that replaces what `context` covers; the new State."""
         cdef State state = self.put_over(key, self.state(key), context, value, tombstone, deadline_ms, count)
-        cdef Sibling oldest = state.siblings[-1]
-        if self.leader is not None and not oldest.actor & 1:
-            self.coordinator.replica.missed.note_kept(key, oldest)
+        if self.leader is not None:
+            self.written[key] = state = with_write_kept(state)
         return state
 
     cdef State put_over(self, key, State state, Context context, bytes value, bint tombstone,
@@ -284,7 +284,7 @@ cdef class View:
             return blind(state.head.hlc, 0, b"").seen
         if len(state.siblings) < 2 or self.leader is None or self.siblings_max < 2:
             return state.seen
-        cdef Sibling newest = state.siblings[0], missed = self.coordinator.replica.missed.write_in(key, state)
+        cdef Sibling newest = state.siblings[0], missed = missed_in(state)
         cdef uint64_t timeout_ms = self.coordinator.defaults.write_timeout_ms
         if missed is None or not newest.actor & (LOG_ACTOR | LOCAL_LOG_ACTOR) or (
                 (missed.hlc >> LOGICAL_BITS) + timeout_ms < self.clock.now_ms):

@@ -16,6 +16,7 @@ class Loser(NamedTuple):
     actor: int
     tombstone: bool
     value: bytes
+    was_kept: bool = False               # a command has seen it, and left it as a sibling on purpose
 
 
 class Journal:
@@ -26,12 +27,12 @@ class Journal:
         self.noted, self.bytes = 0, 0
         self.losers = OrderedDict()          # (stored key, hlc, actor) -> Loser
 
-    def note(self, key, hlc, actor, tombstone, value):
+    def note(self, key, hlc, actor, tombstone, value, was_kept=False):
         name = (key, hlc, actor)
         if name in self.losers:
             return
         self.noted += 1
-        self.losers[name] = Loser(hlc, actor, tombstone, value)
+        self.losers[name] = Loser(hlc, actor, tombstone, value, was_kept)
         self.bytes += len(key) + len(value)
         self.keep_to_limit()
 

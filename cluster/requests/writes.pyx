@@ -31,6 +31,7 @@ from cluster.quorum.tally cimport Tally
 from cluster.requests.lease_waits cimport heard_by, hold_ack, release_acks
 from cluster.requests.request cimport Sink
 from cluster.requests.successors cimport end_with_successor
+from cluster.storage.missed_writes cimport missed_in
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.row cimport Row
@@ -502,7 +503,7 @@ cdef bint was_seen_here(Writes writes, Request request, uint64_t actor) except -
     which had the write as the lease holder. It may have left one that a former leader has missed, though."""
     if not request.is_at_holder or actor >> 32 != writes.roster.actor >> 32:
         return False
-    cdef Sibling missed = writes.replica.missed.write_in(request.key, writes.replica.known(request.key))
+    cdef Sibling missed = missed_in(writes.replica.known(request.key))
     return missed is None or missed.hlc != request.hlc
 
 

@@ -2,37 +2,42 @@
 
 Such a write is not covered by the command's version, or has become its sibling. It would be lost, so its
 coordinator stamps it again while its client waits (requests/writes.pyx). A KV.SET may leave a sibling on
-purpose, which looks the same; the leader remembers those.
+purpose. It gives that sibling the annotation KEPT, so that all replicas and later leaders can tell.
 """
 
 from cluster.versions.head cimport ALL
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR
+from cluster.versions.sibling cimport make_sibling
 from cluster.versions.state cimport state_of
 
-KEPT_MAX = 1000                # they matter only while their clients wait
+cpdef enum:
+    KEPT = 1                   # below every timestamp, so any EXPIRE or PERSIST wins over it
 
 
-cdef class MissedWrites:
-    def __init__(self):
-        self.kept = {}
+cdef State with_write_kept(State state):
+    """Return the State that a logged KV.SET has made, with the plain write among its siblings marked."""
+    cdef Sibling write = missed_in(state)
+    if write is None:
+        return state
+    return State(state.seen, (*state.siblings[:-1], make_sibling(
+        write.hlc, write.actor, write.value, write.tombstone, write.deadline_ms, KEPT, write.count)))
 
-    cdef int note_kept(self, bytes key, Sibling write) except -1:
-        """A logged KV.SET has seen this plain write of a stored key, and has left it as a sibling."""
-        self.kept[key, write.hlc, write.actor] = None
-        if len(self.kept) > KEPT_MAX:
-            del self.kept[next(iter(self.kept))]
-        return 0
 
-    cdef bint is_kept(self, bytes key, uint64_t hlc, uint64_t actor) except -1:
-        return (key, hlc, actor) in self.kept
+cdef Sibling missed_in(State state):
+    """Return the plain write that is a sibling of a later version although no command has annotated it, or
+    None. The State may be None."""
+    if state is None or len(state.siblings) < 2:
+        return None
+    cdef Sibling oldest = state.siblings[-1]
+    return None if oldest.actor & 1 or oldest.annotation else oldest
 
-    cdef Sibling write_in(self, bytes key, State state):
-        """Return the plain write that is a sibling of a later version and was not kept, or None. The State of
-        the stored key may be None."""
-        if state is None or len(state.siblings) < 2:
-            return None
-        cdef Sibling oldest = state.siblings[-1]
-        return None if oldest.actor & 1 or self.is_kept(key, oldest.hlc, oldest.actor) else oldest
+
+cdef bint has_kept(const Row* there, const Row* row) except -1:
+    """Return whether a command has seen an older blind write, and has left it as a sibling."""
+    if not there.actor & 1:
+        return False
+    cdef Sibling oldest = state_of(there).siblings[-1]
+    return oldest.hlc == row.hlc and oldest.actor == row.actor and oldest.annotation != 0
 
 
 cdef bint has_missed(const Row* there, const Row* row) except -1:

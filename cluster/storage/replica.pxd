@@ -1,6 +1,5 @@
 from cluster.placement.keys cimport SLOTS
 from cluster.storage.changed_keys cimport ChangedKeys
-from cluster.storage.missed_writes cimport MissedWrites
 from cluster.storage.store cimport Span, Store
 from cluster.versions.hlc cimport Clock
 from cluster.versions.parcels cimport Change
@@ -42,7 +41,6 @@ cdef class Replica(ChangedKeys):
     cdef bint trusting, absorbing
     cdef bint[256] may_have_items          # by physical database: there may be some
     cdef list staged                       # by commit log (commits/log.pyx): Leader.staged, or None
-    cdef MissedWrites missed
     cdef public object overruled           # the (stored key, hlc, actor) that commands have passed over
     cdef Py_ssize_t staged_entries         # of all these logs
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1

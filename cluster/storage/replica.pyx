@@ -41,7 +41,7 @@ whoever writes the key is told (OLDER) how far ahead it is.
 Every write sets the bit of its Merkle leaf, which is all that anti-entropy costs a write.
 """
 
-from cluster.storage.missed_writes cimport has_missed
+from cluster.storage.missed_writes cimport has_kept, has_missed
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.digest cimport Digested, digest_row
 from cluster.placement.keys import can_have_items, items_database
@@ -77,7 +77,7 @@ cdef class Replica(ChangedKeys):
 
     def __init__(self, Store store, Clock clock, clock_entries_max=CLOCK_ENTRIES_MAX):
         self.store, self.clock = store, clock
-        self.clock_entries_max, self.overruled, self.missed = clock_entries_max, (), MissedWrites()
+        self.clock_entries_max, self.overruled = clock_entries_max, {}
         for database in range(DATABASES):
             self.may_have_items[database] = can_have_items(database)
         self.use_partitions(1)
@@ -203,10 +203,11 @@ cdef class Replica(ChangedKeys):
             self.newest_hlc = staged_hlc   # a command was built without it, so it has to be stamped again
             self.superseded += 1
             return OLDER
-        if is_awaited and self.missed.is_kept(key[:key_bytes], row.hlc, row.actor):
+        if is_awaited and has_kept(&there, row):
             return TAKEN
         cdef bint is_covered = not row.annotation and is_built_on(&there, row.hlc, row.actor)
-        if is_covered and not (is_awaited and (key[:key_bytes], row.hlc, row.actor) in self.overruled):
+        loser = self.overruled.get((key[:key_bytes], row.hlc, row.actor)) if is_covered else None
+        if is_covered and (not is_awaited or loser is None or loser.was_kept):
             return TAKEN                   # it has come twice; a new stamp would undo what followed it
         self.newest_hlc, self.newest_actor = there.hlc, there.actor
         self.superseded += 1

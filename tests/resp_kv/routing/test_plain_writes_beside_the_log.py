@@ -222,6 +222,17 @@ def test_a_set_that_a_causal_write_has_kept_as_a_sibling_is_not_stamped_again(no
     assert shown(nodes) == {b"60"}
 
 
+@pytest.mark.parametrize("write", ["SET n 50", "DEL n"])
+def test_the_next_leader_knows_that_a_sibling_was_kept_on_purpose(nodes, write):
+    warm_up(nodes, "SET n 1")
+    context = nodes.ask(0, "KV.GET n")[0]
+    nodes.ask(0, write)
+    nodes.ask(0, "MULTI", ("KV.SET", "n", 60, "CONTEXT", context), "EXEC")
+    nodes.split([0], [1, 2, 3])
+    assert nodes.ask(1, "INCR n") == 61
+    assert nodes.ask(1, "KV.GET n")[1:] == [[b"61"]]
+
+
 def test_a_script_sees_the_set_that_came_while_it_loaded_a_collection(nodes):
     nodes.ask(0, "SADD {n}large " + " ".join(map(str, range(100))))
     warm_up(nodes, "SET n 1")

@@ -124,7 +124,7 @@ class ObservedNode(ServingNode):
             operation.restamped_us = self.loop.now_us
         if operation.kind == "SET" and request.rounds == 0:
             is_pair = request.plan.mine >= 0 and request.plan.count == 3 and operation.level == "QUORUM"
-            operation.is_once |= bool(request.hedged) or (request.forwarded and is_pair)
+            operation.is_once |= bool(request.hedged) or (request.target >= 0 and is_pair)
         operation.stamped(request.hlc, request.changes[0].actor if request.changes else request.actor)
 
     def note_read(self, operation):

@@ -40,7 +40,7 @@ from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.library_file import LibraryFile
 from resp_kv.shell.member_folder import refuse_member
 from resp_kv.shell.memory import memory_limit, settle_memory
-from resp_kv.shell.periodic import sleep_while_idle, until_next
+from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import CannotStart, bind_to_path, bound, cannot_listen
 from resp_kv.shell.signals import Signals
 from resp_kv.shell.sockets.driver import Driver
@@ -385,7 +385,7 @@ class Server:
         while True:
             hz = min(500, max(1, self.config.get("hz")))
             periods = max(1, int(hz * IDLE_PERIOD_S)) if quiet_ticks > RATE_SAMPLES else 1
-            node.loop_lag.count(round(1e9 * await sleep_while_idle(self.loop, 1 / hz, is_idle, periods)))
+            node.loop_lag.count(round(1e9 * await self.driver.sleepers.sleep(1 / hz, is_idle, periods)))
             activity, quiet_ticks = node.activity, quiet_ticks + 1 if is_idle() else 0
             self.driver.begin_outside()
             self.tick(node.monotonic_ms, rounds.next_clients(hz // periods if quiet_ticks else hz))

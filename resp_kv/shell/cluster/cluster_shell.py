@@ -45,10 +45,10 @@ from resp_kv.shell.cluster.keeper import Keeper
 from resp_kv.shell.cluster.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
 from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.cluster.relay import Relay
+from resp_kv.shell.cluster.ticker import Ticker
 from resp_kv.shell.cluster.upgrade import upgrade_document
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.expiry.votes import ExpiryVotes
-from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import cannot_listen
 from resp_kv.shell.sentinel.heartbeats import Heartbeats
 from resp_kv.shell.sockets.link import Link
@@ -57,10 +57,6 @@ from resp_kv.shell.storage.walker import Walker
 
 log = logging.getLogger("resp_kv.cluster")
 
-TICK_S = 0.01
-IDLE_TICK_S = 0.05             # while there are no requests
-REST_AFTER_MS = 3000           # without commands, writes or trouble; then most ticks are skipped
-REST_TICK_S, REST_SKIPPED_TICKS = 0.1, 4
 PEERS_MS = 100                 # between two looks at connections
 RETIRE_S, RETIRE_LOOK_S, RETIRE_S_MAX = 0.2, 0.01, 1.0
 # Commands without keys that an empty founder would answer as if the cluster had no data.
@@ -86,9 +82,7 @@ class ClusterShell(Events):
         self.heartbeats = Heartbeats(self)
         self.directory = server.directory
         self.environment.keeper = Keeper(server.directory, self.loop)
-        self.peers_ms = self.seen_id = 0
-        self.activity, self.active_ms = None, 0        # counters as last seen, and when they had changed
-        self.skipped_ticks = 0             # still to come
+        self.peers_ms = 0
         self.told = None                   # the last document that the log has told of
         self.first_ip = announced_ip(self.config)
 
@@ -107,6 +101,7 @@ class ClusterShell(Events):
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
         self.founder = Founder(self.server, self.shared, self.membership)
+        self.ticker = Ticker(self.driver.sleepers, self.node, self.cluster_node, self.tick, self.is_at_rest)
         self.router = Router(self.node, self.coordinator, self.cluster_node.locks,
                                      siblings_max=config.get("siblings-max"))
         self.blocked = self.router.blocked = BlockedClients(self.router)
@@ -142,7 +137,7 @@ class ClusterShell(Events):
             log.info("bus: ready for other nodes on %s port %d", host, port)
         self.founder.is_running = True
         self.membership.start()
-        self.loop.call_later(TICK_S, self.tick)
+        self.ticker.start()
 
     async def retire(self):
         """Others run the commands from now on; those that have begun here may end. It takes a moment."""
@@ -212,16 +207,6 @@ class ClusterShell(Events):
     # -- regular work -------------------------------------------------------------------------
 
     def tick(self):
-        idle = (not self.coordinator.requests.under_way and not self.cluster_node.logs.campaigns
-                and self.coordinator.requests.next_id == self.seen_id)
-        self.seen_id = self.coordinator.requests.next_id
-        activity = self.seen_id, self.node.activity, self.cluster_node.replica.writes
-        rests = self.skipped_ticks > 0 and idle and activity == self.activity
-        self.loop.call_later(
-            until_next(self.loop, REST_TICK_S if rests else IDLE_TICK_S) if idle else TICK_S, self.tick)
-        if rests:
-            self.skipped_ticks -= 1
-            return
         driver = self.driver
         driver.begin_outside()
         self.cluster_node.tick()
@@ -236,10 +221,6 @@ class ClusterShell(Events):
             self.blocked.tick()
             for member in self.membership.document.present if self.environment.links else ():
                 self.look_at(member)
-        if activity != self.activity or not idle:
-            self.activity, self.active_ms = activity, now_ms
-        rests = now_ms >= self.active_ms + REST_AFTER_MS and self.is_at_rest()
-        self.skipped_ticks = REST_SKIPPED_TICKS if rests else 0
         driver.finish_outside()
 
     def is_at_rest(self):
@@ -279,7 +260,7 @@ class ClusterShell(Events):
 
     def on_document(self, document):
         """The ClusterNode goes by it already; nothing has left yet in this turn."""
-        self.activity = None               # ends the rest
+        self.ticker.end_rest()
         links = self.environment.links
         links += [None] * (len(document.members) - len(links))
         self.node.client_id_base = (self.membership.index + 1) * CLIENT_IDS_A_MEMBER
@@ -337,7 +318,7 @@ class ClusterShell(Events):
             self.router.redirects.masters_changed()
 
     def on_change(self, member, before, now):
-        self.activity = None               # ends the rest
+        self.ticker.end_rest()
         log.warning("member %s: %s, was %s", self.name_of(member), now, before)
         self.refresh_masters()
 
@@ -412,7 +393,7 @@ class ClusterShell(Events):
                 self.peers.open_now(self.membership.address_of(link.member))
 
     def link_lost(self, link, reason):
-        self.activity = None               # ends the rest
+        self.ticker.end_rest()
         if link.member >= 0 and not link.outgoing:
             self.relay.forget(link.member)
             if not self.peers.has_called(link.member):

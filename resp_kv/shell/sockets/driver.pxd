@@ -18,6 +18,8 @@ cdef class Driver(Links):
     cdef readonly dict connections
     cdef readonly object listeners
     cdef readonly Brake brake
+    cdef readonly object sleepers
+    cdef dict unalerted                            # of these
     cdef CommandIndex index
     cdef epoll_event[EVENTS_MAX] events
     cdef readonly list touched

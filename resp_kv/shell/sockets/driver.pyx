@@ -42,6 +42,7 @@ from resp_kv.shell.sockets.stream cimport BROKEN, NOTHING_YET, SOME_LEFT, Stream
 from resp_kv.shell.sockets.tls cimport accepted
 from resp_kv.shell.storage.store cimport EngineStore
 
+from resp_kv.shell.periodic import Sleepers
 from resp_kv.shell.sockets.listeners import Listeners
 
 log = logging.getLogger("resp_kv.driver")
@@ -72,6 +73,8 @@ cdef class Driver(Links):
         self.engine, self.index, self.loop, self.background = store.engine, index, loop, background
         self.connections = {}
         self.listeners = Listeners(self, node, loop)
+        self.sleepers = Sleepers(loop)
+        self.unalerted = self.sleepers.unalerted
         self.brake = Brake(store, loop, self.resume_writers)
         self.touched, self.unhurried = [], set()
         self.disk_waiters, self.room_waiters, self.pause_waiters = [], [], []
@@ -107,6 +110,8 @@ cdef class Driver(Links):
         cdef int count, i, at
         cdef uint64_t now = monotonic_ns()
         self.turn_began, self.waited_ns = now, 0
+        if self.unalerted:
+            self.sleepers.alert()
         count = epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, 0)
         while count > 0 or self.behind:
             self.begin()

@@ -24,13 +24,13 @@ from cluster.storage.due_hashes import DueHashes
 from resp_kv.commands.portions import run_to_end
 from resp_kv.errors import CommandError
 from resp_kv.node.consistency import Consistency
-from resp_kv.shell.periodic import sleep_while_idle, until_next
+from resp_kv.shell.periodic import until_next
 from resp_kv.shell.storage.walker import Walker
 
 log = logging.getLogger("resp_kv.server")
 
 PURGE = b"kv.hpurge"
-IDLE_S, IDLE_PERIODS_MAX, SEARCH_PERIOD_S = 0.1, 100, 1.0
+IDLE_S, IDLE_PERIODS_MAX, SEARCH_PERIOD_S = 0.1, 10, 1.0
 WORK_S, REST_S = 0.002, 0.006      # while there is more to do, purging takes a quarter of the loop
 RETRY_MS = 1000
 JOBS_MAX = 16                      # under way on a cluster
@@ -145,7 +145,6 @@ class FieldPurger:
         return not (len(self.schedule) or len(self.found))
 
     async def purge_forever(self, driver: Any, readers: Executor) -> None:
-        loop = asyncio.get_running_loop()
         while True:
             has_more, work = False, None
             if not self.is_idle():
@@ -163,7 +162,7 @@ class FieldPurger:
             if work is None and (has_more or self.jobs):
                 await asyncio.sleep(REST_S)
             elif work is None:
-                await sleep_while_idle(loop, IDLE_S, self.is_idle, IDLE_PERIODS_MAX)
+                await driver.sleepers.sleep(IDLE_S, self.is_idle, IDLE_PERIODS_MAX)
             else:
                 await asyncio.wrap_future(readers.submit(work.run))
                 self.store.install(work)

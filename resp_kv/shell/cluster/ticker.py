@@ -1,0 +1,55 @@
+"""How often a cluster node does its regular work: time-outs need frequent ticks, and an idle node few.
+
+    busy      requests or elections are under way, or have begun since the last tick    every BUSY_TICK_S
+    idle      there are none                                                             every IDLE_TICK_S
+    at rest   nothing has happened for REST_AFTER_S, and nothing waits for a tick        twice a second
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from resp_kv.shell.periodic import Sleepers, until_next
+
+BUSY_TICK_S, IDLE_TICK_S = 0.01, 0.05
+REST_AFTER_S = 3.0
+REST_PERIOD_S, REST_PERIODS_MAX = 0.1, 5       # activity ends a rest within one period
+
+
+class Ticker:
+    """Calls `work()`. `is_at_rest()` says whether the rest of the node can do without frequent ticks."""
+
+    def __init__(self, sleepers: Sleepers, node: Any, cluster_node: Any, work: Callable[[], None],
+                 is_at_rest: Callable[[], bool]) -> None:
+        self.sleepers, self.loop, self.node, self.cluster_node = sleepers, sleepers.loop, node, cluster_node
+        self.requests, self.work, self.is_at_rest = cluster_node.coordinator.requests, work, is_at_rest
+        self.seen_id = 0                               # of the last request
+        self.seen: tuple[int, int] | None = None       # the counters at the last tick
+        self.active_s = 0.0                            # when they had changed
+
+    def start(self) -> None:
+        self.loop.call_later(BUSY_TICK_S, self.tick)
+
+    def end_rest(self) -> None:
+        self.seen = None
+        self.sleepers.alert()
+
+    def tick(self, _late_s: float = 0.0) -> None:
+        """The next timer is set first, so that an error in the work does not end the ticks."""
+        is_busy, now_s = self.is_busy(), self.loop.time()
+        if not self.is_quiet():
+            self.seen_id, self.seen, self.active_s = self.requests.next_id, self.counters(), now_s
+        if now_s >= self.active_s + REST_AFTER_S and self.is_at_rest():
+            self.sleepers.call_after_sleep(REST_PERIOD_S, self.is_quiet, REST_PERIODS_MAX, self.tick)
+        else:
+            self.loop.call_later(BUSY_TICK_S if is_busy else until_next(self.loop, IDLE_TICK_S), self.tick)
+        self.work()
+
+    def is_busy(self) -> bool:
+        return bool(self.requests.under_way or self.cluster_node.logs.campaigns
+                    or self.requests.next_id != self.seen_id)
+
+    def is_quiet(self) -> bool:
+        return not self.is_busy() and self.counters() == self.seen
+
+    def counters(self) -> tuple[int, int]:
+        return self.node.activity, self.cluster_node.replica.writes

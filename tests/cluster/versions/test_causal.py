@@ -4,9 +4,9 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.atomic.task import Levels
 from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.atomic.locks import Locks
+from cluster.atomic.task import Levels
 from cluster.placement.keys import stored_key
 from cluster.requests.coordinator import Coordinator
 from cluster.versions.causal import Copy

@@ -1,4 +1,4 @@
-"""A blocking pop takes only committed elements, since its undo is a write of its own. Node 0 is the leader."""
+"""A blocking pop takes only committed elements, since its undo is another write. Node 0 is the leader."""
 
 import pytest
 

@@ -41,7 +41,8 @@ def shell():
                  "membership router").split():
         setattr(shell, part, MagicMock())
     shell.peers_ms = shell.environment.monotonic_ms = 0
-    shell.loop, shell.others, shell.cluster_node.coordinator = VirtualLoop(), lambda: [1, 2], shell.coordinator
+    shell.loop, shell.others = VirtualLoop(), lambda: [1, 2]
+    shell.cluster_node.coordinator = shell.coordinator
     shell.coordinator.requests.under_way = shell.membership.document.unsettled = 0
     shell.blocked.pending_pops.pops, shell.cluster_node.logs.campaigns = {}, {}
     shell.cluster_node.repairer.has_work_due.return_value = False

@@ -322,8 +322,9 @@ class Replay:
         try:
             for version in versions:
                 self.hints.coordinator.replica.forget(version)
-        except StoreError:
-            self.failed = True
+        except StoreError:                 # they stay, and count; the later ones are sent all the same
+            self.overtaken = True
+            return
         size = sum([version.size - HINT_PREFIX_BYTES for version in versions])
         self.done += len(versions)
         tally.partitions -= Counter([self.hints.partition_of(version.key[HINT_PREFIX_BYTES:])

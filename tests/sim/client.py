@@ -5,7 +5,6 @@ reads a key with versions keeps the context, and may write with it much later, o
 (mode bag) clients add fields that nobody has added before, and take out some that they have met.
 """
 
-from cluster.storage.missed_writes import KEPT
 from cluster.versions.state import live
 from tests.sim.checkers import COUNT, Violation
 from tests.sim.history import NO, OK, UNKNOWN, Operation, Past
@@ -185,9 +184,7 @@ class Client:
     def note_state(self, operation):
         siblings = operation.seen.siblings
         operation.siblings = operation.key.siblings_of(operation.seen)
-        operation.deadlines = {
-            (one.hlc, one.actor): (one.deadline_ms, 0 if one.annotation == KEPT else one.annotation)
-            for one in siblings}
+        operation.deadlines = {(one.hlc, one.actor): (one.deadline_ms, one.annotation) for one in siblings}
         operation.shown = siblings[0].value if siblings else b""
 
     def make_read(self, operation):

@@ -1,5 +1,7 @@
 """A full disk refuses an entry whole, and leaves the lead to a replica that has room."""
 
+from contextlib import closing
+
 import pytest
 
 from cluster.errors import StoreError
@@ -99,3 +101,21 @@ def test_a_replica_that_learns_of_its_loss_stops_reading_although_it_cannot_stor
     monkeypatch.setattr(repairer.marks, "keep", refuse)
     repairer.meet_line(repairer.parts[0], nodes[2].clock.now_ms << 16)
     assert not repairer.ready(0) and repairer.parts[0].asked
+
+
+def test_a_keeper_with_a_full_disk_hands_over_all_its_hints(tmp_path):
+    with closing(Nodes(tmp_path, 4, range(3))) as nodes:
+        keeper, hints = nodes[3], nodes[3].coordinator.hints
+        keeper.coordinator.defaults.sloppy, hints.bytes_max, hints.window_ms = True, 1 << 30, 3_600_000
+        nodes.split([0, 1, 2], [3])
+        for number in range(20):
+            assert nodes.ask(3, "KV.CONSISTENCY WRITE ANY", f"SET k{number} v") == b"OK"
+        keeper.leave_room(0)
+        nodes.heal()
+        for _ in range(25):
+            hints.retry()
+            nodes.wait_ms(400)
+        assert {nodes.ask(0, "KV.CONSISTENCY READ ALL", f"GET k{number}") for number in range(20)} == {b"v"}
+        assert not hints.is_empty()
+        keeper.empty_disk()
+        nodes.wait_until(lambda: hints.retry() or hints.is_empty())

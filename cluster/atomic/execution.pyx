@@ -85,7 +85,7 @@ cdef class Resumption(Proposer):
         self.execution = execution
 
     cdef int decided(self, Leader leader, Outcome result, object error) except -1:
-        if result == COMMITTED:
+        if result == COMMITTED and leader.holds_lease():
             self.execution.begin()
         elif self.execution.task is not None:
             self.execution.restart()

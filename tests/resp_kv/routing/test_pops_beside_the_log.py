@@ -67,3 +67,18 @@ def test_pops_do_not_wait_for_each_other(nodes):
     assert len(nodes[0].blocked.pending_pops.pops) == 3
     unmute_leader(nodes)
     assert [nodes.finish(one)[1] for one in popping] == [b"one", b"two", b"three"]
+
+
+def test_a_pop_that_has_waited_beyond_the_lease_finds_the_next_leader(nodes):
+    mute_leader(nodes, "DEL {t}q")
+    nodes.lose_frames(lambda frame: frame.target == 0)
+    nodes.begin(0, "RPUSH {t}q one two")
+    popping = nodes.begin(0, "BLPOP {t}q 5")
+    answers = list(nodes.lost)
+    nodes.wait_ms(600)
+    for number in (1, 2):
+        nodes[number].coordinator.set_alive(0, False)
+    assert nodes.ask(1, "LPOP {t}q") == b"one"
+    nodes.heal()
+    nodes.deliver_late(answers)
+    assert nodes.finish(popping) == [b"{t}q", b"two"]

@@ -130,8 +130,7 @@ cdef class Coordinator:
     def note_overruled(self, siblings):
         """[(stored key, Sibling), ...] that a command has replaced without building on them."""
         for key, sibling in siblings:
-            self.journal.note(key, sibling.hlc, sibling.actor, sibling.tombstone, sibling.value,
-                              sibling.annotation != 0)
+            self.journal.note(key, sibling.hlc, sibling.actor, sibling.tombstone, sibling.value, sibling.is_kept)
 
     # -- frames of others ---------------------------------------------------------------------
 

@@ -2,34 +2,28 @@
 
 Such a write is not covered by the command's version, or has become its sibling. It would be lost, so its
 coordinator stamps it again while its client waits (requests/writes.pyx). A KV.SET may leave a sibling on
-purpose. It gives that sibling the annotation KEPT, so that all replicas and later leaders can tell.
+purpose. It marks that sibling as kept, so that all replicas and later leaders can tell.
 """
 
 from cluster.versions.head cimport ALL
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR
-from cluster.versions.sibling cimport make_sibling
+from cluster.versions.sibling cimport as_kept
 from cluster.versions.state cimport state_of
-
-cpdef enum:
-    KEPT = 1                   # below every timestamp, so any EXPIRE or PERSIST wins over it
 
 
 cdef State with_write_kept(State state):
     """Return the State that a logged KV.SET has made, with the plain write among its siblings marked."""
     cdef Sibling write = missed_in(state)
-    if write is None:
-        return state
-    return State(state.seen, (*state.siblings[:-1], make_sibling(
-        write.hlc, write.actor, write.value, write.tombstone, write.deadline_ms, KEPT, write.count)))
+    return state if write is None else State(state.seen, (*state.siblings[:-1], as_kept(write)))
 
 
 cdef Sibling missed_in(State state):
-    """Return the plain write that is a sibling of a later version although no command has annotated it, or
-    None. The State may be None."""
+    """Return the plain write that is a sibling of a later version and was not kept, or None. The State may be
+    None."""
     if state is None or len(state.siblings) < 2:
         return None
     cdef Sibling oldest = state.siblings[-1]
-    return None if oldest.actor & 1 or oldest.annotation else oldest
+    return None if oldest.actor & 1 or oldest.is_kept else oldest
 
 
 cdef bint has_kept(const Row* there, const Row* row) except -1:
@@ -37,7 +31,7 @@ cdef bint has_kept(const Row* there, const Row* row) except -1:
     if not there.actor & 1:
         return False
     cdef Sibling oldest = state_of(there).siblings[-1]
-    return oldest.hlc == row.hlc and oldest.actor == row.actor and oldest.annotation != 0
+    return oldest.hlc == row.hlc and oldest.actor == row.actor and oldest.is_kept
 
 
 cdef bint has_missed(const Row* there, const Row* row) except -1:

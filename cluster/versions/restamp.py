@@ -52,7 +52,8 @@ class Restamp:
                     [(actor, changed[hlc]) for actor, hlc in seen.clock],
                     [(changed[hlc], actor) for hlc, actor in seen.cloud]),
             [Sibling(changed[one.hlc], one.actor, one.value, one.tombstone, one.deadline_ms,
-                     self.annotation(one.hlc, one.annotation), one.count) for one in state.siblings])
+                     self.annotation(one.hlc, one.annotation), one.count, one.is_kept)
+             for one in state.siblings])
 
     def head(self, head):
         items = [item for part in head.parts.values() for item in part.values()]

@@ -9,7 +9,7 @@ cdef enum:
 cdef class Sibling:
     cdef readonly uint64_t hlc, actor, deadline_ms, annotation
     cdef readonly bytes value, count
-    cdef readonly bint tombstone
+    cdef readonly bint tombstone, is_kept
     cpdef bint live(self, uint64_t now_ms) noexcept
 
 cdef inline Dot dot_of(Sibling sibling) noexcept:
@@ -18,6 +18,7 @@ cdef inline Dot dot_of(Sibling sibling) noexcept:
 cdef Sibling make_sibling(uint64_t hlc, uint64_t actor, bytes value, bint tombstone, uint64_t deadline_ms,
                           uint64_t annotation, bytes count)
 cdef Sibling later(Sibling one, Sibling other)
+cdef Sibling as_kept(Sibling sibling)
 cdef tuple added_up(list siblings)
 cdef Py_ssize_t sibling_bytes(Sibling sibling)
 cdef char* put_sibling(char* at, Sibling sibling)

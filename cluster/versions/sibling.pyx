@@ -1,7 +1,7 @@
 """One version of a key among those that stand beside each other, as an object and as bytes.
 
     sibling := dot  flags:u8  [deadline_ms:u64]  [annotation:u64]  [count:text]  value:text
-    flags   := 1 TOMBSTONE | 2 HAS_DEADLINE | 4 HAS_ANNOTATION | 8 HAS_COUNT
+    flags   := 1 TOMBSTONE | 2 HAS_DEADLINE | 4 HAS_ANNOTATION | 8 HAS_COUNT | 16 IS_KEPT
 
 **Numbers add up.** A sibling that INCR or its kin has written has a *count* (count.pyx). Where such siblings
 stand beside each other, each shows what all of them have added.
@@ -21,17 +21,19 @@ cdef enum:
     HAS_DEADLINE = 2
     HAS_ANNOTATION = 4
     HAS_COUNT = 8
+    IS_KEPT = 16
     VALUE_BYTES_MAX = 0xFFFFFFFF
 
 
 @cython.freelist(512)
 cdef class Sibling:
     """One version. Immutable. `annotation` is the hlc that set the deadline, 0: the write itself did. `count`
-    is that of a number which came about by adding, else b""."""
+    is that of a number which came about by adding, else b"". A blind write `is_kept` if a KV.SET has seen it,
+    and has left it as a sibling on purpose."""
 
     def __init__(self, uint64_t hlc, uint64_t actor, bytes value not None, bint tombstone=False,
-                 uint64_t deadline_ms=0, uint64_t annotation=0, bytes count not None=b""):
-        self.hlc, self.actor, self.tombstone = hlc, actor, tombstone
+                 uint64_t deadline_ms=0, uint64_t annotation=0, bytes count not None=b"", bint is_kept=False):
+        self.hlc, self.actor, self.tombstone, self.is_kept = hlc, actor, tombstone, is_kept
         self.value = b"" if tombstone else value
         self.deadline_ms, self.annotation, self.count = deadline_ms, annotation, count
 
@@ -64,7 +66,7 @@ cdef bint equal(Sibling one, Sibling other):
     return one is other or (
         one.hlc == other.hlc and one.actor == other.actor and one.tombstone == other.tombstone
         and one.deadline_ms == other.deadline_ms and one.annotation == other.annotation
-        and one.value == other.value and one.count == other.count)
+        and one.value == other.value and one.count == other.count and one.is_kept == other.is_kept)
 
 
 # -- of several --------------------------------------------------------------------------------------
@@ -72,8 +74,13 @@ cdef bint equal(Sibling one, Sibling other):
 cdef Sibling later(Sibling one, Sibling other):
     """The same dot twice."""
     if annotated_later(other.annotation, other.deadline_ms, one.annotation, one.deadline_ms):
-        return other
-    return one
+        one, other = other, one
+    return as_kept(one) if other.is_kept and not one.is_kept else one
+
+
+cdef Sibling as_kept(Sibling sibling):
+    return Sibling(sibling.hlc, sibling.actor, sibling.value, sibling.tombstone, sibling.deadline_ms,
+                   sibling.annotation, sibling.count, True)
 
 
 cdef tuple added_up(list siblings):
@@ -101,7 +108,8 @@ cdef Py_ssize_t sibling_bytes(Sibling sibling):
 cdef char* put_sibling(char* at, Sibling sibling):
     at = put_dot(at, dot_of(sibling))
     at[0] = (TOMBSTONE * sibling.tombstone | HAS_DEADLINE * (sibling.deadline_ms != 0)
-             | HAS_ANNOTATION * (sibling.annotation != 0) | HAS_COUNT * (len(sibling.count) != 0))
+             | HAS_ANNOTATION * (sibling.annotation != 0) | HAS_COUNT * (len(sibling.count) != 0)
+             | IS_KEPT * sibling.is_kept)
     at += 1
     if sibling.deadline_ms != 0:
         at = put_u64(at, sibling.deadline_ms)
@@ -113,13 +121,13 @@ cdef char* put_sibling(char* at, Sibling sibling):
 
 
 cdef int take_sibling(Input* source, Row* out, Input* counted) except -1 nogil:
-    """One sibling; its value and its count stay where they are."""
+    """One sibling; its value and its count stay where they are. Return whether it is kept."""
     cdef Dot dot
     cdef uint8_t flags
     cdef Py_ssize_t value_bytes
     take_dot(source, &dot)
     flags = take_byte(source)
-    if flags & ~(TOMBSTONE | HAS_DEADLINE | HAS_ANNOTATION | HAS_COUNT):
+    if flags & ~(TOMBSTONE | HAS_DEADLINE | HAS_ANNOTATION | HAS_COUNT | (0 if dot.actor & 1 else IS_KEPT)):
         with gil:
             raise Malformed(f"unknown flags {flags}")
     out.hlc, out.actor, out.tombstone = dot.hlc, dot.actor, flags & TOMBSTONE
@@ -141,7 +149,7 @@ cdef int take_sibling(Input* source, Row* out, Input* counted) except -1 nogil:
             raise Malformed(f"a value of {value_bytes} bytes")
     out.value, out.value_bytes = <const char*>source.at, <uint32_t>value_bytes
     source.at += value_bytes
-    return 0
+    return flags & IS_KEPT != 0
 
 
 cdef Sibling sibling_of(const Row* row, const Input* counted):

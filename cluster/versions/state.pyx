@@ -53,8 +53,8 @@ from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
     Dot, Input, below, fold, number_bytes, put_number, same, same_text, take_byte, take_count)
 from cluster.versions.sibling cimport (
-    SIBLING_BYTES_MIN, added_up, dot_of, later, make_sibling, put_sibling, sibling_bytes, sibling_of,
-    take_sibling)
+    SIBLING_BYTES_MIN, added_up, as_kept, dot_of, later, make_sibling, put_sibling, sibling_bytes,
+    sibling_of, take_sibling)
 from cluster.versions.successor cimport succeeds
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
@@ -263,7 +263,8 @@ cpdef State annotate(State state, uint64_t hlc, uint64_t actor, uint64_t deadlin
     cdef bint found = False
     for sibling in state.siblings:
         if sibling.hlc == hlc and sibling.actor == actor and not sibling.tombstone:
-            changed = Sibling(hlc, actor, sibling.value, False, deadline_ms, annotation, sibling.count)
+            changed = Sibling(hlc, actor, sibling.value, False, deadline_ms, annotation, sibling.count,
+                              sibling.is_kept)
             found = later(sibling, changed) is changed
             sibling = changed if found else sibling
         siblings.append(sibling)
@@ -313,7 +314,7 @@ cpdef uint64_t digest(State state) noexcept:
     for sibling in state.siblings:
         folded = fold(fold(folded, sibling.hlc), sibling.actor)
         folded = fold(fold(folded, sibling.deadline_ms), sibling.annotation)
-        folded = fold(folded, sibling.tombstone)
+        folded = fold(folded, sibling.tombstone | sibling.is_kept << 1)
     return folded
 
 
@@ -389,12 +390,13 @@ cdef State take_state(const char* text, Py_ssize_t size):
     cdef Input source, counted
     cdef Row row
     cdef list siblings = []
+    cdef bint is_kept
     cdef Py_ssize_t _i, count = take_header(text, size, &source)
     for _i in range(count):
-        take_sibling(&source, &row, &counted)
+        is_kept = take_sibling(&source, &row, &counted)
         if count == 1 and row.actor & 1 and is_nothing(source):        # as most are
             return make_state(with_pair(NOTHING_SEEN, Dot(row.hlc, row.actor)), (sibling_of(&row, &counted),))
-        siblings.append(sibling_of(&row, &counted))
+        siblings.append(as_kept(sibling_of(&row, &counted)) if is_kept else sibling_of(&row, &counted))
     cdef Context rest = take_context(&source)
     if source.at != source.end:
         raise Malformed(f"{source.end - source.at} bytes too many")

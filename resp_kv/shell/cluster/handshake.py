@@ -1,6 +1,6 @@
 """How two nodes prove to each other that they know the cluster's secret, before either believes a word.
 
-    opener    H  {"protocol": 10, "newest": 10, "nonce": a, ...}   ->
+    opener    H  {"protocol": 11, "newest": 11, "nonce": a, ...}   ->
               <- I  nonce b                                            acceptor: that, and no more
               C  proof of the opener, then who it is               ->
               <- J  proof of the acceptor, then who it is      from here on both send other frames
@@ -32,7 +32,7 @@ from typing import NamedTuple
 
 from cluster.placement.document import is_id
 
-PROTOCOL, PROTOCOL_MIN = 10, 10
+PROTOCOL, PROTOCOL_MIN = 11, 11
 NONCE = re.compile(rb"[0-9a-f]{32}")
 PROOF_BYTES = 64
 OPENER, ACCEPTOR = b"opener", b"acceptor"

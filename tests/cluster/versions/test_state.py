@@ -370,7 +370,7 @@ NOTHING = b"\x00\x00\x00"
     (b"\x01" + b"\xff" * 9 + b"\x02", "a number that is too long"),
     (b"\x01\x80\x00", "a number that is too long"),
     (b"\x01\x01" + bytes(16) + PLAIN + NOTHING, "without a timestamp"),
-    (b"\x01\x01" + DOT_20 + b"\x10\x00" + NOTHING, "unknown flags 16"),
+    (b"\x01\x01" + DOT_20 + b"\x20\x00" + NOTHING, "unknown flags 32"),
     (b"\x01\x01" + DOT_20 + b"\x08\x00\x00" + NOTHING, "a count of nothing"),
     (b"\x01\x01" + DOT_20 + b"\x02" + bytes(8) + b"\x00" + NOTHING, "a deadline or an annotation of 0"),
     (b"\x01\x01" + DOT_20 + b"\x01\x01v" + NOTHING, "a value of 1 bytes"),

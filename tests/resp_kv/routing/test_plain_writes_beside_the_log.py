@@ -222,15 +222,35 @@ def test_a_set_that_a_causal_write_has_kept_as_a_sibling_is_not_stamped_again(no
     assert shown(nodes) == {b"60"}
 
 
-@pytest.mark.parametrize("write", ["SET n 50", "DEL n"])
+@pytest.mark.parametrize("write", [["SET n 50"], ["DEL n"], ["SET n 50", "EXPIRE n 900"]])
 def test_the_next_leader_knows_that_a_sibling_was_kept_on_purpose(nodes, write):
     warm_up(nodes, "SET n 1")
     context = nodes.ask(0, "KV.GET n")[0]
-    nodes.ask(0, write)
+    nodes.ask(0, *write)
     nodes.ask(0, "MULTI", ("KV.SET", "n", 60, "CONTEXT", context), "EXEC")
     nodes.split([0], [1, 2, 3])
     assert nodes.ask(1, "INCR n") == 61
     assert nodes.ask(1, "KV.GET n")[1:] == [[b"61"]]
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+def test_an_expire_without_the_log_does_not_hide_that_a_set_was_missed(nodes, asked):
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(is_for_leader)
+    nodes.begin(asked, "SET probe 1")
+    nodes.wait_ms(SILENT_MS)
+    written = nodes.begin(asked, "SET n 50")
+    nodes.wait_ms(STEP_MS)
+    held, nodes.lost = nodes.lost, []
+    nodes[2].coordinator.set_alive(0, False)
+    nodes.begin(2, "KV.CONSISTENCY READ ONE WRITE ONE", "EXPIRE n 900")
+    nodes[2].coordinator.set_alive(0, True)
+    counted = run_at_leader(nodes, "INCR n")
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    nodes.deliver_late(held)
+    assert (nodes.finish(counted), nodes.finish(written)) == (2, b"OK")
+    assert shown(nodes) == {b"50"}
 
 
 def test_a_script_sees_the_set_that_came_while_it_loaded_a_collection(nodes):

@@ -16,10 +16,11 @@ STATUS = ("APPLIED", "SUPERSEDED", "REFUSED", "NOTHING", "DRIFTED", "NOT_BEGUN",
 
 
 class Trace:
-    """Notes nothing without `keep`: a seed that fails is run again."""
+    """Notes nothing without `keep`: a seed that fails is run again. The name of the run's `folder`, which
+    errors of a full disk contain, is masked."""
 
-    def __init__(self, loop, keep=False):
-        self.loop, self.hash = loop, blake2b(digest_size=16)
+    def __init__(self, loop, folder, keep=False):
+        self.loop, self.folder, self.hash = loop, folder, blake2b(digest_size=16)
         self.lines = deque(maxlen=LINES_KEPT) if keep else None
         self.count = 0
 
@@ -29,6 +30,8 @@ class Trace:
             return
         if not isinstance(content, bytes):
             what, content = f"{what} {content!r}".lstrip(), b""
+        mask = "." * len(self.folder)      # as long, since a frame states its lengths
+        what, content = what.replace(self.folder, mask), content.replace(self.folder.encode(), mask.encode())
         self.count += 1
         self.hash.update(f"{self.loop.now_us} {who} {what} {len(content)} ".encode())
         self.hash.update(content)

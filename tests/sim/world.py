@@ -52,8 +52,8 @@ class World:
 
     def __init__(self, options, keep_trace=False):
         self.options, self.loop = options, Loop()
-        self.trace = Trace(self.loop, keep_trace)
         self.folder = tempfile.mkdtemp(dir=MEMORY if os.path.isdir(MEMORY) else None)
+        self.trace = Trace(self.loop, self.folder, keep_trace)
         self.random = self.stream("world")
         self.servers = options.servers or tuple(range(options.nodes))
         self.places = options.places or [self.draw_places() for _ in range(PARTITIONS)]

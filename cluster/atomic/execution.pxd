@@ -45,7 +45,7 @@ cdef class Execution(Proposer):
     cdef bint is_its_place(self) except -1
     cdef bint has_leader(self) except -1
     cdef object partitions(self)
-    cdef bint waits_for_pushes(self) except -1
+    cdef bint waits_for_staged(self) except -1
     cdef bint still_leads(self, Py_ssize_t size) except -1
     cdef int restart(self) except -1
     cdef int end_reading(self, failure) except -1

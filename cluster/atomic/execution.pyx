@@ -144,7 +144,7 @@ cdef class Execution(Proposer):
         if view.must_wait():
             self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
             return
-        if self.task.is_noted and self.leader is not None and self.waits_for_pushes():
+        if self.task.reads_committed and self.leader is not None and self.waits_for_staged():
             return
         view.look_ahead(self.task.reads)
         if view.lacks():
@@ -189,9 +189,9 @@ cdef class Execution(Proposer):
             leader.election.wait(self)
         return False
 
-    cdef bint waits_for_pushes(self) except -1:
-        """Return whether a pop begins again later, with its keys still locked. If it took an element that is
-        only staged, and the entry failed, its undo would store a part of that entry."""
+    cdef bint waits_for_staged(self) except -1:
+        """Return whether it goes on when the staged writes of its keys have ended. It keeps the keys. Pops
+        are not waited for: what they leave was committed before."""
         cdef Entry entry = self.leader.last_write_of(self.keys)
         if entry is not None:
             entry.add_reader(Resumption(self))

@@ -16,7 +16,7 @@ cdef class Task(Sink):
     cdef public Leader leader
     cdef public list keys, reads
     cdef public Py_ssize_t pair_bytes_max, siblings_max
-    cdef public bint gathers, is_impatient, is_noted
+    cdef public bint gathers, is_impatient, is_noted, reads_committed
     cpdef run(self, View view)
     cpdef bint is_wanted(self) except -1
     cpdef int prolong(self) except -1

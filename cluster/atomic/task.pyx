@@ -25,6 +25,8 @@ cdef class Task(Sink):
     gathers         it is a dry run, to which large collections look empty
     is_impatient    it fails at once where others use one of its keys
     is_noted        it is a blocking pop, which may have to be undone: `before_write` is to be called
+    reads_committed it must not see staged writes, because what it learns outlasts a failed entry: as the undo
+                    of a pop, or in the index of a hash's deadlines
     """
 
     cpdef run(self, View view):

@@ -130,7 +130,8 @@ cdef class Coordinator:
     def note_overruled(self, siblings):
         """[(stored key, Sibling), ...] that a command has replaced without building on them."""
         for key, sibling in siblings:
-            self.journal.note(key, sibling.hlc, sibling.actor, sibling.tombstone, sibling.value, sibling.is_kept)
+            self.journal.note(key, sibling.hlc, sibling.actor, sibling.tombstone, sibling.value,
+                              sibling.is_kept)
 
     # -- frames of others ---------------------------------------------------------------------
 

@@ -13,7 +13,8 @@ from resp_kv.commands.row cimport (
     BLOCKING, EXEC, FLUSH, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, SCRIPT, SORT, WATCH,
     Command,
 )
-from resp_kv.routing.execute.command_keys cimport are_together, is_crossing, is_in_whole, locked_by, named_by
+from resp_kv.routing.execute.command_keys cimport (
+    are_together, has_pattern, is_crossing, is_in_whole, locked_by, named_by)
 from resp_kv.routing.execute.executor cimport execute_incoming
 from resp_kv.routing.execute.forwarding cimport RoutedJob, route_job
 from resp_kv.routing.execute.job cimport Job, make_job
@@ -382,7 +383,7 @@ cdef bint is_answered_here(client, Pipeline pipeline, Command row, list args) ex
 cdef bint touches_others(Command row, list args, list stored) except -1:
     """Return whether a command may touch keys that it does not name."""
     return row.route == SCRIPT or row.route == SCAN or (
-        row.route == SORT and is_in_whole(stored[0]) and any([b"*" in word for word in args[2:]]))
+        row.route == SORT and is_in_whole(stored[0]) and has_pattern(args))
 
 
 cdef int note_writes(Pipeline pipeline, list stored, int level) except -1:

@@ -199,6 +199,15 @@ class FaultyNodes(Replicated):
         assert self.ask(0, *first, "MULTI", *[f"SET {key} 100" for key in ACCOUNTS], "EXEC") == [b"OK"] * 3
         assert self.ask(0, *first, transfer("a", "b", 0)) == b"OK"
 
+    def mute_leader(self, *keys):
+        """Let node 0 hold both leases for 1.5 s, so that it runs commands on the accounts and on these keys
+        without asking anybody. Then lose its frames."""
+        for _ in range(30):
+            self.ask(0, *[f"GET {key}" for key in (*ACCOUNTS, *keys)] * 5, transfer("a", "b", 0))
+            self.wait_ms(STEP_MS)
+        self.ask(0, transfer("a", "b", 0))
+        self.lose_frames(lambda frame: frame.source == 0)
+
     def balances(self, *first):
         """Repair, and return the balances that every replica has."""
         self.repair()

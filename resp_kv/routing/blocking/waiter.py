@@ -1,7 +1,7 @@
 """One blocking command on a cluster, carried out by the node that its client is connected to.
 
     peek    run the command on a quorum read and discard its writes. That shows which key has something, at
-            the cost of a read. XREAD needs nothing more
+            the cost of a read. XREAD needs nothing more, unless several of its keys lie together
     pop     run the command, without waiting, at the coordinator of its keys
     wait    join a WaitGroup (wait_group.py) until a coordinator notifies it that a key has changed
 
@@ -128,11 +128,13 @@ class BlockedClient:
                 self.wait(dry_run.seen)
         elif self.command.is_write:
             self.pop(dry_run.touched if pops(self.command) else self.keys)
+        elif len(set(map(unit_of, self.keys))) < len(self.keys):       # these may change in one transaction
+            self.read_at_coordinators(self.blocked.waiting.memo(self.client))
         else:
             self.finish(dry_run.reply)
 
     def read_at_coordinators(self, known_ids: Any) -> None:
-        """Read large streams where they are in memory. `$` is replaced by the id that it stands for."""
+        """Read the streams at their leaders. `$` is replaced by the id that it stands for."""
         keys = source_keys(self.command, self.args)
         if self.command.name != "xread" or b"$" not in self.args[-len(keys):]:
             self.pop(self.keys)

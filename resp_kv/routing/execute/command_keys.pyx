@@ -56,6 +56,11 @@ cpdef bint is_in_whole(bytes stored) except -1:
     return <unsigned char>stored[3] >= WHOLE
 
 
+cdef bint has_pattern(list args) except -1:
+    """Whether a SORT may read further keys, through BY or GET."""
+    return any([b"*" in word for word in args[2:]])
+
+
 def is_on_the_map(stored):
     """Whether CLUSTER SLOTS tells where these are. Cluster clients know database 0 alone; others would take
     MOVED for an error."""

@@ -3,7 +3,7 @@ from resp_kv.commands.row cimport Command
 from resp_kv.node.traffic cimport Traffic
 
 
-cdef class FixedTimeAndSeed:
+cdef class RunConditions:
     cdef object node, time_ns, number
     cdef long long timeout_ms
     cdef long long draws               # seeds that this run has asked for
@@ -16,7 +16,7 @@ cdef class CommandContext:
     cdef Traffic traffic
     cdef readonly object home, keyspace
     cdef readonly int db, resp
-    cdef readonly FixedTimeAndSeed instant
+    cdef readonly RunConditions instant
     cdef public object waits_with, filled_key
     cdef public bint may_wait          # not inside a transaction, where nothing does
     cdef int prepare(self, node, View view, int db, int resp, home, user) except -1

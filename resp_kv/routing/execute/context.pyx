@@ -16,8 +16,9 @@ from resp_kv.commands.portions import run_to_end
 from resp_kv.errors import CommandError
 
 
-cdef class FixedTimeAndSeed:
-    """When a command runs, and by what chance: the same however often it is run until it is done."""
+cdef class RunConditions:
+    """What all runs of a job share, its time and its random numbers, and what has made the last one void: a
+    fault, or a script that took too long."""
 
     def gives_up(self, running_ms):
         """Whether a script that has run for so long has to end. Then nothing of its command is written."""

@@ -143,6 +143,7 @@ cdef class RoutedJob(Task):
         self.levels, self.keys, self.reads = levels, locked, job.reads(self.leader is not None)
         self.gathers = type(job) is not Job and job.gathers
         self.is_impatient, self.is_noted = job.of_many or spans, job.taker is not NOBODY
+        self.reads_committed = self.is_noted or (job.queued is None and job.row.name == "kv.hpurge")
         self.pair_bytes_max = (<Shared?>self.router.shared).pair_bytes_max
         self.siblings_max = self.router.siblings_max
         execution.prepare(self.coordinator, self.router.locks, self)

@@ -1,7 +1,7 @@
 from cluster.atomic.task cimport Levels
 from cluster.atomic.view cimport View
 from resp_kv.commands.row cimport Command
-from resp_kv.routing.execute.context cimport CommandContext, FixedTimeAndSeed
+from resp_kv.routing.execute.context cimport CommandContext, RunConditions
 
 cdef enum:                             # the numbers in the first line of an encoded job
     DB, READ_LEVEL, READ_TIMEOUT_MS, TRANSACTION, WATCHED, NUMBERS
@@ -23,7 +23,7 @@ cdef class Job:
     cdef public list messages          # callbacks that publish its messages, once it is done
     cdef public tuple taker            # the blocked client that it pops for (pending_pops.py)
     cdef public object user            # of a script from another node, unless that user may do everything
-    cdef public FixedTimeAndSeed instant
+    cdef public RunConditions instant
     cdef public bint anywhere          # any replica may coordinate it
     cdef public bint is_transaction    # it is one, or holds one
     cdef public bint must_lock         # it reads a large collection

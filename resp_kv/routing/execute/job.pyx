@@ -13,7 +13,7 @@ from resp_kv.commands.row cimport (
 from resp_kv.resp.encoding cimport text_bytes_in, write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.writer cimport ReplyBuffer
-from resp_kv.routing.execute.command_keys cimport locked_by, named_by
+from resp_kv.routing.execute.command_keys cimport has_pattern, locked_by, named_by
 
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import slot_of
@@ -109,7 +109,7 @@ cdef class Job:
         too: a version that only some replicas have applied could be newer than what the client reads next."""
         return (self.queued is not None or self.row.is_write or self.row.at_coordinator or self.must_lock
                 or self.row.route == WATCH or self.row.route == SCRIPT or len(self.stored) > 1
-                or self.is_serial())
+                or self.is_serial() or (self.row.route == SORT and has_pattern(self.args)))
 
     cdef bint is_blind(self) except -1:
         """Return whether it replaces whatever is there, like a plain SET, so that any replica may coordinate
@@ -143,7 +143,7 @@ cdef class Job:
         cdef CommandContext context = (CommandContext.__new__(CommandContext) if type(self) is Job
                                        else self.context_class.__new__(self.context_class))
         if self.instant is None:
-            self.instant = FixedTimeAndSeed.__new__(FixedTimeAndSeed)
+            self.instant = RunConditions.__new__(RunConditions)
             self.instant.node, self.instant.timeout_ms = node, self.levels.write_timeout_ms
         context.prepare(node, view, self.db, self.resp, self.home, self.user)
         context.instant, self.instant.draws, channels = self.instant, 0, node.channels

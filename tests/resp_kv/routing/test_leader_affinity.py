@@ -1,5 +1,7 @@
 """The node that gets nearly all commands coordinates its partitions. Node 0 is the first replica."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from cluster.bus.affinity import EXPIRY_MS, HANDOVER_MS, IDLE_MS, PAUSE_MS, PERIOD_MS
@@ -144,6 +146,7 @@ def test_no_claim_is_made_while_a_member_is_down(nodes):
 def test_a_node_that_is_being_refilled_makes_no_claim(nodes):
     nodes.lose_frames(lambda frame: frame.kind in "MN")
     nodes.restart(2, wipe=True)
+    nodes[2].coordinator.affinity.gaps = SimpleNamespace(is_any_open=lambda: False)    # they forbid it, too
     load(with_low_rate(nodes, is_repaired=False), {2: ["INCR n"] * RATE})
     assert nodes[2].coordinator.replica.refilling_count and favoured(nodes) == {-1}
 

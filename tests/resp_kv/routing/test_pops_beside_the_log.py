@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.resp_kv.faulty import STEP_MS, FaultyNodes, transfer
+from tests.resp_kv.faulty import FaultyNodes
 from tests.resp_kv.rig import ReplyError
 
 OLD = " ".join(f"{number} old{number}" for number in range(2, 100))
@@ -22,13 +22,8 @@ def nodes(tmp_path):
 
 
 def mute_leader(nodes, first):
-    """Let node 0 hold both leases, so that it runs commands without asking anybody. Then lose its frames."""
     nodes.ask(0, first)
-    for _ in range(30):
-        nodes.ask(0, *["GET {t}a", "GET {t}c", "GET {t}q", "GET {t}none"] * 5, transfer("a", "b", 0))
-        nodes.wait_ms(STEP_MS)
-    nodes.ask(0, transfer("a", "b", 0))
-    nodes.lose_frames(lambda frame: frame.source == 0)
+    nodes.mute_leader("{t}q", "{t}none")
 
 
 def unmute_leader(nodes):

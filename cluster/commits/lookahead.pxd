@@ -35,7 +35,7 @@ cdef inline void prefetch_log(CommitLogs logs, int group, int depth) noexcept:
 
 
 cdef inline void prefetch_object(const void* start, size_t size) noexcept:
-    cdef size_t at
-    for at in range(0, size, <size_t>LINE_BYTES):
-        prefetch_line(<const char*>start + at)
+    cdef size_t line
+    for line in range(size // LINE_BYTES + 1):         # with a named step, Cython would build a Python range
+        prefetch_line(<const char*>start + line * LINE_BYTES)
     prefetch_line(<const char*>start + size - 1)

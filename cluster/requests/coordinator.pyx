@@ -169,12 +169,13 @@ cdef class Coordinator:
     cdef int prefetch_all(self, list keys) except -1:
         """`prefetch_keys` for a list of any length."""
         cdef Span[PREFETCH_MAX] spans
-        cdef Py_ssize_t at, i, count
-        for at in range(0, len(keys), <int>PREFETCH_MAX):
+        cdef Py_ssize_t at = 0, i, count
+        while at < len(keys):
             count = min(len(keys) - at, PREFETCH_MAX)
             for i in range(count):
                 spans[i] = Span(<bytes>keys[at + i], len(<bytes>keys[at + i]))
             self.prefetch_keys(spans, count)
+            at += count
         return 0
 
     cdef void prefetch_keys(self, const Span* keys, int count) noexcept:

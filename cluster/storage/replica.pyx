@@ -285,11 +285,12 @@ cdef class Replica(ChangedKeys):
     cdef void prefetch_changes(self, const Change* changes, Py_ssize_t count) noexcept:
         cdef Span[PREFETCH_MAX] spans
         cdef char[PREFETCH_MAX][SHORT_KEY_BYTES] room
-        cdef Py_ssize_t at, i
-        for at in range(0, count, <int>PREFETCH_MAX):
+        cdef Py_ssize_t at = 0, i
+        while at < count:
             for i in range(min(count - at, PREFETCH_MAX)):
                 spans[i] = self.key_in_store(&changes[at + i], room[i])
             self.store.prefetch(spans, min(count - at, PREFETCH_MAX))
+            at += PREFETCH_MAX
 
     cdef Span key_in_store(self, const Change* change, char* room) noexcept:
         """Return the key to prefetch for a change. A subclass may build it in `room`."""

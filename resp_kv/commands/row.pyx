@@ -61,7 +61,8 @@ cdef class Command:
         if self.first_key == 0:
             return []
         cdef Py_ssize_t last = self.last_key if self.last_key >= 0 else len(args) + self.last_key
-        return [args[i] for i in range(self.first_key, min(last, len(args) - 1) + 1, self.key_step)]
+        cdef list keys = args[self.first_key:max(0, last + 1)]
+        return keys if self.key_step == 1 else keys[::self.key_step]
 
     cdef void note(self, uint64_t nsec) noexcept:
         """Count one call that took `nsec` nanoseconds."""

@@ -33,7 +33,7 @@ from cluster.bus.results cimport SUCCESS
 from cluster.bus.wire cimport SOLE, STRICT
 from cluster.commits.leader cimport (
     COMMITTED, DEPOSED, ENTRY_BYTES_MAX, VERSION_BYTES, Entry, Outcome, propose)
-from cluster.errors import NeedsDisk, StoreError
+from cluster.errors import NeedsDisk, StoreError, WriteRefused
 from cluster.placement.keys cimport unit_of
 from cluster.quorum import outcome
 from cluster.quorum import levels as level_codes
@@ -253,6 +253,8 @@ cdef class Execution(Proposer):
                     self.task.before_write(self.reply)
                 self.view.drop_states()
                 self.submit(changes, self.levels.write_timeout_ms)
+        except WriteRefused as error:
+            self.step_aside(error, True)
         except (StoreError, BadLevel) as error:
             self.end(refusal_for(error))
         return 0
@@ -279,12 +281,16 @@ cdef class Execution(Proposer):
                 entry.is_pop = self.task.is_noted
                 propose([entry], self.levels.write, timeout_ms, self)
         except StoreError as error:
-            member = self.leader.election.step_aside()
-            if member >= 0 and self.task is not None and not self.task.is_noted:
-                self.redirect(member)
-            else:
-                self.refuse(error.text, True)
+            self.step_aside(error, self.task is not None and not self.task.is_noted)
         return 0
+
+    def step_aside(self, error, may_run_again):
+        """This node's store has refused a write, so the next replica shall lead."""
+        member = self.leader.election.step_aside()
+        if member >= 0 and may_run_again:
+            self.redirect(member)
+        else:
+            self.refuse(error.text, True)
 
     cdef int cancel_timer(self) except -1:
         if self.timer is not None:
@@ -490,6 +496,8 @@ cdef class Execution(Proposer):
         try:
             is_ready = self.view.used.load(self.load)
         except (StoreError, ValueError) as error:
+            if isinstance(error, WriteRefused) and self.leader is not None:
+                return self.step_aside(error, True)
             failure = refusal_for(error)
             self.end(failure, RETRY_MOVED if failure is outcome.MOVED_ON else NO_RETRY)
         except Exception:

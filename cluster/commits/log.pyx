@@ -38,7 +38,7 @@ TERMS_PREFIX = b"\x40\x05"
 cdef bytes SLOT_PREFIX = b"\x40\x06"
 cdef uint64_t ALL_ENTRIES = ~<uint64_t>0
 TERMS = Struct("<QQB")
-cdef Py_ssize_t SMALL_BYTES_MAX = 4096         # a store that takes any write has room for this
+cdef Py_ssize_t SMALL_BYTES_MAX = 4096         # Store.room promises space for this
 
 
 cdef class Slots:
@@ -71,10 +71,12 @@ cdef class Slots:
         return slot
 
     cdef int fill(self, bytes body, Py_ssize_t versions) except -1:
-        """Store entries and return their slot, which the caller releases when the logs have linked it. A
-        large body is refused unless there is room to apply its `versions`, too. Raises StoreError."""
+        """Store entries and return their slot, which the caller releases when the logs have linked it. They
+        are refused unless there is room to apply their `versions`, too. Raises StoreError."""
         if len(body) > SMALL_BYTES_MAX:
             self.store.set_aside(1 + versions, 2 * len(body))
+        else:
+            self.store.room()
         if self.first_free < 0:
             self.release(self.add(0, b""))
         cdef int slot = self.first_free

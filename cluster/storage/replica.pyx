@@ -68,7 +68,6 @@ DATABASES = 256
 SWEPT = b"\x40\x03"
 cdef enum:
     RECORD_BYTES = 100         # in the log, beside key and value
-    SMALL_BYTES_MAX = 4096     # a store that takes any write has room for this
 cdef uint64_t NEVER = ~<uint64_t>0     # below it is every timestamp
 
 
@@ -270,8 +269,7 @@ cdef class Replica(ChangedKeys):
                 answer = COLD
         if answer == COLD:
             return COLD
-        if size > SMALL_BYTES_MAX:
-            self.store.set_aside(records * count, size)        # a full disk takes all of them or none
+        self.store.set_aside(records * count, size)            # a full disk takes all of them or none
         for at in range(count):
             applied = self.apply(changes[at].key, changes[at].key_bytes, &changes[at].row, False)
             if applied == COLD:
@@ -458,8 +456,8 @@ cdef class Replica(ChangedKeys):
             return
         self.store.flush(database, hlc, actor)
         if self.may_have_items[database]:
-            self.may_have_items[database] = False
             self.store.flush(items_database(database), hlc, actor)
+            self.may_have_items[database] = False
         self.store.keep(SWEPT + bytes([database]), hlc, actor.to_bytes(8, "little"))
         self.note_sweep(database, hlc, actor)
         self.make_dirty()

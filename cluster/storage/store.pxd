@@ -23,6 +23,7 @@ cdef class Store:
                        Row* out) except -1
     cdef int write(self, const char* key, uint32_t key_bytes, const Row* row) except -1
     cdef int room(self) except -1
+    cpdef set_aside(self, uint64_t records, uint64_t text_bytes)
     cdef void prefetch(self, const Span* keys, int count) noexcept
 
 

@@ -30,7 +30,7 @@ cdef class Store:
         """A hint that these keys, at most PREFETCH_MAX, will be read or written in a moment. They may be any
         bytes, and nothing that can be observed comes of it."""
 
-    def set_aside(self, records, text_bytes):
+    cpdef set_aside(self, uint64_t records, uint64_t text_bytes):
         """Space for records that belong together, with so many bytes of keys and values: `room` promises it
         for a few small ones only. Raises WriteRefused."""
         raise NotImplementedError

@@ -15,6 +15,7 @@ cdef class LogWriter:
     cdef uint64_t reserved                 # bytes of the file that surely have disk space
     cdef uint64_t reserve_bytes
     cdef Buffer pending                    # the frame that the next commit writes
+    cpdef set_aside(self, uint64_t records, uint64_t text_bytes)
     cdef int ensure(self, uint64_t count) except -1
     cdef int add(self, const Entry* e, int32_t offset, uint8_t byte) except -1
     cdef int commit(self, uint64_t sequence, uint64_t synced) except -1

@@ -99,7 +99,7 @@ cdef class LogWriter:
         self.reserved += step
         return 0
 
-    def set_aside(self, uint64_t records, uint64_t text_bytes):
+    cpdef set_aside(self, uint64_t records, uint64_t text_bytes):
         """No `add` of so many records, with so many bytes of keys and values, will be refused; or this is."""
         cdef uint64_t most = records * RECORD_BYTES_MAX + text_bytes
         if self.pending.used + FRAME_HEADER_BYTES + most > FRAME_BYTES_MAX:

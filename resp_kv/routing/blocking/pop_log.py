@@ -33,7 +33,8 @@ class PopLog:
                 self.free.append(index)
 
     def add(self, frame: bytes) -> int:
-        """Store a frame and return its index. Raises StoreError."""
+        """Store a frame and return its index. Raises StoreError unless there is room to free it, too."""
+        self.store.has_room()
         if not self.free:
             self.free.append(len(self.stamps))
             self.stamps.append(0)

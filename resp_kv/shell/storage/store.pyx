@@ -114,7 +114,7 @@ cdef class EngineStore(Store):
             hashes[i] = key_hash(keys[i].at, keys[i].size)
         self.engine.records.prefetch(self.engine.view, hashes, count)
 
-    def set_aside(self, records, text_bytes):
+    cpdef set_aside(self, uint64_t records, uint64_t text_bytes):
         try:
             self.engine.log.set_aside(records, text_bytes)
         except engine_errors.EngineError as error:

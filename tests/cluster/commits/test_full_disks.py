@@ -119,3 +119,44 @@ def test_a_keeper_with_a_full_disk_hands_over_all_its_hints(tmp_path):
         assert not hints.is_empty()
         keeper.empty_disk()
         nodes.wait_until(lambda: hints.retry() or hints.is_empty())
+
+
+@pytest.mark.parametrize("room", range(0, 400, 40))
+def test_a_small_transaction_without_the_log_is_stored_whole_or_not_at_all(nodes, room):
+    nodes.open_accounts()
+    nodes.wait_ms(1000)
+    nodes[0].leave_room(room)
+    nodes.ask(0, "KV.CONSISTENCY WRITE ONE", "MULTI", "DECRBY {t}a 10", "INCRBY {t}b 10", "EXEC")
+    nodes[0].empty_disk()
+    assert nodes.balances() in [(100, 100, 100), (90, 110, 100)]
+
+
+@pytest.mark.parametrize("full, room", [((1, 2), 1500), ((0, 1, 2), 2200)])
+def test_the_last_bytes_take_no_entry_that_could_not_be_applied(nodes, full, room):
+    for number in full:
+        nodes[number].leave_room(room)
+    refused = nodes.ask(0, "MULTI", ("SET", "{t}a", "N" * 600), ("SET", "{t}b", "N" * 600), "EXEC")
+    assert isinstance(refused, ReplyError)
+    nodes.wait_ms(3000)
+    assert [nodes.ask(1, f"GET {key}") for key in ("{t}a", "{t}b")] == [b"old", b"old"]
+    assert nodes.ask(1, "MGET {t}a {t}b") == [b"old", b"old"]
+
+
+@pytest.mark.parametrize("through", [0, 1])
+@pytest.mark.parametrize("command, reply", [("BLPOP {t}q 1", [b"{t}q", b"0"]), ("COPY {t}q {t}r", 1)])
+def test_a_leader_without_room_leaves_pops_and_long_copies_to_the_next(nodes, through, command, reply):
+    for first in range(0, 3000, 500):
+        nodes.ask(0, ("RPUSH", "{t}q", *range(first, first + 500)))
+    nodes[0].leave_room(0)
+    assert nodes.ask(through, command) == reply
+
+
+@pytest.mark.parametrize("room", [140, 350, 490])
+def test_a_pop_that_is_over_is_not_undone_by_a_restart(nodes, room):
+    nodes.ask(0, "RPUSH q a b c")
+    nodes[0].leave_room(room)
+    assert nodes.ask(0, "BLPOP q 1") == [b"q", b"a"]
+    nodes.wait_ms(1000)
+    nodes.restart(0)
+    nodes.wait_ms(3000)
+    assert nodes.ask(1, "LRANGE q 0 -1") == [b"b", b"c"]

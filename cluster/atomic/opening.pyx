@@ -35,6 +35,7 @@ LOOK_MS = 1                        # between two looks at what is staged
 WATCH_MS = 50                      # the same for a Scan or a Fetch, which also tell of their progress
 STRAGGLER_MS = 300                 # for which the last replicas are waited for when the level is met
 TRIES_MAX, STEPPED_TRIES = 20, 3
+STAGED_LOOKS_MAX = 100             # in one try at a key that is not locked, and so may be staged for ever
 ENTRIES_PER_STEP = 500
 RESTLESS = refusal("TIMEOUT other nodes change this key all the time")
 TOO_FEW = refusal("NOQUORUM too few replicas gave the items of this key")
@@ -277,7 +278,12 @@ cdef class Opening:
         return items
 
     def fetch_all(self, bytes stored, State state):
-        """The items are good if they have the head's checksum, or if the head is the same afterwards."""
+        """The items are good if they have the head's checksum, or if the head is the same afterwards. A
+        staged head is ahead of the stored items, so the key is read again when that entry may have ended."""
+        if stored in (self.view.read_staged or ()):
+            yield from islice(self.wait_while_staged(stored), STAGED_LOOKS_MAX)
+            self.view.forget(stored)
+            return
         cdef Plan plan = self.view.coordinator.roster.plan_of(stored)
         cdef Head head = state.head
         cdef bytes prefix = prefix_of(stored, head)

@@ -32,7 +32,7 @@ cdef int start_at_replicas(object connection, Command row) except -1:
     cdef Arg* value
     cdef int64_t deadline_ms
     cdef int outcome
-    if c.pipeline is None:
+    if c.pipeline is None or (c.watched and not row.is_write):
         return USE_HANDLER
     if row.traits & READS_FIELDS and read_hash(c, row) == DONE:
         return DONE

@@ -13,11 +13,15 @@ high, and can be too low while a replica is down or behind.
 The question travels as the body of an `X` frame, and is answered :1 or :0:
 
     "!" | kind u8 | since ms u64 | (partition u32, epoch u32)*       kind: 0 are there gaps, 1 sync your log
+
+A missed FLUSHDB leaves no gap. After one, kind 2 asks as well whether a replica's sweeps have the checksum
+that stands in place of the time.
 """
 
 from collections.abc import Callable, Generator
 from struct import Struct
 from typing import Any
+from zlib import crc32
 
 from cluster.bus.wire import BadFrame
 from cluster.leases.gaps import ASKED, TOLD
@@ -27,7 +31,7 @@ from resp_kv.routing.execute.forwarding import ReplySink
 
 DURABILITY = b"!"
 HEAD = Struct("<cBQ")
-GAPS, SYNC = 0, 1
+GAPS, SYNC, SWEEPS = 0, 1, 2
 YES, NO = b":1\r\n", b":0\r\n"
 ANY_KEY = stored_key(0, b"")           # every `X` frame has one
 SLOTS_PER_BIT = 256
@@ -55,13 +59,15 @@ class Durability:
             every = min(plan.readable for plan in plans)
             if copies <= wanted and copies < every and self.are_alive(plans):
                 agreed = yield from self.ask(plans, GAPS, line.written_ms, until_ms)
+                if line.has_flushed:
+                    agreed &= yield from self.ask(plans, SWEEPS, self.checksum_of_sweeps(), until_ms)
                 copies = every if all(agreed.issuperset(plan.replicas) for plan in plans) else copies
             if synced:
                 agreed = yield from self.ask(plans, SYNC, 0, until_ms)
                 if line.written_slots:     # any replica that has not synced may be one of the copies
                     copies -= max(len(set(plan.replicas) - agreed) for plan in plans)
             if copies >= every and synced:
-                line.written_slots = line.written_levels = 0
+                line.written_slots = line.written_levels = line.has_flushed = 0
             most = max(most, copies - 1)
             if most >= wanted or copies >= every or self.is_late(until_ms):
                 return most
@@ -124,6 +130,9 @@ class Durability:
         if kind == SYNC:
             self.await_sync(self.node.host.sync(), then)
             return
+        if kind == SWEEPS:
+            then(YES if since_ms == self.checksum_of_sweeps() else NO, None)
+            return
 
         def judge(told: bytes) -> None:
             gaps = [self.is_missed(partition, gap_hlc, since_ms)
@@ -131,6 +140,9 @@ class Durability:
             then(YES if len(gaps) * ASKED.size == len(pairs) and not any(gaps) else NO, None)
 
         self.coordinator.leases.gaps.await_writes(pairs, judge)
+
+    def checksum_of_sweeps(self) -> int:
+        return crc32(repr(self.coordinator.replica.sweeps()).encode())
 
     def is_missed(self, partition: int, gap_hlc: int, since_ms: int) -> bool:
         """Return whether a replica may lack a write from that time on. If so, have the replicas compared as

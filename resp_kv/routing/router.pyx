@@ -9,6 +9,7 @@ from functools import partial
 
 from cluster.placement.keys cimport KEY_BYTES_MAX
 from cluster.requests.remote cimport IncomingCommand
+from libc.stdint cimport uint64_t
 from resp_kv.commands.row cimport (
     BLOCKING, EXEC, FLUSH, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, SCRIPT, SORT, WATCH,
     Command,
@@ -24,7 +25,7 @@ from resp_kv.routing.pipeline.pipeline cimport PendingReply, Pipeline
 from cluster.errors import StoreError
 from cluster.placement.databases import is_whole, shown, whole_in
 from cluster.placement.keys import slot_of
-from cluster.quorum.levels import BadLevel
+from cluster.quorum.levels import QUORUM, BadLevel
 from cluster.quorum.outcome import MOVED_ON
 from resp_kv.commands.connections.transactions import end
 from resp_kv.commands.permission import check_again
@@ -137,7 +138,7 @@ class Router:
         job.stored = locked_by(row, stored)
         self.check_map(client, row, stored)
         others = touches_others(row, args, stored)
-        if not crosses and may_join(job) and (pipeline.gathering or job.needs_leader()):
+        if not (crosses or job.must_lock) and may_join(job) and (pipeline.gathering or job.needs_leader()):
             return STARTED if enqueue(pipeline, job, others, silent(client)) else WAIT
         # MULTI may follow while commands are in flight, and has to know what is watched.
         pending = (pipeline.reserve_exclusive(silent(client)) if others or row.route == WATCH
@@ -178,6 +179,7 @@ class Router:
         parts = job.by_slot()
         gathered = gather_parts(job, parts, self.node.config.get("max-reply-bytes"), pending.resolve)
         for number, part in enumerate(parts):
+            part.must_lock = job.must_lock
             self.run(part, gathered.slot(number))
         return STARTED
 
@@ -317,6 +319,7 @@ class Router:
         pending = client.pipeline.reserve_exclusive(silent(client))
         if pending is None:
             return WAIT
+        note_flush(client.pipeline)
         keyspaces = [client.keyspace] if row.name == "flushdb" else self.node.keyspaces
         gathered = ScatterGather(len(keyspaces), lambda replies, error: pending.resolve(
             None if error is not None else encoded_reply(OK, False), error))
@@ -357,6 +360,8 @@ cdef int count_queued(client, Job job) except -1:
 
 cdef Job job_of(client, Pipeline pipeline, Command row, list args):
     cdef Job job = make_job(row, args, client.db, client.resp, client, pipeline.levels(client.readonly))
+    # WATCH may have seen a SET that only the leader has so far, and EXEC would not notice an older read.
+    job.must_lock = row is not None and not row.is_write and bool(client.watched)
     if row is not None and row.demand is not None:
         demand = row.demand(args)
         job.levels, job.anywhere = demand.over(job.levels), demand.anywhere
@@ -367,7 +372,7 @@ cdef Job job_of(client, Pipeline pipeline, Command row, list args):
 cdef bint is_answered_here(client, Pipeline pipeline, Command row, list args) except -1:
     """Return whether a command only reads, and this node has all that was acknowledged of its keys. Keys that
     may change together are read at their leader."""
-    if row.is_write or not (row.route == ONE_KEY or row.traits & KEY_BY_KEY):
+    if row.is_write or not (row.route == ONE_KEY or row.traits & KEY_BY_KEY) or client.watched:
         return False
     keyspace, level = client.keyspace, client.readonly
     if row.route == ONE_KEY:
@@ -389,6 +394,13 @@ cdef bint touches_others(Command row, list args, list stored) except -1:
 cdef int note_writes(Pipeline pipeline, list stored, int level) except -1:
     for key in stored:
         pipeline.note_write(key, level)
+    return 0
+
+
+cdef int note_flush(Pipeline pipeline) except -1:
+    """A sweep is a write of all slots, which a majority of each key's replicas acknowledges."""
+    pipeline.note_write(b"\0", QUORUM)
+    pipeline.written_slots, pipeline.has_flushed = ~<uint64_t>0, True
     return 0
 
 

@@ -16,8 +16,8 @@ class ScatterGather:
 
     def slot(self, number):
         def take(reply, error):
-            if error is None and reply is not None and reply[:1] == b"-":
-                error = Failure(reply[1:-2].decode(errors="replace"), definite=True)
+            if error is None and reply is not None:
+                error = failure_in(reply)
             if self.bytes_max is not None and reply is not None:
                 self.bytes += len(reply)
                 if self.bytes > self.bytes_max:
@@ -28,6 +28,11 @@ class ScatterGather:
             if self.missing == 0:
                 self.then(self.replies, self.error)
         return take
+
+
+def failure_in(reply):
+    """Return the Failure that an encoded reply is, or None."""
+    return Failure(reply[1:-2].decode(errors="replace"), definite=True) if reply[:1] == b"-" else None
 
 
 def gather_parts(job, parts, bytes_max, then):

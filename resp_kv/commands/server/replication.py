@@ -68,7 +68,7 @@ def waitaof(client, args):
         return [0, 0]
     give_up_ms = client.node.monotonic_ms + wait_ms if wait_ms else None
     replicas = 0
-    if durability is not None and wanted:
+    if durability is not None and (wanted or (local and client.pipeline.written_slots)):
         replicas = yield from durability.count(client.pipeline, wanted, give_up_ms, True)
     if local == 0:
         return [0, replicas]

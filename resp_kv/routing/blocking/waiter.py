@@ -23,6 +23,7 @@ from cluster.placement.keys import PREFIX_BYTES, stored_key, unit_of
 from resp_kv.commands.streams import ids
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
+from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.values import BLOCKED, OK, Encoded
 from resp_kv.routing.blocking.arguments import (
     MOVING,
@@ -37,7 +38,7 @@ from resp_kv.routing.blocking.arguments import (
 from resp_kv.routing.blocking.pending_pops import DELIVERED, RETURNED, PopId
 from resp_kv.routing.execute.context import CommandContext
 from resp_kv.routing.execute.job import Job
-from resp_kv.routing.scatter import ScatterGather
+from resp_kv.routing.scatter import ScatterGather, failure_in
 
 RETRY_MS = 50
 GRACE_MS = 10                        # for a pop that is in flight when its client times out
@@ -71,11 +72,23 @@ class BlockedClient:
     def turn(self) -> bytes:
         return turn_of(self.command, self.args)
 
+    @property
+    def has_keys_together(self) -> bool:
+        """Whether some of its keys may change in one transaction."""
+        return len(set(map(unit_of, self.keys))) < len(self.keys)
+
+    @property
+    def wants_new_entries(self) -> bool:
+        """Whether an id of its XREAD is `$`."""
+        return b"$" in self.args[-len(source_keys(self.command, self.args)):]
+
     def begin(self) -> None:
         """Try all keys of the command."""
         if self.blocked.release_if_over(self.client):
             return
-        if self.command.name == "xread" or (pops(self.command) and len(set(map(unit_of, self.keys))) > 1):
+        if self.command.name == "xread" and self.has_keys_together and self.wants_new_entries:
+            self.read_at_coordinators(None)
+        elif self.command.name == "xread" or (pops(self.command) and len(set(map(unit_of, self.keys))) > 1):
             self.peek()
         else:
             self.pop(self.keys)
@@ -128,26 +141,28 @@ class BlockedClient:
                 self.wait(dry_run.seen)
         elif self.command.is_write:
             self.pop(dry_run.touched if pops(self.command) else self.keys)
-        elif len(set(map(unit_of, self.keys))) < len(self.keys):       # these may change in one transaction
+        elif self.has_keys_together:
             self.read_at_coordinators(self.blocked.waiting.memo(self.client))
         else:
             self.finish(dry_run.reply)
 
     def read_at_coordinators(self, known_ids: Any) -> None:
         """Read the streams at their leaders. `$` is replaced by the id that it stands for."""
-        keys = source_keys(self.command, self.args)
-        if self.command.name != "xread" or b"$" not in self.args[-len(keys):]:
+        if self.command.name != "xread" or not self.wants_new_entries:
             self.pop(self.keys)
         elif known_ids is not None:
             self.read_after(list(map(ids.shown, known_ids)))
         else:
-            self.query([[b"XREVRANGE", key, b"+", b"-", b"COUNT", b"1"] for key in keys], self.found_last_ids)
+            units = list(by_unit(self.keys).values())
+            groups = [[[b"XREVRANGE", name, b"+", b"-", b"COUNT", b"1"] for name in unit] for unit in units]
+            self.query(groups, partial(self.found_last_ids, [name for unit in units for name in unit]))
 
-    def found_last_ids(self, replies: list[bytes], error: Any) -> None:
+    def found_last_ids(self, names: list[bytes], replies: list[bytes], error: Any) -> None:
         if error is None:
-            self.read_after(list(map(last_id_in, replies)))
+            last_ids = dict(zip(names, map(last_id_in, replies), strict=True))
+            self.read_after([last_ids[name] for name in source_keys(self.command, self.args)])
         else:
-            self.finish(CommandError(error))
+            self.failed(error, error.is_transient)
 
     def read_after(self, last_ids: list[bytes]) -> None:
         at = len(self.args) - len(last_ids)
@@ -155,25 +170,26 @@ class BlockedClient:
             last if word == b"$" else word for word, last in zip(self.args[at:], last_ids, strict=True)]]
         self.pop(self.keys)
 
-    def query(self, commands: list[list[bytes]], then: Callable[[list[bytes], Any], None]) -> None:
-        """Run read-only commands, and call `then(replies, first error)` unless the client is gone."""
-        def answered(replies: list[bytes], error: Any) -> None:
+    def query(self, groups: list[list[list[bytes]]], then: Callable[[list[bytes], Any], None]) -> None:
+        """Run groups of read-only commands, each group in one piece. Call `then(replies, first error)` unless
+        the client is gone."""
+        def answered(arrays: list[bytes], error: Any) -> None:
             self.is_busy = False
+            replies = [] if error is not None else [one for array in arrays for one in elements_of(array)]
             if not self.is_gone:
-                then(replies, error)
+                then(replies, error or next(filter(None, map(failure_in, replies)), None))
 
-        self.is_busy, router, parts = True, self.blocked.router, ScatterGather(len(commands), answered)
-        for number, args in enumerate(commands):
-            router.run(router.job_of(self.client, COMMANDS[args[0].lower()], args), parts.slot(number))
+        self.is_busy, router, parts = True, self.blocked.router, ScatterGather(len(groups), answered)
+        for number, commands in enumerate(groups):
+            job = router.job_of(self.client, None, None)
+            job.queued = [(COMMANDS[args[0].lower()], args) for args in commands]
+            router.run(job, parts.slot(number))
 
     # -- pop ----------------------------------------------------------------------------------
 
     def pop(self, keys: list[bytes]) -> None:
         """Run the command for these stored keys. Only stream readers pass keys of several slots."""
-        units: dict[Any, list[bytes]] = {}
-        for key in keys:
-            units.setdefault(unit_of(key), []).append(key[PREFIX_BYTES:])
-        router, pop_id = self.blocked.router, self.blocked.new_pop_id()
+        units, router, pop_id = by_unit(keys), self.blocked.router, self.blocked.new_pop_id()
         self.is_busy = self.is_pop_sent = True
         parts = ScatterGather(len(units), partial(self.popped, pop_id, keys))
         for number, names in enumerate(units.values()):
@@ -217,13 +233,13 @@ class BlockedClient:
     def met_other_type(self, error: Any) -> None:
         """Keep waiting, unless there is an element to move and the destination is no list."""
         def found_types(types: list[bytes], _: Any) -> None:
-            if types[0] == b"+list\r\n" and types[1] in NO_LISTS:
+            if types and types[0] == b"+list\r\n" and types[1] in NO_LISTS:
                 self.finish(CommandError(error))
             else:
                 self.wait(self.notified)
 
         if self.command.name in MOVING:
-            self.query([[b"TYPE", key] for key in self.args[1:3]], found_types)
+            self.query([[[b"TYPE", key] for key in self.args[1:3]]], found_types)
         else:
             self.wait(self.notified)
 
@@ -265,6 +281,14 @@ class BlockedClient:
             self.group.remove(self, keys)
         if pop_id is not None and pops(self.command):
             self.blocked.pending_pops.settle(pop_id, keys[0], RETURNED if self.client.closing else DELIVERED)
+
+
+def by_unit(keys: list[bytes]) -> dict[Any, list[bytes]]:
+    """Return the names of stored keys by their slot or whole database."""
+    units: dict[Any, list[bytes]] = {}
+    for key in keys:
+        units.setdefault(unit_of(key), []).append(key[PREFIX_BYTES:])
+    return units
 
 
 class DryRunContext(CommandContext):  # type: ignore[misc]

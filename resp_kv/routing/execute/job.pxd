@@ -26,7 +26,7 @@ cdef class Job:
     cdef public RunConditions instant
     cdef public bint anywhere          # any replica may coordinate it
     cdef public bint is_transaction    # it is one, or holds one
-    cdef public bint must_lock         # it reads a large collection
+    cdef public bint must_lock         # it reads a large collection, or for a client that watches keys
     cdef bint is_batch                 # its commands could also run one by one
     cdef bint of_many                  # they are of several clients, so it waits for no key
     cdef bint is_all_blind             # of a batch

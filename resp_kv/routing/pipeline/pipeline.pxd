@@ -83,6 +83,7 @@ cdef class Pipeline:
     # What it has written since a WAITAOF last found it on all disks: see durability.py
     cdef public uint64_t written_slots     # a bit for each 256 slots
     cdef public uint64_t written_levels    # bit `level % 64`
+    cdef public bint has_flushed           # FLUSHDB or FLUSHALL was among them
     cdef public uint64_t written_ms        # when the first of these writes began
     cdef void note_write(self, bytes stored, int level) noexcept
     cdef void count_lease_read(self) noexcept

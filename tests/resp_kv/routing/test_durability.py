@@ -75,3 +75,19 @@ def test_without_writes_all_live_replicas_count(nodes, client):
     assert client.pipeline("MULTI", "WAIT 2 0", "EXEC")[-1] == [2]
     nodes.down(2)
     assert wait(client, "WAIT", 1, 0) == 1
+
+
+@pytest.mark.parametrize("misses", [False, True])
+def test_a_flush_counts_as_a_write(nodes, client, misses):
+    nodes.down(*[2] * misses)
+    client.connection.feed(encode("FLUSHDB"))
+    assert wait(client, "PING") == b"OK"
+    nodes.up(*[2] * misses)
+    assert wait(client, "WAIT", 2, 100) == 2 - misses
+
+
+def test_waiting_for_the_local_sync_syncs_the_replicas(nodes, client, monkeypatch):
+    host, synced = nodes[0].rig.node.host, []
+    monkeypatch.setattr(host, "sync", lambda sync=host.sync: synced.append(0) or sync())
+    client.run("INCR", "a")
+    assert wait(client, "WAITAOF", 1, 0, 0)[0] == 1 and synced

@@ -24,6 +24,17 @@ def commit(nodes, commands):
     assert isinstance(nodes.ask(0, "SELECT 1", "MULTI", *commands, "EXEC"), list)
 
 
+def begin_slowly(nodes, read, frames_in_time, transaction):
+    """Begin a read at node 2, whose later frames arrive only after a transaction."""
+    sent = []
+    nodes.lose_frames(lambda frame: frame.source == 2 and (sent.append(frame) or len(sent) > frames_in_time))
+    reading = nodes.begin(2, "SELECT 1", read)
+    commit(nodes, transaction)
+    nodes.lose_frames()
+    nodes.deliver_late(nodes.lost)
+    return reading
+
+
 @pytest.mark.parametrize("frames_in_time", range(6))
 @pytest.mark.parametrize("first, transaction, read, replies", [
     (["RPUSH l x", "SET w_x 1"], ["DEL l", "RPUSH l y", "DEL w_x", "SET w_y 2"],
@@ -32,13 +43,7 @@ def commit(nodes, commands):
 def test_a_slow_read_sees_all_or_nothing(nodes, first, transaction, read, replies, frames_in_time):
     commit(nodes, first)
     nodes.wait_ms(1000)
-    sent = []
-    nodes.lose_frames(lambda frame: frame.source == 2 and (sent.append(frame) or len(sent) > frames_in_time))
-    reading = nodes.begin(2, "SELECT 1", read)
-    commit(nodes, transaction)
-    nodes.lose_frames()
-    nodes.deliver_late(nodes.lost)
-    assert nodes.finish(reading) in replies
+    assert nodes.finish(begin_slowly(nodes, read, frames_in_time, transaction)) in replies
 
 
 @pytest.mark.parametrize("ids", ["$ $", "1 $"])
@@ -48,6 +53,50 @@ def test_a_reader_of_new_entries_gets_those_of_both_streams(nodes, ids):
     nodes.wait_ms(200)
     commit(nodes, STREAMS[1])
     assert nodes.finish(reading) == BOTH_ENTRIES
+
+
+@pytest.mark.parametrize("frames_in_time", range(6))
+@pytest.mark.parametrize("entries", [1, 100])
+def test_the_last_ids_of_two_streams_are_of_one_moment(nodes, entries, frames_in_time):
+    commit(nodes, [f"XADD {name} 1-{number} f v" for number in range(entries) for name in "ab"])
+    nodes.wait_ms(3000)
+    reading = begin_slowly(nodes, "XREAD BLOCK 1000 STREAMS a b $ $", frames_in_time, STREAMS[1])
+    nodes.wait_ms(300)
+    assert not reading.is_done() or nodes.finish(reading) == BOTH_ENTRIES
+
+
+def test_a_reader_of_new_entries_is_told_of_another_type(nodes):
+    commit(nodes, ["SET b text"])
+    assert str(nodes.ask(2, "SELECT 1", "XREAD BLOCK 0 STREAMS a b $ $")).startswith("WRONGTYPE")
+
+
+@pytest.mark.parametrize("read", ["GET x", "MGET x other", "GETRANGE x 0 -1"])
+def test_a_read_after_watch_is_as_new_as_the_watched_version(nodes, read):
+    nodes.ask(0, "SET x 1")
+    for _ in range(40):                    # so that all replicas read alone
+        for number in range(3):
+            nodes.ask(number, *["GET x"] * 10)
+        nodes.wait_ms(STEP_MS)
+    nodes.lose_frames(lambda frame: (frame.source, frame.target) == (1, 2))
+    nodes.begin(1, "SET x 100")
+    assert nodes.ask(2, "WATCH x", read) in (b"100", [b"100", None])
+
+
+@pytest.mark.parametrize("command", ["COPY r r DB 0", "MOVE r 0"])
+def test_a_large_list_goes_to_another_database_whole_while_a_write_of_it_is_staged(nodes, command):
+    old, new = (" ".join(f"{prefix}{number}" for number in range(100)) for prefix in "on")
+    nodes.ask(0, "SELECT 1", f"RPUSH r {old}")
+    for _ in range(30):
+        nodes.ask(0, "SELECT 1", "LSET r 0 o", "SELECT 0", "INCR n")
+        nodes.wait_ms(STEP_MS)
+    nodes.lose_frames(lambda frame: frame.source == 0 and frame.kind == "a")
+    nodes.begin(0, "SELECT 1", "MULTI", "DEL r", f"RPUSH r {new}", "EXEC")
+    copying = nodes.begin(0, "SELECT 1", command)
+    nodes.wait_ms(150)
+    nodes.lose_frames()
+    nodes.deliver_late(nodes.lost)
+    assert nodes.finish(copying) == 1
+    assert nodes.ask(1, "LRANGE r 0 -1") == new.encode().split()
 
 
 def test_fields_that_a_dropped_transaction_has_persisted_are_purged(nodes):

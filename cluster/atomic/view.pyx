@@ -299,6 +299,16 @@ cdef class View:
             self.valued[key] = True
         return state
 
+    def commit_seen(self, key):
+        """Put the plain write that a stored key shows into the log, unless repair has proved that all replicas
+        have it. It may still be under way, and the next leader must not show an older value."""
+        cdef State state = self.state(key)
+        cdef Sibling shown = winner(state)
+        if self.leader is not None and shown is not None and not (
+                shown.actor & (1 | LOG_ACTOR | LOCAL_LOG_ACTOR)
+                or shown.hlc < self.coordinator.replica.verified[self.leader.log.partition]):
+            self.written[key] = state
+
     cdef State overwrite(self, key, bytes value, bint tombstone, uint64_t deadline_ms, bint adds):
         """A causal or a blind version, by what the run has seen of the key."""
         has_value = self.valued.get(key)

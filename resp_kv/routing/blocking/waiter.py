@@ -19,6 +19,7 @@ from collections.abc import Callable
 from functools import cached_property, partial
 from typing import Any
 
+from cluster.atomic.task import Levels
 from cluster.placement.keys import PREFIX_BYTES, stored_key, unit_of
 from resp_kv.commands.streams import ids
 from resp_kv.commands.table import COMMANDS
@@ -182,7 +183,9 @@ class BlockedClient:
         self.is_busy, router, parts = True, self.blocked.router, ScatterGather(len(groups), answered)
         for number, commands in enumerate(groups):
             job = router.job_of(self.client, None, None)
-            job.queued = [(COMMANDS[args[0].lower()], args) for args in commands]
+            job.queued, own = [(COMMANDS[args[0].lower()], args) for args in commands], job.levels
+            # Queued commands go by the write level.
+            job.levels = Levels(own.read, own.read, own.read_timeout_ms, own.write_timeout_ms, own.flags)
             router.run(job, parts.slot(number))
 
     # -- pop ----------------------------------------------------------------------------------

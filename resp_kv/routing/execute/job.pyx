@@ -186,6 +186,8 @@ cdef class Job:
             return self.run_transaction(context)
         if self.row.route == WATCH:        # the node of its client notes the dots
             context.keyspace.need(self.args[1:])
+            for stored in self.stored:
+                view.commit_seen(stored)
             return [b" ".join(dot_words(context.keyspace.dot(key))) for key in self.args[1:]]
         if self.row.route == TWO_DATABASES and len(self.stored) == 1 and self.row.name == "move":
             return copy_for_move(context, self.args[1], self.args[2])

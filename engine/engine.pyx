@@ -482,7 +482,10 @@ cdef class Engine:
         self.try_seal()
 
     def dropping(self, start, end):
-        """Whether a drop of keys from `start` to below `end` is not over yet."""
+        """Whether a drop of keys from `start` to below `end` is not over yet. One that a full disk has
+        held up goes on."""
+        if self.schedule.drops_unflushed(self.view):
+            self.try_seal()
         last = as_bytes(end)
         return any([item.is_drop and (not item.end or item.end > start) and (not last or item.start < last)
                     for item in self.view.range_deletes])

@@ -1,5 +1,6 @@
 """A range that is dropped leaves nothing behind: no record, no tombstone, no timestamp."""
 
+import errno
 import os
 import random
 import shutil
@@ -72,6 +73,22 @@ def test_a_drop_while_a_flush_is_under_way(open_engine):
     engine.drop(b"a", b"b")
     step.run()
     engine.finish(step)
+    engine.run_steps()
+    assert not engine.dropping(b"", b"") and rest(engine) == []
+
+
+def test_a_drop_that_a_full_disk_has_held_up_goes_on(open_engine):
+    def refuse_space(call, *_):
+        if call == "reserve":
+            raise OSError(errno.ENOSPC, "No space left on device")
+
+    disk = FaultyDisk()
+    engine = open_engine(options=SMALL, disk=disk)
+    put(engine, b"a")
+    disk.fault = refuse_space
+    engine.drop(b"a", b"b")
+    disk.fault = None
+    assert engine.dropping(b"", b"")
     engine.run_steps()
     assert not engine.dropping(b"", b"") and rest(engine) == []
 

@@ -300,8 +300,8 @@ cdef class View:
         return state
 
     def commit_seen(self, key):
-        """Put the plain write that a stored key shows into the log, unless repair has proved that all replicas
-        have it. It may still be under way, and the next leader must not show an older value."""
+        """Put the plain write that a stored key shows into the log, unless repair has proved that all
+        replicas have it. It may still be under way, and the next leader must not show an older value."""
         cdef State state = self.state(key)
         cdef Sibling shown = winner(state)
         if self.leader is not None and shown is not None and not (

@@ -61,7 +61,7 @@ cdef int digest_causal(const Row* row, uint64_t line_hlc, Digested* out) except 
 
 
 cdef bint digest_one_sibling(const Row* row, Digested* out) except -1 nogil:
-    """Digest a state with one sibling and no cloud as `state.digest` does. Return False for any other."""
+    """Digest a state with one unmarked sibling and no cloud as `state.digest` does, or return False."""
     cdef Input source = Input(<const unsigned char*>row.value,
                               <const unsigned char*>row.value + row.value_bytes), count
     cdef Row sibling
@@ -70,7 +70,8 @@ cdef bint digest_one_sibling(const Row* row, Digested* out) except -1 nogil:
     cdef Py_ssize_t pairs, _i
     if take_byte(&source) != STATE_VERSION or take_number(&source) != 1:
         return False
-    take_sibling(&source, &sibling, &count)
+    if take_sibling(&source, &sibling, &count):
+        return False
     if take_byte(&source):
         take_dot(&source, &horizon)
     pairs = take_count(&source, sizeof(Dot))

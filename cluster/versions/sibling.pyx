@@ -28,8 +28,8 @@ cdef enum:
 @cython.freelist(512)
 cdef class Sibling:
     """One version. Immutable. `annotation` is the hlc that set the deadline, 0: the write itself did. `count`
-    is that of a number which came about by adding, else b"". A blind write `is_kept` if a KV.SET has seen it,
-    and has left it as a sibling on purpose."""
+    is that of a number which came about by adding, else b"". `is_kept` marks a KV.SET of a commit log,
+    and a blind write that it has left as a sibling (storage/missed_writes.pyx)."""
 
     def __init__(self, uint64_t hlc, uint64_t actor, bytes value not None, bint tombstone=False,
                  uint64_t deadline_ms=0, uint64_t annotation=0, bytes count not None=b"", bint is_kept=False):
@@ -127,7 +127,7 @@ cdef int take_sibling(Input* source, Row* out, Input* counted) except -1 nogil:
     cdef Py_ssize_t value_bytes
     take_dot(source, &dot)
     flags = take_byte(source)
-    if flags & ~(TOMBSTONE | HAS_DEADLINE | HAS_ANNOTATION | HAS_COUNT | (0 if dot.actor & 1 else IS_KEPT)):
+    if flags & ~(TOMBSTONE | HAS_DEADLINE | HAS_ANNOTATION | HAS_COUNT | IS_KEPT):
         with gil:
             raise Malformed(f"unknown flags {flags}")
     out.hlc, out.actor, out.tombstone = dot.hlc, dot.actor, flags & TOMBSTONE

@@ -394,7 +394,7 @@ cdef State take_state(const char* text, Py_ssize_t size):
     cdef Py_ssize_t _i, count = take_header(text, size, &source)
     for _i in range(count):
         is_kept = take_sibling(&source, &row, &counted)
-        if count == 1 and row.actor & 1 and is_nothing(source):        # as most are
+        if count == 1 and row.actor & 1 and not is_kept and is_nothing(source):        # as most are
             return make_state(with_pair(NOTHING_SEEN, Dot(row.hlc, row.actor)), (sibling_of(&row, &counted),))
         siblings.append(as_kept(sibling_of(&row, &counted)) if is_kept else sibling_of(&row, &counted))
     cdef Context rest = take_context(&source)

@@ -222,6 +222,20 @@ def test_a_set_that_a_causal_write_has_kept_as_a_sibling_is_not_stamped_again(no
     assert shown(nodes) == {b"60"}
 
 
+def test_a_hedged_set_that_was_read_does_not_return_after_a_causal_write(nodes):
+    warm_up(nodes, "SET n 1")
+    context = nodes.ask(0, "KV.GET n")[0]
+    nodes.lose_frames(is_for_leader)
+    written = nodes.begin(3, "SET n 50")
+    nodes.wait_ms(STEP_MS)
+    assert not written.is_done() and nodes.value(1, b"n") == b"50"
+    assert run_at_leader(nodes, "MULTI", ("KV.SET", "n", 60, "CONTEXT", context), "EXEC").is_done()
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    assert nodes.finish(written) == b"OK"
+    assert shown(nodes) == {b"60"}
+
+
 @pytest.mark.parametrize("write", [["SET n 50"], ["DEL n"], ["SET n 50", "EXPIRE n 900"]])
 def test_the_next_leader_knows_that_a_sibling_was_kept_on_purpose(nodes, write):
     warm_up(nodes, "SET n 1")

@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.bus.wire import split_frame
 from cluster.placement.databases import numbers_of
 from resp_kv.shell.storage.field_purger import FieldPurger
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
@@ -80,6 +81,19 @@ def test_a_read_after_watch_is_as_new_as_the_watched_version(nodes, read):
     nodes.lose_frames(lambda frame: (frame.source, frame.target) == (1, 2))
     nodes.begin(1, "SET x 100")
     assert nodes.ask(2, "WATCH x", read) in (b"100", [b"100", None])
+
+
+def test_watch_answers_only_when_a_majority_has_the_version(nodes):
+    nodes.open_accounts()
+    nodes.ask(0, "SET x 1")
+    nodes.mute_leader("x")
+    nodes.begin(0, "SET x 100")
+    watching = nodes.begin(0, "WATCH x")
+    assert not watching.is_done()
+    nodes.lose_frames()
+    nodes.deliver_late([sent for sent in nodes.lost if split_frame(sent[3])[1] == "a"])
+    assert nodes.finish(watching) == b"OK" and nodes.value(1, b"x") == b"100"
+    assert nodes.ask(watching.client, "MULTI", "INCR x", "EXEC") == [101]
 
 
 @pytest.mark.parametrize("command", ["COPY r r DB 0", "MOVE r 0"])

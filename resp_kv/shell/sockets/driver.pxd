@@ -18,18 +18,15 @@ cdef class Driver(Links):
     cdef readonly dict connections
     cdef readonly object listeners
     cdef readonly Brake brake
-    cdef readonly object sleepers
-    cdef dict unalerted                            # of these
     cdef CommandIndex index
     cdef epoll_event[EVENTS_MAX] events
     cdef readonly list touched
     cdef list disk_waiters, room_waiters, pause_waiters, turn_waiters
     cdef object behind                             # deque: clients that had their share, in their order
     cdef bint called                               # the loop will call `turn` for them
-    cdef uint64_t next_id, turn_began, layout_seen
+    cdef uint64_t next_id, layout_seen
     cdef public uint64_t budget_ns                 # of a turn, then the loop's other work goes first
     cdef public uint64_t share_ns                  # of one client's input, then other clients do
-    cdef uint64_t waited_ns                        # of the turn under way, without work
     cdef public int linger_ms                      # 0: every batch returns to the loop
     cdef int under_way                             # pieces of work whose end the loop will tell
     cdef public bint cold_requests                 # of the cluster: loads are to be sent to disk
@@ -46,7 +43,6 @@ cdef class Driver(Links):
     cdef int flush(self, Connection connection) except -1
     cdef int arm(self, Connection connection, uint32_t events) except -1
     cdef int linger(self, uint64_t now) noexcept
-    cdef int note_turn(self, uint64_t now) except -1
     cdef int begin(self) except -1
     cdef int finish(self) except -1
     cdef int park(self, Connection connection) except -1

@@ -73,8 +73,7 @@ cdef class Driver(Links):
         self.engine, self.index, self.loop, self.background = store.engine, index, loop, background
         self.connections = {}
         self.listeners = Listeners(self, node, loop)
-        self.sleepers = Sleepers(loop)
-        self.unalerted = self.sleepers.unalerted
+        self.use_sleepers(Sleepers(loop))
         self.brake = Brake(store, loop, self.resume_writers)
         self.touched, self.unhurried = [], set()
         self.disk_waiters, self.room_waiters, self.pause_waiters = [], [], []
@@ -110,8 +109,7 @@ cdef class Driver(Links):
         cdef int count, i, at
         cdef uint64_t now = monotonic_ns()
         self.turn_began, self.waited_ns = now, 0
-        if self.unalerted:
-            self.sleepers.alert()
+        self.alert_sleepers()
         count = epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, 0)
         while count > 0 or self.behind:
             self.begin()
@@ -145,10 +143,6 @@ cdef class Driver(Links):
             count = epoll_wait(self.epoll_fd, self.events, EVENTS_MAX, self.linger_ms)
             self.waited_ns += monotonic_ns() - now
         return count
-
-    cdef int note_turn(self, uint64_t now) except -1:
-        """A turn ends now: count it, by the time it was busy."""
-        return self.count_turn((now - self.turn_began - self.waited_ns) // 1000)
 
     cdef int begin(self) except -1:
         """Read the clocks for a batch."""

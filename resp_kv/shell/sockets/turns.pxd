@@ -17,5 +17,11 @@ cdef class Turns:
     cdef readonly uint64_t longest_turn_usec, turns
     cdef readonly uint64_t longest_turn_cpu_usec   # with whatever the loop did since the turn before
     cdef uint64_t cpu_ns                           # of this thread when the last turn ended; 0: none has
+    cdef uint64_t turn_began
+    cdef uint64_t waited_ns                        # of the turn under way, without work
+    cdef readonly object sleepers                  # the periodic work that waits for a turn (periodic.py)
+    cdef dict unalerted                            # of these
+    cdef int alert_sleepers(self) except -1
+    cdef int note_turn(self, uint64_t now) except -1
     cdef uint64_t read_clocks(self) except 0
     cdef int count_turn(self, uint64_t usec) except -1

@@ -35,6 +35,19 @@ cdef class Turns:
             self.environment.monotonic_ms = monotonic // 1000000
         return monotonic
 
+    def use_sleepers(self, sleepers):
+        self.sleepers, self.unalerted = sleepers, sleepers.unalerted
+
+    cdef int alert_sleepers(self) except -1:
+        """A socket has traffic. On a busy node nobody sleeps, and this costs no Python call."""
+        if self.unalerted:
+            self.sleepers.alert()
+        return 0
+
+    cdef int note_turn(self, uint64_t now) except -1:
+        """A turn ends now: count it, by the time it was busy."""
+        return self.count_turn((now - self.turn_began - self.waited_ns) // 1000)
+
     cdef int count_turn(self, uint64_t usec) except -1:
         """A turn that was busy for so long by the wall clock. Its CPU time tells our own share of that."""
         cdef int bucket = 0

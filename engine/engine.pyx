@@ -482,13 +482,10 @@ cdef class Engine:
         self.try_seal()
 
     def dropping(self, start, end):
-        """Whether a drop of keys from `start` to below `end` is not over yet. One that a full disk has
-        held up goes on."""
+        """Whether a drop from `start` to below `end` is not over. If a full disk held it up, it goes on."""
         if self.schedule.drops_unflushed(self.view):
             self.try_seal()
-        last = as_bytes(end)
-        return any([item.is_drop and (not item.end or item.end > start) and (not last or item.start < last)
-                    for item in self.view.range_deletes])
+        return self.schedule.drops_within(self.view, start, as_bytes(end))
 
     def take_sync(self):
         """What must be fsynced so that everything committed so far is durable; None if it is."""

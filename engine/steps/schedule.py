@@ -84,6 +84,11 @@ class Schedule:
             return True
         return self.choose(view, *self.limits(view, now_ms, drop_below_hlc)) is not None or self.retirable()
 
+    def drops_within(self, view, start, end):
+        """Whether a drop is under way between two keys. An empty `end` is no bound."""
+        return any(item.is_drop and (not item.end or item.end > start) and (not end or item.start < end)
+                   for item in view.range_deletes)
+
     def drops_unflushed(self, view):
         """Whether a drop waits for the memtable to be sealed: tables may apply it only after that."""
         return view.sealed is None and any(

@@ -20,6 +20,4 @@ cdef class MemtableCursor(Cursor):
     cdef int prefix_up_to(self, const char* key, uint32_t key_bytes) noexcept nogil
     cdef int filled_up_to(self, int prefix) noexcept nogil
     cdef int gather(self, uint64_t head) except -1 nogil
-    cdef void note_bytes(self, uint32_t skipped) noexcept nogil
-    cdef void find_telling_bytes(self) noexcept nogil
     cdef int settle(self) except -1 nogil

@@ -7,17 +7,16 @@ from engine.entries.cursor cimport Cursor
 from engine.entries.record cimport make_record
 from engine.memory.nodes cimport (
     ADDRESS_BYTES, PREFIXES, Node, Reference, Run, address_in, compare_keys, key_of, leading_zeros,
-    lowest_bit, observe_word, prefetch, prefix_of, read_version, word_at,
+    lowest_bit, observe_word, prefetch, prefix_of, read_version,
 )
+from engine.memory.sorting cimport sort_bucket
 from libc.stdint cimport uint32_t, uint64_t
-from libc.stdlib cimport free, qsort, realloc
+from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy
 
 cdef enum:
     PREFETCH = 8               # nodes that a cursor asks the processor for ahead
     PREFETCH_AT_ONCE = 256     # and when it comes to a bucket
-    TELLING_MIN = 256          # References that make find_telling_bytes worth while
-    TELLING_DEPTH_MAX = 256    # bytes of a key after which it gives up
 cdef uint64_t EVERYTHING = ~<uint64_t>0
 
 
@@ -37,39 +36,6 @@ def records(Memtable memtable, uint64_t sequence=EVERYTHING, bytes start=b""):
     while cursor.valid:
         yield make_record(&cursor.entry)
         cursor.advance()
-
-
-cdef int compare_references(const void* left, const void* right) noexcept nogil:
-    cdef Reference* a = <Reference*>left
-    cdef Reference* b = <Reference*>right
-    if a.next8 != b.next8:
-        return 1 if a.next8 > b.next8 else -1
-    return compare_keys(key_of(a.node), a.node.key_bytes, key_of(b.node), b.node.key_bytes)
-
-
-cdef inline bint is_below(Node* node, Node* other) noexcept nogil:
-    return compare_keys(key_of(node), node.key_bytes, key_of(other), other.key_bytes) < 0
-
-
-cdef bint sort_if_nearly_sorted(Reference* references, uint32_t count) noexcept nogil:
-    """For keys that came in their order or its reverse, as those of a stream or a queue do: an insertion sort
-    that gives up, and says False, as soon as it has moved more than it has passed."""
-    cdef uint32_t i, at
-    cdef uint64_t moved = 0
-    cdef Node* node
-    if is_below(references[count - 1].node, references[0].node):
-        for i in range(count // 2):
-            references[i], references[count - 1 - i] = references[count - 1 - i], references[i]
-    for i in range(1, count):
-        node, at = references[i].node, i
-        while at and is_below(node, references[at - 1].node):
-            references[at].node = references[at - 1].node
-            at -= 1
-        references[at].node = node
-        moved += i - at
-        if moved > i + TELLING_MIN:
-            return False
-    return True
 
 
 cdef class MemtableCursor(Cursor):
@@ -147,7 +113,8 @@ cdef class MemtableCursor(Cursor):
     cdef int load(self, int prefix) except -1 nogil:
         """Copies and sorts the first bucket from `prefix` on that holds anything."""
         cdef uint64_t word
-        cdef int index
+        cdef int index, loaded = self.prefix
+        cdef uint32_t loaded_count = self.count
         self.count = 0
         self.prefix = PREFIXES
         if prefix >= PREFIXES or self.memtable.heads == NULL:
@@ -163,14 +130,11 @@ cdef class MemtableCursor(Cursor):
         if prefix > self.last_prefix:
             return 0
         self.prefix = prefix
-        self.gather(observe_word(&self.memtable.heads[self.prefix]))
-        if self.count >= TELLING_MIN and sort_if_nearly_sorted(self.sorted, self.count):
+        if prefix == loaded:               # a seek into the empty buckets before it
+            self.count = loaded_count
             return 0
-        if self.count > 1:
-            self.note_bytes(2)
-            if self.count >= TELLING_MIN:
-                self.find_telling_bytes()
-            qsort(self.sorted, self.count, sizeof(Reference), compare_references)
+        self.gather(observe_word(&self.memtable.heads[self.prefix]))
+        sort_bucket(self.sorted, self.count)
         return 0
 
     cdef int gather(self, uint64_t head) except -1 nogil:
@@ -196,27 +160,3 @@ cdef class MemtableCursor(Cursor):
                     prefetch(<Node*>address)
             self.count += used
         return 0
-
-    cdef void note_bytes(self, uint32_t skipped) noexcept nogil:
-        """Gives each Reference the eight bytes of its key that follow the first `skipped`."""
-        cdef Node* node
-        cdef uint32_t i
-        for i in range(self.count):
-            if i + PREFETCH < self.count:
-                prefetch(self.sorted[i + PREFETCH].node)
-            node = self.sorted[i].node
-            self.sorted[i].next8 = word_at(key_of(node), node.key_bytes, skipped)
-
-    cdef void find_telling_bytes(self) noexcept nogil:
-        """Where keys differ late, the copied References get eight later bytes to be told apart by:
-        most comparisons need no look at the nodes then. What is skipped is alike in all of them."""
-        cdef uint64_t differing
-        cdef uint32_t skipped = 2, i
-        while True:
-            differing = 0
-            for i in range(1, self.count):
-                differing |= self.sorted[i].next8 ^ self.sorted[0].next8
-            if differing >> 32 or skipped >= TELLING_DEPTH_MAX:
-                return
-            skipped += (leading_zeros(differing) >> 3) if differing else 8
-            self.note_bytes(skipped)

@@ -108,7 +108,7 @@ cdef class Snapshot:
         cdef const Entry* e
         cdef int byte
         self.check_open()
-        cursor = self.merged(self.readahead_bytes)
+        cursor = self.cursor_between(first, bound) if bound else self.cursor()
         memset(keys, 0, sizeof(keys))
         memset(expiring, 0, sizeof(expiring))
         memset(ttl_ms, 0, sizeof(ttl_ms))

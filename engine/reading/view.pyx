@@ -97,7 +97,7 @@ cdef class View:
         cdef MemtableCursor cursor
         cdef list cursors = [walk(one, sequence) for one in (self.active, self.sealed) if one is not None]
         for cursor in cursors:
-            cursor.last_prefix = prefix_of(end, len(end))
+            cursor.last_prefix = prefix_of(end, len(end)) - (len(end) == 2 and end[1] != 0)
         for number, level in enumerate(self.version.levels):
             tables = [table for table in level
                       if table.properties.least_key < end and table.properties.greatest_key >= start

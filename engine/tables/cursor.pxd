@@ -20,6 +20,7 @@ cdef class TableCursor(Cursor):
     cdef Loads loads
     cdef Decompressor decompressor
     cdef uint64_t readahead_bytes
+    cdef uint64_t passed_bytes         # read from the disk so far
     cdef int cached                    # 0: the cache is passed by
     cdef BlockPlace place
     cdef uint32_t segment              # which one `meta` describes

@@ -38,8 +38,9 @@ cdef inline void trim(Buffer* buffer) noexcept nogil:
 cdef class TableCursor(Cursor):
     """A Cursor over the entries of a table.
 
-    Without `loads` it reads the disk itself, `readahead_bytes` at once, and may live in any thread; the
-    cache is passed by, unless `cached` (PEEK or FILL). With `loads` it uses cache and page cache only, on
+    Without `loads` it reads the disk itself, and may live in any thread; the cache is passed by, unless
+    `cached` (PEEK or FILL). Every block that it reads is decompressed, so its reads begin with one block and
+    grow up to `readahead_bytes`. With `loads` it uses cache and page cache only, on
     the loop: when a block is missing, seek and advance return NEEDS_DISK, `valid` is 0, and that block and
     those behind it up to `readahead_bytes` are noted; seek again after the install."""
 
@@ -275,7 +276,7 @@ cdef class TableCursor(Cursor):
         for i in range(first, self.meta.index.count):
             length = load32(self.meta.index.lengths + <size_t>i * 4)
             if i > first and (
-                size + length > self.readahead_bytes
+                size + length > min(self.readahead_bytes, self.passed_bytes // 2)
                 or load64(self.meta.index.offsets + <size_t>i * 8) != offset + size
                 or (self.cached and self._is_cached(offset + size))
             ):
@@ -285,6 +286,7 @@ cdef class TableCursor(Cursor):
             i = self.meta.index.count
         self._read_pieces(offset, size, self.meta.index.lengths + <size_t>first * 4, i - first, &self.raw)
         self.run_count = <uint32_t>(self.pieces.used // sizeof(Piece))
+        self.passed_bytes += size
         return 0
 
     cdef bint _is_cached(self, uint64_t offset) noexcept nogil:

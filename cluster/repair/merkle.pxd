@@ -25,6 +25,7 @@ cdef class Tree:
     cdef uint64_t* ripe            # the least ripe_hlc of each slot's records
     cdef uint64_t* dirty           # one bit a leaf: the Replica's, for these slots
     cdef list ranges_of(self, Summary summary)
+    cdef bint is_small_gap(self, int first, int end) except -1
 
 
 cdef class Gather(Walk):

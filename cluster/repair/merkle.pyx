@@ -40,7 +40,7 @@ cdef uint64_t NEVER = ~<uint64_t>0
 cdef uint64_t ALL_LEAVES = ~<uint64_t>0
 
 LEAVES_OF_SLOT = LEAVES
-GAP_LEAVES = 4                 # clean leaves that a walk rather reads than seeks over
+GAP_LEAVES = 4                 # clean leaves with records that a walk rather reads than seeks over
 
 
 def leaf_start(leaf):
@@ -111,7 +111,7 @@ cdef class Tree:
             for leaf in range(slot * LEAVES, (slot + 1) * LEAVES):
                 if not summary.covered[slot] >> (leaf & 63) & 1:
                     continue
-                if first >= 0 and leaf - last - 1 <= GAP_LEAVES:
+                if first >= 0 and self.is_small_gap(last + 1, leaf):
                     for gap in range(last + 1, leaf):
                         summary.covered[gap >> 6] |= <uint64_t>1 << (gap & 63)
                 else:
@@ -121,6 +121,15 @@ cdef class Tree:
                 last = leaf
         ranges.append((leaf_start(base + first), leaf_start(base + last + 1)))
         return ranges
+
+    cdef bint is_small_gap(self, int first, int end) except -1:
+        """Return whether the leaves from `first` up to `end` are few, and hardly any of them has records."""
+        cdef int leaf, filled = 0
+        if end - first > LEAVES:
+            return False
+        for leaf in range(first, end):
+            filled += self.sums[leaf >> 6] != 0 and self.leaves[leaf] != 0
+        return filled <= GAP_LEAVES
 
     def put(self, Summary summary):
         """Take in what a walk has found. Leaves written meanwhile are dirty again already."""

@@ -21,6 +21,7 @@ from resp_kv.shell.storage.rows cimport give_row
 
 cdef enum:
     WALKED_AT_ONCE = 8192          # records between two looks at whether a walk should pause or end
+    SEEK_RECORDS = 64              # that take as long as a seek
 
 
 cdef class Walking:
@@ -32,6 +33,7 @@ cdef class Walking:
     cdef public object pause
     cdef Cursor keys, items, heads         # the last two may be None
     cdef bint has_item
+    cdef int unpaused                      # records since the last pause
     cdef Buffer item_key                   # of the item at hand, without the top bit
     cdef Liveness liveness
 
@@ -52,7 +54,9 @@ cdef class Walking:
         self.snapshot.close()
 
     def go(self):
-        ranges, self.keys = self.walk.ranges, self.snapshot.cursor()
+        ranges = self.walk.ranges
+        if ranges:
+            self.keys = self.snapshot.cursor_between(ranges[0][0], ranges[-1][1])
         if self.walk.sees_items and ranges:
             self.items = self.snapshot.cursor_between(
                 stored_at(ranges[0][0]), stored_at(ranges[-1][1]), self.walk.since_hlc)
@@ -97,8 +101,10 @@ cdef class Walking:
                     else:
                         self.keys.advance()
                     seen += 1
-            if self.pause is not None and seen:
-                self.pause(seen)
+            self.unpaused += seen + SEEK_RECORDS
+            if self.pause is not None and self.unpaused >= WALKED_AT_ONCE:
+                self.pause(self.unpaused)
+                self.unpaused = 0
         if not going:
             self.walk.stopped_at = key[:key_bytes] + b"\0"
         return going and not self.walk.aborted

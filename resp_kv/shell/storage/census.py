@@ -24,6 +24,7 @@ REST = 50                       # times as long as a count took
 BURST_S = 2.0                   # of counting without a rest
 AWAITED_S_MAX = 1.0             # nobody waits for a count that took longer the last time
 QUIET_S = 10.0
+FRESH = 2                       # without writes, a count is used again for so many times as long as it took
 
 
 class Census:
@@ -36,7 +37,7 @@ class Census:
         self.found = None                # (of all slots, of the shown ones)
         self.running = None              # the Token of the count under way
         self.stopping = False
-        self.rested_s = self.took_s = 0.0
+        self.rested_s = self.took_s = self.ended_s = 0.0
         self.counted = None              # the state of the store that was counted last
         self.outdated = False            # the count under way
         self.position, self.written_s = None, 0.0
@@ -55,9 +56,16 @@ class Census:
         """Begin a count if the last one is out of date and the ration allows it. Return a Token if that is
         worth waiting for, else None."""
         has_deadlines = self.found is not None and any(counts[1] for counts in self.found[0].values())
-        if (has_deadlines or self.state() != self.counted) and self.entries() > COUNTED_AT_ONCE:
+        is_outdated = (has_deadlines or self.state() != self.counted) and not self.is_fresh()
+        if is_outdated and self.entries() > COUNTED_AT_ONCE:
             self.start()
         return self.running if self.took_s <= AWAITED_S_MAX else None
+
+    def is_fresh(self):
+        """Return whether the last count has just ended, and only expiry can have changed it. Clients send
+        INFO several times while they connect, and each would wait for a count of its own."""
+        return self.counted is not None and self.state()[:-1] == self.counted[:-1] and (
+            self.loop.time() < self.ended_s + FRESH * self.took_s)
 
     def tick(self):
         """Call this now and then."""
@@ -75,7 +83,7 @@ class Census:
         self.rested_s = self.took_s = 0.0
 
     def state(self):
-        return self.engine.written_position, self.engine.dirty(), self.shared.expired, self.shared.shown
+        return self.engine.written_position, self.engine.dirty(), self.shared.shown, self.shared.expired
 
     def entries(self):
         """Versions in memory and in tables; what is being flushed counts as many."""
@@ -112,7 +120,8 @@ class Census:
         if self.outdated:
             self.outdated = False
             return
-        self.took_s = self.loop.time() - began_s
+        self.ended_s = self.loop.time()
+        self.took_s = self.ended_s - began_s
         self.rested_s = max(self.rested_s, began_s) + REST * self.took_s
         try:
             self.found = done.result() or self.found

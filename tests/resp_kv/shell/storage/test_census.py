@@ -50,6 +50,21 @@ async def test_many_are_counted_in_the_background_and_again_after_a_write(rig, c
     assert await counted(census) == {0: (999, 0, 0)}
 
 
+async def test_deadlines_alone_do_not_repeat_a_count_that_has_just_ended(rig, census):
+    rig.raw(b"PEXPIRE key:1 10\r\n")
+    census.refresh()
+    await counted(census)
+    census.ended_s += 60
+    assert census.refresh() is None
+    rig.raw(b"DEL key:2\r\n")
+    census.refresh()
+    assert await counted(census) == {0: (999, 1, 10)}
+    rig.advance(10)
+    census.ended_s -= 60
+    census.refresh()
+    assert await counted(census) == {0: (998, 0, 0)}
+
+
 async def test_counts_are_rationed(rig, census, monkeypatch):
     monkeypatch.setattr(module, "BURST_S", 0)
     monkeypatch.setattr(module, "REST", 10**9)

@@ -67,7 +67,7 @@ class Options:
 
     # Reading ahead.
     scan_readahead_bytes: int = 256 * KIB
-    """Blocks that one load of a scan asks for at once."""
+    """Blocks that one load of a scan asks for at once, at most."""
     compaction_readahead_bytes: int = 1 * MIB
 
     def __post_init__(self):

@@ -177,3 +177,14 @@ def test_a_thread_reads_a_pinned_sequence_while_the_owner_writes(seed):
     reader.join()
     memtable.let_go()
     assert not wrong
+
+
+@pytest.mark.parametrize("seed", range(5))
+def test_a_bucket_is_sorted_wherever_its_keys_begin_to_differ(seed):
+    draw, memtable = random.Random(seed), Memtable()
+    prefixes = [b"ab" + filler * size for filler in (b"\0", b"\xff") for size in (0, 7, 8, 30, 2000)]
+    keys = list(dict.fromkeys(draw.choice(prefixes) + bytes(draw.choices(b"\0\0a\xff", k=draw.randrange(20)))
+                              for _ in range(5000)))
+    for sequence, key in enumerate(keys, 1):
+        memtable.store(Record(key, b"", 1, 3), sequence)
+    assert [record.key for record in records(memtable)] == sorted(keys)

@@ -282,3 +282,11 @@ def test_parcels_there_and_back():
     for cut in range(1, len(packed(records[:1]))):
         with pytest.raises(ValueError):
             unpacked(packed(records[:1])[:cut])
+
+
+def test_dirty_leaves_with_only_empty_ones_between_them_are_one_range(tmp_path):
+    held = Held(tmp_path)
+    held.tree.begin()
+    held.replica.apply_all([Version(stored_key(0, b"%d{t}" % number), HLC, ACTOR) for number in range(8)])
+    assert held.tree.dirty_leaves() > 4 and len(held.tree.begin().ranges) == 1
+    held.engine.close()

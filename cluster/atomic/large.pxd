@@ -14,7 +14,7 @@ cdef class Draft:
     cdef set added
     cdef bint is_new
     cdef State state                       # of the head that its last change has written
-    cdef list versions                     # [(subkey, Version), ...] once the run has ended
+    cdef list versions                     # of its items, once the run has ended
     cdef uint64_t checksum
     cdef int note(self, dict changes, added) except -1
 

@@ -27,6 +27,7 @@ from cluster.versions.head cimport Origin, cover_at, exists, live_items
 from cluster.versions.joining cimport (
     begun, delete, expire, item_cover, join, spread, with_checksum, with_items, without_items)
 from cluster.versions.state cimport state_of_head
+from cpython.dict cimport PyDict_Update
 from libc.stdint cimport uint32_t
 
 from cluster.atomic.claiming import Claiming, is_claimed
@@ -60,7 +61,7 @@ cdef class Draft:
     cdef int note(self, dict changes, added) except -1:
         """What a run sets stays set, whatever it adds later."""
         if not added and not self.added:
-            self.changes.update(changes)
+            PyDict_Update(self.changes, changes)
             return 0
         for subkey, value in changes.items():
             if subkey not in added:
@@ -141,7 +142,7 @@ cdef class LargeCollections:
 
     def versions(self):
         """Return the Versions of items that `finish` has made."""
-        return [version for draft in self.drafts.values() for _, version in (<Draft>draft).versions or ()]
+        return [version for draft in self.drafts.values() for version in (<Draft>draft).versions or ()]
 
     def end(self, bint is_proposed):
         """The command has ended, and its writes are on their way or not."""
@@ -238,7 +239,7 @@ cdef class LargeCollections:
         to. `value` has them already. An empty one is deleted, unless it is a stream."""
         cdef State state = self.view.state(stored)
         cdef Draft draft = self.drafts.get(stored)
-        if len(changes) > REMOVED_ITEMS_MAX and draft is not None and value is draft.copy.value and (
+        if len(changes) > <Py_ssize_t>REMOVED_ITEMS_MAX and draft and value is draft.copy.value and (
                 0 < len(value) < len(changes) // 2 and value.tag != b"h") and is_rest_short(draft.copy):
             return self.write_rest(stored, draft, changes)
         if draft is not None and draft.state is state and value is draft.copy.value and len(value):

@@ -150,6 +150,9 @@ cdef int count_below(Node* node, uint64_t number, PyObject* text, bint inclusive
     if low < high and node.items[high - 1].number <= number and (      # lists and streams grow at the end
             compare(&node.items[high - 1], number, text) < inclusive):
         return high
+    if low < high and node.items[low].number >= number and (           # and shrink at the beginning
+            compare(&node.items[low], number, text) >= inclusive):
+        return low
     while low < high:
         middle = (low + high) >> 1
         if compare(&node.items[middle], number, text) < inclusive:

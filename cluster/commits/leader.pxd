@@ -73,6 +73,7 @@ cdef class Entry(Course):
     cdef EntryHead head
     cdef list changes                      # its Versions
     cdef Py_ssize_t size                   # of these
+    cdef Py_ssize_t staged_count           # the rest are items, which their WorkingCopy shows to commands
     cdef uint64_t began_ms
     cdef Proposer proposer
     cdef bint is_pop                       # it only takes elements away

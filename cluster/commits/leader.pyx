@@ -195,7 +195,10 @@ cdef class Leader:
     cdef int stage(self, Entry entry) except -1:
         cdef Version change
         for change in entry.changes:
+            if change.subkey is not None:
+                break
             self.staged[change.key] = change
+            entry.staged_count += 1
         self.writes.replica.staged_entries += 1
         self.writes.count(entry.request, 1)
         self.writes.begun += entry.size != 0
@@ -226,9 +229,11 @@ cdef class Leader:
 
     cdef int unstage(self, Entry entry) except -1:
         cdef Version change
+        cdef Py_ssize_t at
         self.writes.replica.staged_entries -= 1
         self.queued_bytes -= entry.size
-        for change in entry.changes:
+        for at in range(entry.staged_count):
+            change = entry.changes[at]
             later = self.staged.pop(change.key, change)
             if later is not change:
                 self.staged[change.key] = later

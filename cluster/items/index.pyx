@@ -191,7 +191,11 @@ cdef class ItemIndex(Resident):
             return 0
         before = None if old is None else tree.decoded(old.value)
         after = None if new is None else tree.decoded(new.value)
-        tree.adjust(number_at(place + 1, PLACE_BYTES - 1), either.text, before, after)
+        cdef uint64_t number = number_at(place + 1, PLACE_BYTES - 1)
+        if old is None and (place - KIND_BYTES)[0] in b"lx":
+            return tree.adjust(number, new.text, None, after,
+                               directory.segment_for_push(tree, number, new.text, self.is_stream))
+        tree.adjust(number, either.text, before, after)
         if not tree.has_scores or (old is not None and new is not None and old.value == new.value):
             return 0
         tree = self.trees[1]

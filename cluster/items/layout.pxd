@@ -24,5 +24,6 @@ cdef bint is_too_long(Py_ssize_t prefix_bytes, bytes text) noexcept
 cpdef Version put_version(bytes prefix, bytes subkey, bytes value, uint64_t hlc, uint64_t actor)
 cdef bint take_shown_item(Row* row) except -1
 cdef LiveItem live_item(bytes key, const Row* row, dict cover)
+cdef bint add_digest(uint64_t* total, bytes key, const Row* row, dict cover) except -1
 cpdef uint32_t witness_for(Head head) except? 0
 cdef bint has_witness(Head head) except -1

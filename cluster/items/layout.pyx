@@ -102,7 +102,7 @@ cdef bytes text_of(uint8_t tag, bytes subkey, char* section, uint64_t* number):
         if not subkey or subkey[0] != c"x":
             section[0], number[0] = LOOSE, 0
             return subkey
-        subkey = subkey[1:]
+        subkey = PyBytes_AS_STRING(subkey)[1:len(subkey)]
     if len(subkey) < 16:
         raise ValueError("a position or an id has at least sixteen bytes")
     number[0] = number_at(subkey, 8)
@@ -165,10 +165,7 @@ cdef LiveItem live_item(bytes key, const Row* row, dict cover):
     cdef LiveItem item = LiveItem.__new__(LiveItem)
     cdef const char* at = PyBytes_AS_STRING(key)
     cdef Py_ssize_t start = item_prefix_bytes(at), size = len(key) - start - PLACE_BYTES
-    item.hlc, item.actor = shown.hlc, shown.actor
-    item.digest = fold(folded(fold(shown.hlc, shown.actor), at + start, len(key) - start), 0)
-    if shown.actor & 1:                    # a merge changes the number, and not its dot
-        item.digest = folded(item.digest, shown.value, shown.value_bytes)
+    item.hlc, item.actor, item.digest = shown.hlc, shown.actor, digest_of(key, &shown)
     item.value = shown.value[:shown.value_bytes]
     if size <= text_bytes_max(start):
         item.text = at[start + PLACE_BYTES:len(key)]
@@ -176,6 +173,23 @@ cdef LiveItem live_item(bytes key, const Row* row, dict cover):
         size = LENGTH_BYTES + int.from_bytes(item.value[:LENGTH_BYTES], "little")
         item.text, item.value = item.value[LENGTH_BYTES:size], item.value[size:]
     return item
+
+
+cdef bint add_digest(uint64_t* total, bytes key, const Row* row, dict cover) except -1:
+    """Add the digest of `live_item` to a sum, and return whether there is such an item."""
+    cdef Row shown = row[0]
+    if not take_shown_item(&shown) or is_covered(cover, shown.hlc, shown.actor):
+        return False
+    total[0] += digest_of(key, &shown)
+    return True
+
+
+cdef inline uint64_t digest_of(bytes key, const Row* shown) noexcept:
+    """The value of a number that was added to counts, since a merge changes that and not its dot."""
+    cdef const char* at = PyBytes_AS_STRING(key)
+    cdef Py_ssize_t start = item_prefix_bytes(at), size = PyBytes_GET_SIZE(key) - start
+    cdef uint64_t digest = fold(folded(fold(shown.hlc, shown.actor), at + start, size), 0)
+    return folded(digest, shown.value, shown.value_bytes) if shown.actor & 1 else digest
 
 
 cdef inline uint64_t folded(uint64_t digest, const char* text, Py_ssize_t size) noexcept:

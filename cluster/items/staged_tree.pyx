@@ -9,6 +9,7 @@ the replica does that when an entry is applied, and `follow` and `settle` then k
 
 from cluster.collections.tree cimport Item, item_at
 from cpython.object cimport PyObject
+from libc.string cimport memcpy
 
 
 cdef class StagedTree(Tree):
@@ -17,7 +18,7 @@ cdef class StagedTree(Tree):
 
     def __init__(self, Tree base not None, bint is_index):
         self.base, self.is_index, self.shown, self.hidden = base, is_index, Tree(), Tree()
-        self.size, self.found.count, self.found.is_leaf = base.size, 1, True
+        self.size, self.found.is_leaf = base.size, True
 
     # -- by key -------------------------------------------------------------------------------
 
@@ -55,7 +56,7 @@ cdef class StagedTree(Tree):
 
     cdef Place at(self, Py_ssize_t rank) except *:
         """Find the last key of the base that has at most `rank` items before it. The wanted item is that one,
-        or one of those that are shown behind it. The place is good until the next call."""
+        or one of those that are shown behind it. The place is good until any paged tree is used again."""
         if not self.shown.size and not self.hidden.size:
             return self.base.at(rank)
         if not self.base.size or not 0 <= rank < self.size:
@@ -70,7 +71,7 @@ cdef class StagedTree(Tree):
             if self.hidden.rank(item.number, <object>item.text, False) == self.hidden.size and (
                     not self.shown.rank(item.number, <object>item.text, True)):
                 self.last = high
-                return self.copy_of(place)
+                return self.with_rest_of_leaf(place)
         while low < high:                  # pops and ranges ask for neighbours, so those are tried first
             if tries > 2 or not low < probe <= high:
                 probe = (low + high + 1) >> 1
@@ -102,7 +103,18 @@ cdef class StagedTree(Tree):
         cdef Item* item = item_at(place)
         self.found_text, self.found_value = <object>item.text, <object>item.value
         self.found.items[0] = Item(item.number, <PyObject*>self.found_text, <PyObject*>self.found_value)
+        self.found.count = 1
         return Place(&self.found, 0)
+
+    cdef Place with_rest_of_leaf(self, Place place) except *:
+        """`copy_of` for a place behind all that is hidden. Steps go on through its leaf if none of the shown
+        items stands in there."""
+        cdef Place copy = self.copy_of(place)
+        cdef Item* last = &place.leaf.items[place.leaf.count - 1]
+        if not self.shown.rank(last.number, <object>last.text, True):
+            self.found.count = place.leaf.count - place.index
+            memcpy(self.found.items, item_at(place), self.found.count * sizeof(Item))
+        return copy
 
     cdef int expect(self, Py_ssize_t count) except -1:
         return self.base.expect(count)

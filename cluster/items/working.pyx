@@ -83,9 +83,9 @@ cdef class WorkingCopy(Watcher):
         """Return {subkey: value or None} of the pending Versions, with the changes of the run on top."""
         cdef dict staged = {}
         cdef Version version
-        for subkey, version in self.pending.values():
+        for version in self.pending.values():
             item = item_in(version, self.cover)
-            staged[subkey] = None if item is None else (<LiveItem>item).value
+            staged[version.subkey] = None if item is None else (<LiveItem>item).value
         staged.update(changes)
         return staged
 
@@ -125,12 +125,10 @@ cdef class WorkingCopy(Watcher):
     # -- writes in flight ---------------------------------------------------------------------
 
     cdef int propose(self, object name, Head head, dict changes, list versions) except -1:
-        """The run's writes, [(subkey, Version), ...], are on their way, under this head."""
+        """The run's Versions are on their way, under this head."""
         cdef Version version
-        cdef tuple pair
-        for pair in versions:
-            version = pair[1]
-            self.pending[version.key] = pair
+        for version in versions:
+            self.pending[version.key] = version
         self.name, self.cover, self.is_writing = name, item_cover(head, head.cover), False
         self.arrival = None if self.tag == c"x" or self.tag == c"l" else in_order(self.arrival, changes)
         if self.value is not None and self.tag == c"x":
@@ -146,22 +144,23 @@ cdef class WorkingCopy(Watcher):
             self.value is not None and section == TREE and self.tree.hidden.get(number, text) is None)
 
     cdef int item_applied(self, bytes key, const Row* row, LiveItem old, LiveItem new) except -1:
-        cdef tuple pair = self.pending.get(key)
+        cdef Version version = self.pending.pop(key, None)
         cdef const char* place = <const char*>key + item_prefix_bytes(key)
-        if pair is None:
+        if version is None:
             if old is not new and not self.unborn_hlc:     # another node has written
                 self.name = self.value = None
             return 0
-        cdef Version version = pair[1]
         cdef bint is_last = row.hlc == version.hlc and (row.actor & 1 or row.annotation == version.annotation)
-        if is_last:
-            del self.pending[key]
+        if not is_last:
+            self.pending[key] = version
         if self.is_writing or self.index.cursor is not None:
             self.value = None
         if self.value is None or self.unborn_hlc or place[0] != TREE:
             return 0
         cdef uint64_t number = number_at(place + 1, PLACE_BYTES - 1)
-        cdef bytes text = (<bytes>pair[0])[self.tag == c"x":]
+        cdef bytes text = version.subkey
+        if self.tag == c"x":
+            text = (<char*>text)[1:len(text)]
         if self.order is not None:
             follow_order(self.order, text, old, new, version if is_last else None, self.cover)
         if is_last:

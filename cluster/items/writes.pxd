@@ -1,5 +1,4 @@
 from cluster.items.index cimport ItemIndex
-from cluster.items.layout cimport LiveItem
 from cluster.versions.row cimport Row
 from cluster.versions.version cimport Version
 from libc.stdint cimport uint64_t
@@ -11,7 +10,7 @@ cdef class ItemWrites:
     cdef uint64_t hlc, actor
     cdef bint is_score
     cdef uint64_t added, removed           # the sums of the digests of the items that come and go
-    cdef list versions                     # [(subkey, Version), ...]
+    cdef list versions
     cdef int write(self, bytes subkey, bytes value, bint adds, bint is_new) except -1
     cdef Version counted(self, bytes key, bytes value, const Row* there, bint is_live)
-    cdef Version removal(self, bytes key, const Row* there)
+    cdef Version removal(self, Version version, const Row* there)

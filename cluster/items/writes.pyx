@@ -1,6 +1,6 @@
 """Turning the changes that a run has made to a large collection into Versions of its items (layout.pyx)."""
 
-from cluster.items.layout cimport is_too_long, live_item, put_version, stored_at
+from cluster.items.layout cimport add_digest, is_too_long, put_version, stored_at
 from cluster.placement.keys cimport KIND_BYTES
 from cluster.storage.store cimport FOUND
 from cluster.versions.count cimport count_after
@@ -14,7 +14,7 @@ cdef enum:
 
 cdef class ItemWrites:
     """The writes of one run, all with one dot. What an item was is taken from the `pending` Versions,
-    {key: (subkey, Version)}, and else from the store."""
+    by key, and else from the store."""
 
     def __init__(self, ItemIndex index, dict pending, dict cover, uint64_t hlc, uint64_t actor):
         self.index, self.pending, self.cover, self.hlc, self.actor = index, pending, cover, hlc, actor
@@ -24,30 +24,27 @@ cdef class ItemWrites:
         """Set an item, or remove it with None. It `adds` if it is a number that was added to. One that
         `is_new` is known not to live in the store. Waits for the disk."""
         cdef Version version = put_version(self.index.items, subkey, value or b"", self.hlc, self.actor)
-        cdef tuple staged = self.pending.get(version.key) if self.pending else None
+        cdef Version staged = self.pending.get(version.key) if self.pending else None
         cdef Row found, row
         cdef const Row* there = NULL
-        cdef LiveItem old = None
         if staged is not None:
-            (<Version>staged[1]).lend(&found)
+            staged.lend(&found)
             there = &found
         elif (adds or not is_new) and self.index.fetch(stored_at(version.key), &found) == FOUND:
             there = &found
-        if there != NULL:
-            old = live_item(version.key, there, self.cover)
+        cdef bint is_live = there != NULL and add_digest(&self.removed, version.key, there, self.cover)
         if value is None:
-            if old is None:
+            if not is_live:
                 return 0
-            version = self.removal(version.key, there)
+            version = self.removal(version, there)
         elif adds and not is_too_long(len(self.index.items), subkey) and (
                 there == NULL or there.hlc < self.hlc):
-            version = self.counted(version.key, value, there, old is not None)
-        if old is not None:
-            self.removed += old.digest
+            version = self.counted(version.key, value, there, is_live)
         if value is not None:
             version.lend(&row)
-            self.added += live_item(version.key, &row, None).digest
-        self.versions.append((subkey, version))
+            add_digest(&self.added, version.key, &row, None)
+        version.subkey = subkey
+        self.versions.append(version)
         return 0
 
     cdef Version counted(self, bytes key, bytes value, const Row* there, bint is_live):
@@ -68,12 +65,14 @@ cdef class ItemWrites:
         return version_of(key, put(state, state.seen, self.hlc, self.actor | 1, value, False, 0, SIBLINGS_MAX,
                                    count))
 
-    cdef Version removal(self, bytes key, const Row* there):
+    cdef Version removal(self, Version version, const Row* there):
         if not there.actor & 1:
-            return Version(key, there.hlc, there.actor, 0, max(self.hlc, there.annotation + 1), True)
+            version.hlc, version.actor, version.tombstone, version.value = there.hlc, there.actor, True, b""
+            version.annotation = max(self.hlc, there.annotation + 1)
+            return version
         cdef State state = state_of(there)
         cdef uint64_t hlc = max(self.hlc, there.hlc + 1)
-        return version_of(key, put(state, state.seen, hlc, self.actor | 1, b"", True))
+        return version_of(version.key, put(state, state.seen, hlc, self.actor | 1, b"", True))
 
 
 cdef Version version_of(bytes key, State state):

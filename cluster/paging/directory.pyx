@@ -7,7 +7,7 @@ when it is empty and never merged before. Splitting a segment moves no record: i
 from cluster.collections.prefetch cimport prefetch_line
 from cluster.collections.tree cimport Item, Node, Place, Tree, item_at, step
 from cluster.errors import NeedsDisk
-from cluster.paging.page cimport BOUND_BYTES_MAX, Page, encode_children, new_page
+from cluster.paging.page cimport BOUND_BYTES_MAX, encode_children, new_page
 from cluster.paging.paged_tree cimport item_bytes
 from libc.stdint cimport int64_t, uint64_t
 
@@ -25,6 +25,44 @@ cdef int clear(PagedTree tree) except -1:
     segment.weigh()
     tree.top.is_dirty = True
     return tree.top.adopt([segment])
+
+
+cdef Page segment_for_push(PagedTree tree, uint64_t number, bytes text, bint has_ties):
+    """Return the segment for a new item of a list or stream that a replica applies.
+
+    An item beyond a full segment at an end begins a new one. So these are seldom split, and need not be in
+    memory. Only where numbers repeat (`has_ties`) does the last one stay loaded, to tell what lies beyond."""
+    cdef Page segment = tree.segment_for(number, text, NULL), branch = segment.parent
+    if segment.count < <int64_t>SEGMENT_ITEMS and segment.bytes < <int64_t>SEGMENT_BYTES:
+        return segment
+    cdef bint is_before = segment is branch.children[0] and number < segment.least
+    cdef bytes bound = bound_behind(segment, number, text) if segment is branch.children[-1] else None
+    if not is_before and bound is None:
+        return segment
+    cdef Page new = new_page(tree.top.cache, False)
+    if is_before:
+        new.low_number, new.low_text = segment.low_number, segment.low_text
+        segment.low_number, segment.low_text = segment.least, b""
+    else:
+        new.low_number, new.low_text = number, bound
+    branch.adopt([new, *branch.children] if is_before else [*branch.children, new])
+    if not tree.is_read_in_order:
+        segment.unload()
+    if tree.is_read_in_order or has_ties:
+        new.items = Tree()
+    return new
+
+
+cdef bytes bound_behind(Page segment, uint64_t number, bytes text):
+    """Return the text of a bound between all items of a segment and a key, or None."""
+    if number > segment.most:
+        return b""
+    if segment.items is None:
+        return None
+    cdef Item* last = item_at(segment.items.at(segment.count - 1))
+    if last.number != number or <bytes>last.text >= text:
+        return None
+    return shortest_bound(<bytes>last.text, text)
 
 
 cdef int rebalance(PagedTree tree, list freed) except -1:

@@ -37,7 +37,7 @@ cdef class PagedTree(Tree):
     cdef object look_up(self, Page segment, uint64_t number, bytes text)
     cdef int change(self, Page segment, uint64_t number, bytes text, object value, int64_t count,
                     int64_t gained_bytes) except -1
-    cdef int adjust(self, uint64_t number, bytes text, object old, object new) except -1
+    cdef int adjust(self, uint64_t number, bytes text, object old, object new, Page segment=*) except -1
     cdef int enter(self, Page segment, uint64_t number, bytes text, object value, int64_t count,
                    int64_t gained_bytes) except -1
     cdef int resize(self, Page segment, int64_t count, int64_t gained_bytes) except -1

@@ -207,12 +207,13 @@ cdef class PagedTree(Tree):
             segment.overlay[number, text] = value
         return self.enter(segment, number, text, value, count, gained_bytes)
 
-    cdef int adjust(self, uint64_t number, bytes text, object old, object new) except -1:
+    cdef int adjust(self, uint64_t number, bytes text, object old, object new, Page segment=None) except -1:
         """Follow a change of a record that somebody else writes. None stands for no item.
 
         A segment that nobody reads in order is kept up to date only while it grows, since it is needed then
         to be split."""
-        cdef Page segment = self.segment_for(number, text, NULL)
+        if segment is None:
+            segment = self.segment_for(number, text, NULL)
         if old is not None and segment.items is not None and not self.is_read_in_order:
             segment.unload()
         return self.enter(segment, number, text, new, (new is not None) - (old is not None),
@@ -317,6 +318,10 @@ cdef inline bint is_below(uint64_t number, object text, Page page) except -1:
 cdef inline Py_ssize_t child_index(Page branch, uint64_t number, object text) except -1:
     """Which child a key belongs to."""
     cdef Py_ssize_t low = 1, high = len(branch.children), middle
+    if high == 1 or is_below(number, text, <Page>branch.children[1]):      # queues are used at their ends
+        return 0
+    if not is_below(number, text, <Page>branch.children[high - 1]):
+        return high - 1
     while low < high:
         middle = (low + high) >> 1
         if is_below(number, text, <Page>branch.children[middle]):

@@ -197,6 +197,7 @@ def test_the_memory_of_a_deleted_collection_is_freed_in_steps(nodes):
         client.run("RPUSH", "l", *["v" * 1000] * 100)
         for node in nodes:
             node.engine.run_steps()
+    assert client.run("LPOS", "l", "absent") is None       # loads all segments
     client.run("DEL", "l")
     turns = 0
     while residents.end_turn():

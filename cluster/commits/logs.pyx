@@ -17,6 +17,7 @@ from struct import Struct
 from cluster.bus.wire cimport APPEND, APPENDED, COMPLETED, LOCAL_LOG, VOTE
 from cluster.commits.follower cimport receive_entries
 from cluster.commits.log cimport group_of, member_in
+from cluster.commits.lookahead cimport DEPTHS, prefetch_entry
 from cluster.requests.request cimport Request
 from cluster.storage.store cimport PREFETCH_MAX, Span
 from libc.stdint cimport uint32_t
@@ -221,9 +222,14 @@ cdef class CommitLogs(FrameHandler):
         cdef Span[PREFETCH_MAX] keys
         cdef Request request
         cdef uint64_t number, stop, first = frame.header.request, end = first + frame.header.level
-        cdef int count
+        cdef int count, depth
         while first < end:
             count, stop = 0, first + min(end - first, <uint64_t>PREFETCH_MAX)
+            for number in range(first, stop):
+                self.coordinator.requests.prefetch(number)
+            for depth in range(<int>DEPTHS):
+                for number in range(first, stop):
+                    prefetch_entry(self, self.coordinator.requests.find(number), depth)
             for number in range(first, stop):
                 request = self.coordinator.requests.find(number)
                 if request is not None and request.changes and not request.tally.acks:     # applied next

@@ -4,11 +4,13 @@ A batch of database 0 uses up to 256 logs, each for one or two commands. Their o
 a caller makes DEPTHS passes over its logs, and each pass follows the pointers that the last one has fetched.
 """
 
-from cluster.commits.leader cimport Leader
+from cluster.commits.leader cimport Entry, Leader
 from cluster.commits.log cimport ReplicaLog
 from cluster.commits.logs cimport CommitLogs
 from cluster.quorum.plan cimport Plan
+from cluster.requests.request cimport Request
 from cluster.storage.store cimport prefetch_line
+from cluster.versions.version cimport Version
 from cpython.list cimport PyList_GET_ITEM
 
 cdef enum:
@@ -32,6 +34,23 @@ cdef inline void prefetch_log(CommitLogs logs, int group, int depth) noexcept:
             prefetch_line(<void*>leader.staged)
     else:
         prefetch_line(leader.log.held)
+
+
+cdef inline void prefetch_entry(CommitLogs logs, Request request, int depth) noexcept:
+    """The same for an entry whose answer has come."""
+    if request is None or not request.is_logged:
+        return
+    if depth == 0:
+        prefetch_line(<void*>request.tally)
+        prefetch_line(<void*>request.key)
+        prefetch_line(<void*>request.changes)
+        prefetch_object(<void*>request.course, sizeof(Entry))
+    elif request.changes and type(request.course) is Entry:
+        prefetch_log(logs, (<Entry>request.course).head.group, depth - 1)
+        if depth == 1:
+            prefetch_object(PyList_GET_ITEM(request.changes, 0), sizeof(Version))
+        else:
+            prefetch_object(<void*>(<Version>request.changes[0]).value, LINE_BYTES)
 
 
 cdef inline void prefetch_object(const void* start, size_t size) noexcept:

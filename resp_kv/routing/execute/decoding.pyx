@@ -5,7 +5,7 @@ executor.pyx says which commands are run for another node.
 
 from cluster.atomic.task cimport Levels
 from cluster.bus.wire cimport RESP3, STRICT
-from cluster.placement.keys cimport stored_key
+from cluster.placement.keys cimport DATABASE_AT, stored_key
 from cluster.storage.keyspace cimport Keyspace
 from cpython.list cimport PyList_New, PyList_SET_ITEM
 from cpython.ref cimport Py_INCREF
@@ -69,10 +69,10 @@ cdef int unpack(Job job, node) except -1:
 
 cdef int take_commands(Job job, list lines, list keyspaces) except -1:
     """Fill in `queued`, or `row` and `args` if that is None, and the stored keys."""
-    cdef int db = job.db
+    cdef int db = job.db, at
     cdef Command row = None
     cdef bytes name = None
-    cdef list args, stored
+    cdef list args, stored = None, before = None
     if job.queued is None:
         job.row, job.args = known_row(lines[0]), lines[0]
         job.stored = locked_by(job.row, checked_keys(keyspaces, db, job.row, job.args, False))
@@ -84,35 +84,46 @@ cdef int take_commands(Job job, list lines, list keyspaces) except -1:
             row = known_row(args)
             name = None if row.parent else args[0]
         if row.route == ONE_KEY and row.handler is not None and row.arity_fits(len(args)):
-            job.stored.append(stored_key((<Keyspace>keyspaces[db]).database, args[1]))
+            job.stored.append(job.stored[-1] if is_alike(args, before, 1)
+                              else stored_key((<Keyspace>keyspaces[db]).database, args[1]))
         else:
             db = database_after(row, args, db, keyspaces)
-            stored = checked_keys(keyspaces, db, row, args, True)
+            if row.route == SCRIPT and is_alike(args, before, 2) and len(stored) > 1:
+                stored = [key if args[at] is before[at] else stored_key((<bytes>key)[DATABASE_AT], args[at])
+                          for at, key in enumerate(stored, 3)]
+            else:
+                stored = checked_keys(keyspaces, db, row, args, True)
             if stored and not are_together(stored):
                 raise BadFrame("a command whose keys are not those of its frame")
             job.stored += stored
             job.has_one_key_each &= len(stored) == 1
         job.queued.append((row, args))
         job.is_all_blind = job.is_all_blind and traits_of(row, args) & BLIND
+        before = None if name is None else args
     return 0
 
 
+cdef inline bint is_alike(list args, list before, int at) except -1:
+    """Return whether a line has the command and the length of the one before, and shares a word with it."""
+    return before is not None and args[0] is before[0] and len(args) == len(before) and args[at] is before[at]
+
+
 cdef list lines_in(bytes body):
-    """Return the arrays of a body as lists of words. A line shares its first word with the one before if they
-    are equal. Raises BadFrame."""
+    """Return the arrays of a body as lists of words. A line shares those with the one before that are
+    equal, so they take no more of the processor's cache and are hashed once. Raises BadFrame."""
     cdef const char* text = body
     cdef Py_ssize_t at = 0, size = len(body), i
-    cdef list lines = [], words
-    cdef bytes name = b"", word
+    cdef list lines = [], words = [], before
+    cdef bytes word
     cdef Arg* argv
     parser.restart()
     try:
         while parser.parse(text + at, size - at) == COMPLETE and parser.argc:
-            at, argv, words = at + parser.used, parser.argv, PyList_New(parser.argc)
-            if argv[0].size != len(name) or memcmp(argv[0].text, <char*>name, argv[0].size):
-                name = argv[0].text[:argv[0].size]
+            at, argv, before, words = at + parser.used, parser.argv, words, PyList_New(parser.argc)
             for i in range(parser.argc):
-                word = argv[i].text[:argv[i].size] if i else name
+                word = <bytes>before[i] if i < len(before) else b""
+                if argv[i].size != len(word) or memcmp(argv[i].text, <char*>word, argv[i].size):
+                    word = argv[i].text[:argv[i].size]
                 Py_INCREF(word)
                 PyList_SET_ITEM(words, i, word)
             lines.append(words)

@@ -167,7 +167,12 @@ cdef class RoutedJob(Task):
         return None if len(job.stored) == 1 and not leader.holds_lease() and job.is_blind() else leader
 
     cpdef run(self, View view):
-        return self.job.run(self.node, view)
+        """The words of a batch are freed while they are in the processor's cache. Few run twice."""
+        unpack(self.job, self.node)
+        reply = self.job.run(self.node, view)
+        if self.job.is_batch and self.job.text is not None:
+            self.job.queued, self.job.is_packed = [], True
+        return reply
 
     cpdef bint is_divisible(self) except -1:
         return not self.job.messages
@@ -183,7 +188,9 @@ cdef class RoutedJob(Task):
             if type(execution) is SpanningExecution and (<SpanningExecution>execution).undone:
                 reply.append(b" ".join([b"%d" % one for one in (<SpanningExecution>execution).undone]))
             self.answer(encoded_reply(reply, self.job.resp == 3), None)
-        elif execution.retry == RETRY_AT_LEADER:
+            return
+        unpack(self.job, self.node)
+        if execution.retry == RETRY_AT_LEADER:
             self.redirect(execution.leader_member)
         elif execution.retry == RETRY_UNLOGGED and not self.leader.log.count and not any(
                 [row.is_write for row, _ in self.job.commands()]):

@@ -40,6 +40,12 @@ cpdef enum:
     BATCH_BYTES_MAX = 256 << 10
     SHARED_BYTES_MAX = 64 << 10
 
+# One client's scripts end a batch once they have reached both. It then works on their replies, as a worker of
+# a job queue does, while the leader runs the next ones.
+cdef enum:
+    OWN_SCRIPTS_MAX = 20
+    OWN_SCRIPT_BYTES_MAX = 8 << 10
+
 cdef enum:                         # PendingReply.traits
     IS_BLIND = 1
     IS_TRANSACTION = 2
@@ -92,9 +98,17 @@ cdef class Batch:
     cdef int traits                    # IS_BLIND if all commands have it, the others if any has
 
     cdef bint has_room(self, int db, int resp, Levels levels, int share, Py_ssize_t bytes_max) except -1:
+        if self.traits & HAS_SCRIPT and self.slow >= OWN_SCRIPTS_MAX and (
+                self.text.size >= OWN_SCRIPT_BYTES_MAX and len(self.clients) == 1 and not self.is_far()):
+            return False
         return (self.commands * share < BATCH_COMMANDS_MAX and self.slow * share < BATCH_SLOW_MAX
                 and self.text.size < bytes_max and db == self.db and resp == self.resp
                 and (levels is self.levels or levels.same(self.levels)))
+
+    cdef bint is_far(self) except -1:
+        """Return whether its commit may wait for another data centre, so that round trips count most."""
+        plan = self.roster.plan_of(first_of((<PendingReply>self.replies[0]).keys))
+        return plan.near != plan.everywhere
 
     cdef int add(self, PendingReply pending, Py_ssize_t start, int commands) except -1:
         """Take in the commands that stand in `text` from `start` on."""

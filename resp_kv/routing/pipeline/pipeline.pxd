@@ -55,6 +55,7 @@ cdef class PendingReply(Reply):
 
 
 cdef class Pipeline:
+    cdef object only_batch                 # that has all commands under way, whose keys are not in `busy` yet
     cdef ReplyQueue replies                   # of its connection: the tickets stand there
     cdef dict busy                         # stored key -> uses, or a Batch
     cdef dict slots                        # slot -> the Batch with a script that may use all its keys
@@ -106,6 +107,8 @@ cdef class Pipeline:
     cdef PendingReply join(self, batch, keys, bint touches_others, bint silent)
     cdef bint may_join(self, batch, keys, bint touches_others) except -1
     cdef object open_batch(self, bytes stored)
+    cdef int enter_keys(self, PendingReply pending) except -1
+    cdef int enter_only_batch(self) except -1
     cdef bint is_all_in(self, batch) except -1
     cdef int take(self, PendingReply pending, object key) except -1
     cdef PlainOutcome hold_back(self, bytes stored) except *

@@ -318,18 +318,18 @@ cdef class Pipeline:
         keys, or everything in a whole database."""
         if touches_others:
             keys = first_of(keys)
-        if not self.may_join(batch, keys, touches_others):
+        if not self.replies.count and not self.writing and not self.alone and not self.busy:
+            self.only_batch = batch
+        elif self.replies.count >= self.window or (
+                batch is not self.only_batch and not self.may_join(batch, keys, touches_others)):
             return None
         self.is_batching = True
         cdef PendingReply pending = pending_reply(self, AS_BYTES, JOINED_USE, silent)
         pending.batch, pending.keys = batch, keys
         self.coordinator.roster.commands += 1
         self.coordinator.roster.logged_commands += 1
-        if type(keys) is bytes:
-            self.busy[keys] = batch
-        else:
-            for key in <list>keys:
-                self.busy[key] = batch
+        if self.only_batch is None:
+            self.enter_keys(pending)
         if touches_others and unit_of(first_of(keys)) < SLOTS:
             self.slots[unit_of(first_of(keys))] = batch
         elif touches_others:
@@ -338,10 +338,28 @@ cdef class Pipeline:
         self.replies.add(pending)
         return pending
 
+    cdef int enter_keys(self, PendingReply pending) except -1:
+        if type(pending.keys) is bytes:
+            self.busy[pending.keys] = pending.batch
+        else:
+            for key in <list>pending.keys:
+                self.busy[key] = pending.batch
+        return 0
+
+    cdef int enter_only_batch(self) except -1:
+        """Most pipelines are one batch, so its keys are entered only when another command asks for one."""
+        if self.only_batch is not None:
+            self.only_batch = None
+            for pending in self.replies.of_kind(PendingReply):
+                if (<PendingReply>pending).batch is not None:
+                    self.enter_keys(pending)
+        return 0
+
     cdef bint may_join(self, batch, keys, bint touches_others) except -1:
         cdef int unit = unit_of(first_of(keys))
-        if self.replies.count >= self.window or (self.alone and self.exclusive is not batch):
+        if self.alone and self.exclusive is not batch:
             return False
+        self.enter_only_batch()
         if self.slots and self.slots.get(unit, batch) is not batch:
             return False
         if type(keys) is bytes:
@@ -401,6 +419,7 @@ cdef class Pipeline:
         """Stand in the line, if nothing under way is in the way."""
         if self.alone or self.replies.count >= self.window:
             return 0
+        self.enter_only_batch()
         if pending.use == SOLE_USE:
             for one in key:
                 if one in self.busy or is_reserved(self, one):
@@ -441,6 +460,9 @@ cdef class Pipeline:
             if self.slots and self.slots.get(unit_of(first_of(pending.keys))) is pending.batch:
                 del self.slots[unit_of(first_of(pending.keys))]
             pending.batch = None
+            if self.only_batch is not None:
+                self.only_batch = self.only_batch if self.writing else None
+                return 0
         if pending.use == SOLE_USE or pending.use == JOINED_USE:
             if type(pending.keys) is bytes:
                 self.busy.pop(pending.keys, None)

@@ -272,3 +272,18 @@ def test_reads_of_a_group_that_do_not_block_leave_together(whole, monkeypatch):
     replies, count = at_once(whole, 1, [*texts, encode("BLPOP", "l", "soon")], monkeypatch)
     assert replies[:3] == [[[[b"x", [[id, [b"f", b"v"]]]]]] for id in (b"1-1", b"2-1")] + [[None]]
     assert "NOGROUP" in str(replies[3]) and "timeout is not a float" in str(replies[4]) and count == 1
+
+
+def test_scripts_that_share_some_keys_each_get_their_own(whole):
+    script = "redis.call('incr', KEYS[1]); return redis.call('incr', KEYS[2])"
+    text = b"".join(encode("EVAL", script, 2, *keys) for keys in ("ab", "ac", "dc", "dc", "ba"))
+    assert parsed(whole.clients[1].raw(text)) == [1, 1, 2, 3, 3]
+    assert whole.clients[0].run("MGET", *"abcd") == [b"3", b"2", b"3", b"2"]
+
+
+@pytest.mark.parametrize("argument_bytes, jobs", [(1, 1), (600, 3)])
+def test_a_client_gets_the_replies_of_long_scripts_in_portions(whole, argument_bytes, jobs):
+    text = encode("EVAL", "return redis.call('incr', KEYS[1])", 1, "n", "a" * argument_bytes) * 50
+    sent, run = [], whole[1].router.run
+    whole[1].router.run = lambda job, then: sent.append(job) or run(job, then)
+    assert parsed(whole.clients[1].raw(text)) == list(range(1, 51)) and len(sent) == jobs

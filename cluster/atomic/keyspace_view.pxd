@@ -1,4 +1,5 @@
 from cluster.atomic.view cimport View
+from cluster.collections.collection cimport Collection
 from cluster.versions.head cimport Head
 from cluster.versions.sibling cimport Sibling
 from cluster.versions.state cimport State
@@ -18,6 +19,10 @@ cdef class KeyspaceView:
     cdef int store(self, bytes key, bytes value, uint64_t deadline_ms, bint adds) except -1
     cpdef object record(self, key)
     cpdef list _items(self, stored, Head head)
+    cpdef need(self, keys)
+    cpdef collection(self, key, kind, names=*)
+    cpdef keep(self, key, Collection value)
+    cpdef int rank(self, key) except -1
     cpdef check_items(self, bytes key, dict changes)
     cpdef check_size(self, Py_ssize_t key_bytes, value_bytes)
 

@@ -4,12 +4,12 @@ on one node and on a cluster."""
 from functools import partial
 
 from cluster.atomic.large cimport LargeCollections
-from cluster.collections.collection cimport Collection
 from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
 from cluster.collections.hash import Hash
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
 from cluster.placement.keys cimport KEY_BYTES_MAX, stored_key
+from cluster.quorum.plan cimport Plan
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.limits cimport check_pair
 from cluster.versions.causal import LateContext
@@ -127,7 +127,7 @@ cdef class KeyspaceView:
         due = may_have_summary(state.head) and is_field_due(state.head, self.view.clock.now_ms)
         return (sibling.hlc, sibling.actor, due + sibling.annotation, expired)
 
-    def need(self, keys):
+    cpdef need(self, keys):
         missing = False
         for key in keys:
             try:
@@ -200,12 +200,12 @@ cdef class KeyspaceView:
         head = self.view.state(self.stored(key)).head
         return head is not None and has_fields_ended(head, self.view.clock.now_ms)
 
-    def collection(self, key, kind, names=None):
+    cpdef collection(self, key, kind, names=None):
         cdef bytes stored = self.stored(key)
         cdef State state = self.view.state(stored)
         if live(state, self.view.clock.now_ms) is None:
             return kind()
-        if state.head is None or state.head.tag != kind.tag[0]:
+        if state.head is None or state.head.tag != (<bytes>kind.tag)[0]:
             raise WrongType
         if kind is StoredHash:
             kind = Hash
@@ -231,7 +231,7 @@ cdef class KeyspaceView:
             return None if record is None else len(record.value)
         return self.view.large.stored_bytes(self.stored(key), record.head)
 
-    def keep(self, key, Collection value):
+    cpdef keep(self, key, Collection value):
         """A value whose changes are refused still has them noted, so a large one is made again."""
         cdef bytes stored = self.stored(key)
         cdef View view = self.view
@@ -245,7 +245,7 @@ cdef class KeyspaceView:
             large_of(view).write(stored, value, value.changed, added)
         else:
             view.write_head(stored, state, change(
-                state.head, value.tag[0], list(value.changed.items()), view.clock.now_ms,
+                state.head, (<bytes>value.tag)[0], value.changed, view.clock.now_ms,
                 view.stamp_above(state), view.actor, added))
             if self.loaded and self.loaded.get(stored) == (state.head, value):
                 self.loaded[stored] = view.state(stored).head, value
@@ -279,12 +279,13 @@ cdef class KeyspaceView:
     def stamp(self):
         return self.view.clock.stamp(), self.view.actor | 1
 
-    def rank(self, key):
+    cpdef int rank(self, key) except -1:
         if self.view.coordinator is None:
             return 0
         stored = self.stored(key)
-        plan, head = self.view.coordinator.roster.plan_of(stored), self.view.state(stored).head
-        is_own = head is None or head.birth_actor >> 32 == self.view.actor >> 32
+        cdef Plan plan = self.view.coordinator.roster.plan_of(stored)
+        cdef Head head = self.view.state(stored).head
+        cdef bint is_own = head is None or head.birth_actor >> 32 == self.view.actor >> 32
         if plan.since <= 1 or (plan.mine == 0 and is_own):
             return max(0, plan.mine)
         return max(0, plan.mine) + 10 * (1 + plan.since % 9)
@@ -293,7 +294,7 @@ cdef class KeyspaceView:
         cdef bytes subkey, value
         for subkey, value in changes.items():
             if value is not None:
-                self.check_size(len(key), len(subkey) + len(value))
+                check_pair(len(key), len(subkey) + len(value), self.view.pair_bytes_max)
 
     cpdef check_size(self, Py_ssize_t key_bytes, value_bytes):
         check_pair(key_bytes, min(value_bytes, LENGTH_MAX), self.view.pair_bytes_max)

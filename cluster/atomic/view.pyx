@@ -93,7 +93,7 @@ cdef class View:
     cdef int drop_states(self) except -1:
         """Its writes are about to be proposed. Free what it has read and built while that is in the
         processor's cache, unless the end of the command needs it."""
-        if self.used is None and self.late is None and self.overruled is None:
+        if self.late is None and self.overruled is None:
             self.states.clear()
             self.written.clear()
             self.valued.clear()
@@ -176,6 +176,8 @@ cdef class View:
         for key in self.wanted:
             if key not in self.states:
                 self.look(key)
+        if self.locked and 2 * len(self.locked) <= len(keys):
+            keys = list(dict.fromkeys(keys))
         if len(keys) > 1 and self.coordinator is not None:
             self.coordinator.prefetch_all(keys)
         for key in keys:
@@ -352,7 +354,9 @@ cdef class View:
         """A collection that follows the `state` of its key."""
         if state.head is None and state.siblings:
             head = over_text(head, winner(state).hlc)
-        is_full = packed_bytes(head) > PACKED_BYTES_MAX or len(items_in(head)) > PACKED_ITEMS_MAX
+        cdef Py_ssize_t items_max = PACKED_ITEMS_MAX, bytes_max = PACKED_BYTES_MAX
+        cdef bint is_full = len(items_in(head)) > items_max or (
+            not 0 < head.bytes_bound <= bytes_max and packed_bytes(head) > bytes_max)
         if is_full and exists(head, self.clock.now_ms):    # spreading is a birth
             self.large.spread(key, head)
         else:

@@ -13,3 +13,4 @@ cdef class List(Collection):
     cdef int store(self, bytes position, bytes value) except -1
     cdef bytes position(self, Py_ssize_t index)
     cpdef bytes pop(self, bint left)
+    cpdef bytes remove(self, Py_ssize_t index)

@@ -38,7 +38,7 @@ cdef bytes position_of(uint64_t place, uint64_t actor):
 
 cdef bytes end_position(bint left, uint64_t hlc, uint64_t actor):
     """Of a value that is pushed now."""
-    cdef uint64_t middle = MIDDLE
+    cdef uint64_t middle = <uint64_t>1 << 63
     return position_of(middle - hlc if left else middle + hlc, actor)
 
 
@@ -91,7 +91,7 @@ cdef class List(Collection):
         """The value at an end, which is gone then. The list must not be empty."""
         return self.remove(0 if left else self.tree.size - 1)
 
-    def remove(self, Py_ssize_t index):
+    cpdef bytes remove(self, Py_ssize_t index):
         """The value at an index, which is gone then."""
         cdef Item* item = item_at(self.tree.at(index))
         cdef bytes position = <bytes>item.text, value = <bytes>item.value

@@ -35,6 +35,18 @@ SEEN = Struct(">qq")
 LENGTH = Struct(">I")
 LEAST, MOST = ID.pack(0, 0), ID.pack((1 << 64) - 1, (1 << 64) - 1)
 UNKNOWN = -1
+cdef enum:
+    RANK_STEP = 100_000
+    RANKS_MAX = 100
+
+
+cpdef uint64_t own_counter(uint64_t counter, int rank) noexcept:
+    """Return the first counter from this one on that no other replica uses, should two take entries at once.
+    The first replica counts as Redis does; the counter of the second ends in 0100000, that of the third in
+    0200000."""
+    cdef uint64_t period = <uint64_t>RANKS_MAX * RANK_STEP
+    cdef uint64_t own = counter + (period + rank * RANK_STEP - counter % period) % period
+    return own if rank and own > counter else counter
 
 
 cpdef bytes packed(words):
@@ -59,6 +71,13 @@ cpdef tuple unpacked(bytes text):
         words.append(text[at + 4:at + 4 + size])
         at += 4 + size
     return tuple(words)
+
+
+cdef bytes subkey_of(bytes id):
+    cdef bytes subkey = PyBytes_FromStringAndSize(NULL, 1 + len(id))
+    (<char*>subkey)[0] = c"x"
+    memcpy(<char*>subkey + 1, <char*>id, len(id))
+    return subkey
 
 
 class Entries(Ids):
@@ -199,23 +218,23 @@ cdef class Stream(Collection):
 
     # -- entries ------------------------------------------------------------------------------
 
-    cpdef tuple add_at(self, uint64_t now_ms, list words):
-        """An entry with the next id at this time: (milliseconds, counter). None, and nothing was done, where
-        a number has more than 63 bits."""
+    cdef bint add_at(self, uint64_t now_ms, int rank, list words) except -1:
+        """Add an entry with the next id at this time, at the replica of this rank. Return False, and do
+        nothing, where a number could get more than 63 bits."""
         cdef const char* last = self.last_id
         cdef uint64_t milliseconds = number_at(last, 8), counter = number_at(last + 8, 8)
         cdef char[16] id
-        if max(milliseconds, counter) >= <uint64_t>INT64_MAX:
-            return None
-        counter = 0 if now_ms > milliseconds else counter + 1
+        if max(milliseconds, counter) >= <uint64_t>INT64_MAX - <uint64_t>RANKS_MAX * RANK_STEP:
+            return False
+        counter = own_counter(0 if now_ms > milliseconds else counter + 1, rank)
         milliseconds = max(milliseconds, now_ms)
         put_big_endian(put_big_endian(id, milliseconds, 8), counter, 8)
         self.add(id[:16], words)
-        return milliseconds, counter
+        return True
 
     cpdef add(self, bytes id, words):
         """An entry behind all others."""
-        self.changed[b"x" + id] = text = packed(words)
+        self.changed[subkey_of(id)] = text = packed(words)
         self.entries.tree.put(number_in(id), id, text)
         self.last_id = id
         self.entries_added += 1
@@ -229,26 +248,26 @@ cdef class Stream(Collection):
         """Whether it was there."""
         if not self.entries.remove(id):
             return False
-        self.changed[b"x" + id] = None
+        self.changed[subkey_of(id)] = None
         if id > self.deleted_id:
             self.deleted_id = id
         self.note_state()
         return True
 
-    def trim(self, count):
+    cpdef trim(self, Py_ssize_t count):
         """Remove the first `count` entries. They do not count as deleted one by one."""
         if count and self.is_complete():
             self.note_state()
         for id, _ in Ids.slice(self.entries, 0, count):
             self.entries.tree.remove(number_in(id), id)
-            self.changed[b"x" + id] = None
+            self.changed[subkey_of(id)] = None
 
     def set_id(self, last_id, entries_added=None, deleted_id=None):
         for group in self.groups.values():
             if max(group.floor, last_id) < group.last_id:      # as in Redis, it skips what is added there
                 self.move_group(group, group.last_id, group.entries_read)
         self.last_id = last_id
-        self.first_pack = None
+        self.first_pack.end = 0
         if entries_added is not None:
             self.entries_added = entries_added
         if deleted_id is not None:

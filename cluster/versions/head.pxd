@@ -40,6 +40,7 @@ cdef class Head:
     cdef public uint32_t witness
     cdef public Origin origin                  # None unless those lie under another key
     cdef public dict parts                     # tag -> {subkey: Item}
+    cdef Py_ssize_t bytes_bound                # `packed_bytes` is below this; 0: not known
 
 
 cdef inline bint is_head(const Row* row) noexcept nogil:

@@ -68,6 +68,7 @@ class DamagedHead(StoreFault):
         super().__init__(f"IOERR this is not a stored collection: {why}")
 
 
+@cython.freelist(256)
 cdef class Item:
     """Immutable. `gone`: hlc of the remove, 0 while it is there. `count`: of a number, else b""."""
 
@@ -99,6 +100,7 @@ cdef class Origin:
 
 
 @cython.no_gc              # it holds numbers and items
+@cython.freelist(256)
 cdef class Head:
     """All that a replica knows of a collection. `Head.__new__` leaves `adds`, `cover` and `parts` None."""
 
@@ -523,6 +525,7 @@ cdef Head take_head(Input* source, uint64_t hlc, uint64_t actor):
     head.hlc, head.actor, head.spread, head.parts = hlc, actor, 0, {}
     if flags & SPREAD:
         head.spread = (flags >> LEVEL_AT & LEVELS_MAX - 1) + 1
+    head.bytes_bound = source.end - source.at
     take_dot(source, &dot)
     head.birth_hlc, head.birth_actor = dot.hlc, dot.actor
     head.adds = take_clock(source)

@@ -3,7 +3,7 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 cdef dict join_clocks(dict one, dict other)
 cpdef Head join(Head one, Head other)
-cpdef Head change(Head head, uint8_t tag, list changes, uint64_t now_ms, uint64_t hlc, uint64_t actor,
+cpdef Head change(Head head, uint8_t tag, changes, uint64_t now_ms, uint64_t hlc, uint64_t actor,
                   added=*)
 cpdef Head delete(Head head, uint64_t now_ms, uint64_t hlc, uint64_t actor)
 cpdef Head expire(Head head, uint64_t deadline_ms, uint64_t hlc, uint64_t actor)

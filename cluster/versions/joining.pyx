@@ -23,6 +23,7 @@ from cluster.versions.summary cimport SUMMARIES
 
 
 cdef uint64_t MAX_HLC = ~<uint64_t>0
+cdef dict NOTHING = {}
 
 
 cdef inline bint is_later(uint64_t hlc, uint64_t actor, uint64_t than_hlc, uint64_t than_actor) noexcept:
@@ -224,7 +225,7 @@ cdef Head born(Head before, uint8_t tag, uint64_t now_ms, uint64_t hlc, uint64_t
     cdef Head head = Head.__new__(Head)
     head.hlc, head.actor, head.tag = hlc, actor | 1, tag
     head.birth_hlc, head.birth_actor = hlc, actor | 1
-    head.adds, head.cover, head.parts = {}, {}, {}
+    head.adds = head.cover = head.parts = NOTHING
     if before is not None:
         head.cover, head.spread, head.parts = cover_at(before, now_ms), before.spread, before.parts
         head.adds, head.generation = before.adds, before.generation
@@ -234,30 +235,33 @@ cdef Head born(Head before, uint8_t tag, uint64_t now_ms, uint64_t hlc, uint64_t
     return head
 
 
-cpdef Head change(Head head, uint8_t tag, list changes, uint64_t now_ms, uint64_t hlc, uint64_t actor,
+cpdef Head change(Head head, uint8_t tag, changes, uint64_t now_ms, uint64_t hlc, uint64_t actor,
                   added=()):
-    """`head` (or None) after [(subkey, value, or None for gone), ...], written with that dot. The values of
-    the subkeys in `added` are numbers that came about by adding. Who removes the last item has deleted the
-    key, unless it is a stream."""
+    """`head` (or None) after {subkey: value, or None for gone}, or such pairs, written with that dot. The
+    values of the subkeys in `added` are numbers that came about by adding. Who removes the last item has
+    deleted the key, unless it is a stream."""
+    cdef dict changed = changes if type(changes) is dict else dict(changes)
     cdef Item seen, item
     cdef dict items
     cdef bint adds = False, removes = False
+    cdef Py_ssize_t bytes_bound = 1 if head is None else head.bytes_bound
     head = born(head, tag, now_ms, hlc, actor) if head is None or not exists(head, now_ms) else copy_of(head)
     head.hlc, head.actor, head.parts = hlc, actor | 1, head.parts.copy()
     items = head.parts.get(tag)
     head.parts[tag] = items = {} if items is None else items.copy()
-    for subkey, value in changes:
+    for subkey, value in changed.items():
         seen = items.get(subkey)
         if value is not None:
             if goes_last(seen, tag, head.cover):
                 del items[subkey]
             items[subkey] = item = make_item(hlc, actor, 0, value)
-            if subkey in added:
+            if added and subkey in added:
                 item.count = count_on(head, tag, seen, value, actor)
-            adds = True
+            adds, bytes_bound = True, bytes_bound and bytes_bound + len(<bytes?>subkey) + len(item.value)
         elif seen is not None and not seen.gone:
             items[subkey] = make_item(seen.hlc, seen.actor, hlc, b"")
             removes = True
+    head.bytes_bound = bytes_bound
     if adds:
         head.adds = with_write(head.adds, actor, hlc)
     if tag == c"l" and removes:
@@ -296,9 +300,11 @@ cdef dict known_adds(Head head):
     cdef dict adds = head.adds
     cdef Item item
     cdef dict items
+    cdef uint64_t hlc = 0, actor = 0
     for items in head.parts.values():
         for item in items.values():
-            adds = with_write(adds, item.actor, item.hlc)
+            if item.actor != actor or item.hlc > hlc:
+                adds, hlc, actor = with_write(adds, item.actor, item.hlc), item.hlc, item.actor
     return adds
 
 

@@ -133,9 +133,12 @@ cdef inline State make_state(Context seen, tuple siblings):
     return state
 
 
+cdef State UNWRITTEN = State()
+
+
 cdef State unwritten():
-    """`State()` without the cost of a Python call."""
-    return make_state(NOTHING_SEEN, ())
+    """`State()` without the cost of a new object."""
+    return UNWRITTEN
 
 
 # -- the algebra -----------------------------------------------------------------------------------

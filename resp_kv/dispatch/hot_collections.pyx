@@ -21,9 +21,10 @@ from libc.stdint cimport int64_t, uint8_t
 from libc.string cimport memcpy
 from resp_kv.commands.row cimport attach
 from resp_kv.dispatch cimport small
+from resp_kv.commands.streams.id_text cimport ID_TEXT_BYTES_MAX, write_id
 from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
 from resp_kv.dispatch.small cimport count_lookups, word
-from resp_kv.resp.numbers cimport parse_integer, write_number
+from resp_kv.resp.numbers cimport parse_integer
 
 from resp_kv.commands.doubles import double
 from resp_kv.errors import NotAFloat
@@ -305,20 +306,17 @@ cdef int fast_xadd(object connection) except -1:
     cdef Connection c = <Connection>connection
     cdef bytes key = word(c, 1)
     cdef Py_ssize_t i, size = 0
-    cdef char[48] text
+    cdef char[ID_TEXT_BYTES_MAX] text
     if c.argc % 2 == 0 or c.argv[2].size != 1 or c.argv[2].text[0] != c"*":
         return USE_HANDLER
     cdef Stream found = c.keyspace.collection(key, Stream)
     for i in range(3, c.argc):
         size += 4 + c.argv[i].size
     c.keyspace.check_pair(c.argv[1].size, size)
-    cdef tuple id = found.add_at(c.keyspace.shared.clock.now_ms, [word(c, i) for i in range(3, c.argc)])
-    if id is None:
+    if not found.add_at(c.keyspace.shared.clock.now_ms, 0, [word(c, i) for i in range(3, c.argc)]):
         return USE_HANDLER
     c.keyspace.keep(key, found)
-    size = write_number(text, id[0])
-    text[size] = c"-"
-    c.reply.bulk(text, size + 1 + write_number(text + size + 1, id[1]))
+    c.reply.bulk(text, write_id(text, found.last_id))
     return DONE
 
 

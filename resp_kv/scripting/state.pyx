@@ -331,10 +331,15 @@ cdef class State:
             lua_pushboolean(lua, value)
         elif kind is list:
             self.push_table(lua, len(value))
-            for item in value:
+            for item in <list>value:
                 self.push(lua, item)
                 lua_rawseti(lua, -2, i)
                 i += 1
+        elif kind is dict and len(value) == 1 and b"ok" in <dict>value:        # the reply of most writes
+            self.push_table(lua, 0)
+            lua_pushlstring(lua, b"ok", 2)
+            self.push(lua, (<dict>value)[b"ok"])
+            lua_rawset(lua, -3)
         elif kind is dict or kind is tuple:
             self.push_table(lua, len(value))
             for name, item in value.items() if kind is dict else value:

@@ -25,17 +25,17 @@ cdef class WordCache:
     cdef list words_on(self, lua_State* lua, Py_ssize_t* room):
         """Return the words of a command, and take their bytes from `room`. Return None if that does not
         suffice, or if a word is neither a string nor a number."""
-        cdef list words = []
+        cdef list words = [None] * lua_gettop(lua)
         cdef char[NUMBER_BYTES_MAX] digits
         cdef Arg word
         cdef int i
-        for i in range(1, lua_gettop(lua) + 1):
-            if not word_at(lua, i, digits, &word):
+        for i in range(len(words)):
+            if not word_at(lua, i + 1, digits, &word):
                 return None
             room[0] -= word.size
             if room[0] < 0:
                 return None
-            words.append(self.bytes_of(&word))
+            words[i] = self.bytes_of(&word)
         return words
 
     cdef bytes bytes_of(self, const Arg* word):

@@ -20,6 +20,7 @@ cdef class Run:
     cdef public list command            # what FUNCTION STATS shows of it; None for EVAL
     cdef Traffic traffic
     cdef object instant                 # on a cluster; else None
+    cdef object run_at_leader           # the same
     cdef bint commands_seeded           # the generator that SPOP and its like draw from
     cdef uint64_t began_ns, looked_ns, steps
     cdef int prepare(self, client, run_row, bint read_only, slots, name) except -1

@@ -17,6 +17,7 @@ from cluster.placement.keys cimport key_slot
 from cluster.quorum import failure
 from cluster.versions.causal import LateContext
 
+from cpython.object cimport PyObject_TypeCheck, PyTypeObject
 from libc.stdint cimport uint64_t
 from resp_kv.commands.row cimport Command
 from resp_kv.node.traffic cimport monotonic_ns
@@ -70,6 +71,7 @@ cdef class Run:
         self.begin(script_client(client, seen, client.db, client.keyspace, client.restricted),
                    node, node.traffic, run_row, read_only, name)
         self.slots, self.instant = slots, getattr(client, "instant", None)
+        self.run_at_leader = None if self.instant is None else client.run_for_script
         return 0
 
     cdef int begin(self, ScriptClient client, node, Traffic traffic, run_row, bint read_only, name) except -1:
@@ -106,7 +108,7 @@ cdef class Run:
             if self.client.restricted or self.traffic.observed or self.traffic.awaited or row.is_generator:
                 value = self.run_row(row, self.client, words)
             elif self.instant is not None:
-                value = self.client.home.run_for_script(self.client, row, words)
+                value = self.run_at_leader(self.client, row, words)
             else:
                 value = row.handler(self.client, words)
         except NeedsDisk:
@@ -124,7 +126,9 @@ cdef class Run:
         row.calls += 1
         if type(value) is LateContext:     # a script cannot wait for it; too early a one only makes a sibling
             value = value.context
-        return (False, value.text) if isinstance(value, CommandError) else (True, value)
+        if PyObject_TypeCheck(value, <PyTypeObject*>CommandError):     # `isinstance` looks up __class__
+            return False, value.text
+        return True, value
 
     cdef bint is_plain(self) except -1:
         """Whether its next command needs none of what `call` looks after."""

@@ -1,6 +1,6 @@
 """Entries: added behind all others, read, deleted, trimmed."""
 
-from cluster.collections.stream import ID, LEAST, MOST, Stream
+from cluster.collections.stream import ID, LEAST, MOST, Stream, own_counter
 from resp_kv.commands import parsing
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.streams import ids
@@ -11,7 +11,6 @@ from resp_kv.resp.values import NULL_ARRAY, OK
 
 stream_command = family("stream", "@stream", since="5.0.0")
 
-RANK_STEP, RANKS_MAX = 100_000, 100
 BOTH_STRATEGIES = ("ERR syntax error, MAXLEN and MINID options at the same time are not compatible")
 
 
@@ -119,7 +118,8 @@ def xadd(client, args):
     check_pair(client, args[1], sum(map(len, words)) + 4 * len(words))
     id = new_id(stream, text, client.node.now_ms)
     if text == b"*":
-        id = own_id(id, client.keyspace.rank(args[1]))
+        milliseconds, counter = ID.unpack(id)
+        id = ID.pack(milliseconds, own_counter(counter, client.keyspace.rank(args[1]) or 0))
     stream.add(id, words)
     options.trim(stream, client.node.config)
     client.keyspace.keep(args[1], stream)
@@ -145,16 +145,6 @@ def new_id(stream, text, now_ms):
         raise CommandError("ERR The ID specified in XADD is equal or smaller than the target stream "
                            "top item")
     return id
-
-
-def own_id(id, rank):
-    """The first id from this one on that no other replica makes, should two take entries at once. The first
-    replica counts as Redis does; the counter of the second ends in 0100000, that of the third in 0200000."""
-    if not rank:
-        return id
-    milliseconds, counter = ID.unpack(id)
-    counter += (rank * RANK_STEP - counter) % (RANKS_MAX * RANK_STEP)
-    return ID.pack(milliseconds, counter) if counter <= ids.UINT64_MAX else id
 
 
 @stream_command("xlen", arity=2, flags="readonly fast", args=[KEY],

@@ -10,11 +10,13 @@ Where the first pack began is not known, since an exact trim may have cut into i
 from cluster.collections.ids import Ids
 
 from cluster.collections.big_endian cimport number_at
+from cluster.collections.stream cimport FirstPack
 from libc.stdint cimport int64_t, uint64_t
 from libc.string cimport memcmp
 from resp_kv.resp.numbers cimport parse_integer
 
-TRIMMED_AT_ONCE = 10_000           # by one command with "~", unless it has a LIMIT
+cpdef enum:
+    TRIMMED_AT_ONCE = 10_000       # by one command with "~", unless it has a LIMIT
 
 cdef enum:
     PACK_BYTES = 15                # of a pack beside its fields and entries
@@ -28,28 +30,29 @@ cdef struct Sizes:
     bint has_same_fields
 
 
-def trimmed_roughly(stream, Py_ssize_t surplus, limit, config):
+cpdef Py_ssize_t trimmed_roughly(Stream stream, Py_ssize_t surplus, limit, config) except -1:
     """Return how many of the first `surplus` entries "~" removes. `limit` is that of the command, or None."""
     cdef Py_ssize_t entries_max = config.get("stream-node-max-entries")
-    if limit is None:
-        limit = min(100 * min(entries_max, TRIMMED_AT_ONCE), TRIMMED_AT_ONCE) or TRIMMED_AT_ONCE
-    surplus = min(surplus, limit or surplus)
-    if not 0 < surplus < len(stream):
+    cdef Py_ssize_t most = limit if limit is not None else (
+        100 * entries_max if 0 < entries_max < TRIMMED_AT_ONCE // 100 else TRIMMED_AT_ONCE)
+    surplus = min(surplus, most or surplus)
+    if not 0 < surplus < stream.entries.tree.size:
         return surplus
     return in_whole_packs(stream, surplus, entries_max, config.get("stream-node-max-bytes"))
 
 
-cdef Py_ssize_t in_whole_packs(stream, Py_ssize_t surplus, Py_ssize_t entries_max,
+cdef Py_ssize_t in_whole_packs(Stream stream, Py_ssize_t surplus, Py_ssize_t entries_max,
                                uint64_t bytes_max) except -1:
     """How many of the first `surplus` entries, which are not all, fill packs. A bound of 0 is none."""
-    cdef uint64_t removed = stream.entries_added - len(stream)
+    cdef uint64_t removed = stream.entries_added - stream.entries.tree.size
     cdef Py_ssize_t gone = removed % entries_max if entries_max else 0, start = 0, end
-    known = stream.first_pack
-    if known is not None and surplus < known[0] and known[1:] == (removed, entries_max, bytes_max):
+    cdef FirstPack known = stream.first_pack
+    if surplus < known.end and known.removed == removed and (
+            known.entries_max == <uint64_t>entries_max and known.bytes_max == bytes_max):
         return 0
     cdef list entries = Ids.slice(stream.entries, 0, max(surplus, min(entries_max, LOOKED_AHEAD_MAX)) + 1)
     end = end_of_pack(entries, 0, gone, entries_max, bytes_max)
-    stream.first_pack = end, removed, entries_max, bytes_max
+    stream.first_pack = FirstPack(end, removed, entries_max, bytes_max)
     while end <= surplus:
         start, end = end, end_of_pack(entries, end, 0, entries_max, bytes_max)
     return start

@@ -8,6 +8,7 @@ database and protocol version. Handlers that want more than that do not run away
 import secrets
 
 from cluster.atomic.keyspace_view cimport KeyspaceView, keyspace_view
+from resp_kv.commands.scripts.run cimport ScriptClient
 from resp_kv.routing.execute.shortcuts cimport run_shortcut
 
 from cluster.errors import StoreError, StoreFault
@@ -158,7 +159,7 @@ cdef class CommandContext:
         reply = run_shortcut(self.keyspace, row, args, self.real)
         return row.handler(self, args) if reply is NotImplemented else reply
 
-    def run_for_script(self, client, Command row, list args):
+    def run_for_script(self, ScriptClient client, Command row, list args):
         """Return the reply of a command that a script calls, with `client` as the script's own."""
         reply = run_shortcut(client.keyspace, row, args, self.real)
         return row.handler(client, args) if reply is NotImplemented else reply

@@ -6,9 +6,9 @@ from cluster.collections.sorted_set cimport SortedSet
 from cluster.collections.stream cimport Stream
 from libc.stdint cimport int64_t
 from posix.strings cimport strcasecmp
+from resp_kv.commands.streams.id_text cimport ID_TEXT_BYTES_MAX, write_id
+from resp_kv.commands.streams.packs cimport trimmed_roughly
 from resp_kv.resp.numbers cimport parse_integer
-
-from resp_kv.commands.streams.packs import trimmed_roughly
 
 cdef enum:
     LENGTH_BYTES = 4               # before each word of a stream's entry
@@ -54,30 +54,67 @@ cdef object pop(KeyspaceView keyspace, bytes key, bint left):
     return popped
 
 
+cdef object move(KeyspaceView keyspace, bytes source, bytes target):
+    """RPOPLPUSH between two lists."""
+    keyspace.need((source, target))
+    cdef List giving = keyspace.collection(source, List)
+    if not giving.tree.size:
+        return None
+    cdef List taking = keyspace.collection(target, List)
+    keyspace.check_size(len(target), len(giving.at(giving.tree.size - 1)))
+    cdef bytes value = giving.pop(False)
+    taking.add(value, True, keyspace.view.clock.stamp(), keyspace.view.actor | 1)
+    keyspace.keep(target, taking)
+    keyspace.keep(source, giving)
+    return value
+
+
 cdef object add_entry(KeyspaceView keyspace, list args, node):
-    """XADD key [MAXLEN [~] count] * field value ..., at the replica that counts its ids as Redis does."""
-    cdef bytes key = args[1], word = args[2]
-    cdef int64_t length_max = -1
-    cdef bint is_rough = args[3] == b"~"
-    cdef Py_ssize_t at = 2, size = 0
-    if len(word) == 6 and strcasecmp(word, b"maxlen") == 0:
-        word, at = args[3 + is_rough], 4 + is_rough
-        if not parse_integer(word, len(word), &length_max) or length_max < 0:
-            return NotImplemented
+    """XADD key [MAXLEN [~] count] * field value ..."""
+    cdef bytes key = args[1], word
+    cdef char[ID_TEXT_BYTES_MAX] id
+    cdef int64_t length_max
+    cdef Py_ssize_t at = behind_maxlen(args, &length_max), size = 0
     cdef list words = args[at + 1:]
-    if not words or len(words) % 2 or args[at] != b"*":
+    if not words or len(words) % 2 or <bytes>args[at] != b"*":
         return NotImplemented
     cdef Stream stream = keyspace.collection(key, Stream)
     for word in words:
         size += LENGTH_BYTES + len(word)
     keyspace.check_size(len(key), size)
-    id = None if keyspace.rank(key) else stream.add_at(keyspace.view.clock.now_ms, words)
-    if id is None:
+    if not stream.add_at(keyspace.view.clock.now_ms, keyspace.rank(key), words):
         return NotImplemented
-    cdef Py_ssize_t surplus = 0 if length_max < 0 else len(stream) - length_max
-    if surplus > 0 and is_rough:
-        surplus = trimmed_roughly(stream, surplus, None, node.config)
-    if surplus > 0:
-        stream.trim(surplus)
+    if at > 2:
+        trim(stream, length_max, at == 5, node)
     keyspace.keep(key, stream)
-    return b"%d-%d" % id
+    return id[:write_id(id, stream.last_id)]
+
+
+cdef object trim_entries(KeyspaceView keyspace, list args, node):
+    """XTRIM key MAXLEN [~] count"""
+    cdef int64_t length_max
+    if behind_maxlen(args, &length_max) != len(args):
+        return NotImplemented
+    cdef Stream stream = keyspace.collection(args[1], Stream)
+    cdef Py_ssize_t removed = trim(stream, length_max, len(args) == 5, node)
+    keyspace.keep(args[1], stream)
+    return removed
+
+
+cdef Py_ssize_t behind_maxlen(list args, int64_t* length_max) except -1:
+    """Return the position behind the key and a valid `MAXLEN [~] count`, if that follows."""
+    cdef bytes word = args[2]
+    if len(word) != 6 or strcasecmp(word, b"maxlen") != 0:
+        return 2
+    cdef Py_ssize_t at = 3 + (len(args) > 4 and <bytes>args[3] == b"~")
+    word = args[at]
+    return at + 1 if parse_integer(word, len(word), length_max) and length_max[0] >= 0 else 2
+
+
+cdef Py_ssize_t trim(Stream stream, int64_t length_max, bint is_rough, node) except -1:
+    cdef Py_ssize_t surplus = max(0, stream.entries.tree.size - length_max)
+    if surplus and is_rough:
+        surplus = trimmed_roughly(stream, surplus, None, node.config)
+    if surplus:
+        stream.trim(surplus)
+    return surplus

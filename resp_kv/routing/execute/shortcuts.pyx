@@ -26,13 +26,14 @@ from resp_kv.resp.values import OK
 
 cdef enum Shortcut:
     NONE, INCR, DECR, INCRBY, GET, SET, EXISTS, EXPIRE, PEXPIRE, PTTL, HSET, HMSET, HINCRBY, HGET, HMGET,
-    HGETALL, DEL, ZADD, COUNT, REMOVE, BY_SCORE, LPUSH, RPUSH, LPOP, RPOP, XADD
+    HGETALL, DEL, ZADD, COUNT, REMOVE, BY_SCORE, LPUSH, RPUSH, LPOP, RPOP, RPOPLPUSH, XADD, XTRIM
 
 cdef dict by_handler = {load()[name].handler: shortcut for name, shortcut in {
     b"incr": INCR, b"decr": DECR, b"incrby": INCRBY, b"get": GET, b"set": SET, b"exists": EXISTS,
     b"expire": EXPIRE, b"pexpire": PEXPIRE, b"pttl": PTTL, b"hset": HSET, b"hmset": HMSET,
     b"hincrby": HINCRBY, b"hget": HGET, b"hmget": HMGET, b"hgetall": HGETALL, b"del": DEL, b"zadd": ZADD,
-    b"lpush": LPUSH, b"rpush": RPUSH, b"lpop": LPOP, b"rpop": RPOP, b"xadd": XADD,
+    b"lpush": LPUSH, b"rpush": RPUSH, b"lpop": LPOP, b"rpop": RPOP, b"rpoplpush": RPOPLPUSH, b"xadd": XADD,
+    b"xtrim": XTRIM,
     # Only for a key that is not there:
     b"hlen": COUNT, b"llen": COUNT, b"scard": COUNT, b"zcard": COUNT, b"hdel": REMOVE, b"srem": REMOVE,
     b"zrem": REMOVE, b"zrangebyscore": BY_SCORE}.items()}
@@ -62,40 +63,40 @@ cdef object reply_of(KeyspaceView keyspace, int shortcut, list args, node):
         reply = set_fields(keyspace, args)
         return reply if shortcut == HSET or reply is NotImplemented else OK
     if shortcut == DEL:
-        return delete(keyspace, args[1]) if len(args) == 2 else NotImplemented
+        return delete(keyspace, args[1:])
     if shortcut == ZADD:
         return put_score(keyspace, args) if len(args) == 4 else NotImplemented
     if shortcut == LPUSH or shortcut == RPUSH:
         return item_shortcuts.push(keyspace, args, shortcut == LPUSH)
     if shortcut == LPOP or shortcut == RPOP:
         return item_shortcuts.pop(keyspace, args[1], shortcut == LPOP) if len(args) == 2 else NotImplemented
+    if shortcut == RPOPLPUSH:
+        return item_shortcuts.move(keyspace, args[1], args[2]) if args[1] != args[2] else NotImplemented
+    if shortcut == XTRIM:
+        return item_shortcuts.trim_entries(keyspace, args, node)
     if shortcut == XADD:
         return item_shortcuts.add_entry(keyspace, args, node)
     if shortcut == HINCRBY:
         return add_to_field(keyspace, args)
     if shortcut == EXPIRE or shortcut == PEXPIRE:
         return expire(keyspace, args, b"ex" if shortcut == EXPIRE else b"px")
-    reply = read(keyspace, shortcut, args)
-    if reply is not NotImplemented and shortcut != REMOVE:
-        count_lookup(keyspace, args[1])
-    return reply
-
-
-cdef int count_lookup(KeyspaceView keyspace, bytes key) except -1:
-    """As commands/lookups.pyx does for the general handlers."""
-    cdef Shared shared = (<Keyspace?>keyspace.local).shared
-    if live(keyspace.view.state(keyspace.stored(key)), keyspace.view.clock.now_ms) is None:
-        shared.misses += 1
-    else:
-        shared.hits += 1
-    return 0
+    return read(keyspace, shortcut, args)
 
 
 cdef object read(KeyspaceView keyspace, int shortcut, list args):
-    cdef View view = keyspace.view
+    """Hits and misses are counted as commands/lookups.pyx does for the general handlers."""
+    cdef Shared shared = (<Keyspace?>keyspace.local).shared
     cdef bytes stored = keyspace.stored(args[1])
-    cdef State state = view.state(stored)
-    cdef Sibling shown = live(state, view.clock.now_ms)
+    cdef State state = keyspace.view.state(stored)
+    cdef Sibling shown = live(state, keyspace.view.clock.now_ms)
+    reply = reply_from(keyspace.view, stored, state, shown, shortcut, args)
+    if reply is not NotImplemented and shortcut != REMOVE:
+        shared.misses += shown is None
+        shared.hits += shown is not None
+    return reply
+
+
+cdef object reply_from(View view, bytes stored, State state, Sibling shown, int shortcut, list args):
     cdef int64_t deadline_ms
     if shortcut == EXISTS:
         return int(shown is not None) if len(args) == 2 else NotImplemented
@@ -114,8 +115,9 @@ cdef object read(KeyspaceView keyspace, int shortcut, list args):
             return NotImplemented
         if shortcut == HGETALL:
             return {} if shown is None else live_items(state.head, view.clock.now_ms)
-        values = [field_in(state, view, field) for field in args[2:]]
-        return values if shortcut == HMGET else values[0]
+        if shortcut == HGET:
+            return field_in(state, view, args[2])
+        return [field_in(state, view, field) for field in args[2:]]
     if shown is not None and state.head is not None:
         return NotImplemented
     note_read(view, stored)
@@ -207,7 +209,7 @@ cdef object set_fields(KeyspaceView keyspace, list args):
             return NotImplemented
         added += field not in changes and field_in(state, view, field) is None
         changes[field] = value
-    view.write_head(stored, state, change(state.head, c"h", list(changes.items()), view.clock.now_ms,
+    view.write_head(stored, state, change(state.head, c"h", changes, view.clock.now_ms,
                                           view.stamp_above(state), view.actor))
     return added
 
@@ -228,7 +230,7 @@ cdef object add_to_field(KeyspaceView keyspace, list args):
     value = digits[:write_number(digits, number + step)]
     if len(key) + len(field) + len(value) > view.pair_bytes_max:
         return NotImplemented
-    view.write_head(stored, state, change(state.head, c"h", [(field, value)], view.clock.now_ms,
+    view.write_head(stored, state, change(state.head, c"h", {field: value}, view.clock.now_ms,
                                           view.stamp_above(state), view.actor, (field,)))
     return number + step
 
@@ -249,16 +251,19 @@ cdef object put_score(KeyspaceView keyspace, list args):
         return item_shortcuts.put_score(keyspace, args, score)
     cdef bytes old = field_in(state, view, member), value = (<char*>&score)[:sizeof(double)]
     if old != value:
-        view.write_head(stored, state, change(state.head, c"z", [(member, value)], view.clock.now_ms,
+        view.write_head(stored, state, change(state.head, c"z", {member: value}, view.clock.now_ms,
                                               view.stamp_above(state), view.actor))
     return int(old is None)
 
 
-cdef object delete(KeyspaceView keyspace, bytes key):
-    if keyspace.shown(key) is None:
-        return 0
-    keyspace.delete(key)
-    return 1
+cdef object delete(KeyspaceView keyspace, list keys):
+    cdef Py_ssize_t count = 0
+    keyspace.need(keys)
+    for key in keys:
+        if keyspace.shown(key) is not None:
+            keyspace.delete(key)
+            count += 1
+    return count
 
 
 cdef bint is_plain_range(list args) except -1:

@@ -11,7 +11,7 @@ from tests.resp_kv.replicated import Replicated
 
 NAMES = "incr decr incrby get set exists expire pexpire pttl hset hget".split() + (
     "hmset hincrby hmget hgetall hlen llen scard zcard hdel srem zrem del zadd zrangebyscore "
-    "lpush rpush lpop rpop xadd".split())
+    "lpush rpush lpop rpop rpoplpush xadd xtrim".split())
 COMMANDS = """
 INCR K, DECR K, INCRBY K N, GET K, SET K N, SET K N NX, SET K N nx PX N, SET K N EX N NX, SET K N EX N PX N,
 SET K N XX, SET K N EX, EXISTS K, EXISTS K K, EXPIRE K N, PEXPIRE K N, PEXPIRE K N NX, PTTL K, HSET K F N,
@@ -20,7 +20,8 @@ HMSET K F N F N, HMSET K F N F, HINCRBY K F N, HINCRBY K F N, HMGET K F F, HLEN 
 SREM K F, ZREM K F, DEL K, DEL K K, UNLINK K, ZADD K N F, ZADD K N F, ZADD K NX N F, ZINCRBY K 1 F,
 ZRANGEBYSCORE K N N, ZRANGEBYSCORE K N N limit N N, ZRANGEBYSCORE K N N WITHSCORES N N,
 LPUSH K N F, LPOP K, RPOP K, RPOP K N, LRANGE K 0 -1, XADD K * F N, XADD K * F, XADD K MAXLEN 2 * F N,
-XADD K maxlen ~ N * F N, XADD K MAXLEN N * F N F N, XADD K MAXLEN ~ 1, XADD K N F N, XRANGE K - +
+XADD K maxlen ~ N * F N, XADD K MAXLEN N * F N F N, XADD K MAXLEN ~ 1, XADD K N F N, XRANGE K - +,
+XTRIM K MAXLEN 1, XTRIM K maxlen ~ N, XTRIM K MAXLEN ~, XTRIM K MAXLEN N N, XTRIM K MINID N, RPOPLPUSH K K
 """.replace("\n", " ").strip().split(", ")
 WORDS = {"K": ["{t}a", "{t}b"], "F": ["f", "g", "h"],
          "N": ["1", "30", "70", "70", "0", "-5", "007", "x", "-0", "1.5",
@@ -54,3 +55,12 @@ def test_they_agree_with_their_handlers(tmp_path, monkeypatch, seed, packed_byte
         row = load()[name.encode()]
         monkeypatch.setattr(row, "handler", lambda *given, run=row.handler: calls.append(1) or run(*given))
     assert history(tmp_path / "general", seed) == compiled and len(calls) > 200
+
+
+def test_another_replica_gives_entries_ids_of_its_own(tmp_path):
+    nodes = Replicated(tmp_path)
+    nodes.lose(0)
+    nodes.clients[1].run_patiently("INCR", "n")
+    ids = nodes.clients[1].pipeline("XADD s * f v", "XADD s NOMKSTREAM * f v", "XADD s MAXLEN 5 * f v")
+    assert [int(id.split(b"-")[1]) for id in ids] == [100_000, 10_100_000, 20_100_000]
+    nodes.close()

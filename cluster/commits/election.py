@@ -15,7 +15,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple, Protocol
 
 from cluster.commits.entries import tail_versions
-from cluster.commits.votes import MEMBER_BITS, Vote, vote_frame
+from cluster.commits.votes import MEMBER_BITS, NO_ROOM, Vote, vote_frame
 from cluster.errors import StoreError
 from cluster.quorum import levels, outcome
 
@@ -27,6 +27,7 @@ WRONG_CLOCK_MS = 60_000        # entries further in the future were stamped whil
 ASIDE_MS = 1000                # for so long the next replica leads in place of one with a full disk
 RECOVER_AGAIN_MS = 100
 ESTABLISH_MS = 2000            # of a campaign that no command waits for
+VOTER_IS_FULL = "MISCONF the disk of a replica has no room for the commit log"
 
 
 class Waiter(Protocol):
@@ -214,10 +215,10 @@ class Election:
         voters = self.voters_of(plan)
         if not self.has_room():
             return
+        living = positions_of(plan, list(filter(self.roster.is_alive, voters)))
         if not self.logs.has_majority(plan, self.leader.level):
-            living = positions_of(plan, list(filter(self.roster.is_alive, voters)))
             self.give_up(outcome.refused_at_once(need.total, need.counted(living)))
-        elif not need.is_met(positions_of(plan, [member for member in voters if member not in self.unable])):
+        elif self.unable and not need.is_met(living & ~positions_of(plan, list(self.unable))):
             self.give_up(outcome.not_promised(next(iter(self.unable.values()))), True)
         elif self.has_won(plan, need, voters):
             self.take_office(plan)
@@ -268,10 +269,12 @@ class Election:
         return bool(need.is_met(positions_of(plan, counted + [self.roster.me] * self.log.may_vote))
                     or len(self.ballots) + 1 == len(voters))
 
+    def own_ballot(self) -> Ballot:
+        return Ballot(self.log.accepted, self.log.last, True, self.log.tail())
+
     def take_office(self, plan: Any) -> None:
         term, ballots, self.term, self.ballots = self.term, self.ballots, 0, {}
-        own = Ballot(self.log.accepted, self.log.last, True, self.log.tail())
-        tail = tail_versions(max([own, *ballots.values()]).tail)
+        tail = tail_versions(max([self.own_ballot(), *ballots.values()]).tail)
         if any(version.newest_hlc >> 16 > self.env.clock.now_ms + WRONG_CLOCK_MS for version in tail):
             tail = []                      # no replica would take it, so it would block the log
         self.recovery_ms = self.env.monotonic_ms + RECOVER_AGAIN_MS if tail else 0
@@ -292,8 +295,13 @@ class Election:
             return
         if status in (Vote.GRANTED, Vote.ABSTAINED):
             tail_versions(body)
-            self.ballots[member] = Ballot(header["annotation"], header["deadline_ms"], status == Vote.GRANTED,
-                                          body)
+            ballot = Ballot(header["annotation"], header["deadline_ms"], status == Vote.GRANTED, body)
+            # A full voter would refuse the tail in every term. This node logs the tail first, which keeps it
+            # from serving reads outside the log.
+            if header["flags"] & NO_ROOM and (own := self.own_ballot()).tail and max(own, ballot).tail:
+                self.unable[member] = VOTER_IS_FULL
+            else:
+                self.ballots[member] = ballot
         elif status == Vote.LEASED:
             self.meet_lease(plan, member, header["member"] - 1, header["timeout_ms"])
         elif status == Vote.TOO_LOW:

@@ -8,7 +8,7 @@ a planned change of leader fails no command.
 from typing import Any
 
 from cluster.commits.election import Election
-from cluster.commits.votes import Vote, vote_frame
+from cluster.commits.votes import NO_ROOM, Vote, vote_frame
 from cluster.errors import StoreError
 
 HEAD_START_MS = 150            # for a candidate's first entry, or two could depose each other for ever
@@ -52,7 +52,7 @@ class Voter:
             self.send(Vote.UNABLE, error.text.encode())
             return
         self.send(Vote.GRANTED if self.log.may_vote else Vote.ABSTAINED, self.log.tail(),
-                  annotation=self.log.accepted, deadline_ms=self.log.last)
+                  annotation=self.log.accepted, deadline_ms=self.log.last, flags=NO_ROOM * self.is_full())
         self.log.leader = self.member
         self.log.lease_ms = max(self.log.lease_ms, self.coordinator.env.steady_ms() + HEAD_START_MS)
         self.election.logs.tell_deposed(self.log, self.member)
@@ -60,6 +60,13 @@ class Voter:
             self.election.redirect(self.member)
         else:
             self.election.withdraw()
+
+    def is_full(self) -> bool:
+        try:
+            self.coordinator.env.store.has_room()
+        except StoreError:
+            return True
+        return False
 
     def send(self, status: Vote, body: bytes = b"", **fields: int) -> None:
         self.coordinator.env.answer_to(self.link, vote_frame(

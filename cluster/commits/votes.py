@@ -9,6 +9,8 @@
     TOO_LOW     annotation: the term that the voter has promised
     OTHER_PLAN  the voter knows a later topology
     UNABLE      body: why the voter's store takes no promise
+
+GRANTED and ABSTAINED have the flag NO_ROOM if the store has taken the promise, but would take no records.
 """
 
 from enum import IntEnum
@@ -18,6 +20,7 @@ from cluster.bus.wire import LOCAL_LOG, frame_of
 from cluster.placement.keys import SLOTS
 
 MEMBER_BITS = 16
+NO_ROOM = 1
 
 
 class Vote(IntEnum):
@@ -29,8 +32,10 @@ class Vote(IntEnum):
     UNABLE = 5
 
 
-def vote_frame(kind: str, log: Any, partitions: int, body: bytes = b"", **fields: int) -> bytes:
+def vote_frame(kind: str, log: Any, partitions: int, body: bytes = b"", flags: int = 0,
+               **fields: int) -> bytes:
     """Return a frame of kind "v" or "w" about a ReplicaLog."""
     slot = log.partition * (SLOTS // partitions)
-    frame: bytes = frame_of(kind, slot.to_bytes(2, "big"), body, flags=LOCAL_LOG * log.is_local, **fields)
+    flags |= LOCAL_LOG * log.is_local
+    frame: bytes = frame_of(kind, slot.to_bytes(2, "big"), body, flags=flags, **fields)
     return frame

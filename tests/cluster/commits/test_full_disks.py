@@ -160,3 +160,23 @@ def test_a_pop_that_is_over_is_not_undone_by_a_restart(nodes, room):
     nodes.restart(0)
     nodes.wait_ms(3000)
     assert nodes.ask(1, "LRANGE q 0 -1") == [b"b", b"c"]
+
+
+@pytest.mark.parametrize("full, through", [((0, 1), 0), ((0, 1), 2), ((0, 2), 2), ((1, 2), 0)])
+def test_a_pop_is_refused_where_most_disks_take_a_vote_but_no_entry(nodes, full, through):
+    nodes.ask(0, "RPUSH q a b c")
+    for number in full:
+        nodes[number].leave_room(9000)
+    for _ in range(3):
+        assert "MISCONF" in str(nodes.ask(through, "BLPOP q 1"))
+    for number in full:
+        nodes[number].empty_disk()
+    assert nodes.ask(through, "BLPOP q 1") == [b"q", b"a"]
+
+
+@pytest.mark.parametrize("room", [0, 9000])
+def test_a_pop_is_refused_where_one_replica_is_full_and_another_is_down(nodes, room):
+    nodes.ask(0, "RPUSH q a b c")
+    nodes[2].leave_room(room)
+    nodes.split([0], [1, 2])
+    assert "MISCONF" in str(nodes.ask(1, "BLPOP q 1"))

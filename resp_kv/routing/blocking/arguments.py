@@ -25,6 +25,11 @@ def pops(command: Any) -> bool:
     return bool(command.blocks) and command.name not in MOVING and command.name not in READING
 
 
+def leaves_pending(command: Any, args: list[bytes]) -> bool:
+    """Return whether the command is an XREADGROUP whose consumer can read the same entries again."""
+    return bool(command.name == "xreadgroup" and not ReadOptions(args, command.name).without_pending)
+
+
 def timeout_ms_of(command: Any, args: list[bytes]) -> int | None:
     """Return how long a command may wait: 0 for ever, None not at all. Its handler reports bad arguments."""
     if command.name in READING and b"BLOCK" not in map(bytes.upper, args):

@@ -31,6 +31,7 @@ from resp_kv.routing.blocking.arguments import (
     READING,
     joined,
     last_id_in,
+    leaves_pending,
     pops,
     source_keys,
     turn_of,
@@ -172,7 +173,7 @@ class BlockedClient:
         self.pop(self.keys)
 
     def query(self, groups: list[list[list[bytes]]], then: Callable[[list[bytes], Any], None]) -> None:
-        """Run groups of read-only commands, each group in one piece. Call `then(replies, first error)` unless
+        """Run groups of read-only commands, each group in one piece. Call `then(replies, error)` unless
         the client is gone."""
         def answered(arrays: list[bytes], error: Any) -> None:
             self.is_busy = False
@@ -205,6 +206,8 @@ class BlockedClient:
         self.is_busy = self.is_pop_sent = False
         found = [reply for reply in replies
                  if reply is not None and reply[:1] != b"-" and reply not in NOTHING]
+        if error is not None and error.is_open and leaves_pending(self.command, self.args):
+            found = []                   # the entries of other slots would hide the unknown outcome
         if found and not self.is_gone:
             self.served = pop_id, keys
             self.finish(Encoded(found[0] if len(found) == 1 else joined(found)))

@@ -1,7 +1,8 @@
 """Partitions that come to this node and leave it: from when on, and until when, their data is here.
 
     comes     whatever an earlier tenure has left is dropped first, and nothing is taken in meanwhile. Then
-              the partition is copied from others (round.py); nothing is read here before it is whole
+              the partition is copied from others (round.py); nothing is read here before it is whole. Nor is
+              anything taken in before the tenure is stored: only that tells a restart what there is to drop
     leaves    once the topology that says so is on this node's disk, and whoever goes by the one before had
               time to hear of it, the partition is offered to one of those who hold it now: what only this
               node was told, by a client who asked for no more, stays. Then it is dropped
@@ -28,6 +29,7 @@ class Tenures:
         self.doomed = {}           # partition -> its first key and the one behind its last: to be dropped
         self.drop_by_ms = 0        # the first of them waits no longer
         self.dropping = {}         # the same, of those that the store is dropping
+        self.unwritten = {}        # partition -> Part that is closed until the store takes its tenure
 
     @property
     def marks(self):
@@ -64,6 +66,7 @@ class Tenures:
     def begin_anew(self, part, may_have_data):
         partition = part.partition
         self.leaving.pop(partition, None)
+        self.unwritten.pop(partition, None)
         if may_have_data or partition in self.dropping:
             self.close(part, True)
             self.doom(part, 0)
@@ -71,14 +74,19 @@ class Tenures:
             self.begin(part)
 
     def begin(self, part):
-        self.write_down(part, True)
         self.repairer.lost(part)
+        self.close(part, not self.write_down(part, True))
+        if part.closed:
+            self.unwritten[part.partition] = part
 
     def write_down(self, part, refilling):
+        """Return whether the store has taken the tenure."""
         try:
             self.marks.begin(part.partition, part.where.since, refilling)
         except StoreError as error:
             part.error = str(error)        # what is not written is begun anew after a restart
+            return False
+        return True
 
     def close(self, part, closed):
         part.closed = closed
@@ -88,6 +96,8 @@ class Tenures:
 
     def leave(self, part):
         partition = part.partition
+        if self.unwritten.pop(partition, None):
+            self.close(part, False)
         if part.closed:
             self.close(part, False)        # its drop goes on
         elif partition not in self.leaving:
@@ -115,6 +125,8 @@ class Tenures:
         return part is None and not self.marks.tenure(partition)
 
     def tick(self, now_ms):
+        for partition in list(self.unwritten):
+            self.begin(self.unwritten.pop(partition))
         self.drop(now_ms)
         for part in list(self.leaving.values()):
             if now_ms >= part.due_ms and self.repairer.saved_epoch >= part.where.since:
@@ -164,6 +176,5 @@ class Tenures:
             with suppress(StoreError):     # after a restart it is looked for, and dropped once more
                 self.marks.end(partition)
         elif part.closed:
-            self.close(part, False)
             part.tree.make_dirty()
             self.begin(part)

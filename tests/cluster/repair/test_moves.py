@@ -1,6 +1,7 @@
 """A replica moves to another node: step by step, with all that was written, and nothing that was deleted."""
 
 import random
+from contextlib import suppress
 from dataclasses import replace
 
 import pytest
@@ -8,9 +9,10 @@ import pytest
 from cluster.errors import WriteRefused
 from cluster.placement.assignment import AT_REST, FILLED, FILLING, at_rest
 from cluster.placement.keys import slot_of
-from cluster.placement.moving import copied_from
+from cluster.placement.moving import copied_from, given_up, stepped
 from cluster.placement.partitions import partition_of
 from cluster.repair.anti_entropy import Options
+from cluster.storage.replica import Closed
 from cluster.topology.changes import recovered, removed
 from cluster.versions.state import winner
 from tests.cluster.repair.test_anti_entropy import purge
@@ -408,5 +410,35 @@ def test_a_newcomer_that_stays_away_is_given_up(make):
     cluster.run(lambda: cluster.document.is_at_rest)
     assert cluster.document.placement[0] == (0, 1, 2)
     cluster.start(3)
+    cluster.settle()
+    assert cluster.held(3, 0) == cluster.held(1, 0)
+
+
+@pytest.mark.parametrize("restarts", [False, True])
+@pytest.mark.parametrize("room_ms", [0, 1000])
+def test_a_move_that_began_on_a_full_disk_leaves_nothing_when_it_is_given_up(make, restarts, room_ms):
+    cluster = make(count=4, copies=3, partitions=4)
+    marks = cluster.nodes[3].repairer.marks
+    marks.store, store = Failed(marks.store), marks.store
+    cluster.lose_frame = lambda sender, target, frame: sender == 3         # so the copy never ends
+    cluster.want((3, 1, 2))
+    cluster.run(lambda: 0 in cluster.nodes[3].repairer.parts)
+    marks.store = store
+    cluster.run_for(room_ms)
+    with suppress(Closed):
+        fill(cluster, 0, [0, 1, 2, 3], 5)
+    assert len(cluster.held(3, 0)) == 5 or not room_ms
+    if restarts:
+        cluster.stop(3)
+    where = cluster.document.assignments[0]
+    cluster.want(where.old)
+    cluster.decide(lambda document: stepped(document, {0: (where, given_up(where))}))
+    cluster.lose_frame = lambda sender, target, frame: False
+    if restarts:
+        cluster.start(3)
+    cluster.settle()
+    cluster.forget()
+    assert cluster.held(3, 0) == {}
+    cluster.want((3, 1, 2))
     cluster.settle()
     assert cluster.held(3, 0) == cluster.held(1, 0)

@@ -30,14 +30,14 @@ class CrossDatabaseMove:
 
     def copy(self):
         self.tries += 1
-        self.run(self.job.like(self.job.args), self.delete)
+        self.router.run(self.job.like(self.job.args), self.delete)
 
     def delete(self, reply, error):
         if error is not None or not reply.startswith(b"*"):    # no such key, or one in the other database
             self.then(reply, error)
             return
         dot, self.copy_dot = [dot_of(element.split()[1:]) for element in elements_of(reply)]
-        self.run(deletion(self.job, self.key, dot), self.deleted)
+        self.router.run(deletion(self.job, self.key, dot), self.deleted)
 
     def deleted(self, reply, error):
         if error is not None:
@@ -45,7 +45,7 @@ class CrossDatabaseMove:
         elif reply not in CHANGED:
             self.then(b":1\r\n", None)
         else:
-            self.run(deletion(self.at_target, self.key, self.copy_dot), self.undone)
+            self.router.run(deletion(self.at_target, self.key, self.copy_dot), self.undone)
 
     def undone(self, reply, error):
         if error is not None:
@@ -63,9 +63,6 @@ class CrossDatabaseMove:
             self.undone(b"", None)
         else:
             self.then(None, error or IN_BOTH)
-
-    def run(self, job, then):
-        self.router.run(job, then)
 
 
 class DotRead(Job):

@@ -36,6 +36,13 @@ def failure_in(reply):
     return Failure(reply[1:-2].decode(errors="replace"), definite=True) if reply[:1] == b"-" else None
 
 
+def concatenated(replies):
+    """Return encoded arrays, or maps, as one. Only their heads are parsed, since they may be very long."""
+    parts = [reply.split(b"\r\n", 1) for reply in replies]
+    count = sum([int(head[1:]) for head, _ in parts])
+    return b"".join([b"%b%d\r\n" % (replies[0][:1], count), *[body for _, body in parts]])
+
+
 def gather_parts(job, parts, bytes_max, then):
     """A ScatterGather for the parts of a command over several slots: `then(reply to the whole, error)`."""
 

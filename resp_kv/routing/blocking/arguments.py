@@ -1,7 +1,7 @@
 """The arguments of blocking commands: their time-out, their keys, and the commands that undo them.
 
 The handlers (commands/waiting, commands/streams/reading.py) know nothing of other nodes, so the cluster takes
-their commands apart and joins their replies here.
+their commands apart here.
 """
 
 from hashlib import blake2b
@@ -103,10 +103,3 @@ def rewriting_scores(undo: list[bytes], scores: bytes) -> list[bytes]:
 def last_id_in(reply: bytes) -> bytes:
     """Return the first id in an encoded XREVRANGE reply, whose lines are: count, 2, length of the id, id."""
     return b"0-0" if reply.startswith(b"*0") else reply.split(b"\r\n", 4)[3]
-
-
-def joined(replies: list[bytes]) -> bytes:
-    """Return encoded maps, or arrays, as one."""
-    parts = [reply.split(b"\r\n", 1) for reply in replies]
-    return b"%b%d\r\n" % (replies[0][:1], sum([int(head[1:]) for head, _ in parts])) + b"".join(
-        [body for _, body in parts])

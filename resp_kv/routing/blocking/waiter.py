@@ -29,7 +29,6 @@ from resp_kv.resp.values import BLOCKED, OK, Encoded
 from resp_kv.routing.blocking.arguments import (
     MOVING,
     READING,
-    joined,
     last_id_in,
     leaves_pending,
     pops,
@@ -40,7 +39,7 @@ from resp_kv.routing.blocking.arguments import (
 from resp_kv.routing.blocking.pending_pops import DELIVERED, RETURNED, PopId
 from resp_kv.routing.execute.context import CommandContext
 from resp_kv.routing.execute.job import Job
-from resp_kv.routing.scatter import ScatterGather, failure_in
+from resp_kv.routing.scatter import ScatterGather, concatenated, failure_in
 
 RETRY_MS = 50
 GRACE_MS = 10                        # for a pop that is in flight when its client times out
@@ -210,10 +209,10 @@ class BlockedClient:
             found = []                   # the entries of other slots would hide the unknown outcome
         if found and not self.is_gone:
             self.served = pop_id, keys
-            self.finish(Encoded(found[0] if len(found) == 1 else joined(found)))
+            self.finish(Encoded(found[0] if len(found) == 1 else concatenated(found)))
             return
         if pops(self.command) and (found or error is not None):
-            status = RETURNED if found or (error and error.is_open) else DELIVERED
+            status = RETURNED if found or error.is_open else DELIVERED
             self.blocked.pending_pops.settle(pop_id, keys[0], status)
         if self.is_gone:
             return

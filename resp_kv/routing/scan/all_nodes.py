@@ -32,7 +32,7 @@ from resp_kv.resp.encoding import decoded_commands, elements_of, encoded_command
 from resp_kv.routing.execute.forwarding import ReplySink
 from resp_kv.routing.scan.client_kind import ClientDetector, origin_of
 from resp_kv.routing.scan.whole_database import ATTEMPTS_MAX, SCAN_MS_MAX, LocalScan
-from resp_kv.routing.scatter import ScatterGather
+from resp_kv.routing.scatter import ScatterGather, concatenated
 
 SCAN_REQUEST = b"?"
 ANY_KEY = stored_key(0, b"")           # every `X` frame has one
@@ -279,12 +279,6 @@ def array_of(elements):
     return b"*%d\r\n" % len(elements) + b"".join(elements)
 
 
-def all_keys(replies):
-    """Join arrays. Only their heads are parsed, since there may be millions of keys."""
-    parts = [reply.split(b"\r\n", 1) for reply in replies]
-    return b"".join([b"*%d\r\n" % sum(int(head[1:]) for head, _ in parts), *[keys for _, keys in parts]])
-
-
 def any_key(replies):
     return random.choice([reply for reply in replies if not reply.startswith((b"$-", b"_"))] or replies)
 
@@ -293,4 +287,4 @@ def total(replies):
     return b":%d\r\n" % sum(int(reply[1:]) for reply in replies)
 
 
-JOINS = {"keys": all_keys, "randomkey": any_key, "dbsize": total}
+JOINS = {"keys": concatenated, "randomkey": any_key, "dbsize": total}

@@ -8,6 +8,7 @@ in the header of the reply frame (requests/remote.pyx).
 from enum import IntEnum
 
 TRANSIENT_CODES = frozenset(("TIMEOUT", "NOQUORUM", "CLUSTERDOWN", "REFILLING", "BUSY"))
+NOTHING_DONE = "; nothing was done"
 
 
 class Cause(IntEnum):
@@ -59,7 +60,12 @@ class Failure(str):
 
 def refusal(text: str, cause: Cause = Cause.OTHER, position: int = 0) -> Failure:
     """Return the definite Failure whose text gives the reason and then says that nothing was done."""
-    return Failure(f"{text}; nothing was done", True, cause, position)
+    return Failure(f"{text}{NOTHING_DONE}", True, cause, position)
+
+
+def partly_done(refused: Failure) -> Failure:
+    """Return the Failure of a write of several slots, of which some were written and another was refused."""
+    return Failure(f"{refused.removesuffix(NOTHING_DONE)}; keys of other slots were written", relayed=True)
 
 
 def as_failure(error: str) -> Failure:

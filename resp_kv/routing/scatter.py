@@ -1,6 +1,6 @@
 """Replies of several parts of one command, as one."""
 
-from cluster.quorum.failure import Failure, as_failure
+from cluster.quorum.failure import Failure, as_failure, partly_done
 from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import OK
@@ -47,6 +47,8 @@ def gather_parts(job, parts, bytes_max, then):
     """A ScatterGather for the parts of a command over several slots: `then(reply to the whole, error)`."""
 
     def ended(replies, error):
+        if error is not None and error.definite and job.row.is_write and any(replies):
+            error = partly_done(error)
         try:
             reply = None if error is not None else joined(job, parts, replies, bytes_max)
         except ReplyTooLarge as refusal:

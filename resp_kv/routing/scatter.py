@@ -7,8 +7,8 @@ from resp_kv.resp.values import OK
 
 
 class ScatterGather:
-    """Replies of several parts: `then([replies], error)` when all are there. The error is the first whose
-    outcome is unknown, or else the first. Replies beyond `bytes_max` are not kept, and are an error."""
+    """Replies of several parts: `then([replies], error)` when all are there. The error is the first of
+    those that promise least. Replies beyond `bytes_max` are not kept, and are an error."""
 
     def __init__(self, count, then, bytes_max=None):
         self.bytes_max, self.bytes = bytes_max, 0
@@ -23,12 +23,17 @@ class ScatterGather:
                 if self.bytes > self.bytes_max:
                     reply, error = None, ReplyTooLarge(self.bytes_max).text
             self.replies[number] = reply
-            if error and (self.error is None or (as_failure(error).is_open and not self.error.is_open)):
+            if error and (self.error is None or doubt(as_failure(error)) > doubt(self.error)):
                 self.error = as_failure(error)
             self.missing -= 1
             if self.missing == 0:
                 self.then(self.replies, self.error)
         return take
+
+
+def doubt(failure):
+    """Return a rank that is the higher, the more may have been done."""
+    return failure.is_open, not failure.definite
 
 
 def failure_in(reply):

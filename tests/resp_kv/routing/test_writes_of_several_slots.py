@@ -26,3 +26,8 @@ def test_the_error_says_that_other_slots_were_written(nodes, command, value):
 @pytest.mark.parametrize("command, refused", [("MSET a 1 b 1", [b"a", b"b"]), ("MGET a b", [b"b"])])
 def test_nothing_was_done_if_no_slot_was_written(nodes, command, refused):
     assert error_of(nodes, command, refused) == LEADER_CHANGES
+
+
+def test_a_refusal_does_not_hide_an_error_that_promises_nothing(nodes):
+    nodes[1].router.run = lambda job, then: then(None, LEADER_CHANGES if job.args[1] == b"a" else "ERR bug")
+    assert str(nodes.clients[1].run("MSET", "a", "1", "b", "1")) == "ERR bug"

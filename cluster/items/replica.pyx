@@ -13,7 +13,7 @@ as any other record, with three additions:
 from cluster.errors import StoreError
 from cluster.items.claims cimport renamed_hlc
 from cluster.items.index cimport is_within
-from cluster.items.layout cimport TREE, LiveItem, live_item, prefix_of, stored_at
+from cluster.items.layout cimport LiveItem, live_item, prefix_of, stored_at
 from cluster.placement.keys cimport (
     CLAIM_BYTES, ITEM_BIT, SLOTS, head_key_bytes, is_item_database, is_item_key, item_prefix_bytes, owner_of)
 from cluster.storage.replica cimport COLD, SHORT_KEY_BYTES, TAKEN, slot_of
@@ -62,8 +62,6 @@ cdef class IndexedReplica(Replica):
         if not is_item(key) or not is_item_key(key, key_bytes):
             return Replica.look(self, key, key_bytes, hlc, actor, out)
         cdef bytes stored = stored_at(key[:key_bytes])
-        if key[head_key_bytes(key)] in b"lx" and key[item_prefix_bytes(key)] == TREE:
-            return self.store.read_from(stored, key_bytes, hlc, out)   # positions and ids are seldom reused
         return self.store.read(stored, key_bytes, out)
 
     cdef int apply_changes(self, const Change* changes, Py_ssize_t count) except -1:

@@ -64,6 +64,9 @@ cdef class ReverseMemtableCursor(MemtableCursor):
 cdef class ReverseTableCursor(TableCursor):
     """Made with a Table, None and the bytes to read at once."""
 
+    def __cinit__(self):
+        self.passed_bytes = <uint64_t>1 << 62      # a run has to end at the wanted block, so none is short
+
     def __dealloc__(self):
         discard(&self.entries)
         discard(&self.keys)

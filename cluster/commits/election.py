@@ -302,6 +302,7 @@ class Election:
                 self.unable[member] = VOTER_IS_FULL
             else:
                 self.ballots[member] = ballot
+                self.unable.pop(member, None)
         elif status == Vote.LEASED:
             self.meet_lease(plan, member, header["member"] - 1, header["timeout_ms"])
         elif status == Vote.TOO_LOW:

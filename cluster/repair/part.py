@@ -24,7 +24,7 @@ class Part:
         self.asked = self.refilling    # for: by an operator, or because its data was lost
         self.tries = 0                 # rounds since it was asked for, all in vain
         self.round = None
-        self.closed = False            # what is left of an earlier tenure is being dropped: nothing comes in
+        self.closed = False            # nothing comes in: a drop is under way, or the tenure is not stored
         self.source = 0                # which group of sources is next
         self.differing = 0             # leaves, when they were compared last
         self.error = None              # what kept the last round from verifying it

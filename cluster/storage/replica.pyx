@@ -492,8 +492,8 @@ cdef class Replica(ChangedKeys):
         self.lines[partition] = line_hlc if not self.closed[partition] else NEVER
 
     def close(self, int partition, bint closed, uint64_t line_hlc):
-        """Whether to refuse all versions of a partition, since its range is being dropped. An open one has
-        this line."""
+        """Whether to refuse all versions of a partition, since its range is being dropped or its tenure is
+        not stored. An open one has this line."""
         self.closed[partition] = closed
         self.use_line(partition, line_hlc)
 
@@ -518,7 +518,7 @@ class FromTheFuture(StoreFault):
 
 
 class Closed(StoreFault):
-    """What is left of an earlier time when this node held the partition is being dropped."""
+    """What an earlier tenure of the partition has left is being dropped, or the new one is not stored."""
 
     def __init__(self):
         super().__init__("REFILLING this replica makes room for the partition first")

@@ -490,13 +490,17 @@ def test_gathered_replies():
     assert ended == [([b":0\r\n", b":1\r\n", b":2\r\n"], None)]
 
 
-@pytest.mark.parametrize(("reply", "error"), [(None, "ERR x"), (b"-ERR x\r\n", None)])
-def test_the_first_error_is_that_of_the_whole(reply, error):
+@pytest.mark.parametrize(("first", "later", "whole"), [
+    ((None, "ERR x"), (None, "ERR later"), "ERR x"),
+    ((b"-ERR x\r\n", None), (b"-ERR later\r\n", None), "ERR x"),
+    ((None, "ERR x"), (b"-ERR later\r\n", None), "ERR x"),
+    ((b"-ERR x\r\n", None), (None, "ERR later"), "ERR later")])
+def test_the_error_of_the_whole_is_the_first_that_promises_least(first, later, whole):
     ended = []
     gathered = ScatterGather(2, lambda replies, error: ended.append(error))
-    gathered.slot(1)(reply, error)
-    gathered.slot(0)(None, "ERR later")
-    assert ended == ["ERR x"]
+    gathered.slot(1)(*first)
+    gathered.slot(0)(*later)
+    assert ended == [whole]
 
 
 def job_of(line):

@@ -31,3 +31,8 @@ def test_nothing_was_done_if_no_slot_was_written(nodes, command, refused):
 def test_a_refusal_does_not_hide_an_error_that_promises_nothing(nodes):
     nodes[1].router.run = lambda job, then: then(None, LEADER_CHANGES if job.args[1] == b"a" else "ERR bug")
     assert str(nodes.clients[1].run("MSET", "a", "1", "b", "1")) == "ERR bug"
+
+
+def test_an_error_reply_is_no_written_slot(nodes):
+    nodes[1].router.run = lambda job, then: then(b"-ERR refused\r\n", None)
+    assert str(nodes.clients[1].run("MSET", "a", "1", "b", "1")) == "ERR refused"

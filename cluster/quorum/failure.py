@@ -63,9 +63,11 @@ def refusal(text: str, cause: Cause = Cause.OTHER, position: int = 0) -> Failure
     return Failure(f"{text}{NOTHING_DONE}", True, cause, position)
 
 
-def partly_done(refused: Failure) -> Failure:
-    """Return the Failure of a write of several slots, of which some were written and another was refused."""
-    return Failure(f"{refused.removesuffix(NOTHING_DONE)}; keys of other slots were written", relayed=True)
+def partly_done(error: str, done: str) -> str:
+    """Return the error of a command of which one step has failed, and others have `done` something."""
+    if not as_failure(error).definite:
+        return error
+    return Failure(f"{error.removesuffix(NOTHING_DONE)}; {done}", relayed=True)
 
 
 def as_failure(error: str) -> Failure:

@@ -2,12 +2,14 @@
 
     copy      COPY runs where the new key is; the old one is read from a quorum, as by any other reader
     delete    where the old key is, unless it is another version than the one that was copied
-    undo      if it is another: delete the copy, unless that has changed, too, and begin again
+    undo      if it is another: delete the copy, unless that has changed, too, and begin again. The copy is
+              also deleted if the second step is refused
 
 The key is in both databases for a moment, and stays there if the node of its client dies meanwhile; it is
 never in none. COPY to such a database is the first step alone.
 """
 
+from cluster.quorum.failure import as_failure, partly_done
 from resp_kv.commands.table import row_of
 from resp_kv.resp.encoding import elements_of
 from resp_kv.routing.execute.job import Job, dot_of
@@ -16,6 +18,7 @@ TRIES_MAX = 10
 CHANGED = frozenset((b"*-1\r\n", b"_\r\n"))
 CHANGES_ALWAYS = "ERR the key changes all the time; it was not moved"
 IN_BOTH = "ERR the key and its copy were both changed meanwhile; it is in both databases now"
+COPY_STAYS = "the copy may stay in the other database"
 
 
 class CrossDatabaseMove:
@@ -24,7 +27,7 @@ class CrossDatabaseMove:
     def __init__(self, router, job, then):
         self.router, self.job, self.then = router, job, then
         self.key, self.tries = job.args[1], 0
-        self.copy_dot = None
+        self.copy_dot = self.refusal = None
         self.at_target = job.like(job.args)
         self.at_target.db = int(job.args[2])
 
@@ -40,29 +43,30 @@ class CrossDatabaseMove:
         self.router.run(deletion(self.job, self.key, dot), self.deleted)
 
     def deleted(self, reply, error):
-        if error is not None:
+        if error is not None and not as_failure(error).definite:
             self.then(None, error)
-        elif reply not in CHANGED:
+        elif error is None and reply not in CHANGED:
             self.then(b":1\r\n", None)
         else:
+            self.refusal = error
             self.router.run(deletion(self.at_target, self.key, self.copy_dot), self.undone)
 
     def undone(self, reply, error):
         if error is not None:
-            self.then(None, error)
+            self.then(None, partly_done(error, COPY_STAYS))
         elif reply in CHANGED:
             read_dot(self.router, self.at_target, self.key, self.check_copy)
-        elif self.tries < TRIES_MAX:
+        elif self.refusal is None and self.tries < TRIES_MAX:
             self.copy()
         else:
-            self.then(None, CHANGES_ALWAYS)
+            self.then(None, self.refusal or CHANGES_ALWAYS)
 
     def check_copy(self, dot, error):
         """A copy that has merely expired is as good as deleted."""
-        if error is None and dot == (*self.copy_dot[:-1], True):
-            self.undone(b"", None)
+        if error is not None or dot == (*self.copy_dot[:-1], True):
+            self.undone(b"", error)
         else:
-            self.then(None, error or IN_BOTH)
+            self.then(None, IN_BOTH)
 
 
 class DotRead(Job):

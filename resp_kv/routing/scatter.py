@@ -52,9 +52,9 @@ def gather_parts(job, parts, bytes_max, then):
     """A ScatterGather for the parts of a command over several slots: `then(reply to the whole, error)`."""
 
     def ended(replies, error):
-        if error is not None and error.definite and job.row.is_write and any(
+        if error is not None and job.row.is_write and any(
                 reply is not None and failure_in(reply) is None for reply in replies):
-            error = partly_done(error)
+            error = partly_done(error, "keys of other slots were written")
         try:
             reply = None if error is not None else joined(job, parts, replies, bytes_max)
         except ReplyTooLarge as refusal:

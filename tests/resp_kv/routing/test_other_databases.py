@@ -10,6 +10,7 @@ from unittest.mock import patch
 import pytest
 
 from cluster.atomic import opening
+from cluster.quorum.outcome import MOVED_ON, not_committed
 from cluster.repair import fetch
 from resp_kv.routing.move import CrossDatabaseMove
 from tests.resp_kv.routing.test_whole_databases import nodes
@@ -116,6 +117,32 @@ def test_a_key_that_expires_while_it_is_moved_is_in_neither(nodes):
     finish, source, target = begin_move(nodes)
     nodes.pass_ms(30)
     assert finish() == b":0\r\n" and source.run("EXISTS", "k") == target.run("EXISTS", "k") == 0
+
+
+def move_with_failed_deletions(nodes, failure, databases):
+    """Return the error of a MOVE from database 1 to 2, and what these two have afterwards."""
+    client, router, run = nodes.clients[0], nodes[0].router, nodes[0].router.run
+    client.run("SET", "k", 1)
+    router.run = lambda job, then: (then(None, failure) if job.watched and job.db in databases
+                                    else run(job, then))
+    error, source, _, target = client.pipeline("MOVE k 2", "GET k", "SELECT 2", "GET k")
+    return str(error), source, target
+
+
+def test_a_move_whose_deletion_is_refused_takes_its_copy_back(nodes):
+    assert move_with_failed_deletions(nodes, MOVED_ON, [1]) == (MOVED_ON, b"1", None)
+
+
+def test_a_move_says_that_its_copy_stays(nodes):
+    error, source, target = move_with_failed_deletions(nodes, MOVED_ON, [1, 2])
+    assert source == target == b"1"
+    assert error.endswith("the copy may stay in the other database") and "nothing was done" not in error
+
+
+def test_a_move_keeps_its_copy_if_the_source_may_be_deleted(nodes):
+    unknown = not_committed(1, True)
+    assert nodes.clients[0].run("KV.CONSISTENCY", "WRITE", "QUORUM") == b"OK"
+    assert move_with_failed_deletions(nodes, unknown, [1]) == (unknown, b"1", b"1")
 
 
 def test_a_move_deletes_only_the_version_that_it_has_copied(nodes):

@@ -3,6 +3,7 @@ read and removed by its coordinator. So the keys may be of any slots.
 """
 
 from cluster.errors import StoreError
+from cluster.quorum.failure import partly_done
 from resp_kv.commands.keys.migration import Migration, Parcel, value_of
 from resp_kv.errors import CommandError
 from resp_kv.node.host import Token
@@ -15,7 +16,7 @@ class ClusterMigration:
     """`job` is the MIGRATE. Raises CommandError for words that make no sense."""
 
     def __init__(self, router, job):
-        self.router, self.job = router, job
+        self.router, self.job, self.has_sent = router, job, False
         self.steps = Migration(router.node.host, job.args, self).steps()
 
     def go_on(self, then):
@@ -29,28 +30,31 @@ class ClusterMigration:
 
     def pack(self, keys):
         """Dots are read first: a write between the two readings counts as a change."""
-        dots = yield from for_each(keys, lambda key, then: read_dot(self.router, self.job, key, then))
-        replies = yield from for_each(
+        dots = yield from self.for_each(keys, lambda key, then: read_dot(self.router, self.job, key, then))
+        replies = yield from self.for_each(
             [transaction(self.job, [b"DUMP", key], [b"PTTL", key]) for key in keys], self.router.run)
-        return list(map(parcel_in, keys, dots, replies))
+        parcels = list(map(parcel_in, keys, dots, replies))
+        self.has_sent |= any(parcel.payload for parcel in parcels)
+        return parcels
 
     def remove(self, parcels):
-        replies = yield from for_each(
+        replies = yield from self.for_each(
             [deletion(self.job, parcel.key, parcel.dot) for parcel in parcels], self.router.run)
         return [parcel.key for parcel, reply in zip(parcels, replies, strict=True) if reply in CHANGED]
 
+    def for_each(self, items, start):
+        """`start(item, then)` for all at once; returns their replies. Raises CommandError."""
+        token = Token(done=not items, value=[])
 
-def for_each(items, start):
-    """`start(item, then)` for all at once; returns their replies. Raises the first error."""
-    token = Token(done=not items, value=[])
+        def ended(replies, error):
+            if error is not None and self.has_sent:
+                error = partly_done(error, "keys were sent to the target")
+            token.value, token.error, token.done = replies, error, True
 
-    def ended(replies, error):
-        token.value, token.error, token.done = replies, error, True
-
-    gathered = ScatterGather(len(items), ended)
-    for number, item in enumerate(items):
-        start(item, gathered.slot(number))
-    return (yield from value_of(token))
+        gathered = ScatterGather(len(items), ended)
+        for number, item in enumerate(items):
+            start(item, gathered.slot(number))
+        return (yield from value_of(token))
 
 
 def parcel_in(key, dot, reply):

@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.quorum.outcome import NO_LEADER
 from resp_kv.commands.keys.migration import CHANGES_ALWAYS, NOT_INSIDE, TRIES_MAX
 from resp_kv.node.host import Token
 from tests.resp_kv.replicated import Replicated, nodes, parsed
@@ -85,6 +86,18 @@ def test_of_two_that_move_one_key_the_second_finds_none(nodes, target):
     first.send(*MIGRATE, "a", 0, 0, "REPLACE", go=False)
     assert on_cluster(second, target, *MIGRATE, "a", 0, 0, "REPLACE") == b"NOKEY"
     assert first.output() == b"+OK\r\n" and target.run("GET", "a") == b"1"
+
+
+def test_a_refusal_says_whether_the_target_has_got_keys(nodes, target):
+    def refuse():
+        nodes[1].router.run = lambda job, then: then(None, NO_LEADER)
+
+    nodes.clients[1].run("SET", "a", 1)
+    target.meanwhile = refuse
+    error = str(on_cluster(nodes.clients[1], target, *MIGRATE, "a", 0, 0))
+    assert target.run("GET", "a") == b"1"
+    assert error.endswith("keys were sent to the target") and "nothing was done" not in error
+    assert str(on_cluster(nodes.clients[1], target, *MIGRATE, "a", 0, 0)) == NO_LEADER
 
 
 def test_a_key_that_never_rests_stays(run, target):

@@ -11,9 +11,10 @@ from libc.math cimport isfinite
 from libc.stdint cimport int64_t, uint8_t
 from libc.stdio cimport snprintf
 from libc.stdlib cimport strtod
+from resp_kv.scripting.interning cimport push_string
 from resp_kv.scripting.lua51 cimport (
     BOOLEAN, NIL, NUMBER, STRING, TABLE, lua_checkstack, lua_createtable, lua_gettop, lua_newuserdata,
-    lua_next, lua_pushboolean, lua_pushlstring, lua_pushnil, lua_pushnumber, lua_pushvalue, lua_rawequal,
+    lua_next, lua_pushboolean, lua_pushnil, lua_pushnumber, lua_pushvalue, lua_rawequal,
     lua_rawgeti, lua_rawset, lua_rawseti, lua_remove, lua_settop, lua_State, lua_toboolean, lua_tolstring,
     lua_tonumber, lua_type)
 from resp_kv.scripting.text cimport DEPTH_MAX, Buffer, Text, length_at, put, returned, room
@@ -125,7 +126,7 @@ cdef bint take_string(lua_State* lua, Text* text) noexcept:
     text.at = at + 1
     if escaped:
         return push_unescaped(lua, start, at)
-    lua_pushlstring(lua, start, at - start)
+    push_string(lua, start, at - start)
     return True
 
 
@@ -161,7 +162,7 @@ cdef bint push_unescaped(lua_State* lua, const char* at, const char* end) noexce
             to[0], to[1] = <char>(0xE0 | code >> 12), <char>(0x80 | code >> 6 & 63)
             to[2] = <char>(0x80 | code & 63)
             to += 3
-    lua_pushlstring(lua, start, to - start)
+    push_string(lua, start, to - start)
     lua_remove(lua, -2)
     return True
 

@@ -6,9 +6,10 @@ Sources: the MessagePack specification; the manual of lua-cmsgpack.
 from libc.math cimport floor
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from libc.string cimport memcpy
+from resp_kv.scripting.interning cimport push_string
 from resp_kv.scripting.lua51 cimport (
     BOOLEAN, NUMBER, STRING, TABLE, lua_checkstack, lua_createtable, lua_gettop, lua_next, lua_pushboolean,
-    lua_pushlstring, lua_pushnil, lua_pushnumber, lua_rawgeti, lua_rawset, lua_rawseti, lua_settop, lua_State,
+    lua_pushnil, lua_pushnumber, lua_rawgeti, lua_rawset, lua_rawseti, lua_settop, lua_State,
     lua_toboolean, lua_tolstring, lua_tonumber, lua_type)
 from resp_kv.scripting.text cimport DEPTH_MAX, Buffer, Text, put, returned, room, length_at
 
@@ -113,7 +114,7 @@ cdef bint take_packed_float(lua_State* lua, Text* text, bint long_) noexcept:
 cdef bint take_packed_text(lua_State* lua, Text* text, uint64_t size) noexcept:
     if size > <uint64_t>(text.end - text.at):
         return False
-    lua_pushlstring(lua, text.at, size)
+    push_string(lua, text.at, size)
     text.at += size
     return True
 

@@ -34,3 +34,7 @@ cdef class Interner:
     cdef int index_chain(self, String* string) except -1
     cdef int add(self, String* string, digest) except -1
     cdef void forget(self, void* block) noexcept
+
+
+cdef void push_string(lua_State* lua, const char* text, size_t size) noexcept
+cdef int tell_whether_crowded(lua_State* lua) noexcept

@@ -13,15 +13,19 @@ back. Afterwards Lua's table is exactly as if it had searched the whole chain. T
     - the allocator reports every freed string, and the old table when Lua resizes it and reorders chains
     - Lua neither collects garbage nor resizes the table while a chain is hidden
 
-This covers what commands and clients give to a script. Strings that a script builds itself still walk the
-chain. The structures are those of Lua 5.1, which has been final since 2012; `attach` checks them.
+This covers what commands and clients give to a script, and what our compiled functions return to it
+(`push_string`). The operator `..` and Lua's own functions still walk the chain, and tables still place their
+keys by the sampled hash. The structures are those of Lua 5.1, which has been final since 2012; `attach`
+checks them.
 
 Source: lstring.c, lstate.h and lobject.h of Lua 5.1.5.
 """
 
 from libc.stdint cimport SIZE_MAX
 from libc.string cimport memcmp
-from resp_kv.scripting.lua51 cimport lua_getallocf, lua_pushlstring, lua_settop, lua_tolstring
+from resp_kv.scripting.lua51 cimport (
+    STRING, lua_getallocf, lua_gettop, lua_pushboolean, lua_pushlstring, lua_settop, lua_tolstring, lua_type)
+from resp_kv.scripting.memory cimport Memory
 
 cdef enum:
     SAMPLED_FROM_BYTES = 32        # shorter strings are hashed whole
@@ -114,6 +118,43 @@ cdef class Interner:
                 del self.addresses[digest]
         if not self.hashes:
             self.hashes, self.addresses, self.buckets = {}, {}, NULL
+
+
+cdef void push_string(lua_State* lua, const char* text, size_t size) noexcept:
+    """Do what lua_pushlstring does, in a function that Lua has called. Lua's error for lack of memory is
+    raised only outside the Interner, which holds Python objects."""
+    if size < SAMPLED_FROM_BYTES or not push_within_limit(lua, text, size):
+        lua_pushlstring(lua, text, size)
+
+
+cdef bint push_within_limit(lua_State* lua, const char* text, size_t size) noexcept:
+    """Push a string through the Interner, or return False if Lua may not have that much more memory."""
+    cdef Memory* memory
+    lua_getallocf(lua, <void**>&memory)
+    if memory.used + sizeof(String) + size >= memory.bytes_max:
+        return False
+    cdef bint unlimited = memory.unlimited
+    cdef int top = lua_gettop(lua)
+    memory.unlimited = True
+    try:
+        (<Interner>memory.interner).push(lua, text, size)
+    except MemoryError:
+        lua_settop(lua, top)
+    memory.unlimited = unlimited
+    return lua_gettop(lua) > top
+
+
+cdef int tell_whether_crowded(lua_State* lua) noexcept:
+    """(value) -> whether it is a long string that shares its chain with many others."""
+    cdef size_t size = 0
+    cdef const char* text = lua_tolstring(lua, 1, &size) if lua_type(lua, 1) == STRING else NULL
+    cdef Memory* memory
+    lua_getallocf(lua, <void**>&memory)
+    cdef Globals* globals = (<Interner>memory.interner).globals
+    cdef bint crowded = size >= SAMPLED_FROM_BYTES and globals != NULL and (
+        (<Interner>memory.interner).is_crowded(bucket_of(globals, (<String*>text - 1).hash)[0]))
+    lua_pushboolean(lua, crowded)
+    return 1
 
 
 cdef void push_alone(lua_State* lua, Globals* globals, String** bucket, String* known, const char* text,

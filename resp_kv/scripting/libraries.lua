@@ -7,6 +7,7 @@ local host = ...
 local type, next, error, tostring, tonumber, select, setmetatable = type, next, error, tostring, tonumber, select, setmetatable
 local format, sub, byte, char, rep, find, gsub = string.format, string.sub, string.byte, string.char, string.rep, string.find, string.gsub
 local concat, floor, huge, unpack = table.concat, math.floor, math.huge, unpack
+local joined = host.joined      -- `..` for strings that may be long and alike (interning.pyx)
 
 -- An error in the script that called, wherever in a library it is noticed. (The place is lost where the script
 -- ends with the call: Lua forgets who makes a tail call.)
@@ -134,7 +135,7 @@ function struct.pack(form, ...)
       taken = taken + 1
       local value = values[taken]
       if letter == "s" then
-        text = tostring(value) .. "\0"
+        text = joined(tostring(value), "\0")
       elseif letter == "c" then
         text = tostring(value)
         if size == 0 then size = #text end
@@ -150,7 +151,7 @@ function struct.pack(form, ...)
         text = to_bytes(value < 0 and -floor(-value) or floor(value), size, little)
       end
     end
-    parts[#parts + 1] = rep("\0", padding) .. text
+    parts[#parts + 1] = joined(rep("\0", padding), text)
     last = #text
   end
   return concat(parts)
@@ -207,6 +208,7 @@ end
 
 -- The host reads and writes what is plain, here and in cmsgpack (cjson.pyx, cmsgpack.pyx). It gives nothing for all else.
 local PLAIN_DEPTH = 100
+local SAMPLED_FROM_BYTES = 32   -- the host quotes strings that Lua's hash may not tell apart
 
 local NULL = newproxy()
 local ESCAPES = {['"'] = '\\"', ["\\"] = "\\\\", ["/"] = "\\/", ["\b"] = "\\b", ["\t"] = "\\t", ["\n"] = "\\n",
@@ -215,7 +217,7 @@ for i = 0, 31 do ESCAPES[char(i)] = ESCAPES[char(i)] or format("\\u%04x", i) end
 local UNESCAPES = {['"'] = '"', ["\\"] = "\\", ["/"] = "/", b = "\b", t = "\t", n = "\n", f = "\f", r = "\r"}
 
 local function quoted(text)
-  return '"' .. gsub(text, '[%c"\\/\127]', ESCAPES) .. '"'
+  return #text >= SAMPLED_FROM_BYTES and host.json_encoded(text) or '"' .. gsub(text, '[%c"\\/\127]', ESCAPES) .. '"'
 end
 
 -- The length of a table whose keys are whole numbers from 1 on; nil: it has others.
@@ -246,7 +248,7 @@ local function new_cjson()
   local function array(items, length, depth)
     local parts = {}
     for i = 1, length do parts[i] = items[i] == nil and "null" or write(items[i], depth) end
-    return "[" .. concat(parts, ",") .. "]"
+    return joined("[", concat(parts, ","), "]")
   end
 
   local function object(items, depth)
@@ -259,9 +261,9 @@ local function new_cjson()
       else
         fail("Cannot serialise " .. type(key) .. ": table key must be a number or string")
       end
-      parts[#parts + 1] = key .. ":" .. write(value, depth)
+      parts[#parts + 1] = joined(key, ":", write(value, depth))
     end
-    return "{" .. concat(parts, ",") .. "}"
+    return joined("{", concat(parts, ","), "}")
   end
 
   function write(value, depth)
@@ -460,17 +462,17 @@ end
 
 local function packed(value, depth)
   local kind = type(value)
-  if kind == "string" then return headed(#value, 0xA0, 31, {0xD9, 0xDA, 0xDB}) .. value end
+  if kind == "string" then return joined(headed(#value, 0xA0, 31, {0xD9, 0xDA, 0xDB}), value) end
   if kind == "number" then return packed_number(value) end
   if kind == "boolean" then return value and "\195" or "\194" end
   if kind ~= "table" or depth >= NESTING_MAX then return "\192" end
   local parts, length, count = {}, length_of(value)
   if length and length == count then
     for i = 1, length do parts[i] = packed(value[i], depth + 1) end
-    return headed(length, 0x90, 15, {nil, 0xDC, 0xDD}) .. concat(parts)
+    return joined(headed(length, 0x90, 15, {nil, 0xDC, 0xDD}), concat(parts))
   end
-  for key, item in next, value do parts[#parts + 1] = packed(key, depth + 1) .. packed(item, depth + 1) end
-  return headed(#parts, 0x80, 15, {nil, 0xDE, 0xDF}) .. concat(parts)
+  for key, item in next, value do parts[#parts + 1] = joined(packed(key, depth + 1), packed(item, depth + 1)) end
+  return joined(headed(#parts, 0x80, 15, {nil, 0xDE, 0xDF}), concat(parts))
 end
 
 function cmsgpack.pack(...)

@@ -58,3 +58,7 @@ cdef:
     Function (*lua_tocfunction)(lua_State*, int) noexcept
     int (*lua_getmetatable)(lua_State*, int) noexcept
     void (*lua_getfield)(lua_State*, int, const char*) noexcept
+    void (*lua_setfield)(lua_State*, int, const char*) noexcept
+    void (*lua_concat)(lua_State*, int) noexcept
+    size_t (*lua_objlen)(lua_State*, int) noexcept
+    int (*lua_isnumber)(lua_State*, int) noexcept

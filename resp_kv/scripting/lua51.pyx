@@ -59,7 +59,9 @@ cdef int bind() except -1:
             (b"lua_remove", <size_t>&lua_remove), (b"lua_newuserdata", <size_t>&lua_newuserdata),
             (b"lua_call", <size_t>&lua_call), (b"lua_sethook", <size_t>&lua_sethook),
             (b"lua_getallocf", <size_t>&lua_getallocf), (b"lua_tocfunction", <size_t>&lua_tocfunction),
-            (b"lua_getfield", <size_t>&lua_getfield), (b"lua_getmetatable", <size_t>&lua_getmetatable)):
+            (b"lua_getfield", <size_t>&lua_getfield), (b"lua_getmetatable", <size_t>&lua_getmetatable),
+            (b"lua_setfield", <size_t>&lua_setfield), (b"lua_concat", <size_t>&lua_concat),
+            (b"lua_objlen", <size_t>&lua_objlen), (b"lua_isnumber", <size_t>&lua_isnumber)):
         function = <void**><size_t>place
         function[0] = dlsym(lua, name)
         if function[0] == NULL:

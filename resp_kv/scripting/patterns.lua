@@ -6,6 +6,7 @@ local host = ...
 local find, match, gmatch, gsub, sub, rep = string.find, string.match, string.gmatch, string.gsub, string.sub, string.rep
 local concat, sort, unpack, pcall, error, type = table.concat, table.sort, unpack, pcall, error, type
 local tonumber, tostring, floor, huge, min = tonumber, tostring, math.floor, math.huge, math.min
+local is_crowded = host.is_crowded
 
 local STEPS_MAX = 1e6           -- that Lua's own matcher may need at worst: some milliseconds
 local PATTERN_BYTES_MAX = 1000  -- of those that it gets
@@ -132,7 +133,9 @@ local REPLACING = {string = true, number = true, ["function"] = true, table = tr
 
 function strings.gsub(...)
   local text, pattern, new, left = ...
-  if not REPLACING[type(new)] or not may_take_long(text, pattern) then return gsub(...) end
+  -- Where the text is one of many similar ones, so is the result: `concat` does not search them (interning.pyx).
+  local stepwise = may_take_long(text, pattern) or is_crowded(text) and type(pattern) == "string"
+  if not stepwise or not REPLACING[type(new)] then return gsub(...) end
   if type(new) == "number" then new = tostring(new) end
   left = tonumber(left) or huge
   local items, anchored = without_anchor(pattern)

@@ -11,6 +11,7 @@ local error, pcall, tostring, select, setmetatable, getmetatable = error, pcall,
 local format, sub, find, floor = string.format, string.sub, string.find, math.floor
 local loadstring, collectgarbage, create, resume = loadstring, collectgarbage, coroutine.create, coroutine.resume
 local concat, unpack = table.concat, unpack
+local joined = host.joined      -- `..` for strings that may be long and alike (interning.pyx)
 
 local READONLY = "Attempt to modify a readonly table"
 local STEPS = host.steps        -- instructions before the first look at the clock: it says when the next one is due
@@ -259,7 +260,7 @@ end
 
 local function bulk(text)
   charge(#text)
-  return "$" .. #text .. "\r\n" .. text .. "\r\n"
+  return joined("$", #text, "\r\n", text, "\r\n")
 end
 
 local function line(mark, text)
@@ -275,7 +276,7 @@ local function encode_pairs(of, mark, with_values, resp, depth)
     if with_values then items[#items + 1] = encode(value, resp, depth) end
   end
   if resp.client ~= 3 then mark, count = "*", #items end
-  return mark .. count .. "\r\n" .. concat(items)
+  return joined(mark, count, "\r\n", concat(items))
 end
 
 local function encode_table(value, resp, depth)
@@ -310,7 +311,7 @@ local function encode_table(value, resp, depth)
     at = at + 1
     field = rawget(value, at)
   end
-  return "*" .. #items .. "\r\n" .. concat(items)
+  return joined("*", #items, "\r\n", concat(items))
 end
 
 function encode(value, resp, depth)

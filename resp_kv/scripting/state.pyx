@@ -20,9 +20,10 @@ from cpython.mem cimport PyMem_Free, PyMem_Realloc
 from libc.stdlib cimport srand, strtoll
 from libc.string cimport strchr
 from resp_kv.resp.parser cimport Arg
+from resp_kv.scripting.building cimport joined, replace_builders
 from resp_kv.scripting.cjson cimport json_decoded, json_encoded
 from resp_kv.scripting.cmsgpack cimport msgpack_packed, msgpack_unpacked
-from resp_kv.scripting.interning cimport Interner
+from resp_kv.scripting.interning cimport Interner, tell_whether_crowded
 from resp_kv.scripting.lua51 cimport (
     ALL_RESULTS, BOOLEAN, COUNT_MASK, FUNCTION, GLOBALS, NUMBER, REGISTRY, STRING, TABLE, Function, lua_call,
     lua_checkstack, lua_close, lua_createtable, lua_error, lua_gc, lua_getallocf, lua_getfield, lua_gettop,
@@ -30,6 +31,7 @@ from resp_kv.scripting.lua51 cimport (
     lua_pushnil, lua_pushnumber, lua_pushvalue, lua_rawgeti, lua_rawset, lua_rawseti, lua_sethook, lua_settop,
     lua_State, lua_toboolean, lua_tocfunction, lua_tolstring, lua_tonumber, lua_touserdata, lua_type,
     luaL_loadbuffer, luaL_openlibs, luaL_ref, luaL_unref)
+from resp_kv.scripting.memory cimport Memory
 from resp_kv.scripting.replies cimport converted
 from resp_kv.scripting.results cimport plain_reply
 from resp_kv.scripting.shortcut cimport Shortcut
@@ -61,14 +63,6 @@ class ScriptFailed(Exception):
 
 class TooMuch(Exception):
     """More than may be given to Lua at once."""
-
-
-cdef struct Memory:
-    size_t used
-    size_t bytes_max
-    bint unlimited                 # while the host is at it
-    void* state                    # the State: a hook has no other way to it
-    void* interner                 # its Interner, while it is open
 
 
 cdef void* allocate(void* memory, void* block, size_t old_bytes, size_t new_bytes) noexcept:
@@ -147,10 +141,12 @@ cdef class State:
         self.interner, self.word_cache = Interner(), WordCache()
         self.interner.attach(self.lua, self.memory.used)
         self.memory.interner = <void*>self.interner
+        replace_builders(self.lua)
         self.random = math_function(self.lua, b"random")
         self.randomseed = math_function(self.lua, b"randomseed")
         self.natives = {b"call": native(call_or_fail), b"pcall": native(call_anyway),
-                        b"no_memory_left": native(tell_whether_full),
+                        b"no_memory_left": native(tell_whether_full), b"joined": native(joined),
+                        b"is_crowded": native(tell_whether_crowded),
                         b"random": native(draw_random), b"randomseed": native(seed_random),
                         b"json_decoded": native(json_decoded), b"json_encoded": native(json_encoded),
                         b"msgpack_packed": native(msgpack_packed),

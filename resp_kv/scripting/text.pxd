@@ -7,8 +7,9 @@ memory but Lua's own and one buffer that is kept.
 from libc.math cimport floor
 from libc.stdlib cimport realloc
 from libc.string cimport memcpy
+from resp_kv.scripting.interning cimport push_string
 from resp_kv.scripting.lua51 cimport (
-    NUMBER, lua_next, lua_pushlstring, lua_pushnil, lua_settop, lua_State, lua_tonumber, lua_type)
+    NUMBER, lua_next, lua_pushnil, lua_settop, lua_State, lua_tonumber, lua_type)
 
 cdef enum:
     DEPTH_MAX = 100                # of tables
@@ -30,7 +31,7 @@ cdef inline char* room(Buffer* written, size_t more) noexcept:
     """Where the next bytes go; NULL: there are too many."""
     cdef size_t capacity
     cdef char* larger
-    if written.size + more > written.capacity:
+    if written.size + more >= written.capacity:
         capacity = 2 * (written.size + more) + 1024
         if capacity > TEXT_BYTES_MAX:
             return NULL
@@ -54,7 +55,7 @@ cdef inline int returned(lua_State* lua, Buffer* written, bint done) noexcept:
     """What was written, as a string; nothing if it was not `done`."""
     if not done:
         return 0
-    lua_pushlstring(lua, written.start, written.size)
+    push_string(lua, written.start, written.size)
     return 1
 
 

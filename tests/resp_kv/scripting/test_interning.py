@@ -3,6 +3,8 @@
 import pytest
 
 from resp_kv.commands.scripts.eval import scripts_of
+from resp_kv.scripting.shortcut import Shortcut
+from resp_kv.scripting.state import LuaFailed, State
 
 HEAD, TAIL = '{"id":"', '","body":"' + "x" * 1000 + '"}'
 VALUE = f"local function value(i) return '{HEAD}' .. string.format('%05d', i) .. '{TAIL}' end "
@@ -51,3 +53,54 @@ def test_strings_that_are_not_kept_are_collected(rig):
     rig.run("RPUSH", "l", *values(3000))
     rig.run("EVAL", "for i = 0, 2999 do redis.call('lindex', 'l', i) end", 0)
     assert scripts_of(rig.node).lua.bytes_used < 1_500_000
+
+
+@pytest.mark.parametrize("expression, strings", [
+    ("cjson.encode({i, pad})", 1),
+    ("cjson.decode(cjson.encode(table.concat({i, pad})))", 3),
+    ("cjson.decode(cjson.encode(table.concat({i, '\\n', pad})))", 3),
+    ("cjson.encode({[0] = table.concat({i, pad})})", 5),            # the encoder in Lua
+    ("cmsgpack.pack(i, pad)", 1),
+    ("cmsgpack.unpack(cmsgpack.pack(table.concat({i, pad})))", 3),
+    ("struct.unpack('s', struct.pack('s', table.concat({i, pad})))", 5),
+    ("string.format('%d %s', i, pad)", 1),
+    ("table.concat({i, pad}):rep(2)", 2),
+    ("table.concat({i, pad}, ':')", 1),
+    ("table.concat({i, pad}):sub(2)", 2),
+    ("table.concat({i, pad}):gsub('^1', 'one')", 4),
+])
+def test_strings_that_libraries_build_do_not_search_their_chain(rig, expression, strings):
+    """Each of the similar `strings` that an expression makes costs at least 16 visits in the Interner."""
+    count = 1000
+    script = f"local pad, t = ('x'):rep(1000), {{}} for i = 10001, {10000 + count} do t[i] = {expression} end"
+    assert rig.run("EVAL", script, 0) is None
+    visits = scripts_of(rig.node).lua.state.interner.visits
+    assert 14 * strings * count < visits < 25 * (strings + 1) * count
+
+
+def test_a_reply_that_is_encoded_in_lua_does_not_search_chains(rig):
+    count = 1000
+    reply = rig.run("EVAL", "return setmetatable(ARGV, {})", 0, *values(count))
+    assert reply == [value.encode() for value in values(count)]
+    assert 28 * count < scripts_of(rig.node).lua.state.interner.visits < 50 * count
+
+
+def test_built_strings_equal_those_of_the_operator(rig):
+    script = VALUE + f"""
+        local kept = {{}}
+        for i = 1, 600 do
+          local built = string.format('%s%05d%s', '{HEAD}', i % 200, '{TAIL}')
+          if built ~= value(i % 200) or cjson.decode(cjson.encode(built)) ~= built then return i end
+          kept[i % 150] = built
+        end
+        return 'equal'"""
+    assert rig.run("EVAL", script, 0) == b"equal"
+
+
+def test_the_interner_respects_the_limit_on_memory():
+    state = State(1 << 20, 1 << 20, b"full", Shortcut())
+    fill = b"local pad, t = ('x'):rep(1000), {} for i = 10001, 20000 do t[i] = table.concat({i, pad}) end"
+    with pytest.raises(LuaFailed) as failure:
+        state.invoke(state.load(fill, b"=fill"))
+    assert failure.value.args == (None,)
+    assert state.bytes_used <= 1 << 20

@@ -28,9 +28,11 @@ cdef class Interner:
     cdef dict hashes               # address of a string -> hash of all its bytes
     cdef dict addresses            # the reverse: hash -> [address, ...]
     cdef readonly size_t visits    # of strings in chains, by `push`
+    cdef unsigned int turn         # decides which strings `wants` samples
     cdef int attach(self, lua_State* lua, size_t used_bytes) except -1
-    cdef int push(self, lua_State* lua, const char* text, size_t size) except -1
-    cdef bint is_crowded(self, String* string) noexcept
+    cdef int push(self, lua_State* lua, const char* text, size_t size, int crowded=*) except -1
+    cdef bint wants(self) noexcept
+    cdef bint is_crowded(self, String* string, int crowded) noexcept
     cdef int index_chain(self, String* string) except -1
     cdef int add(self, String* string, digest) except -1
     cdef void forget(self, void* block) noexcept

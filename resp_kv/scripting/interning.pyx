@@ -30,6 +30,8 @@ from resp_kv.scripting.memory cimport Memory
 cdef enum:
     SAMPLED_FROM_BYTES = 32        # shorter strings are hashed whole
     CROWDED = 16                   # strings in a chain from which it is indexed
+    BUILT_CROWDED = 64             # the same for what a script builds, which is mostly short keys
+    SAMPLE_BITS = 4                # one built string in 16 is checked while no chain is crowded
 
 cdef bytes PROBE = b"A string that is long enough for Lua to hash only a sample of its bytes."
 
@@ -60,14 +62,14 @@ cdef class Interner:
         lua_settop(lua, -2)
         return 0
 
-    cdef int push(self, lua_State* lua, const char* text, size_t size) except -1:
+    cdef int push(self, lua_State* lua, const char* text, size_t size, int crowded=CROWDED) except -1:
         """Do what lua_pushlstring does. Lua's allocator must not refuse memory meanwhile."""
         cdef Globals* globals = self.globals
         if size < SAMPLED_FROM_BYTES or globals == NULL:
             lua_pushlstring(lua, text, size)
             return 0
         cdef unsigned int sample = sampled_hash(text, size)
-        if not self.is_crowded(bucket_of(globals, sample)[0]):
+        if not self.is_crowded(bucket_of(globals, sample)[0], crowded):
             lua_pushlstring(lua, text, size)
             return 0
         lua_pushlstring(lua, b"", 0)           # lets the garbage collector take the step that is due
@@ -86,12 +88,19 @@ cdef class Interner:
         push_alone(lua, globals, bucket, known, text, size)
         return self.add(bucket[0], digest) if known == NULL else 0
 
-    cdef bint is_crowded(self, String* string) noexcept:
+    cdef bint wants(self) noexcept:
+        """Return whether the next long string that a script builds should go through `push`. Until a chain
+        is indexed a sample is enough to notice one, and ordinary scripts are spared the check. Steps of the
+        golden ratio keep the sample from falling in step with a loop."""
+        self.turn += <unsigned int>0x9E3779B9
+        return self.buckets != NULL or self.turn >> 32 - SAMPLE_BITS == 0
+
+    cdef bint is_crowded(self, String* string, int crowded) noexcept:
         cdef int count = 0
-        while string != NULL and count < CROWDED:
+        while string != NULL and count < crowded:
             string, count = string.next, count + 1
         self.visits += count
-        return count == CROWDED
+        return count == crowded
 
     cdef int index_chain(self, String* string) except -1:
         """Index the long strings that have been added to a chain since the last time."""
@@ -123,21 +132,21 @@ cdef class Interner:
 cdef void push_string(lua_State* lua, const char* text, size_t size) noexcept:
     """Do what lua_pushlstring does, in a function that Lua has called. Lua's error for lack of memory is
     raised only outside the Interner, which holds Python objects."""
-    if size < SAMPLED_FROM_BYTES or not push_within_limit(lua, text, size):
+    if size < SAMPLED_FROM_BYTES or not try_interner(lua, text, size):
         lua_pushlstring(lua, text, size)
 
 
-cdef bint push_within_limit(lua_State* lua, const char* text, size_t size) noexcept:
-    """Push a string through the Interner, or return False if Lua may not have that much more memory."""
+cdef bint try_interner(lua_State* lua, const char* text, size_t size) noexcept:
+    """Push a string through the Interner, unless that is not needed or Lua is at its limit on memory."""
     cdef Memory* memory
     lua_getallocf(lua, <void**>&memory)
-    if memory.used + sizeof(String) + size >= memory.bytes_max:
+    if not (<Interner>memory.interner).wants() or memory.used + sizeof(String) + size >= memory.bytes_max:
         return False
     cdef bint unlimited = memory.unlimited
     cdef int top = lua_gettop(lua)
     memory.unlimited = True
     try:
-        (<Interner>memory.interner).push(lua, text, size)
+        (<Interner>memory.interner).push(lua, text, size, BUILT_CROWDED)
     except MemoryError:
         lua_settop(lua, top)
     memory.unlimited = unlimited
@@ -152,7 +161,8 @@ cdef int tell_whether_crowded(lua_State* lua) noexcept:
     lua_getallocf(lua, <void**>&memory)
     cdef Globals* globals = (<Interner>memory.interner).globals
     cdef bint crowded = size >= SAMPLED_FROM_BYTES and globals != NULL and (
-        (<Interner>memory.interner).is_crowded(bucket_of(globals, (<String*>text - 1).hash)[0]))
+        (<Interner>memory.interner).is_crowded(
+            bucket_of(globals, (<String*>text - 1).hash)[0], BUILT_CROWDED))
     lua_pushboolean(lua, crowded)
     return 1
 

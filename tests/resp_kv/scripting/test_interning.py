@@ -70,19 +70,19 @@ def test_strings_that_are_not_kept_are_collected(rig):
     ("table.concat({i, pad}):gsub('^1', 'one')", 4),
 ])
 def test_strings_that_libraries_build_do_not_search_their_chain(rig, expression, strings):
-    """Each of the similar `strings` that an expression makes costs at least 16 visits in the Interner."""
-    count = 1000
+    """Each of the similar `strings` that an expression makes costs about 64 visits in the Interner."""
+    count = 5000
     script = f"local pad, t = ('x'):rep(1000), {{}} for i = 10001, {10000 + count} do t[i] = {expression} end"
     assert rig.run("EVAL", script, 0) is None
     visits = scripts_of(rig.node).lua.state.interner.visits
-    assert 14 * strings * count < visits < 25 * (strings + 1) * count
+    assert 54 * strings * count < visits < 75 * (strings + 1) * count
 
 
 def test_a_reply_that_is_encoded_in_lua_does_not_search_chains(rig):
     count = 1000
     reply = rig.run("EVAL", "return setmetatable(ARGV, {})", 0, *values(count))
     assert reply == [value.encode() for value in values(count)]
-    assert 28 * count < scripts_of(rig.node).lua.state.interner.visits < 50 * count
+    assert 60 * count < scripts_of(rig.node).lua.state.interner.visits < 100 * count
 
 
 def test_built_strings_equal_those_of_the_operator(rig):

@@ -43,7 +43,8 @@ class ClusterMigration:
         return [parcel.key for parcel, reply in zip(parcels, replies, strict=True) if reply in CHANGED]
 
     def for_each(self, items, start):
-        """`start(item, then)` for all at once; returns their replies. Raises CommandError."""
+        """`start(item, then)` for all at once; returns their replies. Raises StoreError, which
+        keeps the Failure, so that the connection knows whether anything was done."""
         token = Token(done=not items, value=[])
 
         def ended(replies, error):
@@ -54,7 +55,10 @@ class ClusterMigration:
         gathered = ScatterGather(len(items), ended)
         for number, item in enumerate(items):
             start(item, gathered.slot(number))
-        return (yield from value_of(token))
+        try:
+            return (yield from value_of(token))
+        except CommandError:
+            raise StoreError(token.error) from None
 
 
 def parcel_in(key, dot, reply):

@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.quorum.outcome import NO_LEADER
+from cluster.quorum.outcome import GIVEN_UP, NO_LEADER
 from resp_kv.commands.keys.migration import CHANGES_ALWAYS, NOT_INSIDE, TRIES_MAX
 from resp_kv.node.host import Token
 from tests.resp_kv.replicated import Replicated, nodes, parsed
@@ -98,6 +98,21 @@ def test_a_refusal_says_whether_the_target_has_got_keys(nodes, target):
     assert target.run("GET", "a") == b"1"
     assert error.endswith("keys were sent to the target") and "nothing was done" not in error
     assert str(on_cluster(nodes.clients[1], target, *MIGRATE, "a", 0, 0)) == NO_LEADER
+
+
+@pytest.mark.parametrize("has_sent", [False, True])
+def test_a_definite_timeout_is_sent_and_closes_no_connection(nodes, target, has_sent):
+    def refuse():
+        nodes[1].router.run = lambda job, then: then(None, GIVEN_UP)
+
+    client = nodes.clients[1]
+    client.run("SET", "a", 1)
+    target.meanwhile = refuse
+    if not has_sent:
+        refuse()
+    error = str(on_cluster(client, target, *MIGRATE, "a", 0, 0))
+    assert error.startswith("TIMEOUT the command could not be run in time")
+    assert error.endswith("keys were sent to the target" if has_sent else "nothing was done")
 
 
 def test_a_key_that_never_rests_stays(run, target):

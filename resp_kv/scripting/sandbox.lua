@@ -105,7 +105,7 @@ function globals.setmetatable(to, meta)
   if behind[to] then error(READONLY, 0) end
   return setmetatable(to, meta)
 end
-local of_strings = protect {__index = protect(string)}
+local of_strings                -- what scripts see of the metatable of strings
 function globals.getmetatable(of)
   if type(of) == "string" then return of_strings end
   if behind[of] or type(of) == "userdata" then return nil end     -- (all objects of the host share theirs)
@@ -352,6 +352,7 @@ for _, name in ipairs {"string", "table", "math", "coroutine", "redis", "bit", "
   globals[name] = protect(globals[name])
 end
 getmetatable("").__index = globals.string
+of_strings = protect {__index = globals.string}
 
 local api = {}
 

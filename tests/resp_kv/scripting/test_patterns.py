@@ -98,6 +98,12 @@ def test_what_is_nested_too_deep_does_not_leave_the_stack(rig):
     assert "pattern too complex" in str(rig.run("EVAL", script, 0))
 
 
+def test_the_metatable_of_strings_has_the_bounded_functions(rig):
+    assert rig.run("EVAL", "return getmetatable('').__index == string", 0) == 1
+    script = "return #getmetatable('').__index.match(('a'):rep(1e6), ('a?'):rep(1e6))"
+    assert "pattern too complex" in str(rig.run("EVAL", script, 0))
+
+
 def test_a_search_looks_up_now_and_then():
     looks = []
 

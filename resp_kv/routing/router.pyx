@@ -27,7 +27,7 @@ from cluster.placement.databases import is_whole, shown, whole_in
 from cluster.placement.keys import slot_of
 from cluster.quorum.levels import QUORUM, BadLevel
 from cluster.quorum.outcome import MOVED_ON
-from resp_kv.commands.connections.transactions import end
+from resp_kv.commands.connections.transactions import WATCH_REFUSED, end
 from resp_kv.commands.permission import check_again
 from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.errors import CommandError
@@ -169,6 +169,8 @@ class Router:
             raise CommandError(f"ERR {error}") from None
 
     def start_scattered(self, client, job, stored):
+        if job.row.route == WATCH:
+            client.watched = WATCH_REFUSED
         if job.row.route != SCATTER:
             raise self.cross_slot(client)
         if job.row.name == "mset":
@@ -218,7 +220,7 @@ class Router:
     def start_transaction(self, client):
         cdef Pipeline pipeline = client.pipeline
         transaction = client.transaction
-        if transaction is None or transaction.broken:
+        if transaction is None or transaction.broken or client.watched is WATCH_REFUSED:
             return LOCAL
         cdef Job job = job_of(client, pipeline, None, None)
         job.queued, job.watched, job.is_transaction = list(transaction.queued), dict(client.watched), True
@@ -240,14 +242,14 @@ class Router:
             count_queued(client, job)
             end(client)
             return STARTED
-        pending = (pipeline.reserve_exclusive(silent(client)) if others
+        pending = (pipeline.reserve_exclusive(silent(client)) if others or db != client.db
                    else pipeline.reserve(job.stored, silent(client)))
         if pending is None:
             return WAIT
         count_queued(client, job)
         end(client)
         client.select(db)
-        self.run(job, (<object>pending).resolve)
+        self.run(job, partial(undo_select, job, db, (<object>pending).resolve))
         return STARTED
 
     def check_transaction(self, client, Job job):
@@ -334,6 +336,8 @@ class Router:
 
 
 cdef object route(router, client, Pipeline pipeline, Command row, list args):
+    if pipeline.alone and pipeline.exclusive is None:
+        return WAIT                        # what is in flight may change the database, or what is watched
     if is_answered_here(client, pipeline, row, args):
         return HERE
     if row.route == EXEC:
@@ -404,12 +408,23 @@ cdef int note_flush(Pipeline pipeline) except -1:
     return 0
 
 
+def undo_select(Job job, int db, then, reply, error):
+    """Return to the database before `db` if a transaction has not run, and tell its client."""
+    if db != job.db and (error is not None or reply.startswith((b"*-1", b"_", b"-"))):
+        job.home.select(job.db)
+    then(reply, error)
+
+
 def note_watched(Job job, then, reply, error):
-    """Keep the dots that a WATCH has found, and tell its client."""
+    """Keep the dots that a WATCH has found, or that it has failed, and tell its client."""
     if error is None and reply.startswith(b"*"):
         seen = {(job.db, key): dot_of(element.split()[1:])
                 for key, element in zip(job.args[1:], elements_of(reply))}
-        job.home.watched, reply = seen | job.home.watched, encoded_reply(OK, False)
+        if job.home.watched is not WATCH_REFUSED:
+            job.home.watched = seen | job.home.watched
+        reply = encoded_reply(OK, False)
+    else:
+        job.home.watched = WATCH_REFUSED
     then(reply, error)
 
 

@@ -29,6 +29,8 @@ transaction_command = partial(command, group="transactions")
 
 ARGUMENT_OVERHEAD_BYTES = 48
 WATCHED_AT_ONCE = 1000       # keys between two pauses of WATCH
+# `client.watched` is this very object after a cluster has refused a WATCH: no key is watched, yet EXEC fails.
+WATCH_REFUSED: dict = {}
 
 
 class Transaction:
@@ -138,7 +140,7 @@ def execute(client, args):
     if transaction.broken:
         end(client)
         raise CommandError("EXECABORT Transaction discarded because of previous errors.")
-    if not unchanged(client):
+    if client.watched is WATCH_REFUSED or not unchanged(client):
         end(client)
         return NULL_ARRAY
     if client.node.cluster_enabled and not are_together(client, transaction.queued):

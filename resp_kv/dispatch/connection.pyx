@@ -61,6 +61,7 @@ cdef enum:
     COLD_MAX = 1024                   # cold reads of one connection under way
     COLD_BYTES_MAX = 16 << 20         # of their answers that have not left
     RETRIES_MAX = 8                   # then a command reads synchronously: a cache too small
+    LONG_PAUSE_MS = 100               # of a command that may never end: WAIT (routing/durability.py)
     UNREAD_KEPT = 64 * 1024
     # Of a client that has not said its password: bytes of an unfinished command, and of unread replies.
     STRANGER_QUERY_BYTES_MAX = 32 * 1024
@@ -162,10 +163,11 @@ cdef class Connection(Session):
         return count if self.closing else at
 
     cdef bint reads_ahead(self) noexcept:
-        """Whether its input is taken in though none of it is run now. (Of one that waits for keys its end is
-        noticed so.)"""
-        return ((self.waiting == WAIT_OUTPUT or self.waiting == WAIT_KEYS) and self.parser.trusted
-                and not self.ended and not self.closing)
+        """Whether its input is taken in though none of it is run now. (Of one that waits for keys, or for
+        a replica that is away, its end is noticed so.)"""
+        return (self.parser.trusted and not self.ended and not self.closing and (
+            self.waiting == WAIT_OUTPUT or self.waiting == WAIT_KEYS
+            or (self.waiting == WAIT_TURN and self.pause_ms >= LONG_PAUSE_MS)))
 
     cdef bint owes_enough(self, ReplyBuffer written) noexcept:
         """Whether so much is unsent that the next command has to wait for its client to read."""

@@ -68,6 +68,32 @@ def test_a_node_dies_under_load_and_comes_back(cluster):
     load.check(cluster[1].client())
 
 
+def test_a_client_that_leaves_while_it_waits_for_a_dead_replica_is_closed(cluster):
+    cluster.kill(2)
+    cluster.wait_for_loss(2)
+    waiting, other = cluster[0].link(), cluster[0].link()
+    waiting.ask_all([[b"CLIENT", b"SETNAME", b"waiting"], [b"SET", b"a", b"1"]])
+    waiting.socket.sendall(b"WAIT 2 0\r\n")
+    assert b"name=waiting" in other.ask(b"CLIENT", b"LIST")
+    waiting.close()
+    eventually(lambda: b"name=waiting" not in other.ask(b"CLIENT", b"LIST"), 10)
+
+
+def test_a_client_that_leaves_takes_no_element_although_its_input_was_held_back(cluster):
+    popping, other = cluster[0].link(), cluster[0].link()
+    other.ask(b"CLIENT", b"PAUSE", b"60000", b"WRITE")
+    for lines in b"INCR n\r\nBLPOP q 0\r\n", b"PING\r\n":
+        popping.socket.sendall(lines)
+        for _ in range(2):                 # the node has seen the lines after these
+            other.ask(b"PING")
+    other.ask(b"CLIENT", b"UNPAUSE")
+    assert popping.reply() == b":1\r\n"
+    eventually(lambda: b"cmd=blpop" in other.ask(b"CLIENT", b"LIST"))
+    popping.close()
+    eventually(lambda: b"cmd=blpop" not in other.ask(b"CLIENT", b"LIST"), 10)
+    assert other.value(b"RPUSH", b"q", b"job") == other.value(b"LLEN", b"q") == 1
+
+
 def test_a_new_topology_comes_under_load(cluster):
     """One member has it, the others hear of it: partitions have other coordinators from then on."""
     cluster.kill(2)

@@ -177,9 +177,10 @@ cdef class Driver(Links):
         self.touch(connection)
         self.traffic.share_ns = self.share_ns // SHARES_MAX if connection.greedy else self.share_ns
         self.node.current_client = connection
+        cdef bint is_parked = connection.waiting
         connection.receive(self.buffer, count)
         self.node.current_client, connection.greedy = None, connection.waiting == WAIT_SHARE
-        if connection.waiting or self.brake.holds_back(connection, count):
+        if not is_parked and (connection.waiting or self.brake.holds_back(connection, count)):
             if connection.waiting == WAIT_ROOM and self.traffic.slow_links == 0:
                 self.brake.note_waiter()
             self.park(connection)
@@ -372,7 +373,7 @@ cdef class Driver(Links):
             return self.close(connection) if connection.replies.count == 0 else 0
         if not connection.waiting:
             return self.arm(connection, EPOLLIN)
-        self.arm(connection, stream.armed & EPOLLIN)
+        self.arm(connection, EPOLLIN if connection.reads_ahead() else stream.armed & EPOLLIN)
         return self.let_go_on(connection)
 
     cdef int let_go_on(self, Connection connection) except -1:

@@ -1,8 +1,8 @@
 """The blocking commands of one cluster node: its clients (waiter.py) and their groups (wait_group.py), the
 queues of the keys that it coordinates (key_queues.py), and its undelivered pops (pending_pops.py).
 
-Each group renews its registrations every RENEW_MS, and soon after the live members or the favoured one have
-changed, since a key may then have another coordinator, or one that has forgotten the group. Renewals are
+Each group renews its registrations every RENEW_MS, and soon after the live, responsive or favoured members
+have changed, since a key may then have another coordinator, or one that has forgotten the group. Renewals are
 spread over ticks, so that very many blocked clients take little time from the others.
 """
 
@@ -38,7 +38,7 @@ class BlockedClients:
         self.number = self.env.random.getrandbits(62)  # other nodes may still know the last run's numbers
         self.notifications: deque[tuple[int, bytes, int, int]] = deque()
         self.is_notifying = False
-        self.membership: Any = None      # plans, favoured and live members, as of the last tick
+        self.membership: Any = None      # plans, favoured, live and responsive members, as of the last tick
         self.renewals_due = 0
 
     # -- commands -----------------------------------------------------------------------------
@@ -116,7 +116,7 @@ class BlockedClients:
     def coordinator_of(self, key: bytes, level: int) -> int:
         """Return the member that runs the commands of a stored key, or -1."""
         roster = self.coordinator.roster
-        return int(roster.preferred(roster.plan_for(key), level))
+        return int(roster.responsive(roster.plan_for(key), level))
 
     def send(self, member: int, status: int, group: WaitGroup, key: bytes, seen_hlc: int = 0,
              since_ms: int = 0) -> None:
@@ -178,7 +178,8 @@ class BlockedClients:
         self.queues.tick()
         self.pending_pops.tick()
         roster, now_ms = self.coordinator.roster, self.env.monotonic_ms
-        membership = roster.plans, roster.favoured, list(map(roster.is_alive, range(len(roster.members))))
+        membership = roster.plans, roster.favoured, [(roster.is_alive(member), roster.is_responsive(member))
+                                                     for member in range(len(roster.members))]
         if self.membership != membership:
             self.membership = membership
             self.renew_soon()

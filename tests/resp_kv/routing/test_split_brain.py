@@ -159,3 +159,15 @@ def test_a_blocked_client_is_served_although_its_coordinator_misses_the_push(nod
     assert nodes.ask(pushing, "RPUSH q job") == 1
     nodes.wait_ms(RENEW_MS + 1000)
     assert popping.is_done() and nodes.finish(popping) == [b"q", b"job"]
+
+
+@pytest.mark.parametrize("waiting", [1, 2])
+def test_a_blocked_client_follows_the_commands_of_its_node_away_from_a_frozen_leader(nodes, waiting):
+    popping = nodes.begin(waiting, "BLPOP q 0")
+    nodes.lose_frames(lambda frame: 0 in (frame.source, frame.target))
+    probing = [nodes.begin(number, "INCR n") for number in (1, 2)]
+    nodes.wait_ms(1700)
+    assert all(pending.is_done() for pending in probing)
+    pushing = nodes.begin(1, "RPUSH q job")
+    nodes.wait_ms(300)
+    assert pushing.is_done() and popping.is_done() and nodes.finish(popping) == [b"q", b"job"]

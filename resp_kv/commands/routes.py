@@ -44,7 +44,7 @@ TRAITS = {
     Trait.CONDITIONAL: "hsetex set",
     Trait.QUICK: "del mset psetex set setex",
     Trait.KEY_BY_KEY: "exists mget",
-    Trait.KEYLESS: "dbsize echo keys ping publish randomkey scan select spublish time unwatch",
+    Trait.KEYLESS: "dbsize echo keys ping publish randomkey scan select spublish time unwatch wait waitaof",
     Trait.BY_SHA: "evalsha evalsha_ro",
 }
 ROUTE_BY_NAME = {name: route for route, names in ROUTES.items() for name in names.split()}

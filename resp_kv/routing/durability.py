@@ -51,7 +51,7 @@ class Durability:
 
     def count(self, line: Any, wanted: int, until_ms: int | None, synced: bool) -> Generator[int, None, int]:
         """Yield pauses until `wanted` other replicas have the connection's writes, all have them, or the
-        monotonic time is `until_ms`. Return how many have them; on their disks if `synced`."""
+        monotonic time is `until_ms`. Return how many copies there are; on disks if `synced`."""
         most = 0
         while True:
             plans = self.plans_of(line)
@@ -68,8 +68,8 @@ class Durability:
                     copies -= max(len(set(plan.replicas) - agreed) for plan in plans)
             if copies >= every and synced:
                 line.written_slots = line.written_levels = line.has_flushed = 0
-            most = max(most, copies - 1)
-            if most >= wanted or copies >= every or self.is_late(until_ms):
+            most = max(most, copies)
+            if max(0, most - 1) >= wanted or copies >= every or self.is_late(until_ms):
                 return most
             yield ASK_AGAIN_MS if until_ms is None else min(ASK_AGAIN_MS, until_ms - self.node.monotonic_ms)
 

@@ -40,8 +40,8 @@ def wait(client, args):
         return 0
     if client.keyspace.synchronous:                     # inside EXEC nothing waits
         return durability.least(client.pipeline)
-    return (yield from durability.count(
-        client.pipeline, wanted, client.node.monotonic_ms + wait_ms if wait_ms else None, False))
+    give_up_ms = client.node.monotonic_ms + wait_ms if wait_ms else None
+    return max(0, (yield from durability.count(client.pipeline, wanted, give_up_ms, False)) - 1)
 
 
 def durability_of(client):
@@ -67,9 +67,10 @@ def waitaof(client, args):
     if client.keyspace.synchronous:                     # inside EXEC nothing waits
         return [0, 0]
     give_up_ms = client.node.monotonic_ms + wait_ms if wait_ms else None
-    replicas = 0
+    copies = 0
     if durability is not None and (wanted or (local and client.pipeline.written_slots)):
-        replicas = yield from durability.count(client.pipeline, wanted, give_up_ms, True)
+        copies = yield from durability.count(client.pipeline, wanted, give_up_ms, True)
+    replicas = max(0, copies - 1)
     if local == 0:
         return [0, replicas]
     token = client.node.host.sync()
@@ -77,7 +78,7 @@ def waitaof(client, args):
         yield SYNC_POLL_MS
     if token.error:
         raise CommandError(f"ERR the log could not be fsynced: {token.error}")
-    return [int(token.done), replicas]
+    return [int(token.done or copies > 0), replicas]     # the replicas may have used up the time
 
 
 @command("role", arity=1, flags="noscript loading stale fast", group="server", since="2.8.12",

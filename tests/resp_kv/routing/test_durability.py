@@ -91,3 +91,24 @@ def test_waiting_for_the_local_sync_syncs_the_replicas(nodes, client, monkeypatc
     monkeypatch.setattr(host, "sync", lambda sync=host.sync: synced.append(0) or sync())
     client.run("INCR", "a")
     assert wait(client, "WAITAOF", 1, 0, 0)[0] == 1 and synced
+
+
+@pytest.mark.parametrize(("lost", "local"), [((2,), 1), ((0, 2), 0)])
+def test_a_time_out_reports_the_local_sync_if_a_copy_is_synced(nodes, client, lost, local):
+    """A sync takes a moment, so one that begins at the time-out is never done."""
+    def sync():
+        token = Token()
+        nodes[1].call_later(5, lambda: setattr(token, "done", True))
+        return token
+
+    nodes[1].rig.node.host.sync = sync
+    client.run("INCR", "a")
+    nodes.down(*lost)
+    assert wait(client, "WAITAOF", 1, 2, 150) == [local, 0]
+
+
+@pytest.mark.parametrize("number", range(2))
+def test_a_transaction_may_end_in_wait(nodes, number):
+    value, replicas, synced = nodes.clients[number].pipeline(
+        "MULTI", "INCR a", "WAIT 2 0", "WAITAOF 1 2 0", "EXEC")[-1]
+    assert (value, synced) == (1, [0, 0]) and replicas <= 1

@@ -45,20 +45,20 @@ class ClusterMigration:
     def for_each(self, items, start):
         """`start(item, then)` for all at once; returns their replies. Raises StoreError, which
         keeps the Failure, so that the connection knows whether anything was done."""
-        token = Token(done=not items, value=[])
+        token = Token(done=not items, value=([], None))
 
         def ended(replies, error):
             if error is not None and self.has_sent:
                 error = partly_done(error, "keys were sent to the target")
-            token.value, token.error, token.done = replies, error, True
+            token.value, token.done = (replies, error), True
 
         gathered = ScatterGather(len(items), ended)
         for number, item in enumerate(items):
             start(item, gathered.slot(number))
-        try:
-            return (yield from value_of(token))
-        except CommandError:
-            raise StoreError(token.error) from None
+        replies, error = yield from value_of(token)
+        if error is not None:
+            raise StoreError(error)
+        return replies
 
 
 def parcel_in(key, dot, reply):

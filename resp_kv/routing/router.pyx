@@ -249,7 +249,8 @@ class Router:
         count_queued(client, job)
         end(client)
         client.select(db)
-        self.run(job, partial(undo_select, job, db, (<object>pending).resolve))
+        resolve = (<object>pending).resolve
+        self.run(job, resolve if db == job.db else partial(undo_select, job, resolve))
         return STARTED
 
     def check_transaction(self, client, Job job):
@@ -408,9 +409,9 @@ cdef int note_flush(Pipeline pipeline) except -1:
     return 0
 
 
-def undo_select(Job job, int db, then, reply, error):
-    """Return to the database before `db` if a transaction has not run, and tell its client."""
-    if db != job.db and (error is not None or reply.startswith((b"*-1", b"_", b"-"))):
+def undo_select(Job job, then, reply, error):
+    """Return to the database in which a transaction began if it has not run, and tell its client."""
+    if error is not None or reply.startswith((b"*-1", b"_", b"-")):
         job.home.select(job.db)
     then(reply, error)
 

@@ -12,7 +12,10 @@ from functools import partial
 from itertools import permutations
 from typing import NamedTuple
 
+import pytest
+
 from cluster.bus.wire import split_frame
+from cluster.placement.databases import numbers_of
 from cluster.repair.watermarks import note_lost_disk
 from cluster.topology.changes import following_of
 from resp_kv.routing.blocking.waiters import BlockedClients
@@ -215,3 +218,13 @@ class FaultyNodes(Replicated):
                        for key in ACCOUNTS) for number in self.document.assignments[0].new}
         assert len(found) == 1, found
         return found.pop()
+
+
+@pytest.fixture
+def nodes(tmp_path):
+    """Three nodes on which database 1 is whole."""
+    made = FaultyNodes(tmp_path)
+    for node in made:
+        node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
+    yield made
+    made.close()

@@ -2,20 +2,11 @@
 
 import pytest
 
-from cluster.placement.databases import numbers_of
-from tests.resp_kv.faulty import FaultyNodes
+from tests.resp_kv.faulty import nodes
 from tests.resp_kv.replicated import parsed
 
+__all__ = ["nodes"]
 OVERWRITE = ("MULTI", "SET a stale", "EXEC")
-
-
-@pytest.fixture
-def nodes(tmp_path):
-    made = FaultyNodes(tmp_path)
-    for node in made:
-        node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
-    yield made
-    made.close()
 
 
 def without_majority(nodes, client, *commands):

@@ -3,22 +3,13 @@
 import pytest
 
 from cluster.bus.wire import split_frame
-from cluster.placement.databases import numbers_of
 from resp_kv.shell.storage.field_purger import FieldPurger
-from tests.resp_kv.faulty import STEP_MS, FaultyNodes
+from tests.resp_kv.faulty import STEP_MS, nodes
 from tests.resp_kv.rig import ReplyError
 
+__all__ = ["nodes"]
 STREAMS = ["XADD a 1 f v", "XADD b 1 f v"], ["XADD a 2 f v", "XADD b 2 f v"]
 BOTH_ENTRIES = [[name, [[b"2-0", [b"f", b"v"]]]] for name in (b"a", b"b")]
-
-
-@pytest.fixture
-def nodes(tmp_path):
-    made = FaultyNodes(tmp_path)
-    for node in made:
-        node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
-    yield made
-    made.close()
 
 
 def commit(nodes, commands):

@@ -2,23 +2,14 @@
 
 import pytest
 
-from cluster.placement.databases import numbers_of
 from resp_kv.routing.blocking.waiters import RENEW_MS
-from tests.resp_kv.faulty import FaultyNodes, transfer
+from tests.resp_kv.faulty import nodes, transfer
 from tests.resp_kv.rig import ReplyError
 
+__all__ = ["nodes"]
 SERIAL = "KV.CONSISTENCY READ SERIAL WRITE SERIAL"
 DELAYS_MS = (0, 200, 500, 2000)            # before, around and after the end of leases
 TEN_BY_EXEC = ("MULTI", "SET {t}a 90", "SET {t}b 110", "EXEC")
-
-
-@pytest.fixture
-def nodes(tmp_path):
-    made = FaultyNodes(tmp_path)
-    for node in made:
-        node.rig.node.keyspaces[1].database = numbers_of((1,), 1)[1]
-    yield made
-    made.close()
 
 
 def race(nodes, *senders):

@@ -107,7 +107,7 @@ class KeyQueues:
         if queue := self.queue_for(group, key, turn):
             self.arrivals += 1
             queue.add(group, since_ms, self.arrivals)
-        if status == RENEW and not all(map(self.roster.is_alive, self.roster.plan_for(key).replicas)):
+        if status == RENEW and not all(map(self.roster.is_responsive, self.roster.plan_for(key).replicas)):
             self.send(*group, key, seen_hlc, 0)
         else:
             self.notify_if_newer(group, key, turn, seen_hlc)

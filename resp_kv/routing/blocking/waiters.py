@@ -4,6 +4,9 @@ queues of the keys that it coordinates (key_queues.py), and its undelivered pops
 Each group renews its registrations every RENEW_MS, and soon after the live, responsive or favoured members
 have changed, since a key may then have another coordinator, or one that has forgotten the group. Renewals are
 spread over ticks, so that very many blocked clients take little time from the others.
+
+A blocked client sends nothing that its coordinator has to answer, so it would not notice if that node froze.
+The members that groups have registered with are therefore probed every PROBE_MS.
 """
 
 from collections import OrderedDict, deque
@@ -24,6 +27,7 @@ from resp_kv.routing.pipeline.reply_queue import WAIT
 
 RENEW_MS = 5000
 RENEWALS_A_TICK = 100
+PROBE_MS = 400                       # less than the time between two ticks of an idle node
 LINGER_MS = 100                      # that an empty group stays registered, at least
 
 
@@ -39,7 +43,8 @@ class BlockedClients:
         self.notifications: deque[tuple[int, bytes, int, int]] = deque()
         self.is_notifying = False
         self.membership: Any = None      # plans, favoured, live and responsive members, as of the last tick
-        self.renewals_due = 0
+        self.renewals_due = self.probe_ms = 0
+        self.sent_ms: dict[int, int] = {}                          # member -> when it last got a `Q` frame
 
     # -- commands -----------------------------------------------------------------------------
 
@@ -124,6 +129,7 @@ class BlockedClients:
         if member == self.coordinator.roster.me:
             self.queues.receive((member, group.number), status, key, group.turn, seen_hlc, since_ms)
         elif member >= 0:
+            self.sent_ms[member] = self.env.monotonic_ms
             self.env.send_to(member, frame_of("Q", key, group.turn, request=group.number, hlc=seen_hlc,
                                               annotation=since_ms, status=status))
 
@@ -178,6 +184,8 @@ class BlockedClients:
         self.queues.tick()
         self.pending_pops.tick()
         roster, now_ms = self.coordinator.roster, self.env.monotonic_ms
+        if self.groups and now_ms >= self.probe_ms:
+            self.probe(now_ms)
         membership = roster.plans, roster.favoured, [(roster.is_alive(member), roster.is_responsive(member))
                                                      for member in range(len(roster.members))]
         if self.membership != membership:
@@ -194,6 +202,13 @@ class BlockedClients:
             first.renew_ms = now_ms + RENEW_MS
             self.groups.move_to_end(first.number)
             first.renew()
+
+    def probe(self, now_ms: int) -> None:
+        self.probe_ms = now_ms + PROBE_MS
+        self.sent_ms = {member: at_ms for member, at_ms in self.sent_ms.items()
+                        if now_ms < at_ms + 2 * RENEW_MS}
+        for member in self.sent_ms:
+            self.coordinator.remote.suspect(member, 0)
 
     def renew_soon(self) -> None:
         """Renew every group, because the live members have changed or a connection is new."""

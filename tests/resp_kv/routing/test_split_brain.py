@@ -162,3 +162,15 @@ def test_a_blocked_client_follows_the_commands_of_its_node_away_from_a_frozen_le
     pushing = nodes.begin(1, "RPUSH q job")
     nodes.wait_ms(300)
     assert pushing.is_done() and popping.is_done() and nodes.finish(popping) == [b"q", b"job"]
+
+
+def test_a_node_with_only_blocked_clients_notices_a_frozen_leader(nodes):
+    popping = nodes.begin(2, "BLPOP q 0")
+    nodes.wait_ms(1000)
+    nodes.lose_frames(lambda frame: 0 in (frame.source, frame.target))
+    probing = nodes.begin(1, "INCR n")
+    nodes.wait_ms(1700)
+    assert probing.is_done()
+    pushing = nodes.begin(1, "RPUSH q job")
+    nodes.wait_ms(300)
+    assert pushing.is_done() and popping.is_done() and nodes.finish(popping) == [b"q", b"job"]

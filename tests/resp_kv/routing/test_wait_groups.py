@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.bus.wire import split_frame
 from cluster.quorum.outcome import LEADER_CHANGES
 from resp_kv.routing.blocking.wait_group import EMPTY_POPS
 from tests.resp_kv.replicated import nodes, parsed
@@ -24,14 +25,16 @@ def idle_workers(nodes, number, keys=QUEUES, timeout=0):
 
 
 def test_idle_workers_come_and_go_without_a_message(nodes, monkeypatch):
-    workers, kinds, deliver = idle_workers(nodes, 1, timeout=1), [], nodes.deliver
-    monkeypatch.setattr(nodes, "deliver", lambda *sent: (kinds.append(sent[2][8:9]), deliver(*sent)))
+    workers, frames, deliver = idle_workers(nodes, 1, timeout=1), [], nodes.deliver
+    monkeypatch.setattr(nodes, "deliver", lambda *sent: (frames.append(split_frame(sent[2])), deliver(*sent)))
     activity = nodes[1].rig.node.activity
     for _ in range(3):
         nodes.pass_ms(1000)
         for worker in workers:
             assert heard(worker) == [None] and worker.send("BRPOP", *reversed(QUEUES), 1) == b""
-    assert not set(kinds) & {b"Q", b"R", b"X"} and nodes[1].rig.node.activity == activity
+    kinds = ["probe" if kind == "X" and not body else kind for _, kind, _, _, body in frames]
+    assert kinds.count("probe") == 3               # one for each tick, however many workers and keys
+    assert not set(kinds) & {"Q", "R", "X"} and nodes[1].rig.node.activity == activity
     nodes.clients[0].run("RPUSH", QUEUES[7], "job")
     assert [heard(worker) for worker in workers] == [[[b"queue:7", b"job"]], [], []]
 

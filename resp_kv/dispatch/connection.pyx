@@ -61,7 +61,7 @@ cdef enum:
     COLD_MAX = 1024                   # cold reads of one connection under way
     COLD_BYTES_MAX = 16 << 20         # of their answers that have not left
     RETRIES_MAX = 8                   # then a command reads synchronously: a cache too small
-    LONG_PAUSE_MS = 100               # of a command that may never end: WAIT (routing/durability.py)
+    LONG_PAUSE_MS = 100               # of a command that may never end: WAIT (routing/durability/)
     UNREAD_KEPT = 64 * 1024
     # Of a client that has not said its password: bytes of an unfinished command, and of unread replies.
     STRANGER_QUERY_BYTES_MAX = 32 * 1024

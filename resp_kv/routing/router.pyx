@@ -33,7 +33,8 @@ from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import BLOCKED, OK
-from resp_kv.routing.durability import DURABILITY, Durability
+from resp_kv.routing.durability.counting import Durability
+from resp_kv.routing.durability.questions import DURABILITY
 from resp_kv.routing.execute.command_keys import is_on_the_map
 from resp_kv.routing.execute.decoding import may_go_without_keys
 from resp_kv.routing.execute.forwarding import ReplySink
@@ -66,7 +67,7 @@ class Router:
         self.advised, self.scans = set(), ClusterScans(node, coordinator, self.advise)
         self.batches = Batches(self, node.traffic)
         self.services = {SCAN_REQUEST: self.scans.answer,
-                         DURABILITY: lambda body, then, _: self.durability.answer(body, then)}
+                         DURABILITY: lambda body, then, _: self.durability.questions.answer(body, then)}
 
     def new_pipeline(self, client):
         node = self.node
@@ -405,7 +406,8 @@ cdef int note_writes(Pipeline pipeline, list stored, int level) except -1:
 cdef int note_flush(Pipeline pipeline) except -1:
     """A sweep is a write of all slots, which a majority of each key's replicas acknowledges."""
     pipeline.note_write(b"\0", QUORUM)
-    pipeline.written_slots, pipeline.has_flushed = ~<uint64_t>0, True
+    pipeline.written_slots = pipeline.recent_slots = ~<uint64_t>0
+    pipeline.has_flushed = True
     return 0
 
 

@@ -1,5 +1,7 @@
 """A node that speaks the bus protocol before today's cannot share a cluster with today's nodes."""
 
+from pathlib import Path
+
 import pytest
 
 from resp_kv.shell.cluster.handshake import PROTOCOL
@@ -26,3 +28,8 @@ def test_an_old_node_is_refused_until_it_is_updated(tmp_path):
         old.module = "resp_kv"
         cluster.start(0)
         assert old.client().incr("n") == 3
+
+
+def test_the_manual_names_the_version():
+    manual = Path(__file__).parents[2] / "docs" / "wire-format.md"
+    assert f"speak only version {PROTOCOL}." in manual.read_text()

@@ -81,8 +81,10 @@ cdef class Pipeline:
     cdef readonly dict gathering           # scope (Roster.wide_scope_of) -> the Batch that has not left yet
     cdef int expect(self, Py_ssize_t value_bytes) noexcept
     cdef bint may_read(self, bytes stored) except -1
-    # What it has written since a WAITAOF last found it on all disks: see durability.py
+    # What it has written since a WAITAOF last found it on all disks: see durability/counting.py
     cdef public uint64_t written_slots     # a bit for each 256 slots
+    cdef public uint64_t recent_slots      # the same, since `catch_up` was last told of them
+    cdef public object catch_up            # None until its first WAIT
     cdef public uint64_t written_levels    # bit `level % 64`
     cdef public bint has_flushed           # FLUSHDB or FLUSHALL was among them
     cdef public uint64_t written_ms        # when the first of these writes began

@@ -267,7 +267,8 @@ cdef class Pipeline:
     cdef void note_write(self, bytes stored, int level) noexcept:
         if not self.written_slots:
             self.written_ms = self.coordinator.clock.now_ms
-        self.written_slots |= <uint64_t>1 << <unsigned char>PyBytes_AS_STRING(stored)[0]
+        self.recent_slots |= <uint64_t>1 << <unsigned char>PyBytes_AS_STRING(stored)[0]
+        self.written_slots |= self.recent_slots
         self.written_levels |= <uint64_t>1 << (level & 63)
 
     # -- all other commands -------------------------------------------------------------------

@@ -32,7 +32,7 @@ from typing import NamedTuple
 
 from cluster.placement.document import is_id
 
-PROTOCOL, PROTOCOL_MIN = 11, 11
+PROTOCOL, PROTOCOL_MIN = 12, 12
 NONCE = re.compile(rb"[0-9a-f]{32}")
 PROOF_BYTES = 64
 OPENER, ACCEPTOR = b"opener", b"acceptor"

@@ -4,6 +4,9 @@ A plain write does not look whether its key exists, so nobody keeps a running co
 to be passed. DBSIZE always does that. INFO is asked every few seconds by whatever watches a server, so its
 counts are rationed to 2 % of one thread, with a reserve for bursts. A small store is counted at once. A large
 one is also counted when writes have stopped, so that a single INFO finds the number ready.
+
+Many clients send INFO as they connect and never look at the counts, so the thread has a lower priority than
+the loop that serves their commands.
 """
 
 import logging
@@ -13,6 +16,7 @@ from itertools import pairwise
 from cluster.placement.keys import SLOTS
 from engine.errors import EngineError
 from resp_kv.node.host import Token
+from resp_kv.shell.storage.background import step_back
 
 log = logging.getLogger("resp_kv.census")
 
@@ -33,7 +37,7 @@ class Census:
 
     def __init__(self, engine, loop, shared):
         self.engine, self.loop, self.shared, self.clock = engine, loop, shared, shared.clock
-        self.pool = ThreadPoolExecutor(1, "census")
+        self.pool = ThreadPoolExecutor(1, "census", step_back)
         self.found = None                # (of all slots, of the shown ones)
         self.running = None              # the Token of the count under way
         self.stopping = False

@@ -1,4 +1,5 @@
 import asyncio
+import os
 
 import pytest
 
@@ -112,3 +113,8 @@ async def test_a_stop_does_not_wait_for_the_whole_count(rig, census):
     census.stopping = True
     assert census.refresh() is None and not census.running
     assert census.count(rig.engine.snapshot(), 0, 64, ()) is None
+
+
+@pytest.mark.skipif(os.nice(0) == 19, reason="there is no lower priority")
+async def test_counting_has_a_lower_priority_than_the_loop(census):
+    assert census.pool.submit(os.nice, 0).result() > os.nice(0)

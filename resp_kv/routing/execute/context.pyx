@@ -128,12 +128,11 @@ cdef class CommandContext:
 
     @property
     def watched(self):
-        return self.home.watched
+        return {}
 
     @watched.setter
     def watched(self, seen):
-        if self.home is not None:          # else EXEC forgets them at home
-            self.home.watched = seen
+        """A queued UNWATCH does nothing: EXEC has ended the watch, and a new one may have begun since."""
 
     def select(self, index):
         """Inside a transaction: for the commands that follow in it."""

@@ -63,3 +63,12 @@ def test_a_refused_transaction_selects_no_database(nodes):
 
 def test_a_pipeline_goes_on_in_the_database_that_its_transaction_has_selected(nodes):
     assert nodes.ask(1, "MULTI", "SELECT 1", "SET a one", "EXEC", "RENAME a b", "GET b") == b"one"
+
+
+@pytest.mark.parametrize("through", [0, 1])
+@pytest.mark.parametrize("keys", ["a", "a b"])
+def test_an_unwatch_in_a_transaction_leaves_a_later_watch_alone(nodes, through, keys):
+    client = nodes.clients[through]
+    nodes.ask(client, "MULTI", "INCR n", "UNWATCH", "EXEC", f"WATCH {keys}")
+    assert nodes.ask(2, "SET a other") == b"OK"
+    assert nodes.ask(client, "MULTI", "SET a mine", "EXEC") is None

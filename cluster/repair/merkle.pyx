@@ -300,8 +300,8 @@ cdef class Gather(Walk):
     """Digests of the records in some ranges, and a parcel of those that the other side needs.
 
     known              digests of the other side
-    wants_known        pack the records whose digests are known (those it asked for); otherwise those
-                       whose digests are not
+    wants_known        pack the records whose keys seem to be known (those it asked for, even if they have
+                       been overwritten since); otherwise those whose digests are not
     wants_all          pack every record
     holds_back         do not pack a record of whose key a version seems to be known: that one is asked for,
                        and shows which is the newer; `held` counts them
@@ -326,7 +326,7 @@ cdef class Gather(Walk):
             raise MemoryError
         memcpy(self.known, PyBytes_AS_STRING(text), self.known_count * 8)
         qsort(self.known, self.known_count, 8, order)
-        if holds_back:
+        if holds_back or wants_known:
             for i in range(self.known_count):
                 self.known_keys[i] = self.known[i] & KEY_BITS
             qsort(self.known_keys, self.known_count, 8, order)
@@ -343,9 +343,9 @@ cdef class Gather(Walk):
         if it.ripe_hlc < self.line_hlc:
             return 1
         append(&self.found, it.digest)
-        if self.packs and (
-                self.wants_all or is_among(self.known, self.known_count, it.digest)
-                == self.wants_known):
+        if self.packs and (self.wants_all or (
+                is_among(self.known_keys, self.known_count, it.digest & KEY_BITS) if self.wants_known
+                else not is_among(self.known, self.known_count, it.digest))):
             if self.holds_back and is_among(self.known_keys, self.known_count, it.digest & KEY_BITS):
                 self.held += 1
             else:

@@ -1,0 +1,34 @@
+"""Comparisons that a client waits for, beside rounds, writes and broken connections."""
+
+from cluster.repair.comparisons import Comparisons
+from cluster.repair.format import EXCHANGE, QUESTION, decode_message
+from tests.resp_kv.faulty import nodes
+
+__all__ = ["nodes"]
+
+
+def compare(nodes, number, member):
+    """Return a list that gets the result."""
+    repairer, results = nodes[number].whole.repairer, []
+    Comparisons(repairer).request([(0, repairer.plans[0].since, member)], results.append)
+    nodes.wait_ms(100)
+    return results
+
+
+def write_without(nodes, missing, through, key=b"a"):
+    nodes.down(*missing)
+    assert nodes.write(through, key, b"1").succeeded
+    nodes.up(*missing)
+
+
+def test_a_record_that_is_overwritten_during_a_comparison_is_sent(nodes):
+    write_without(nodes, [1], 0)
+    write_without(nodes, [0], 1, b"b")             # or node 1 asks for whole ranges
+    nodes.lose_frames(lambda frame: frame.kind == "W" or (
+        frame.kind == QUESTION and decode_message(frame.body).step == EXCHANGE))
+    results = compare(nodes, 0, 1)
+    [question] = nodes.lost
+    assert nodes.write(0, b"a", b"2", level=1).succeeded
+    nodes.deliver_late([question])
+    nodes.wait_until(lambda: results)
+    assert results == [True] and nodes.value(1, b"a") == b"2"

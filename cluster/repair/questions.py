@@ -3,7 +3,7 @@
 Every question has a token: an answer that is late, or comes from a peer that restarted, finds nobody.
 """
 
-from cluster.repair.format import PARTING, QUESTION, REFILLING, BadRepair
+from cluster.repair.format import FETCH, PARTING, QUESTION, REFILLING, BadRepair
 
 ANSWER_MS = 60_000         # the other side may have to scan the partition first
 
@@ -39,6 +39,12 @@ class Questions:
 
     def fail(self, token, error):
         self.open.pop(token)[-1](None, error)
+
+    def member_lost(self, member: int) -> None:
+        """Let the next `give_up` end its questions, even if it is back by then. A Fetch repeats its own."""
+        for token, (_, asked, step, *rest) in self.open.items():
+            if asked == member and step != FETCH:
+                self.open[token] = (0, asked, step, *rest)
 
     def give_up(self, now_ms):
         """Tell those who have waited for too long, or for somebody who is gone."""

@@ -254,6 +254,7 @@ cdef class Coordinator:
             self.hints.member_back(member)
         else:
             self.requests.member_lost(member)
+            self.repairer.questions.member_lost(member)
 
     def tick(self, uint64_t monotonic_ms):
         """Time-outs and hedges; every 10 ms or so."""

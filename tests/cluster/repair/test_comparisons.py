@@ -2,6 +2,7 @@
 
 from cluster.repair.comparisons import Comparisons
 from cluster.repair.format import EXCHANGE, QUESTION, decode_message
+from cluster.repair.questions import ANSWER_MS
 from tests.resp_kv.faulty import nodes
 
 __all__ = ["nodes"]
@@ -32,3 +33,13 @@ def test_a_record_that_is_overwritten_during_a_comparison_is_sent(nodes):
     nodes.deliver_late([question])
     nodes.wait_until(lambda: results)
     assert results == [True] and nodes.value(1, b"a") == b"2"
+
+
+def test_a_broken_connection_ends_a_comparison_however_soon_it_is_back(nodes):
+    nodes[0].whole.repairer.questions.answer_ms = ANSWER_MS
+    nodes.lose_frames(lambda frame: frame.kind == QUESTION)
+    results = compare(nodes, 0, 1)
+    nodes.split([0, 2], [1, 2])
+    nodes.heal()
+    nodes.wait_ms(300)
+    assert results == [False]

@@ -210,8 +210,8 @@ class Told:
 @pytest.mark.parametrize("budget", [10_000, 0])
 def test_the_partitions_of_dropped_hints_are_marked(mesh_of, budget):
     mesh = mesh_of(3, hint_bytes_max=budget)
-    told = mesh.nodes[0].coordinator.repairer = Told()
     mesh.down(2)
+    told = mesh.nodes[0].coordinator.repairer = Told()
     mesh.set(0, b"k", b"v")
     if budget:
         for node in mesh.nodes:

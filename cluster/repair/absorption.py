@@ -43,8 +43,11 @@ class Absorption:
 
     def take(self, replica):
         before, disbelieved = replica.stored, replica.disbelieved
+        beside = None if self.before_hlc else self.part.round          # a round that has not asked for them
         self.parcel, late, changed = replica.absorb(
-            self.part.partition, self.parcel, self.before_hlc, self.trusted)
+            self.part.partition, self.parcel, (beside or self).before_hlc, self.trusted)
+        if beside and changed:
+            beside.meet_again()
         self.late += late
         self.changed += changed
         self.records += replica.stored - before

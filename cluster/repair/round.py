@@ -91,6 +91,11 @@ class Round:
             self.again += [other for other in others if other not in self.again]
         self.next_member()
 
+    def meet_again(self) -> None:
+        """Something old has come, and not by a session of this round: any member may lack it."""
+        if len(self.members) > 1:
+            self.unmet += [other for other in self.members if other not in (*self.unmet, *self.failed)]
+
     def conclude(self):
         part, repairer = self.part, self.repairer
         if self.failed or self.missing or not self.is_of_now():

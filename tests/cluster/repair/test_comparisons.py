@@ -1,9 +1,11 @@
 """Comparisons that a client waits for, beside rounds, writes and broken connections."""
 
+from contextlib import closing
+
 from cluster.repair.comparisons import Comparisons
 from cluster.repair.format import EXCHANGE, QUESTION, decode_message
 from cluster.repair.questions import ANSWER_MS
-from tests.resp_kv.faulty import nodes
+from tests.resp_kv.faulty import FaultyNodes, nodes
 
 __all__ = ["nodes"]
 
@@ -43,3 +45,18 @@ def test_a_broken_connection_ends_a_comparison_however_soon_it_is_back(nodes):
     nodes.heal()
     nodes.wait_ms(300)
     assert results == [False]
+
+
+def test_a_round_passes_on_what_a_comparison_brings_meanwhile(tmp_path):
+    with closing(FaultyNodes(tmp_path, 5)) as nodes:
+        write_without(nodes, [0, 1], 2)
+        nodes.pass_ms(10_000)
+        repairer = nodes[0].whole.repairer
+        nodes.lose_frames(lambda frame: frame.kind == QUESTION and frame.target == 2)
+        repairer.repair()
+        nodes.wait_until(lambda: nodes.lost)               # it has met node 1
+        assert compare(nodes, 0, 3) == [True]
+        nodes.lose_frames()
+        nodes.deliver_late(nodes.lost)
+        nodes.wait_until(lambda: repairer.parts[0].verified_hlc)
+        assert nodes.values(b"a") == [b"1"] * 5

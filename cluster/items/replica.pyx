@@ -53,6 +53,8 @@ cdef class IndexedReplica(Replica):
             raise FromTheFuture(self.clock.doubt(newest_in(row)))
         if self.closed[slot_of(key) >> self.slot_shift]:
             raise Closed
+        if row.hlc < self.settled_hlc:
+            self.note_old_arrival(key, row)
         if is_item_key(key, key_bytes):
             return self.apply_item(key[:key_bytes], row, False)
         return self.apply_leaf(key[:key_bytes], row)

@@ -47,7 +47,7 @@ class Absorption:
         self.parcel, late, changed = replica.absorb(
             self.part.partition, self.parcel, (beside or self).before_hlc, self.trusted)
         if beside and changed:
-            beside.meet_again()
+            replica.old_arrivals.add(self.part.partition)
         self.late += late
         self.changed += changed
         self.records += replica.stored - before

@@ -8,6 +8,9 @@ is *verified* up to there, if every replica took part.
     before_hlc   the start of the round, less the time for which a write may still be under way (its
                  time-out and the drift of clocks), and not beyond what some replica holds back (hints)
 
+Something old may also come by a read repair, a hint or another session. The round would then find no
+difference where it came from, so it meets all replicas again.
+
 What is younger is exchanged as well. If an operator waits, whoever was met before that was learnt is met once
 more; otherwise the next round will do, since most of it are writes under way.
 
@@ -60,6 +63,9 @@ class Round:
         return self.may_pass and not self.part.refilling and self.part.verified_hlc >= self.before_hlc
 
     def start(self):
+        replica = self.repairer.replica
+        replica.settled_hlc = self.repairer.settled_hlc()
+        replica.old_arrivals.discard(self.part.partition)
         self.next_member()
 
     def next_member(self):
@@ -91,11 +97,6 @@ class Round:
             self.again += [other for other in others if other not in self.again]
         self.next_member()
 
-    def meet_again(self) -> None:
-        """Something old has come, and not by a session of this round: any member may lack it."""
-        if len(self.members) > 1:
-            self.unmet += [other for other in self.members if other not in (*self.unmet, *self.failed)]
-
     def conclude(self):
         part, repairer = self.part, self.repairer
         if self.failed or self.missing or not self.is_of_now():
@@ -112,6 +113,10 @@ class Round:
             return
         if self.disbelieved:
             self.end(FROM_THE_FUTURE)
+            return
+        if len(self.members) > 1 and part.partition in repairer.replica.old_arrivals:
+            self.unmet = list(self.members)
+            self.start()
             return
         self.before_hlc = min(self.before_hlc, self.limit)
         line = min([repairer.marks.verified(part.partition), *self.verified_hlcs.values()])

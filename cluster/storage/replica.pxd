@@ -42,8 +42,11 @@ cdef class Replica(ChangedKeys):
     cdef bint[256] may_have_items          # by physical database: there may be some
     cdef list staged                       # by commit log (commits/log.pyx): Leader.staged, or None
     cdef public object overruled           # the (stored key, hlc, actor) that commands have passed over
+    cdef public uint64_t settled_hlc       # writes from before this were over when the last round began
+    cdef readonly set old_arrivals         # partitions for which such a write has come (repair/round.py)
     cdef Py_ssize_t staged_entries         # of all these logs
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1
+    cdef int note_old_arrival(self, const char* key, const Row* row) except -1
     cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row) except -1
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1
     cpdef int apply_all(self, list changes) except -1

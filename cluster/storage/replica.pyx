@@ -76,7 +76,7 @@ cdef class Replica(ChangedKeys):
 
     def __init__(self, Store store, Clock clock, clock_entries_max=CLOCK_ENTRIES_MAX):
         self.store, self.clock = store, clock
-        self.clock_entries_max, self.overruled = clock_entries_max, {}
+        self.clock_entries_max, self.overruled, self.old_arrivals = clock_entries_max, {}, set()
         for database in range(DATABASES):
             self.may_have_items[database] = can_have_items(database)
         self.use_partitions(1)
@@ -136,6 +136,8 @@ cdef class Replica(ChangedKeys):
         cdef int answer
         if not self.clock.believes(newest_in(row)):
             raise FromTheFuture(self.clock.doubt(newest_in(row)))
+        if row.hlc < self.settled_hlc:
+            self.note_old_arrival(key, row)
         cdef uint64_t line_hlc = self.lines[slot_of(key) >> self.slot_shift]
         if row.hlc <= self.last_swept_hlc and self.is_swept(key, row.hlc, row.actor):
             self.writes += 1
@@ -159,6 +161,12 @@ cdef class Replica(ChangedKeys):
             return COLD
         self.writes += 1
         return self.merge_in(key, key_bytes, &there if answer == FOUND else NULL, row)
+
+    cdef int note_old_arrival(self, const char* key, const Row* row) except -1:
+        """A read repair or a hint may bring what a running round has still to pass on."""
+        if not self.absorbing and newest_in(row) < self.settled_hlc:
+            self.old_arrivals.add(slot_of(key) >> self.slot_shift)
+        return 0
 
     cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
         """`apply` for a blind write whose client still waits."""

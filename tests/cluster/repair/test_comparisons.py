@@ -2,6 +2,8 @@
 
 from contextlib import closing
 
+import pytest
+
 from cluster.repair.comparisons import Comparisons
 from cluster.repair.format import EXCHANGE, QUESTION, decode_message
 from cluster.repair.questions import ANSWER_MS
@@ -47,7 +49,8 @@ def test_a_broken_connection_ends_a_comparison_however_soon_it_is_back(nodes):
     assert results == [False]
 
 
-def test_a_round_passes_on_what_a_comparison_brings_meanwhile(tmp_path):
+@pytest.mark.parametrize("way", ["comparison", "read repair"])
+def test_a_round_passes_on_what_comes_by_another_way_meanwhile(tmp_path, way):
     with closing(FaultyNodes(tmp_path, 5)) as nodes:
         write_without(nodes, [0, 1], 2)
         nodes.pass_ms(10_000)
@@ -55,7 +58,13 @@ def test_a_round_passes_on_what_a_comparison_brings_meanwhile(tmp_path):
         nodes.lose_frames(lambda frame: frame.kind == QUESTION and frame.target == 2)
         repairer.repair()
         nodes.wait_until(lambda: nodes.lost)               # it has met node 1
-        assert compare(nodes, 0, 3) == [True]
+        if way == "comparison":
+            assert compare(nodes, 0, 3) == [True]
+        else:
+            nodes.down(1)
+            assert nodes.read(0, b"a").succeeded
+            nodes.up(1)
+        assert nodes.values(b"a")[:2] == [b"1", None]
         nodes.lose_frames()
         nodes.deliver_late(nodes.lost)
         nodes.wait_until(lambda: repairer.parts[0].verified_hlc)

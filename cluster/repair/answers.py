@@ -149,16 +149,18 @@ class Answers:
 
     def push(self, question):
         part = question.part
-        trusted = question.message.verified_hlc >= part.line_hlc
+        trusted, was_whole = question.message.verified_hlc >= part.line_hlc, not part.refilling
         self.repairer.absorb(part, question.content, 0, trusted,
-                             lambda error, taken: self.pushed(question, error, taken))
+                             lambda error, taken: self.pushed(question, error, taken, was_whole))
 
-    def pushed(self, question, error, taken):
+    def pushed(self, question, error, taken, was_whole):
+        """The sender buries what is reported as late. Only a whole replica knows that what it lacks was
+        deleted."""
         self.repairer.records_in += taken.records
         if error is not None:
             question.refuse(error)
         else:
-            question.answer(SOME if taken.disbelieved else DONE, taken.late)
+            question.answer(SOME if taken.disbelieved else DONE, taken.late if was_whole else b"")
 
     # -- the end of a round -------------------------------------------------------------------
 

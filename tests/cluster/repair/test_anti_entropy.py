@@ -456,6 +456,22 @@ def test_a_large_partition_comes_in_parcels(make):
     assert cluster.bytes_sent - before < 1.35 * 3000 * 230
 
 
+@pytest.mark.parametrize("copies", [3, 5])
+def test_replicas_that_are_refilled_together_keep_what_is_below_the_line(make, copies):
+    """Node 1 is quicker, and offers node 2 what it has just copied."""
+    cluster = make(count=copies, copies=copies, partitions=1)
+    cluster.store(list(range(copies)), b"old", b"1")
+    proved(cluster)
+    cluster.lose_frame = lambda sender, target, frame: sender == 2 and frame[8:9] == b"M"
+    for number in (1, 2):
+        cluster.stop(number)
+        cluster.start(number, wiped=True)
+    cluster.run(lambda: not cluster.nodes[1].repairer.progress()["partitions_refilling"])
+    cluster.lose_frame = lambda sender, target, frame: False
+    cluster.run(lambda: not cluster.nodes[2].repairer.progress()["partitions_refilling"])
+    assert [winner(cluster.state(number, b"old")).value for number in range(copies)] == [b"1"] * copies
+
+
 def test_an_old_backup_does_not_bring_back_the_dead(make):
     """Node 1 comes back with a disk from before: it holds what all others have deleted and purged."""
     cluster = make(partitions=1)

@@ -239,7 +239,7 @@ cdef class RemoteCommands(Course):
         """One without a body is a probe."""
         cdef IncomingCommand command
         if not self.clock.agreed:
-            return self.reply(link, frame.header.request, APPLIED, None, outcome.NO_AGREED_TIME)
+            return self.reply(link, frame.header.request, NOT_BEGUN, None, outcome.NO_AGREED_TIME)
         if frame.body_bytes == 0:
             return self.reply(link, frame.header.request, APPLIED, b"+OK\r\n", None)
         if frame.header.deadline_ms + self.clock.drift_ms_max < self.clock.now_ms:

@@ -70,6 +70,7 @@ class Election:
         self.target, self.target_until_ms = -1, 0
         self.establish_until_ms = self.recovery_ms = 0
         self.is_proceeding = self.has_changed = False
+        self.is_used = self.is_ending = False                  # under the plan; no longer, but not settled
 
     @property
     def plan(self) -> Any:
@@ -220,6 +221,8 @@ class Election:
             self.give_up(outcome.refused_at_once(need.total, need.counted(living)))
         elif self.unable and not need.is_met(living & ~positions_of(plan, list(self.unable))):
             self.give_up(outcome.not_promised(next(iter(self.unable.values()))), True)
+        elif not self.logs.may_elect(plan, self.log.is_local):
+            return
         elif self.has_won(plan, need, voters):
             self.take_office(plan)
         else:

@@ -4,12 +4,13 @@ A partition has one log over all its replicas. If these lie in several data cent
 more for commands at LOCAL_QUORUM, so that those neither wait for the distance nor need the other side. The
 effects of different logs merge like any concurrent writes.
 
-A log has a leader only while it is used (election.py). Without commands a replica calls an election in three
+A log has a leader only while it is used (election.py). Without commands a replica calls an election in four
 cases:
 
     entries are left in its log     the leader has gone, and the purge of tombstones waits for them
     it has lost its disk            it may vote again only after it has seen an entry complete
     the partition moves             the new replicas must know the highest term before the old ones leave
+    the log goes out of use         its commands use the other log now, which waits for this (`may_elect`)
 """
 
 from struct import Struct
@@ -57,8 +58,13 @@ cdef class CommitLogs(FrameHandler):
                     self.watched.setdefault(group, None)
         for group in list(self.slots.found):
             self.leader_of(group)
-        for leader in list(self.leaders.values()):
-            if leader.term and leader.plan.since != (<Plan>plans[leader.plan.partition]).since:
+        for group, leader in list(self.leaders.items()):
+            plan, election = plans[leader.log.partition], leader.election
+            was_used, election.is_used = election.is_used, plan.mine >= 0 and group in groups_of(plan)
+            election.is_ending = (was_used or election.is_ending) and not election.is_used and plan.mine >= 0
+            if election.is_ending:
+                self.watched.setdefault(group, None)
+            if leader.term and leader.plan.since != plan.since:
                 leader.drain()
 
     cpdef Leader leader_for(self, Plan plan, int level, bint may_merge=False):
@@ -119,6 +125,19 @@ cdef class CommitLogs(FrameHandler):
                 is_settled = False
         return is_settled
 
+    def may_elect(self, Plan plan, bint is_local):
+        """Return whether a log may have a leader, and work towards that if not. LOCAL_QUORUM changes its log
+        when a second data centre begins to copy the partition, and when it has lost its last replica. The
+        former log must first decide its unfinished entries. A single replica has none."""
+        cdef Leader former = self.by_group[group_of(plan.partition, not is_local)]
+        if former is None or former.log.settled_since >= plan.since or plan.readable == 1:
+            return True
+        is_spreading = plan.everywhere != plan.near == plan.sets[0] == (1 << plan.readable) - 1
+        must_wait = is_spreading if is_local else former.election.is_ending
+        if must_wait:
+            former.election.establish()
+        return not must_wait
+
     # -- regular work -------------------------------------------------------------------------
 
     cdef int tick(self) except -1:
@@ -162,9 +181,11 @@ cdef class CommitLogs(FrameHandler):
         for group, seen in list(self.watched.items()):
             leader = self.leaders[group]
             log, plan = leader.log, self.roster.plans[leader.log.partition]
-            if plan.mine < 0 or group not in groups_of(plan):
+            is_ending = leader.election.is_ending = leader.election.is_ending and (
+                leader.log.settled_since < plan.since)
+            if plan.mine < 0 or not (is_ending or group in groups_of(plan)):
                 log.trim(log.accepted, log.last)       # the move has settled the log without this node
-            if plan.mine < 0 or (log.may_vote and not leader.log.count):
+            if plan.mine < 0 or (log.may_vote and not leader.log.count and not is_ending):
                 del self.watched[group]
                 leader.log.is_watched = False
             elif seen is None or seen[0] != (log.accepted, log.last):

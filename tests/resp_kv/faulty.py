@@ -140,6 +140,10 @@ class FaultyNodes(Replicated):
         self.clients[number] = self.new_client(number)
 
     def move(self, replicas):
+        self.begin_move(replicas)
+        self.wait_until(lambda: self.document.is_at_rest and not self.document.unsettled)
+
+    def begin_move(self, replicas):
         """Let the nodes move the only partition. Each step that they propose is decided at once."""
         def decide(change, done):
             self.document = change(self.document) or self.document
@@ -151,7 +155,6 @@ class FaultyNodes(Replicated):
         for node in self.nodes:
             node.whole.moves.propose = decide
         decide(partial(following_of, target=(tuple(replicas),)), lambda sentence: None)
-        self.wait_until(lambda: self.document.is_at_rest and not self.document.unsettled)
 
     # -- time ---------------------------------------------------------------------------------
 

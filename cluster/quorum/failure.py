@@ -19,6 +19,7 @@ class Cause(IntEnum):
     SCRIPT_TIMEOUT = 2     # a script ran for too long; `position` says which command of the batch it was
     UNKNOWN_SCRIPT = 3     # the leader needs the text of a script
     ONE_COMMAND = 4        # one command of a batch has met a fault, which the others may not meet
+    STARTING = 5           # the coordinator takes no commands yet, which says nothing about the next replica
 
 
 class Failure(str):

@@ -15,7 +15,7 @@ NO_LEADER = refusal("NOQUORUM no majority of the key's replicas elected a leader
 LEADER_CHANGES = refusal("TIMEOUT the key is changing its leader")
 NOT_MERGEABLE = refusal("NOQUORUM most replicas of the key are down, and fallbacks serve only commands whose "
                         "effects merge", Cause.NOT_MERGEABLE)
-NO_AGREED_TIME = Failure(UNAGREED, definite=True)
+NO_AGREED_TIME = Failure(UNAGREED, definite=True, cause=Cause.STARTING)
 
 
 def no_quorum(request, writing):

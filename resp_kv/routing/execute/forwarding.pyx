@@ -101,8 +101,10 @@ cdef class RoutedJob(Task):
     cdef int done(self, Request request) except -1:
         if request.result == MOVED:
             return self.retry_moved()
-        if request.result == DECLINED and not self.was_declined and self.try_next():
-            return 0
+        if request.result == DECLINED and not self.was_declined:
+            self.was_declined = request.text.cause != Cause.STARTING
+            if self.try_next():
+                return 0
         if request.text is not None and request.text.cause == Cause.UNKNOWN_SCRIPT and not self.sends_texts:
             self.sends_texts = True
             return self.start()
@@ -119,7 +121,6 @@ cdef class RoutedJob(Task):
         """A coordinator that has just been started, or is cut off, may reach fewer nodes than others do
         and decline: nothing was done, so the next replica in line runs it, which is the same one for
         whoever asks."""
-        self.was_declined = True
         for self.member in self.coordinator.roster.next_in_rank(self.plan, self.member):
             if self.coordinator.roster.alive[self.member] and (
                     self.job.level() not in LOCAL or self.plan.is_near(self.member)):

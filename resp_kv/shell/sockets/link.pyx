@@ -16,10 +16,10 @@ from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
 
 from cluster.bus.wire import REPLY_BYTES_MAX, BadFrame
-from cluster.quorum.failure import refusal
+from cluster.quorum.failure import Cause, refusal
 
 cdef Py_ssize_t STASH_BYTES_MAX = REPLY_BYTES_MAX + FRAME_BYTES_MAX
-NOT_READY = refusal("CLUSTERDOWN the coordinator of this key is still starting")
+NOT_READY = refusal("CLUSTERDOWN the coordinator of this key is still starting", Cause.STARTING)
 
 
 cdef class Link:

@@ -22,3 +22,13 @@ def test_the_next_replica_leads_in_its_place(tmp_path: Path, through: int) -> No
         assert nodes.ask(through, LOCAL, "SET lock mine NX PX 30000") == b"OK"
         assert nodes.ask(3 - through, LOCAL, "SET lock theirs NX PX 30000") is None
         assert nodes.ask(3 - through, LOCAL, "MGET {t}a {t}b") == [b"90", b"110"]
+
+
+def test_several_starting_replicas_are_passed_over(tmp_path: Path) -> None:
+    with closing(FaultyNodes(tmp_path, 5)) as nodes:
+        nodes.open_accounts()
+        for number in (0, 1):
+            nodes.restart(number)
+            nodes[number].clock.agreed = False
+        nodes.heal()
+        assert nodes.ask(4, transfer("a", "b", 10)) == b"OK"

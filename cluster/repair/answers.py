@@ -4,6 +4,7 @@ What a question changes here: a higher line is followed, records of PUSH are sto
 down.
 """
 
+from cluster.bus.wire import frame_of
 from cluster.errors import StoreError
 from cluster.repair.fetch import items_since
 from cluster.repair.format import (
@@ -26,10 +27,12 @@ from cluster.repair.format import (
     SOME,
     STOPPED,
     SWEPT,
+    Message,
     decode_exchange,
     decode_fetch,
     decode_known,
     decode_mark,
+    decode_message,
     decode_root,
     decode_slots,
     encode_records,
@@ -41,6 +44,7 @@ from cluster.repair.merkle import Gather
 PARCEL_BYTES = 64 << 10
 FOUND_MAX = 1 << 16        # records that are looked at for one question
 IS_REFILLED = "is being refilled"
+NO_MEMBER = "does not know this node as a member"
 OTHER_EPOCH = "goes by another topology of this partition"
 
 
@@ -59,6 +63,12 @@ class Answers:
             self.take(question, member)
         except (StoreError, ValueError) as error:
             question.refuse(str(error))
+
+    def decline(self, link: object, token: int, body: bytes) -> None:
+        """Refuse a node that is not known as a member, or it would wait for a minute. Raises BadRepair."""
+        message = decode_message(body)
+        refusal = Message(message.step, REFUSED, message.partition, 0, 0, 0, 0, NO_MEMBER.encode())
+        self.repairer.reply(link, frame_of(ANSWER, body=refusal.encode(), request=token))
 
     def take(self, question, member):
         message = question.message

@@ -8,7 +8,7 @@ Until the handshake (peers.py) is done only its frames are taken, and few bytes 
 """
 
 from cluster.bus.wire cimport (
-    CONSULT, CONSULTED, EXECUTE, FRAME_BYTES_MAX, GOSSIP, READ, VERSION, take_frame,
+    COMPARE, CONSULT, CONSULTED, EXECUTE, FRAME_BYTES_MAX, GOSSIP, READ, VERSION, take_frame,
 )
 from cluster.storage.store cimport PREFETCH_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -84,6 +84,8 @@ cdef class Link:
         elif coordinator is not None and frame.kind == EXECUTE and not self.peers.has_left(self):
             # Others take a node with an empty disk for alive before it has confirmed the topology.
             coordinator.decline(self, frame.header.request, NOT_READY)
+        elif coordinator is not None and frame.kind == COMPARE:
+            coordinator.repairer.answers.decline(self, frame.header.request, frame.body[:frame.body_bytes])
         return 0
 
     cdef int keep(self, const char* text, Py_ssize_t count) except -1:

@@ -26,4 +26,4 @@ cdef class IndexedReplica(Replica):
     cdef State own_state(self, bytes stored)
 
 
-cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max)
+cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max, dict cover)

@@ -127,7 +127,7 @@ cdef class IndexedReplica(Replica):
                 row.actor > there.actor or (row.actor == there.actor and row.annotation > there.annotation)))
             return self.store_item(index, key, stored, there, row if is_newer else NULL, row)
         self.merges += 1
-        version = merged(key, there, row, self.clock_entries_max)
+        version = merged(key, there, row, self.clock_entries_max, index.cover)
         if version is None:
             return self.store_item(index, key, stored, there, NULL, row)
         version.lend(&newer)
@@ -199,7 +199,6 @@ cdef class IndexedReplica(Replica):
                     or is_within(cover_at(before, line_hlc >> 16), head.cover)):
                 head = over_text(head, line_hlc - 1)
         if items_in(head):
-            self.apply_derived(versions_of_items(prefix, items_in(head)))
             head, index = without_items(head), self.indexes.of(prefix)
         if index is not None and renamed_hlc(head) < index.renamed_hlc and self.is_taken(index, stored, head):
             head, index = delete(head, self.clock.now_ms, head.hlc, head.actor), None
@@ -209,6 +208,8 @@ cdef class IndexedReplica(Replica):
         if index is not None:              # first, so that no crash leaves a root under an older cover
             index.must_not_wait = True
             index.note_head(head)
+        if items_in(given):
+            self.apply_derived(versions_of_items(prefix, items_in(given)))
         return Replica.store_row(self, stored, <uint32_t>len(stored), &changed)
 
     cdef bint is_taken(self, ItemIndex index, bytes stored, Head head) except -1:
@@ -251,15 +252,22 @@ cdef inline bint is_item(const char* key) noexcept:
     return is_item_database(<uint8_t>key[3]) and slot_of(key) != SLOTS
 
 
-cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max):
-    """Return the merge of two versions of an item, or None if that is the first."""
+cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max, dict cover):
+    """Return the merge of two versions of an item, or None if that is the first. Siblings under the `cover`
+    go: a dead number would add up with one whose writer does not have it."""
     if supersedes(there, row, clock_entries_max):
         return version_from(key, row)
     cdef State present = state_of(there), state = prune(merge(present, state_of(row)), clock_entries_max)
+    if len(state.siblings) > 1 and not is_covered(cover, state.siblings[0].hlc, state.siblings[0].actor):
+        state = State(state.seen, merge(uncovered(present, cover), uncovered(state_of(row), cover)).siblings)
     if state == present:
         return None
     hlc, actor, _, tombstone, value = to_record(state)
     return Version(key, hlc, actor, 0, 0 if actor & 1 else state.siblings[0].annotation, tombstone, value)
+
+
+cdef State uncovered(State state, dict cover):
+    return State(state.seen, [one for one in state.siblings if not is_covered(cover, one.hlc, one.actor)])
 
 
 def merge_items(Version one, Version other, int clock_entries_max):
@@ -267,4 +275,4 @@ def merge_items(Version one, Version other, int clock_entries_max):
     cdef Row there, row
     one.lend(&there)
     other.lend(&row)
-    return merged(one.key, &there, &row, clock_entries_max) or one
+    return merged(one.key, &there, &row, clock_entries_max, None) or one

@@ -11,6 +11,7 @@ import pytest
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.commits.entries import join_entries, split_entries, tail_versions
+from cluster.placement.databases import numbers_of
 from cluster.placement.keys import slot_of
 from cluster.placement.partitions import partition_of
 from tests.resp_kv.faulty import FaultyNodes
@@ -103,6 +104,24 @@ def test_a_message_is_not_published_for_a_command_that_runs_again(nodes):
     assert all(isinstance(reply, ReplyError) for reply in replies(nodes, 0, f"INCR {A}", script))
     assert listener.output() == b""
     assert replies(nodes, 0, f"INCR {A}", script) == [3, 2] and len(parsed(listener.output())) == 1
+
+
+def test_a_script_does_not_build_on_a_refused_entry_of_another_database(nodes):
+    """Database 1 lies in A's partition."""
+    for node in nodes:
+        node.rig.node.keyspaces[1].database = numbers_of([1], len(PLACES))[1]
+    assert replies(nodes, 0, *INCRS, "SELECT 1", f"APPEND {B} old") == [2, 2, 2, b"OK", 3]
+    depose(nodes, 0)
+    nodes.lose_frames(lambda frame: frame.kind == "v")
+    for number in (1, 2):
+        nodes.hold(number, 0)
+    copy = """redis.call('select', 1) local found = redis.call('get', KEYS[1])
+              redis.call('select', 0) return redis.call('set', KEYS[1], found)"""
+    refused = nodes.begin(0, "SELECT 1", f"APPEND {B} new")
+    copied = nodes.begin(0, f"INCR {A}", ("EVAL", copy, 1, B))
+    nodes.let_go()
+    assert str(nodes.finish(refused)).endswith("nothing was done")
+    assert nodes.finish(copied) == b"OK" and nodes.ask(0, f"GET {B}") == b"old"
 
 
 def test_a_log_without_a_leader_divides_the_batch(nodes):

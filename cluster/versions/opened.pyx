@@ -60,7 +60,7 @@ cdef bint open_head(const Row* row, Opened* out) except -1 nogil:
     actors_bytes = 8 * take_count(&source, 8)
     out.actors.at = source.at
     out.actors.end = source.at = source.at + actors_bytes
-    if take_byte(&source) != out.tag:
+    if source.at == source.end or take_byte(&source) != out.tag:       # a large head may have no part
         return False
     out.size = take_count(&source, 3)
     out.items = source

@@ -203,3 +203,14 @@ def test_the_memory_of_a_deleted_collection_is_freed_in_steps(nodes):
     while residents.end_turn():
         turns += 1
     assert turns >= 2 and not residents.cache.discarded
+
+
+def test_repair_goes_on_after_a_large_key_has_got_another_type(nodes):
+    """The new head has no part of its own type, and the line takes away that of the old one."""
+    client, part = nodes.clients[0], nodes[0].whole.repairer.parts[0]
+    client.run("RPUSH", "k", *range(100))
+    repair(nodes, 2)
+    assert client.run("DEL", "k") == client.run("HSET", "k", "f", "v") == 1
+    verified_hlc = part.verified_hlc
+    repair(nodes)
+    assert part.error is None and part.verified_hlc > verified_hlc

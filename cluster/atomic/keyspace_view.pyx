@@ -13,9 +13,9 @@ from cluster.quorum.plan cimport Plan
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.limits cimport check_pair
 from cluster.versions.causal import LateContext
-from cluster.versions.head import EVERYBODY, has_fields_ended, is_field_due, key_deadline_ms, summary_of
+from cluster.versions.head import has_fields_ended, is_field_due, key_deadline_ms, summary_of
 from cluster.versions.head cimport live_items
-from cluster.versions.joining import dead_at, under, with_summary
+from cluster.versions.joining import dead_at, over_text, under, with_summary
 from cluster.versions.joining cimport change, delete, expire, join
 from cluster.versions.state import parse_context
 from cluster.versions.state cimport live, merge, state_of_head, winner
@@ -268,13 +268,12 @@ cdef class KeyspaceView:
             state = view.state(stored)
         hlc = view.stamp_above(state)
         head = change(None, tag, items, view.clock.now_ms, hlc, view.actor)
-        head.cover = {EVERYBODY: hlc - 1}
         if deadline_ms:
             head = expire(head, deadline_ms, hlc, view.actor)
-        if state.head is not None and state.head.spread:       # replicas keep a large one large
-            view.large.spread(stored, join(state.head, head))
+        if state.head is not None and state.head.spread:       # replicas keep a large one large, and in place
+            view.large.spread(stored, over_text(join(state.head, head), hlc - 1))
         else:
-            view.write_head(stored, state, head)
+            view.write_head(stored, state, over_text(head, hlc - 1))
 
     def stamp(self):
         return self.view.clock.stamp(), self.view.actor | 1

@@ -124,7 +124,8 @@ cpdef Head join(Head one, Head other):
         take_ttl(joined, other)
     joined.adds, joined.cover = join_clocks(one.adds, other.adds), join_clocks(one.cover, other.cover)
     joined.spread = max(one.spread, other.spread)
-    if one.generation or other.generation or one.origin is not None or other.origin is not None:
+    if one.spread != other.spread or one.generation or other.generation or (
+            one.origin is not None or other.origin is not None):
         join_locations(joined, one, other)
     if len(one.parts) > 1 or len(other.parts) > 1:
         keep_fields_expired(joined, one, other)
@@ -143,12 +144,15 @@ cpdef Head join(Head one, Head other):
 
 cdef int join_locations(Head joined, Head one, Head other) except -1:
     """Choose where the items of a large collection lie. A small one has no say in that: its items join those
-    that are there, or get a generation of their own if those are a dead collection's under another key."""
+    that are there, or get a generation of their own if those are a dead collection's under another key. They
+    also do if a string lay between the two, since that may have replaced the head that told of a RENAME."""
     cdef bint is_younger = birth_order(other) > birth_order(one)
     cdef Head young = other if is_younger else one, old = one if is_younger else other
     cdef Head chosen = young if young.spread else old
     joined.generation, joined.origin = chosen.generation, chosen.origin
-    if chosen is old and old.origin is not None and (
+    if not young.spread and old.hlc <= young.cover.get(ALL, 0):
+        joined.generation, joined.origin = young.cover[ALL] + 1, None
+    elif chosen is old and old.origin is not None and (
             old.tag != young.tag or not exists(old, young.birth_hlc >> 16)):
         joined.generation, joined.origin = old.origin.hlc, None
     elif young.spread and old.spread and location_order(young) != location_order(old) and (

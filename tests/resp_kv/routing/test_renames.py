@@ -117,6 +117,29 @@ def test_a_replica_that_misses_the_commit_keeps_the_items(nodes, client, monkeyp
     assert items_there(nodes, 2, b"{k}a") == 300 * is_careful
 
 
+@pytest.mark.parametrize("names", [("{k}a", "{k}b"), ("{k}b", "{k}c")])
+def test_a_transaction_makes_the_source_a_string_and_then_a_small_collection(nodes, client, names):
+    source, target = names
+    client.run("RENAME", "{k}a", source)
+    ended = client.pipeline("MULTI", f"RENAME {source} {target}", f"SET {source} text", f"DEL {source}",
+                            f"SADD {source} 300", "EXEC")
+    assert ended[-1] == [b"OK", b"OK", 1, 1]
+    assert members(nodes, source) == [300] and members(nodes, target) == NUMBERS
+
+
+def test_a_replica_misses_that_the_source_was_a_string_before_it_is_a_small_collection(nodes, client):
+    rename_without(nodes, 2)
+    with cut(nodes) as (near, _):
+        assert near.pipeline("SET {k}a text", "DEL {k}a") == [b"OK", 1]
+        assert near.run("SADD", "{k}a", 300) == 1
+    settle(nodes)
+    assert members(nodes, "{k}a") == [300] and members(nodes, "{k}b") == NUMBERS
+
+
+def test_a_collection_that_is_stored_over_a_large_one_takes_its_place(nodes, client):
+    assert client.pipeline("SUNIONSTORE {k}a {k}a") == [300] and items_there(nodes, 0, b"{k}a") == 300
+
+
 def test_a_delete_that_one_replica_alone_has_makes_it_copy(nodes, client):
     repair(nodes, 3)
     with cut(nodes) as (near, far):

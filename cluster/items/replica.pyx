@@ -31,6 +31,7 @@ from libc.string cimport memcmp, memcpy
 from cluster.errors import NeedsDisk
 from cluster.items.leaves import versions_of_items, versions_of_leaf
 from cluster.storage.replica import Closed, FromTheFuture
+from cluster.versions.head import EVERYBODY
 from cluster.versions.joining import delete, over_text, without_items
 from cluster.versions.state import from_record
 
@@ -213,11 +214,12 @@ cdef class IndexedReplica(Replica):
         return Replica.store_row(self, stored, <uint32_t>len(stored), &changed)
 
     cdef bint is_taken(self, ItemIndex index, bytes stored, Head head) except -1:
-        """Return whether a later RENAME has given the items that a head names to a key that lives."""
+        """Return whether a later RENAME has given the items that a head names to a key that lives. A head
+        that covers the RENAME follows a FLUSHDB, which has deleted the claim and which this replica lacks."""
         cdef Head held
         holder, held = index.holder()
         return holder not in (None, stored) and renamed_hlc(held) > renamed_hlc(head) and (
-            exists(held, self.clock.now_ms))
+            exists(held, self.clock.now_ms) and renamed_hlc(held) > head.cover.get(EVERYBODY, 0))
 
     def adopt(self, bytes stored, State state):
         """Merge a head that was read from other replicas into this one. Raises StoreError."""

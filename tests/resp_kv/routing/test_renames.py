@@ -140,6 +140,16 @@ def test_a_collection_that_is_stored_over_a_large_one_takes_its_place(nodes, cli
     assert client.pipeline("SUNIONSTORE {k}a {k}a") == [300] and items_there(nodes, 0, b"{k}a") == 300
 
 
+def test_a_replica_that_has_missed_a_flush_keeps_the_source_that_was_built_again(nodes, client):
+    client.run("RENAME", "{k}a", "{k}b")
+    nodes.lose(2)
+    assert client.run_patiently("FLUSHDB") == b"OK"
+    nodes.up(2)
+    assert client.run_patiently("SADD", "{k}a", *range(1000, 1100)) == 100
+    settle(nodes)
+    assert members(nodes, "{k}a") == list(range(1000, 1100)) and members(nodes, "{k}b") == []
+
+
 def test_a_delete_that_one_replica_alone_has_makes_it_copy(nodes, client):
     repair(nodes, 3)
     with cut(nodes) as (near, far):

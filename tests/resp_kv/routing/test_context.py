@@ -39,7 +39,8 @@ def test_databases_are_views(home):
 def test_what_else_a_handler_wants_comes_from_home(home):
     guest = CommandContext(node(), None, 0, 2, home)
     assert (guest.name, guest.addr, guest.transaction) == (b"me", "here", None)
-    guest.watched = {"a": 1}
+    home.watched = {"a": 1}
+    guest.watched = {}                     # a queued UNWATCH leaves a later WATCH alone
     assert home.watched == {"a": 1}
     with pytest.raises(AttributeError):
         guest.nothing_of_this_name

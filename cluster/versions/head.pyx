@@ -187,7 +187,7 @@ cdef uint64_t covered_hlc(dict cover, uint64_t node) except? 1:
 
 cdef bint is_timed(Head head, dict cover) except -1:
     """Whether its deadline counts: what EXPIRE has seen is there still. A list covers its own birth when its
-    oldest values go (joining.settle_list)."""
+    oldest values go (joining.settle_list), and a merge may make it large afterwards."""
     cdef Item item
     if head.deadline_ms == 0:
         return False
@@ -195,8 +195,17 @@ cdef bint is_timed(Head head, dict cover) except -1:
         return True
     if head.tag != c"l" or head.ttl_birth_hlc != head.birth_hlc or head.ttl_birth_actor != head.birth_actor:
         return False
+    if head.spread and has_live_add(head, cover):
+        return True
     for item in items_in(head).values():
         if not item.gone and not is_covered(cover, item.hlc, item.actor):
+            return True
+    return False
+
+
+cdef bint has_live_add(Head head, dict cover) except -1:
+    for node, hlc in head.adds.items():
+        if not is_covered(cover, hlc, node << 32):
             return True
     return False
 
@@ -229,10 +238,8 @@ cdef bint exists(Head head, uint64_t now_ms):
     cdef Item item
     if head.tag == c"x" and not is_covered(cover, head.birth_hlc, head.birth_actor):
         return True
-    if head.spread:
-        for node, hlc in head.adds.items():
-            if not is_covered(cover, hlc, node << 32):
-                return True
+    if head.spread and has_live_add(head, cover):
+        return True
     for item in items_in(head).values():
         if lives(item, cover, &memo):
             return True

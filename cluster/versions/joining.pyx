@@ -336,15 +336,21 @@ cpdef Head begun(Head head, uint8_t tag, uint64_t now_ms, uint64_t hlc, uint64_t
     return head if exists(head, now_ms) else born(head, tag, now_ms, hlc, actor)
 
 
+cdef Head reborn(Head head):
+    """Return a large collection that is born with its last write. A deadline that counts goes on to do so."""
+    cdef Head anew = copy_of(head)
+    anew.birth_hlc, anew.birth_actor, anew.spread = head.hlc, head.actor, max(head.spread, 1)
+    if is_timed(head, head.cover):
+        anew.ttl_hlc, anew.ttl_actor = head.hlc, head.actor
+        anew.ttl_birth_hlc, anew.ttl_birth_actor = head.hlc, head.actor
+    return anew
+
+
 cpdef Head spread(Head head):
     """A collection whose items were all written as records just now, with its own dot. Whatever is
     older than that is dead, on replicas that have it still in their head, too; so it is born anew."""
-    cdef Head emptied = copy_of(head)
-    emptied.spread, emptied.parts = max(head.spread, 1), {head.tag: {}}
-    emptied.birth_hlc, emptied.birth_actor = head.hlc, head.actor
-    if is_timed(head, head.cover):
-        emptied.ttl_hlc, emptied.ttl_actor = head.hlc, head.actor
-        emptied.ttl_birth_hlc, emptied.ttl_birth_actor = head.hlc, head.actor
+    cdef Head emptied = reborn(head)
+    emptied.parts = {head.tag: {}}
     emptied.cover = join_clocks(head.cover, {
         node: min(hlc, head.hlc - 1) for node, hlc in known_adds(head).items()})
     emptied.adds = with_write(head.adds, head.actor, head.hlc)
@@ -353,8 +359,7 @@ cpdef Head spread(Head head):
 
 def relocated(Head head, uint64_t generation, Origin origin=None):
     """Return a large collection that is born anew with its last write, and whose items lie elsewhere."""
-    cdef Head moved = copy_of(head)
-    moved.birth_hlc, moved.birth_actor, moved.spread = head.hlc, head.actor, max(head.spread, 1)
+    cdef Head moved = reborn(head)
     moved.generation, moved.origin = generation, origin
     return moved
 

@@ -117,6 +117,8 @@ cdef bint digest_plain_head(const Row* row, uint64_t line_hlc, Digested* out) ex
     folded = fold(fold(folded, head.birth.hlc), head.birth.actor)
     folded = fold(fold(fold(folded, head.ttl.hlc), head.ttl.actor), head.deadline_ms)
     folded = fold(folded, head.level) if head.level > 1 else folded
+    if head.generation or head.origin_hlc:
+        folded = fold(fold(folded, head.generation), head.origin_hlc)
     out.digest = fold(with_clock(with_clock(folded, &head.adds), &head.cover), total)
     out.newest_hlc, out.next_hlc = row.hlc, next_hlc
     return True

@@ -368,6 +368,8 @@ cdef uint64_t head_digest(Head head):
     folded = fold(fold(fold(folded, head.ttl_hlc), head.ttl_actor), head.deadline_ms)
     if head.spread > 1:
         folded = fold(folded, head.spread)
+    if head.generation or head.origin is not None:
+        folded = fold(fold(folded, head.generation), origin_hlc(head))
     for clock in (head.adds, head.cover):
         for node in sorted(clock):
             folded = fold(fold(folded, node), clock[node])
@@ -381,6 +383,10 @@ cdef uint64_t head_digest(Head head):
     return fold(folded, total)
 
 
+cdef inline uint64_t origin_hlc(Head head) noexcept:
+    return 0 if head.origin is None else head.origin.hlc
+
+
 cdef bint same_head(Head one, Head other):
     """Whether replicas that have these know the same."""
     return one is other or (
@@ -388,7 +394,8 @@ cdef bint same_head(Head one, Head other):
         and one.cover == other.cover and one.birth_hlc == other.birth_hlc
         and one.birth_actor == other.birth_actor and one.tag == other.tag
         and one.ttl_hlc == other.ttl_hlc and one.ttl_actor == other.ttl_actor and one.spread == other.spread
-        and one.deadline_ms == other.deadline_ms and one.parts == other.parts)
+        and one.deadline_ms == other.deadline_ms and one.parts == other.parts
+        and one.generation == other.generation and origin_hlc(one) == origin_hlc(other))
 
 
 cpdef tuple head_record(Head head):

@@ -15,7 +15,7 @@ cdef struct Clock:
 
 cdef struct Opened:            # `items` and `size`: those that were not taken yet
     Dot newest, birth, ttl
-    uint64_t deadline_ms
+    uint64_t deadline_ms, generation, origin_hlc
     uint8_t tag, level
     bint counted
     Clock adds, cover

@@ -46,15 +46,17 @@ cdef bint open_head(const Row* row, Opened* out) except -1 nogil:
         take_dot(&source, &out.ttl)
         take_dot(&source, &birth_seen)
         out.deadline_ms = take_u64(&source)
+    out.generation = out.origin_hlc = 0
     if flags & CHECKED:
         if not flags & SPREAD:
             return False
-        take_number(&source)
+        out.generation = take_number(&source)
         has_origin = take_number(&source) >> ORIGIN_BIT != 0
         take_u64(&source)
         if has_origin:
             pass_text(&source, &home)
             take_dot(&source, &renamed)
+            out.origin_hlc = renamed.hlc
             if not take_clock(&source, &inherited):
                 return False
     actors_bytes = 8 * take_count(&source, 8)

@@ -88,6 +88,9 @@ cdef bint succeeds(const Row* there, const Row* row, uint64_t line_hlc) except -
         if new.tag != old.tag or new.level < old.level or new.newest.hlc < line_hlc or (
                 below(new.newest, old.newest) or below(new.birth, old.birth) or below(new.ttl, old.ttl)):
             return False
+        if old.level and same(new.birth, old.birth) and (
+                new.generation != old.generation or new.origin_hlc != old.origin_hlc):
+            return False
         if line_hlc and new.deadline_ms and new.deadline_ms << 16 <= line_hlc:
             return False
         return is_within(&old.adds, &new.adds) and is_within(&old.cover, &new.cover) and (

@@ -5,8 +5,17 @@ import random
 import pytest
 
 from cluster.versions.digest import causal_digests
-from cluster.versions.head import head_record
-from cluster.versions.joining import change, delete, expire, join, spread, with_items, without_ripe
+from cluster.versions.head import Origin, head_record
+from cluster.versions.joining import (
+    change,
+    delete,
+    expire,
+    join,
+    relocated,
+    spread,
+    with_items,
+    without_ripe,
+)
 from cluster.versions.state import EMPTY, State, annotate, blind, merge, put, to_record
 
 STEPS = 60
@@ -51,6 +60,8 @@ def heads(chance):
             head = expire(head, chance.choice((0, now + 5, now + 500)), hlc, actor)
         elif draw < 0.8:
             head = spread(with_items(head, hlc, actor))
+            origin = chance.choice((None, Origin(b"home", hlc, actor, {})))
+            head = relocated(head, chance.choice((0, hlc)), origin)
         elif draw < 0.85:
             head = without_ripe(head, chance.randrange(hlc)) or head
         else:

@@ -37,3 +37,23 @@ def test_it_does_so_if_its_rest_is_copied(nodes, monkeypatch):
     nodes.ask(0, ("RPUSH", "k", *range(100)))
     before = generations(nodes)
     assert nodes.ask(0, "LTRIM k 20 -1", "TTL k") == 100 and generations(nodes) != before
+
+
+def test_replicas_agree_on_the_generation_after_a_split(nodes):
+    """Node 2 meets the small head before the other side's add, and nodes 0 and 1 after it."""
+    at_one = "KV.CONSISTENCY READ ONE WRITE ONE"
+    nodes.ask(0, ("HSET", "k", *range(200)))
+    nodes.split([0], [1], [2])
+    assert nodes.ask(0, at_one, "SET k text", "DEL k") == 1
+    nodes.split([0, 2], [1])
+    assert nodes.ask(0, at_one, "HSETEX k EX 1000 FIELDS 1 here 1") == 1
+    nodes.wait_ms(50)
+    assert nodes.ask(1, at_one, "HSET k there 1") == 1
+    nodes.split([0, 1], [2])
+    assert nodes.ask(0, "HLEN k") == 2
+    nodes.repair()
+    nodes.repair()
+    nodes.split([0], [1], [2])
+    shown = [sorted(nodes.ask(number, at_one, "HKEYS k")) for number in range(3)]
+    assert shown[0] == shown[1] == shown[2] and b"here" in shown[0]
+    assert len(generations(nodes)) == 1

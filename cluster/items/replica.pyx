@@ -18,10 +18,12 @@ from cluster.placement.keys cimport (
     CLAIM_BYTES, ITEM_BIT, SLOTS, head_key_bytes, is_item_database, is_item_key, item_prefix_bytes, owner_of)
 from cluster.storage.replica cimport COLD, SHORT_KEY_BYTES, TAKEN, slot_of
 from cluster.storage.store cimport FOUND, PENDING, Span
+from cluster.versions.count cimport with_others
 from cluster.versions.head cimport (
     cover_at, exists, head_record, is_covered, is_head, is_spread, items_in, read_head)
 from cluster.versions.parcels cimport Change
 from cluster.versions.row cimport newest_in
+from cluster.versions.sibling cimport Sibling, added_up
 from cluster.versions.state cimport merge, prune, state_of, supersedes, to_record
 from cluster.versions.version cimport version_from
 from cpython.bytes cimport PyBytes_AS_STRING
@@ -259,9 +261,11 @@ cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entri
     go: a dead number would add up with one whose writer does not have it."""
     if supersedes(there, row, clock_entries_max):
         return version_from(key, row)
-    cdef State present = state_of(there), state = prune(merge(present, state_of(row)), clock_entries_max)
-    if len(state.siblings) > 1 and not is_covered(cover, state.siblings[0].hlc, state.siblings[0].actor):
-        state = State(state.seen, merge(uncovered(present, cover), uncovered(state_of(row), cover)).siblings)
+    cdef State present = state_of(there), incoming = state_of(row)
+    cdef State state = prune(merge(present, incoming), clock_entries_max)
+    if max(len(state.siblings), len(present.siblings), len(incoming.siblings)) > 1 and (
+            not is_covered(cover, state.siblings[0].hlc, state.siblings[0].actor)):
+        state = State(state.seen, merge(uncovered(present, cover), uncovered(incoming, cover)).siblings)
     if state == present:
         return None
     hlc, actor, _, tombstone, value = to_record(state)
@@ -269,7 +273,17 @@ cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entri
 
 
 cdef State uncovered(State state, dict cover):
-    return State(state.seen, [one for one in state.siblings if not is_covered(cover, one.hlc, one.actor)])
+    """Return a State without its dead siblings. Its numbers may have been added up with these before the
+    replica had the cover, so they are added up anew."""
+    cdef list left = [one for one in state.siblings if not is_covered(cover, one.hlc, one.actor)]
+    if len(left) == len(state.siblings):
+        return state
+    return State(state.seen, added_up([as_written(one) for one in left]))
+
+
+cdef Sibling as_written(Sibling number):
+    value, count = with_others(number.value, number.count, [])
+    return Sibling(number.hlc, number.actor, value, number.tombstone, count=count)
 
 
 def merge_items(Version one, Version other, int clock_entries_max):

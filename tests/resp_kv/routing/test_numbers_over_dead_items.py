@@ -77,3 +77,22 @@ def test_after_a_dead_item_that_the_leader_has_missed(nodes):
     nodes.split([0], [1, 2])
     assert nodes.ask(1, "HINCRBY k n 3") == 3
     assert numbers(nodes, "HGET k n") == [3] * 3
+
+
+def test_after_repair_has_brought_the_number_before_its_head(nodes):
+    """The items of a whole database lie before its keys."""
+    nodes.ask(0, "SELECT 1", ("HSET", "k", *PAIRS))
+    nodes.split([0], [1, 2])
+    assert nodes.ask(1, "SELECT 1", "HINCRBY k n 5") == 5
+    nodes.wait_ms(2000)
+    nodes.split([0, 1], [2])
+    assert nodes.ask(0, "SELECT 1", "DEL k", ("HSET", "k", *PAIRS)) == 100
+    assert nodes.ask(0, "SELECT 1", "HINCRBY k n 3") == 3
+    nodes.split([0, 2], [1])
+    nodes[2].whole.repairer.repair()
+    nodes.wait_ms(3000)
+    nodes.repair()
+    nodes.repair()
+    nodes.split([0], [1], [2])
+    found = [nodes.ask(number, "SELECT 1", "KV.CONSISTENCY READ ONE", "HGET k n") for number in range(3)]
+    assert found == [b"3"] * 3

@@ -1,4 +1,3 @@
-from cluster.versions.head cimport Head
 from cluster.versions.version cimport Version
 from libc.stdint cimport uint64_t
 
@@ -8,4 +7,3 @@ cpdef list claimants(Version claim)
 cpdef bint is_unsettled(Version claim, uint64_t line_hlc) except -1
 cdef tuple holder_of(read, bytes items, Version claim, uint64_t now_ms)
 cdef bint is_needed(read, Version claim, uint64_t line_hlc) except -1
-cdef uint64_t renamed_hlc(Head head) noexcept

@@ -20,7 +20,7 @@ key whose head names it. If a split has left two, it is the one that was renamed
 
 from cluster.items.layout cimport prefix_of
 from cluster.placement.keys cimport CLAIM_BYTES, KIND_BYTES, head_key_bytes
-from cluster.versions.head cimport exists, is_head, read_head
+from cluster.versions.head cimport Head, exists, is_head, read_head, renamed_hlc
 from cluster.versions.row cimport Row
 
 from cluster.placement.keys import head_key
@@ -82,10 +82,6 @@ cdef bint is_needed(read, Version claim, uint64_t line_hlc) except -1:
         elif head is not None and head.birth_hlc >= line_hlc and not any(claim.key[-CLAIM_BYTES:]):
             return True
     return False
-
-
-cdef uint64_t renamed_hlc(Head head) noexcept:
-    return 0 if head.origin is None else head.origin.hlc
 
 
 cdef bint is_named(bytes items, bytes stored, Head head) except -1:

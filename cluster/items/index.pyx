@@ -19,7 +19,7 @@ filter drops the records of earlier ids.
 from cluster.collections.big_endian cimport number_at
 from cluster.collections.sorted_set cimport number_of
 from cluster.errors import NeedsDisk
-from cluster.items.claims cimport claim_key, holder_of, renamed_hlc
+from cluster.items.claims cimport claim_key, holder_of
 from cluster.items.layout cimport TREE, has_witness, live_item, record_key, stored_at
 from cluster.paging cimport directory
 from cluster.paging.page cimport decode_children, encode_children
@@ -32,7 +32,7 @@ from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.versions.fields cimport (
     Input, put_number, put_text, put_u64, take_number, take_text, take_u64, text_bytes)
-from cluster.versions.head cimport clock_bytes, is_covered, put_clock, take_clock
+from cluster.versions.head cimport clock_bytes, is_covered, put_clock, renamed_hlc, take_clock
 from cluster.versions.joining cimport item_cover, join_clocks
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t

@@ -11,7 +11,6 @@ as any other record, with three additions:
 """
 
 from cluster.errors import StoreError
-from cluster.items.claims cimport renamed_hlc
 from cluster.items.index cimport is_within
 from cluster.items.layout cimport LiveItem, live_item, prefix_of, stored_at
 from cluster.placement.keys cimport (
@@ -20,7 +19,7 @@ from cluster.storage.replica cimport COLD, SHORT_KEY_BYTES, TAKEN, slot_of
 from cluster.storage.store cimport FOUND, PENDING, Span
 from cluster.versions.count cimport with_others
 from cluster.versions.head cimport (
-    cover_at, exists, head_record, is_covered, is_head, is_spread, items_in, read_head)
+    cover_at, exists, head_record, is_covered, is_head, is_spread, items_in, read_head, renamed_hlc)
 from cluster.versions.parcels cimport Change
 from cluster.versions.row cimport newest_in
 from cluster.versions.sibling cimport Sibling, added_up

@@ -58,6 +58,10 @@ cdef inline bint is_alone(Head head):
     return head.spread and not head.adds
 
 
+cdef inline uint64_t renamed_hlc(Head head) noexcept:
+    return 0 if head.origin is None else head.origin.hlc
+
+
 cdef inline Item make_item(uint64_t hlc, uint64_t actor, uint64_t gone, bytes value):
     cdef Item item = Item.__new__(Item)
     item.hlc, item.actor, item.gone, item.value, item.count = hlc, actor, gone, value, b""

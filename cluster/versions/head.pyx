@@ -369,7 +369,7 @@ cdef uint64_t head_digest(Head head):
     if head.spread > 1:
         folded = fold(folded, head.spread)
     if head.generation or head.origin is not None:
-        folded = fold(fold(folded, head.generation), origin_hlc(head))
+        folded = fold(fold(folded, head.generation), renamed_hlc(head))
     for clock in (head.adds, head.cover):
         for node in sorted(clock):
             folded = fold(fold(folded, node), clock[node])
@@ -383,10 +383,6 @@ cdef uint64_t head_digest(Head head):
     return fold(folded, total)
 
 
-cdef inline uint64_t origin_hlc(Head head) noexcept:
-    return 0 if head.origin is None else head.origin.hlc
-
-
 cdef bint same_head(Head one, Head other):
     """Whether replicas that have these know the same."""
     return one is other or (
@@ -395,7 +391,7 @@ cdef bint same_head(Head one, Head other):
         and one.birth_actor == other.birth_actor and one.tag == other.tag
         and one.ttl_hlc == other.ttl_hlc and one.ttl_actor == other.ttl_actor and one.spread == other.spread
         and one.deadline_ms == other.deadline_ms and one.parts == other.parts
-        and one.generation == other.generation and origin_hlc(one) == origin_hlc(other))
+        and one.generation == other.generation and renamed_hlc(one) == renamed_hlc(other))
 
 
 cpdef tuple head_record(Head head):

@@ -13,6 +13,7 @@ only the partitions that were written since.
 
 from typing import Any
 
+from cluster.commits.election import positions_of
 from resp_kv.routing.durability.questions import Kind, Questions
 
 RETRY_MS = 500
@@ -66,6 +67,5 @@ class CatchUp:
 def may_hold_alone(absent: frozenset[int], plan: Any, need: Any) -> bool:
     """Return whether the absent members may have the only copies of a write that has met a Need. A replica
     that comes or goes is not compared, so it counts as absent."""
-    positions = sum(1 << position for position, member in enumerate(plan.replicas)
-                    if member in absent or position >= plan.readable)
+    positions = positions_of(plan, [*absent, *plan.replicas[plan.readable:]])
     return bool(need.hint_counts or need.is_met(positions))

@@ -96,9 +96,11 @@ class Durability:
     def is_caught_up(self, line: Any, plans: list[Any]) -> bool:
         if line.catch_up.is_running:
             return False
-        if line.recent_slots:
-            line.catch_up.forget(self.plans_of(line.recent_slots))
-            line.recent_slots = 0
+        recent_slots, line.recent_slots = line.recent_slots, 0
+        if not line.catch_up.compared:
+            return False
+        if recent_slots:
+            line.catch_up.forget(self.plans_of(recent_slots))
         return not line.catch_up.lacking(plans)
 
     def may_catch_up(self, line: Any, plans: list[Any], absent: frozenset[int], copies: int) -> bool:

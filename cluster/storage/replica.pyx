@@ -154,6 +154,8 @@ cdef class Replica(ChangedKeys):
                 self.late += 1
                 self.newest_hlc = line_hlc
                 return OLDER
+            if self.absorbing and there.actor & 1 and is_below(key, key_bytes, row, line_hlc):
+                return TAKEN               # known here or purged; not late, or the living key would be buried
         if not row.actor & 1:
             return self.apply_blind(key, key_bytes, row, is_awaited)
         answer = self.store.read(key, key_bytes, &there)
@@ -320,8 +322,12 @@ cdef class Replica(ChangedKeys):
     cdef int merge_in(self, const char* key, uint32_t key_bytes, const Row* there,
                       const Row* row) except -1:
         """Store the merge of two versions, if it differs from what is there."""
+        cdef uint64_t line_hlc = self.lines[slot_of(key) >> self.slot_shift]
+        if self.trusting and self.refilling[slot_of(key) >> self.slot_shift] and there != NULL and (
+                there.hlc <= row.hlc and is_below(key, key_bytes, there, line_hlc)):
+            there = NULL                   # perhaps of an old backup: the other has all that still counts
         if is_head(row) and (there == NULL or (is_head(there) and not handed_over(there))) and succeeds(
-                there, row, self.lines[slot_of(key) >> self.slot_shift]):
+                there, row, line_hlc):
             return self.replace(key, key_bytes, there, row)
         if supersedes(there, row, self.clock_entries_max):
             return self.replace(key, key_bytes, there, row)
@@ -360,7 +366,10 @@ cdef class Replica(ChangedKeys):
             present = state_of(there)
         if line_hlc and not self.trusting:
             incoming = state_of_head(without_late(incoming.head, present.head, line_hlc))
-        merged = merge(present, incoming)
+        believed = present
+        if self.trusting and self.refilling[slot_of(key) >> self.slot_shift] and present.head is not None:
+            believed = state_of_head(without_late(present.head, incoming.head, line_hlc))
+        merged = merge(believed, incoming)
         self.merges += 1
         if line_hlc and (<State>merged).head is not None:
             left = without_ripe((<State>merged).head, line_hlc)
@@ -544,6 +553,12 @@ cdef uint64_t least_hlc(const Row* row) except? 0:
     if not row.actor & 1:
         return row.hlc
     return state_of(row).siblings[-1].hlc
+
+
+cdef bint is_below(const char* key, uint32_t key_bytes, const Row* row, uint64_t line_hlc) except -1:
+    cdef Digested digested
+    digest_row(key, key_bytes, row, line_hlc, &digested)
+    return digested.newest_hlc < line_hlc
 
 
 cdef bint knows(const Row* there, const Row* row):

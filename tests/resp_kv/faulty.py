@@ -120,14 +120,21 @@ class FaultyNodes(Replicated):
         self.lose_frames()
         self.split(range(len(self.nodes)))
 
-    def restart(self, number, wipe=False):
+    def back_up(self, number):
+        """Return a folder with a copy of the node's files."""
+        return shutil.copytree(self.folder / str(number), self.folder / f"{number}.backup")
+
+    def restart(self, number, wipe=False, backup=None):
         """The node comes back at once, before the others have noticed."""
         old, folder = self.nodes[number], self.folder / str(number)
         old.is_stopped = True
         old.engine.close()
         if wipe:
             self.wiped.add(number)
+        if wipe or backup:
             shutil.rmtree(folder)
+        if backup:
+            shutil.copytree(backup, folder)
         self.generation += 1
         node = self.nodes[number] = self.node_class(self, number, folder, self.document)
         node.clock.now_ms = node.rig.node.now_ms = old.clock.now_ms

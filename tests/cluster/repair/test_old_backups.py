@@ -1,0 +1,64 @@
+"""A replica returns with a backup from before the line, and has what the others have deleted and purged."""
+
+import pytest
+
+from tests.resp_kv.faulty import FaultyNodes, nodes
+
+__all__ = ["nodes"]
+
+LARGE = "HSET k " + " ".join(f"f{number} 1" for number in range(100))
+
+
+def prove(nodes: FaultyNodes) -> None:
+    """Let the line pass all that was written."""
+    for _ in range(2):
+        nodes.pass_ms(10_000)
+        nodes.repair()
+
+
+def purge(nodes: FaultyNodes) -> None:
+    prove(nodes)
+    for node in nodes:
+        for _ in range(5):
+            node.store.has_room()
+            node.store.keep(b"\x40\x02", node.clock.stamp(), b"")
+            node.engine.commit()
+            node.engine.flush()
+            node.engine.run_steps(*node.whole.garbage())
+
+
+def read_everywhere(nodes: FaultyNodes, command: str) -> list[object]:
+    return [nodes.ask(number, "KV.CONSISTENCY READ ONE", command) for number in range(3)]
+
+
+@pytest.mark.parametrize("is_proved", [False, True])
+@pytest.mark.parametrize("before, deleting, after, reading, expected", [
+    (["SADD k a b"], "SREM k a", "SADD k b", "SMEMBERS k", [b"b"]),
+    (["HSET k a 1"], "DEL k", "HSET k b 2", "HGETALL k", [b"b", b"2"]),
+    (["RPUSH k a b"], "DEL k", "RPUSH k c", "LRANGE k 0 -1", [b"c"]),
+    (["RPUSH k a b c"], "RPOP k", "RPUSH k d", "LRANGE k 0 -1", [b"a", b"b", b"d"]),
+    (["SADD k a", "EXPIRE k 9000"], "DEL k", "SADD k b", "TTL k", -1),
+    (["INCRBY k 100"], "DEL k", "INCR k", "GET k", b"1"),
+    ([LARGE], "DEL k", "HSET k b 2", "HGETALL k", [b"b", b"2"]),
+    ([LARGE], "DEL k", LARGE.replace("f", "g"), "HLEN k", 100),
+    ([LARGE], "HDEL k f1", "HSET k f2 2", "HLEN k", 99),
+    ([LARGE, "HINCRBY k n 100"], "HDEL k n", "HINCRBY k n 1", "HGET k n", b"1"),
+    ([LARGE, "EXPIRE k 5"], "PERSIST k", "HSET k b 2", "HLEN k", 101),
+    ([LARGE], "RENAME k {k}2", "HSET k b 2", "HLEN {k}2", 100),
+    ([LARGE], "RENAME k {k}2", "HSET k b 2", "HLEN k", 1),
+    ([LARGE], "RENAME k {k}2", "PING", "HLEN {k}2", 100),
+], ids=lambda value: str(value)[:24])
+def test_a_key_that_lives_gets_nothing_back(
+        nodes: FaultyNodes, before: list[str], deleting: str, after: str, reading: str, expected: object,
+        is_proved: bool) -> None:
+    nodes.ask(0, *before)
+    nodes.wait_ms(500)
+    backup = nodes.back_up(2)
+    nodes.ask(0, deleting)
+    purge(nodes)
+    nodes.ask(1, after)
+    if is_proved:
+        prove(nodes)
+    nodes.restart(2, backup=backup)
+    prove(nodes)
+    assert read_everywhere(nodes, reading) == [expected] * 3

@@ -70,7 +70,6 @@ class Election:
         self.target, self.target_until_ms = -1, 0
         self.establish_until_ms = self.recovery_ms = 0
         self.is_proceeding = self.has_changed = False
-        self.is_used = self.is_ending = False                  # under the plan; no longer, but not settled
 
     @property
     def plan(self) -> Any:
@@ -164,14 +163,16 @@ class Election:
                 self.deferred.pop(next(iter(self.deferred)))()
         if self.leader.term:
             self.lead()
-        elif self.waiters and self.env.monotonic_ms < self.target_until_ms and (
-                self.roster.is_responsive(self.target)):
+        elif self.waiters and self.has_target():
             for waiter in self.take_waiters():
                 waiter.redirect(self.target)
         elif self.waiters or self.establish_until_ms:
             self.campaign()
         else:
             self.term, self.ballots = 0, {}
+
+    def has_target(self) -> bool:
+        return bool(self.env.monotonic_ms < self.target_until_ms and self.roster.is_responsive(self.target))
 
     def lead(self) -> None:
         if self.waiters and self.leader.is_ready():
@@ -221,8 +222,8 @@ class Election:
             self.give_up(outcome.refused_at_once(need.total, need.counted(living)))
         elif self.unable and not need.is_met(living & ~positions_of(plan, list(self.unable))):
             self.give_up(outcome.not_promised(next(iter(self.unable.values()))), True)
-        elif not self.logs.may_elect(plan, self.log.is_local):
-            return
+        elif former := self.logs.awaited_election(plan, self.log.is_local):
+            self.wait_for(former)
         elif self.has_won(plan, need, voters):
             self.take_office(plan)
         else:
@@ -230,6 +231,12 @@ class Election:
                 if member != self.roster.me and member not in self.ballots and (
                         now_ms >= self.ask_ms.get(member, 0)) and self.ask(member):
                     self.ask_ms[member] = now_ms + ASK_AGAIN_MS
+
+    def wait_for(self, former: "Election") -> None:
+        """Have the other log settled. If this node does not hear its leader, commands go that way, too."""
+        former.establish()
+        if self.waiters and former.has_target() and former.target in self.voters_of(self.plan):
+            self.redirect(former.target)
 
     def voters_of(self, plan: Any) -> list[int]:
         return [member for position, member in enumerate(plan.replicas)

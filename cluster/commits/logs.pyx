@@ -10,7 +10,7 @@ cases:
     entries are left in its log     the leader has gone, and the purge of tombstones waits for them
     it has lost its disk            it may vote again only after it has seen an entry complete
     the partition moves             the new replicas must know the highest term before the old ones leave
-    the log goes out of use         its commands use the other log now, which waits for this (`may_elect`)
+    the log goes out of use         its commands use the other log now, which waits (`awaited_election`)
 """
 
 from struct import Struct
@@ -25,6 +25,7 @@ from libc.stdint cimport uint32_t
 
 from cluster.bus.wire import BadFrame, frame_of
 from cluster.commits.election import Election
+from cluster.commits.local_logs import LocalLogs
 from cluster.commits.voter import Voter
 from cluster.quorum import levels
 
@@ -52,17 +53,19 @@ cdef class CommitLogs(FrameHandler):
             self.slots = Slots(self.coordinator.env.store, self.coordinator.clock, self.roster.slot_shift)
             self.by_group = [None] * group_of(len(plans), False)
             self.coordinator.replica.staged = self.by_group.copy()
+            self.local_logs = LocalLogs(self.coordinator.env.store)
         for plan in plans:
             for group in groups_of(plan) if plan.mine >= 0 else []:
-                if not self.leader_of(group).log.may_vote:
+                leader = self.leader_of(group)
+                if leader.log.is_local:
+                    self.local_logs.groups.add(group)
+                if not leader.log.may_vote:
                     self.watched.setdefault(group, None)
-        for group in list(self.slots.found):
+        for group in sorted({*self.slots.found, *self.local_logs.groups}):
             self.leader_of(group)
         for group, leader in list(self.leaders.items()):
-            plan, election = plans[leader.log.partition], leader.election
-            was_used, election.is_used = election.is_used, plan.mine >= 0 and group in groups_of(plan)
-            election.is_ending = (was_used or election.is_ending) and not election.is_used and plan.mine >= 0
-            if election.is_ending:
+            plan = plans[leader.log.partition]
+            if self.is_ending(group, plan):
                 self.watched.setdefault(group, None)
             if leader.term and leader.plan.since != plan.since:
                 leader.drain()
@@ -125,18 +128,20 @@ cdef class CommitLogs(FrameHandler):
                 is_settled = False
         return is_settled
 
-    def may_elect(self, Plan plan, bint is_local):
-        """Return whether a log may have a leader, and work towards that if not. LOCAL_QUORUM changes its log
-        when a second data centre begins to copy the partition, and when it has lost its last replica. The
-        former log must first decide its unfinished entries. A single replica has none."""
+    def awaited_election(self, Plan plan, bint is_local):
+        """Return the Election of the other log if this one may not have a leader yet, else None. LOCAL_QUORUM
+        changes its log when a second data centre begins to copy the partition, and when it has lost its last
+        replica. The former log must first decide its unfinished entries. A single replica has none."""
         cdef Leader former = self.by_group[group_of(plan.partition, not is_local)]
         if former is None or former.log.settled_since >= plan.since or plan.readable == 1:
-            return True
+            return None
         is_spreading = plan.everywhere != plan.near == plan.sets[0] == (1 << plan.readable) - 1
-        must_wait = is_spreading if is_local else former.election.is_ending
-        if must_wait:
-            former.election.establish()
-        return not must_wait
+        must_wait = is_spreading if is_local else self.is_ending(former.log.group, plan)
+        return former.election if must_wait else None
+
+    def is_ending(self, int group, Plan plan):
+        """Return whether a group is a local log that is out of use, but not settled yet."""
+        return group in self.local_logs.groups and (plan.mine < 0 or group not in groups_of(plan))
 
     # -- regular work -------------------------------------------------------------------------
 
@@ -149,6 +154,7 @@ cdef class CommitLogs(FrameHandler):
             self.send_notices()
             self.slots.clear()
             self.find_abandoned(now_ms)
+            self.local_logs.save()
         return 0
 
     def send_notices(self):
@@ -181,8 +187,9 @@ cdef class CommitLogs(FrameHandler):
         for group, seen in list(self.watched.items()):
             leader = self.leaders[group]
             log, plan = leader.log, self.roster.plans[leader.log.partition]
-            is_ending = leader.election.is_ending = leader.election.is_ending and (
-                leader.log.settled_since < plan.since)
+            if self.is_ending(group, plan) and (plan.mine < 0 or leader.log.settled_since >= plan.since):
+                self.local_logs.groups.remove(group)
+            is_ending = self.is_ending(group, plan)
             if plan.mine < 0 or not (is_ending or group in groups_of(plan)):
                 log.trim(log.accepted, log.last)       # the move has settled the log without this node
             if plan.mine < 0 or (log.may_vote and not leader.log.count and not is_ending):

@@ -144,6 +144,7 @@ class FaultyNodes(Replicated):
         node.blocked = node.router.blocked = BlockedClients(node.router)
         node.coordinator.remote.executor = node.router
         node.rig.node.use_router(node.router, True)
+        node.whole.moves.propose = old.whole.moves.propose
         self.clients[number] = self.new_client(number)
 
     def move(self, replicas):
@@ -171,6 +172,9 @@ class FaultyNodes(Replicated):
             for node in self.nodes:
                 node.whole.repairer.tick()
                 node.whole.moves.tick(node.monotonic_ms)
+                if node.whole.repairer.tenures.dropping:
+                    node.engine.flush()
+                    node.engine.run_steps(*node.whole.garbage())
             self.run()
 
     def wait_until(self, condition):

@@ -95,12 +95,14 @@ class Fetch:
             self.go_on(position, stop)
         elif part is None:
             self.fail(position)
+        elif message.verified_hlc < part.line_hlc:
+            self.store(part, position, stop, parcel, False)
         elif part.refilling and message.line_hlc and not self.since_hlc:
             own = Gather([(start, stop or self.end)], 0, wants_all=True, parcel_bytes_max=ENDLESS)
             self.repairer.env.walk(own, lambda _: self.store(
                 part, position, stop, parcel + purged_elsewhere(own.parcel, parcel, message.line_hlc), True))
         else:
-            self.store(part, position, stop, parcel, message.verified_hlc >= part.line_hlc)
+            self.store(part, position, stop, parcel, True)
 
     def keep(self, parcel: bytes) -> None:
         assert self.into is not None

@@ -2,7 +2,9 @@
 
 import pytest
 
+from cluster.repair.format import FETCH, QUESTION, decode_message
 from tests.resp_kv.faulty import FaultyNodes, nodes
+from tests.resp_kv.large import items_start, items_there
 
 __all__ = ["nodes"]
 
@@ -62,3 +64,22 @@ def test_a_key_that_lives_gets_nothing_back(
     nodes.restart(2, backup=backup)
     prove(nodes)
     assert read_everywhere(nodes, reading) == [expected] * 3
+
+
+def test_a_refilling_replica_fetches_no_purged_item_from_a_backup(nodes: FaultyNodes) -> None:
+    nodes.ask(0, LARGE)
+    prove(nodes)
+    backup = nodes.back_up(2)
+    nodes.ask(0, "HDEL k f1")
+    purge(nodes)
+    nodes.lose_frames(lambda frame: frame.kind == QUESTION and 2 in (frame.source, frame.target)
+                      and decode_message(frame.body).step != FETCH)
+    nodes.restart(2, backup=backup)
+    nodes.restart(0, wipe=True)
+    repairer = nodes[0].whole.repairer
+    nodes.wait_until(lambda: items_there(nodes, 0, b"k") == 99)
+    assert repairer.parts[0].refilling
+    start = items_start(b"k")
+    fetch = nodes[0].coordinator.replica.fetch_items(repairer.plans[0], 1 << 2, 0, start, start + b"\xff")
+    nodes.wait_until(lambda: fetch.answered)
+    assert items_there(nodes, 0, b"k") == 99

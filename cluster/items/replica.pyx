@@ -55,8 +55,7 @@ cdef class IndexedReplica(Replica):
             raise FromTheFuture(self.clock.doubt(newest_in(row)))
         if self.closed[slot_of(key) >> self.slot_shift]:
             raise Closed
-        if row.hlc < self.settled_hlc:
-            self.note_old_arrival(key, row)
+        self.note_arrival(row)
         if is_item_key(key, key_bytes):
             return self.apply_item(key[:key_bytes], row, False)
         return self.apply_leaf(key[:key_bytes], row)
@@ -232,6 +231,7 @@ cdef class IndexedReplica(Replica):
         row.annotation = self.clock.tick() if row.actor & 1 else state.siblings[0].annotation
         if self.closed[slot_of(stored) >> self.slot_shift]:
             raise Closed
+        self.note_arrival(&row)
         self.store_row(stored, <uint32_t>len(stored), &row)
 
     cdef State own_state(self, bytes stored):

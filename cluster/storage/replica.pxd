@@ -43,10 +43,11 @@ cdef class Replica(ChangedKeys):
     cdef list staged                       # by commit log (commits/log.pyx): Leader.staged, or None
     cdef public object overruled           # the (stored key, hlc, actor) that commands have passed over
     cdef public uint64_t settled_hlc       # writes from before this were over when the last round began
-    cdef readonly set old_arrivals         # partitions for which such a write has come (repair/round.py)
+    cdef readonly set old_arrivals         # partitions for which such a write was stored (repair/round.py)
+    cdef bint is_old                       # the version that is being applied is such a write
     cdef Py_ssize_t staged_entries         # of all these logs
     cdef int apply(self, const char* key, uint32_t key_bytes, const Row* row, bint is_awaited) except -1
-    cdef int note_old_arrival(self, const char* key, const Row* row) except -1
+    cdef int note_arrival(self, const Row* row) except -1
     cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row) except -1
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1
     cpdef int apply_all(self, list changes) except -1
@@ -68,7 +69,7 @@ cdef class Replica(ChangedKeys):
                       uint64_t line_hlc) except -1
     cdef int check_key(self, int partition, const char* key, uint32_t key_bytes) except -1
     cdef int store_row(self, const char* key, uint32_t key_bytes, const Row* row) except -1
-    cdef void note_stored(self, const char* key) noexcept
+    cdef int note_stored(self, const char* key) except -1
     cdef int store_state(self, const char* key, uint32_t key_bytes, object state) except -1
     cdef int check_annotations(self, object state) except -1
 

@@ -136,8 +136,7 @@ cdef class Replica(ChangedKeys):
         cdef int answer
         if not self.clock.believes(newest_in(row)):
             raise FromTheFuture(self.clock.doubt(newest_in(row)))
-        if row.hlc < self.settled_hlc:
-            self.note_old_arrival(key, row)
+        self.note_arrival(row)
         cdef uint64_t line_hlc = self.lines[slot_of(key) >> self.slot_shift]
         if row.hlc <= self.last_swept_hlc and self.is_swept(key, row.hlc, row.actor):
             self.writes += 1
@@ -164,10 +163,9 @@ cdef class Replica(ChangedKeys):
         self.writes += 1
         return self.merge_in(key, key_bytes, &there if answer == FOUND else NULL, row)
 
-    cdef int note_old_arrival(self, const char* key, const Row* row) except -1:
-        """A read repair or a hint may bring what a running round has still to pass on."""
-        if not self.absorbing and newest_in(row) < self.settled_hlc:
-            self.old_arrivals.add(slot_of(key) >> self.slot_shift)
+    cdef int note_arrival(self, const Row* row) except -1:
+        """A read repair or a hint may bring what a running round has still to pass on (`note_stored`)."""
+        self.is_old = row.hlc < self.settled_hlc and not self.absorbing and newest_in(row) < self.settled_hlc
         return 0
 
     cdef int apply_awaited(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
@@ -403,11 +401,14 @@ cdef class Replica(ChangedKeys):
         self.note_stored(key)
         return self.note_write(key, key_bytes, row)
 
-    cdef void note_stored(self, const char* key) noexcept:
+    cdef int note_stored(self, const char* key) except -1:
+        if self.is_old:
+            self.old_arrivals.add(slot_of(key) >> self.slot_shift)
         self.dirty[slot_of(key)] |= <uint64_t>1 << (<uint8_t>key[2] >> 2)
         self.stored += 1
         if is_item_database(<uint8_t>key[DATABASE_AT]) and slot_of(key) != SLOTS:
             self.may_have_items[database_of(key)] = True
+        return 0
 
     def glance(self, bytes key):
         """Return the pair that `take_changed` would give for a key now, or None while it has to be loaded.

@@ -4,6 +4,7 @@ from contextlib import closing
 
 import pytest
 
+from cluster.placement.keys import stored_key
 from cluster.repair.comparisons import Comparisons
 from cluster.repair.format import EXCHANGE, QUESTION, decode_message
 from cluster.repair.questions import ANSWER_MS
@@ -69,3 +70,14 @@ def test_a_round_passes_on_what_comes_by_another_way_meanwhile(tmp_path, way):
         nodes.deliver_late(nodes.lost)
         nodes.wait_until(lambda: repairer.parts[0].verified_hlc)
         assert nodes.values(b"a") == [b"1"] * 5
+
+
+def test_a_read_repair_that_changes_nothing_does_not_restart_a_round(nodes):
+    assert nodes.write(0, b"a", b"1").succeeded
+    nodes.pass_ms(10_000)
+    nodes.lose_frames(lambda frame: frame.kind == QUESTION and frame.target == 2)
+    nodes[0].whole.repairer.repair()
+    nodes.wait_until(lambda: nodes.lost)
+    replica = nodes[0].coordinator.replica
+    replica.apply_all([nodes[1].store.fetch_version(stored_key(0, b"a"))])
+    assert not replica.old_arrivals

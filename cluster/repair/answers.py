@@ -18,6 +18,7 @@ from cluster.repair.format import (
     HELD,
     KNOWN,
     LEAVES,
+    LINES,
     MARK,
     PARTING,
     PUSH,
@@ -35,6 +36,7 @@ from cluster.repair.format import (
     decode_message,
     decode_root,
     decode_slots,
+    encode_lines,
     encode_records,
     encode_stopped,
     encode_sweeps,
@@ -75,6 +77,9 @@ class Answers:
         if message.step == KNOWN:
             self.known(question)
             return
+        if message.step == LINES:
+            self.lines(question)
+            return
         part, step = question.part, self.steps.get(message.step)
         if not self.repairer.compare_epochs(member, message):
             question.refuse(OTHER_EPOCH)
@@ -97,6 +102,10 @@ class Answers:
     def known(self, question):
         question.answer(DONE, bytes([self.repairer.knows(partition, since)
                                      for partition, since in decode_known(question.content)]))
+
+    def lines(self, question: "Question") -> None:
+        question.answer(DONE, encode_lines([(part.partition, part.where.since, part.line_hlc)
+                                            for part in self.repairer.parts.values() if part.line_hlc]))
 
     # -- comparing ----------------------------------------------------------------------------
 
@@ -195,7 +204,7 @@ class Question:
     def answer(self, status, content=b""):
         frame = self.repairer.frame(ANSWER, self.message.partition, self.token, self.message.step, status,
                                     content)
-        if self.message.step == FETCH:     # a command waits for it
+        if self.message.step in (FETCH, LINES):        # commands depend on it
             self.repairer.reply(self.link, frame)
         else:
             self.repairer.rate.spend(len(frame), lambda: self.repairer.reply(self.link, frame))

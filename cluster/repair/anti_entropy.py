@@ -38,6 +38,7 @@ from cluster.repair.format import (
     Message,
     decode_message,
 )
+from cluster.repair.line_check import LineCheck
 from cluster.repair.part import Part
 from cluster.repair.questions import Questions
 from cluster.repair.rate import Rate
@@ -89,7 +90,7 @@ class Repairer:
         self.runs_commands = lambda partition: False
         self.settles_centre = lambda partition, since: False
         self.next_schedule_ms = 0
-        self.began = False
+        self.line_check = None                  # from the first tick on
         self.living, self.plans = [], []
         self.sent_bytes = self.received_bytes = self.records_in = self.records_out = 0
         self.rounds = self.verified_rounds = self.sessions = 0
@@ -216,8 +217,9 @@ class Repairer:
         now_ms = self.env.monotonic_ms
         if not self.clock.agreed:
             return
-        if not self.began:
+        if self.line_check is None:
             self.begin_to_repair()
+        self.line_check.tick(now_ms)
         self.rate.bytes_a_second = self.options.rate_bytes
         self.rate.tick(now_ms)
         if now_ms >= self.next_schedule_ms:
@@ -230,7 +232,7 @@ class Repairer:
 
     def begin_to_repair(self):
         """The time is known: does what was proved before the start lie in the past?"""
-        self.began = True
+        self.line_check = LineCheck(self)
         for part in self.parts.values():
             if self.marks.doubt(part.partition):
                 part.tree.use_line(part.line_hlc)

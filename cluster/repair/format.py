@@ -29,6 +29,7 @@
                                              SETTLED, so are the commit logs of its data centre (moves.py)
     FETCH      since:u64 start:text        DONE, parcel: the items from `start` on that were written since
                end:text                    STOPPED, stop key, parcel: not all of them
+    LINES      nothing                     DONE, (partition:u16 since:u32 line:u64)* of all that have a line
 
     ranges := count:u16 (start:text end:text)*        text := length:u32 bytes
     sweeps := (database:u8 hlc:u64 actor:u64)*        the last FLUSHALL or FLUSHDB of each database
@@ -46,15 +47,16 @@ from struct import error as struct_error
 from typing import NamedTuple
 
 QUESTION, ANSWER = "M", "N"
-ROOT, LEAVES, EXCHANGE, PUSH, MARK, KNOWN, FETCH = range(1, 8)
+ROOT, LEAVES, EXCHANGE, PUSH, MARK, KNOWN, FETCH, LINES = range(1, 9)
 DONE, REFUSED = 0, 2
 EQUAL, DIFFERENT, ALL, STOPPED, REFILLING, HELD, SOME, PARTING, SWEPT = range(10, 19)
 ANSWERS = {ROOT: (EQUAL, DIFFERENT, SWEPT), LEAVES: (DONE,), EXCHANGE: (DONE, HELD, ALL, STOPPED),
-           PUSH: (DONE, SOME), MARK: (DONE,), KNOWN: (DONE,), FETCH: (DONE, STOPPED)}
+           PUSH: (DONE, SOME), MARK: (DONE,), KNOWN: (DONE,), FETCH: (DONE, STOPPED), LINES: (DONE,)}
 ENDLESS = (1 << 64) - 1
 KNOWS, IDLE, COMPLETE, SETTLED = 1, 2, 4, 8
 HEAD = Struct("<BBHIQQQ")
 PLACE = Struct("<HI")
+LINE = Struct("<HIQ")
 SWEEP = Struct("<BQQ")
 
 SLOTS_MAX = 64             # of one question
@@ -161,6 +163,17 @@ def decode_known(content):
     if len(content) % PLACE.size or len(content) > KNOWN_MAX * PLACE.size:
         raise BadRepair(f"a question names {KNOWN_MAX} whole places at the most")
     return list(PLACE.iter_unpack(content))
+
+
+def encode_lines(lines: list[tuple[int, int, int]]) -> bytes:
+    return b"".join([LINE.pack(*line) for line in lines])
+
+
+def decode_lines(content: bytes) -> list[tuple[int, int, int]]:
+    """Return [(partition, since, line_hlc), ...]."""
+    if len(content) % LINE.size:
+        raise BadRepair("lines are cut short")
+    return list(LINE.iter_unpack(content))
 
 
 def encode_exchange(full, ranges, digests, since_hlc=0):

@@ -70,7 +70,8 @@ def test_equal_replicas_exchange_roots_and_marks_only(make):
     for number in range(200):
         cluster.store([0, 1, 2], b"key:%d" % number, bytes(100))
     cluster.repair()
-    assert cluster.frames_sent == cluster.partitions * 2 * 2 * 2
+    line_checks = 3 * 2 * 2                # at its start, each node asks both others and is answered
+    assert cluster.frames_sent == line_checks + cluster.partitions * 2 * 2 * 2
     assert cluster.bytes_sent < 136 * cluster.frames_sent
 
 

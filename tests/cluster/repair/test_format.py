@@ -22,6 +22,7 @@ from cluster.repair.format import (
     decode_exchange,
     decode_fetch,
     decode_known,
+    decode_lines,
     decode_mark,
     decode_message,
     decode_records,
@@ -30,6 +31,7 @@ from cluster.repair.format import (
     decode_stopped,
     encode_exchange,
     encode_known,
+    encode_lines,
     encode_mark,
     encode_records,
     encode_root,
@@ -49,6 +51,7 @@ def test_a_message_is_a_message():
 def test_questions_and_answers_are_read_as_they_were_written():
     assert decode_root(encode_root(1 << 63, [(0, 1, 2)])) == (1 << 63, [(0, 1, 2)])
     assert decode_mark(encode_mark(5, 6)) == (5, 6)
+    assert decode_lines(encode_lines([(16_383, 7, 1 << 63)])) == [(16_383, 7, 1 << 63)]
     assert decode_slots(encode_slots([0, 3, 63]), 64) == (0, 3, 63)
     assert decode_exchange(encode_exchange(True, RANGES, b"digests.", 7), BOUNDS) == (
         True, RANGES, b"digests.", 7)
@@ -118,14 +121,14 @@ def test_a_refusal_is_a_line_that_a_log_can_take():
 DECODERS = [decode_message, decode_root, decode_mark, decode_records,
             lambda text: decode_slots(text, 64), lambda text: decode_exchange(text, BOUNDS),
             lambda text: decode_fetch(text, BOUNDS),
-            lambda text: decode_stopped(text, RANGES), decode_known]
+            lambda text: decode_stopped(text, RANGES), decode_known, decode_lines]
 WHOLE = [Message(*range(7), b"x").encode(), encode_root(1, [(0, 2, 3), (1, 2, 3)]), encode_mark(1, 2),
          encode_records(b"8 bytes.", b"p"),
          encode_slots([1, 2]), encode_exchange(False, RANGES, b"8 bytes."), encode_stopped(b"\x11", b""),
-         encode_known([(3, 7), (4, 9)])]
+         encode_known([(3, 7), (4, 9)]), encode_lines([(3, 7, 1 << 60), (4, 9, 1)])]
 
 
-@pytest.mark.parametrize("seed", range(8))
+@pytest.mark.parametrize("seed", range(len(DECODERS)))
 def test_garbage_is_bad_repair_and_nothing_else(seed):
     rng = random.Random(seed)
     refused = 0
@@ -138,4 +141,4 @@ def test_garbage_is_bad_repair_and_nothing_else(seed):
             DECODERS[seed](text)
         except BadRepair:
             refused += 1
-    assert refused > 100 and set(ANSWERS) == {1, 2, 3, 4, 5, 6, 7}
+    assert refused > 100 and set(ANSWERS) == {1, 2, 3, 4, 5, 6, 7, 8}

@@ -2,8 +2,8 @@
 
 import pytest
 
-from cluster.repair.format import FETCH, QUESTION, decode_message
-from tests.resp_kv.faulty import FaultyNodes, nodes
+from cluster.repair.format import FETCH, QUESTION, ROOT, decode_message
+from tests.resp_kv.faulty import STEP_MS, FaultyNodes, nodes
 from tests.resp_kv.large import items_start, items_there
 
 __all__ = ["nodes"]
@@ -27,6 +27,10 @@ def purge(nodes: FaultyNodes) -> None:
             node.engine.commit()
             node.engine.flush()
             node.engine.run_steps(*node.whole.garbage())
+
+
+def lose_rounds(nodes: FaultyNodes) -> None:
+    nodes.lose_frames(lambda frame: frame.kind == QUESTION and decode_message(frame.body).step == ROOT)
 
 
 def read_everywhere(nodes: FaultyNodes, command: str) -> list[object]:
@@ -83,3 +87,28 @@ def test_a_refilling_replica_fetches_no_purged_item_from_a_backup(nodes: FaultyN
     fetch = nodes[0].coordinator.replica.fetch_items(repairer.plans[0], 1 << 2, 0, start, start + b"\xff")
     nodes.wait_until(lambda: fetch.answered)
     assert items_there(nodes, 0, b"k") == 99
+
+
+@pytest.mark.parametrize("restored", [0, 2])
+def test_a_restored_node_finds_out_before_any_round(nodes: FaultyNodes, restored: int) -> None:
+    nodes.ask(0, "INCRBY n 100", "RPUSH l a")
+    backup = nodes.back_up(restored)
+    nodes.ask(0, "DEL n", "RPOP l")
+    purge(nodes)
+    lose_rounds(nodes)
+    nodes.restart(restored, backup=backup)
+    nodes.wait_ms(STEP_MS)
+    assert [nodes.ask(restored, command) for command in ("GET n", "RPOP l", "INCR n")] == [None, None, 1]
+
+
+def test_a_restored_node_asks_again_when_it_has_the_newer_topology(nodes: FaultyNodes) -> None:
+    backup, old = nodes.back_up(2), nodes.document
+    nodes.move([1, 0, 2])
+    prove(nodes)
+    new, nodes.document = nodes.document, old
+    lose_rounds(nodes)
+    nodes.restart(2, backup=backup)
+    nodes.wait_ms(STEP_MS)
+    nodes[2].whole.use_document(new)
+    nodes.wait_ms(300)
+    assert not nodes[2].whole.repairer.ready(0)

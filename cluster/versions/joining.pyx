@@ -8,8 +8,8 @@ meanwhile, the order of merging may decide whether that counts; replicas agree o
 **Purging.** What is gone or covered stays for a while, since it hides what it has replaced: up to the
 *line* of its partition, below which all replicas are proved to have everything (repair/watermarks.py).
 `ripe` items may go then, on each replica in its own time, so digests and exchanges leave them out.
-Afterwards an item below the line that is not known here can only be a late message: `without_late` keeps it
-out, however young the head is that brings it.
+Afterwards an item or a deadline below the line that is not known here can only be a late message or of an
+old backup: `without_late` keeps it out, however young the head is that brings it.
 
 Tried in tests/property/test_collection_histories.py, with each rule broken once.
 """
@@ -465,10 +465,13 @@ cdef uint64_t next_ripe_hlc(Head head, uint64_t line_hlc):
 
 
 cpdef Head without_late(Head head, Head known, uint64_t line_hlc):
-    """The items of a head that may be believed where `known` (or None) is all that is left."""
+    """The items and the deadline of a head that may be believed where `known` (or None) is all that is left.
+    A deadline that was set below the line is known there already, or was that of a purged collection."""
     cdef Head judged = copy_of(head)
     cdef Item item
     cdef dict here
+    if head.ttl_hlc < line_hlc:
+        take_ttl(judged, Head.__new__(Head) if known is None else known)
     judged.parts = {}
     for tag, items in head.parts.items():
         here = {} if known is None else known.parts.get(tag, {})

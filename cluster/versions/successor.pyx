@@ -91,6 +91,8 @@ cdef bint succeeds(const Row* there, const Row* row, uint64_t line_hlc) except -
         if old.level and same(new.birth, old.birth) and (
                 new.generation != old.generation or new.origin_hlc != old.origin_hlc):
             return False
+        if new.ttl.hlc < line_hlc and not same(new.ttl, old.ttl):
+            return False
         if line_hlc and new.deadline_ms and new.deadline_ms << 16 <= line_hlc:
             return False
         return is_within(&old.adds, &new.adds) and is_within(&old.cover, &new.cover) and (

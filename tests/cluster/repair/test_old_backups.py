@@ -37,13 +37,17 @@ def read_everywhere(nodes: FaultyNodes, command: str) -> list[object]:
     return [nodes.ask(number, "KV.CONSISTENCY READ ONE", command) for number in range(3)]
 
 
-@pytest.mark.parametrize("is_proved", [False, True])
+@pytest.mark.parametrize("written", ["before", "proved before", "meanwhile"])
 @pytest.mark.parametrize("before, deleting, after, reading, expected", [
     (["SADD k a b"], "SREM k a", "SADD k b", "SMEMBERS k", [b"b"]),
     (["HSET k a 1"], "DEL k", "HSET k b 2", "HGETALL k", [b"b", b"2"]),
     (["RPUSH k a b"], "DEL k", "RPUSH k c", "LRANGE k 0 -1", [b"c"]),
     (["RPUSH k a b c"], "RPOP k", "RPUSH k d", "LRANGE k 0 -1", [b"a", b"b", b"d"]),
     (["SADD k a", "EXPIRE k 9000"], "DEL k", "SADD k b", "TTL k", -1),
+    ([LARGE, "EXPIRE k 9000"], "DEL k", "HSET k b 2", "TTL k", -1),
+    ([LARGE, "EXPIRE k 9000"], "DEL k", LARGE, "TTL k", -1),
+    (["RPUSH k a", "EXPIRE k 9000"], "DEL k", "RPUSH k b", "TTL k", -1),
+    (["SET k 5 EX 9000"], "DEL k", "INCR k", "TTL k", -1),
     (["INCRBY k 100"], "DEL k", "INCR k", "GET k", b"1"),
     ([LARGE], "DEL k", "HSET k b 2", "HGETALL k", [b"b", b"2"]),
     ([LARGE], "DEL k", LARGE.replace("f", "g"), "HLEN k", 100),
@@ -56,16 +60,21 @@ def read_everywhere(nodes: FaultyNodes, command: str) -> list[object]:
 ], ids=lambda value: str(value)[:24])
 def test_a_key_that_lives_gets_nothing_back(
         nodes: FaultyNodes, before: list[str], deleting: str, after: str, reading: str, expected: object,
-        is_proved: bool) -> None:
+        written: str) -> None:
     nodes.ask(0, *before)
     nodes.wait_ms(500)
     backup = nodes.back_up(2)
     nodes.ask(0, deleting)
     purge(nodes)
-    nodes.ask(1, after)
-    if is_proved:
+    if "before" in written:
+        nodes.ask(1, after)
+    if "proved" in written:
         prove(nodes)
+    lose_rounds(nodes)
     nodes.restart(2, backup=backup)
+    nodes.wait_ms(STEP_MS)
+    if "meanwhile" in written:
+        nodes.ask(1, after)
     prove(nodes)
     assert read_everywhere(nodes, reading) == [expected] * 3
 

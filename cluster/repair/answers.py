@@ -104,8 +104,11 @@ class Answers:
                                      for partition, since in decode_known(question.content)]))
 
     def lines(self, question: "Question") -> None:
-        question.answer(DONE, encode_lines([(part.partition, part.where.since, part.line_hlc)
-                                            for part in self.repairer.parts.values() if part.line_hlc]))
+        """Leave out the proofs that lie in the future. The asker has given up its own at its start, and would
+        take itself for an old backup."""
+        question.answer(DONE, encode_lines([
+            (part.partition, part.where.since, part.line_hlc) for part in self.repairer.parts.values()
+            if part.line_hlc and not self.repairer.is_ahead(part.verified_hlc)]))
 
     # -- comparing ----------------------------------------------------------------------------
 

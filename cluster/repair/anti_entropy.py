@@ -421,9 +421,12 @@ class Repairer:
         """Raise BadRepair for a watermark that is yet to come: who followed it would refuse all writes."""
         if not self.clock.agreed:
             raise BadRepair(self.clock.doubt(0))
-        if max(timestamps) >> 16 > self.clock.now_ms + self.clock.drift_ms_max:
+        if self.is_ahead(max(timestamps)):
             raise BadRepair(f"a watermark is {(max(timestamps) >> 16) - self.clock.now_ms} ms ahead of "
                             "the clock here")
+
+    def is_ahead(self, hlc: int) -> bool:
+        return bool(hlc >> 16 > self.clock.now_ms + self.clock.drift_ms_max)
 
     def check_time(self, message):
         self.check_past(message.line_hlc, message.verified_hlc)

@@ -101,6 +101,23 @@ def test_a_proof_that_lay_in_the_future_is_given_up_at_the_start(cluster):
     assert 0 < min(row[0] for row in cluster.nodes[1].repairer.marks.rows.values()) < AHEAD
 
 
+def test_a_node_that_gave_up_a_proof_takes_itself_for_no_old_backup(cluster):
+    """Clocks were ahead during one round of one partition, and the nodes are restarted one by one."""
+    for _ in range(3):
+        cluster.run_for(5000)
+        cluster.repair()
+    for node in cluster.nodes:
+        marks = node.repairer.marks
+        assert marks.line(1)
+        marks.write(1, AHEAD, marks.line(1), False)
+        node.engine.commit()
+    for number in range(3):
+        cluster.stop(number)
+        cluster.start(number)
+        cluster.run_for(1000)
+        assert all(node.repairer.ready(1) for node in cluster.nodes)
+
+
 def test_a_hint_from_the_future_stays_and_holds_up_no_other(tmp_path):
     mesh = Mesh(tmp_path, 3)
     mesh.down(2)

@@ -27,6 +27,7 @@ from cluster.quorum.plan cimport readable
 from cluster.quorum.tally cimport Tally
 from cluster.storage.replica cimport COLD, handed_over
 from cluster.storage.store cimport FOUND, PENDING
+from cluster.versions.digest cimport is_outlived
 from cluster.versions.row cimport newest_in
 from cluster.versions.sibling cimport annotated_later
 from cluster.versions.version cimport Version, version_from
@@ -360,10 +361,17 @@ cdef class Reads(Course):
     def merge_version(self, Request request, uint32_t bit, Version version):
         """Two versions of which one at least is a causal state."""
         cdef bytes value
-        mine = from_record(request.hlc, request.actor, request.deadline_ms, request.annotation,
-                           request.tombstone, request.value)
-        theirs = from_record(*version.fields)
-        merged = merge(mine, theirs)
+        cdef Row kept, given
+        cdef uint64_t line_hlc = self.replica.lines[request.plan.partition]
+        cdef Version known = Version(request.key, request.hlc, request.actor, request.deadline_ms,
+                                     request.annotation, request.tombstone, request.value)
+        known.lend(&kept)
+        version.lend(&given)
+        mine, theirs = from_record(*known.fields), from_record(*version.fields)
+        if is_outlived(&kept, given.hlc, line_hlc):
+            merged = theirs
+        else:
+            merged = mine if is_outlived(&given, kept.hlc, line_hlc) else merge(mine, theirs)
         if merged == mine:
             if merged == theirs:
                 request.equal |= bit

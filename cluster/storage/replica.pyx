@@ -43,7 +43,7 @@ Every write sets the bit of its Merkle leaf, which is all that anti-entropy cost
 
 from cluster.storage.missed_writes cimport has_kept, has_missed
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
-from cluster.versions.digest cimport Digested, digest_row
+from cluster.versions.digest cimport Digested, digest_row, is_outlived
 from cluster.placement.keys import can_have_items, items_database
 from cluster.placement.keys cimport DATABASE_AT, is_item_database, is_stored_key, owner_of
 from cluster.versions.fields cimport Dot, Input, below
@@ -324,6 +324,8 @@ cdef class Replica(ChangedKeys):
         if self.trusting and self.refilling[slot_of(key) >> self.slot_shift] and there != NULL and (
                 there.hlc <= row.hlc and is_below(key, key_bytes, there, line_hlc)):
             there = NULL                   # perhaps of an old backup: the other has all that still counts
+        if there != NULL and there.deadline_ms and is_outlived(there, row.hlc, line_hlc):
+            there = NULL
         if is_head(row) and (there == NULL or (is_head(there) and not handed_over(there))) and succeeds(
                 there, row, line_hlc):
             return self.replace(key, key_bytes, there, row)

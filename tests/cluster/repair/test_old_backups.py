@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.repair.format import FETCH, QUESTION, ROOT, decode_message
-from tests.resp_kv.faulty import STEP_MS, FaultyNodes, nodes
+from tests.resp_kv.faulty import STEP_MS, FaultyNodes, Node, nodes
 from tests.resp_kv.large import items_start, items_there
 
 __all__ = ["nodes"]
@@ -21,12 +21,16 @@ def prove(nodes: FaultyNodes) -> None:
 def purge(nodes: FaultyNodes) -> None:
     prove(nodes)
     for node in nodes:
-        for _ in range(5):
-            node.store.has_room()
-            node.store.keep(b"\x40\x02", node.clock.stamp(), b"")
-            node.engine.commit()
-            node.engine.flush()
-            node.engine.run_steps(*node.whole.garbage())
+        compact(node)
+
+
+def compact(node: Node) -> None:
+    for _ in range(5):
+        node.store.has_room()
+        node.store.keep(b"\x40\x02", node.clock.stamp(), b"")
+        node.engine.commit()
+        node.engine.flush()
+        node.engine.run_steps(*node.whole.garbage())
 
 
 def lose_rounds(nodes: FaultyNodes) -> None:

@@ -17,12 +17,11 @@ from cluster.placement.keys cimport (
     CLAIM_BYTES, ITEM_BIT, SLOTS, head_key_bytes, is_item_database, is_item_key, item_prefix_bytes, owner_of)
 from cluster.storage.replica cimport COLD, SHORT_KEY_BYTES, TAKEN, slot_of
 from cluster.storage.store cimport FOUND, PENDING, Span
-from cluster.versions.count cimport with_others
 from cluster.versions.head cimport (
     cover_at, exists, head_record, is_covered, is_head, is_spread, items_in, read_head, renamed_hlc)
 from cluster.versions.parcels cimport Change
+from cluster.versions.purging cimport credible, with_only
 from cluster.versions.row cimport newest_in
-from cluster.versions.sibling cimport Sibling, added_up
 from cluster.versions.state cimport merge, prune, state_of, supersedes, to_record
 from cluster.versions.version cimport version_from
 from cpython.bytes cimport PyBytes_AS_STRING
@@ -128,7 +127,8 @@ cdef class IndexedReplica(Replica):
                 row.actor > there.actor or (row.actor == there.actor and row.annotation > there.annotation)))
             return self.store_item(index, key, stored, there, row if is_newer else NULL, row)
         self.merges += 1
-        version = merged(key, there, row, self.clock_entries_max, index.cover)
+        version = merged(key, there, row, self.clock_entries_max, index.cover,
+                         self if self.absorbing else None)
         if version is None:
             return self.store_item(index, key, stored, there, NULL, row)
         version.lend(&newer)
@@ -255,34 +255,31 @@ cdef inline bint is_item(const char* key) noexcept:
     return is_item_database(<uint8_t>key[3]) and slot_of(key) != SLOTS
 
 
-cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max, dict cover):
+cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max, dict cover,
+                    Replica absorber=None):
     """Return the merge of two versions of an item, or None if that is the first. Siblings under the `cover`
-    go: a dead number would add up with one whose writer does not have it."""
+    go: a dead number would add up with one whose writer does not have it. `absorber` is the replica, if
+    anti-entropy has brought the version."""
     if supersedes(there, row, clock_entries_max):
         return version_from(key, row)
-    cdef State present = state_of(there), incoming = state_of(row)
+    cdef State stored = state_of(there), present = stored, incoming = state_of(row)
+    if absorber is not None:
+        partition = slot_of(key) >> absorber.slot_shift
+        present, incoming = credible(
+            stored, incoming, absorber.refilling[partition], absorber.trusting, absorber.lines[partition])
     cdef State state = prune(merge(present, incoming), clock_entries_max)
     if max(len(state.siblings), len(present.siblings), len(incoming.siblings)) > 1 and (
             not is_covered(cover, state.siblings[0].hlc, state.siblings[0].actor)):
         state = State(state.seen, merge(uncovered(present, cover), uncovered(incoming, cover)).siblings)
-    if state == present:
+    if state == stored:
         return None
     hlc, actor, _, tombstone, value = to_record(state)
     return Version(key, hlc, actor, 0, 0 if actor & 1 else state.siblings[0].annotation, tombstone, value)
 
 
 cdef State uncovered(State state, dict cover):
-    """Return a State without its dead siblings. Its numbers may have been added up with these before the
-    replica had the cover, so they are added up anew."""
-    cdef list left = [one for one in state.siblings if not is_covered(cover, one.hlc, one.actor)]
-    if len(left) == len(state.siblings):
-        return state
-    return State(state.seen, added_up([as_written(one) for one in left]))
-
-
-cdef Sibling as_written(Sibling number):
-    value, count = with_others(number.value, number.count, [])
-    return Sibling(number.hlc, number.actor, value, number.tombstone, count=count)
+    """Return a State without its dead siblings."""
+    return with_only(state, [one for one in state.siblings if not is_covered(cover, one.hlc, one.actor)])
 
 
 def merge_items(Version one, Version other, int clock_entries_max):

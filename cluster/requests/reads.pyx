@@ -27,7 +27,7 @@ from cluster.quorum.plan cimport readable
 from cluster.quorum.tally cimport Tally
 from cluster.storage.replica cimport COLD, handed_over
 from cluster.storage.store cimport FOUND, PENDING
-from cluster.versions.digest cimport is_outlived
+from cluster.versions.purging cimport is_outlived
 from cluster.versions.row cimport newest_in
 from cluster.versions.sibling cimport annotated_later
 from cluster.versions.version cimport Version, version_from

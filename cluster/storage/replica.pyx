@@ -43,14 +43,15 @@ Every write sets the bit of its Merkle leaf, which is all that anti-entropy cost
 
 from cluster.storage.missed_writes cimport has_kept, has_missed
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
-from cluster.versions.digest cimport Digested, digest_row, is_outlived
+from cluster.versions.digest cimport Digested, digest_row
 from cluster.placement.keys import can_have_items, items_database
 from cluster.placement.keys cimport DATABASE_AT, is_item_database, is_stored_key, owner_of
 from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
 from cluster.versions.row cimport newest_in
 from cluster.versions.head cimport Head, is_head
-from cluster.versions.joining cimport without_late, without_ripe
+from cluster.versions.joining cimport without_late, without_replaced, without_ripe
+from cluster.versions.purging cimport credible, is_below, is_outlived
 from cluster.versions.sibling cimport Sibling, annotated_later
 from cluster.versions.state cimport (
     State, is_built_on, merge, prune, state_of, state_of_head, supersedes, to_record, unwritten)
@@ -338,7 +339,9 @@ cdef class Replica(ChangedKeys):
         if there == NULL or (handed_over(there) and not there.actor & 1):
             return self.store_state(key, key_bytes, incoming)
         present = state_of(there)
-        merged = prune(merge(present, incoming), self.clock_entries_max)
+        own, other = (present, incoming) if not self.absorbing else credible(
+            present, incoming, self.refilling[slot_of(key) >> self.slot_shift], self.trusting, line_hlc)
+        merged = prune(merge(own, other), self.clock_entries_max)
         self.merges += 1
         self.beside = self.beside or is_beside(merged, incoming)
         if merged == present:
@@ -367,8 +370,9 @@ cdef class Replica(ChangedKeys):
         if line_hlc and not self.trusting:
             incoming = state_of_head(without_late(incoming.head, present.head, line_hlc))
         believed = present
-        if self.trusting and self.refilling[slot_of(key) >> self.slot_shift] and present.head is not None:
-            believed = state_of_head(without_late(present.head, incoming.head, line_hlc))
+        if self.refilling[slot_of(key) >> self.slot_shift] and present.head is not None:
+            believed = state_of_head(without_late(present.head, incoming.head, line_hlc) if self.trusting
+                                     else without_replaced(present.head, incoming.head, line_hlc))
         merged = merge(believed, incoming)
         self.merges += 1
         if line_hlc and (<State>merged).head is not None:
@@ -556,12 +560,6 @@ cdef uint64_t least_hlc(const Row* row) except? 0:
     if not row.actor & 1:
         return row.hlc
     return state_of(row).siblings[-1].hlc
-
-
-cdef bint is_below(const char* key, uint32_t key_bytes, const Row* row, uint64_t line_hlc) except -1:
-    cdef Digested digested
-    digest_row(key, key_bytes, row, line_hlc, &digested)
-    return digested.newest_hlc < line_hlc
 
 
 cdef bint knows(const Row* there, const Row* row):

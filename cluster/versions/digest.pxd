@@ -14,4 +14,3 @@ cdef struct Digested:
 
 cdef int digest_row(const char* key, uint32_t key_bytes, const Row* row, uint64_t line_hlc,
                     Digested* out) except -1 nogil
-cdef bint is_outlived(const Row* old, uint64_t new_hlc, uint64_t line_hlc) except -1

@@ -11,7 +11,7 @@ the GIL, to the number that `digest_causal` finds in their objects.
 from cluster.versions.count cimport JOINED
 from cluster.versions.fields cimport (
     Dot, Input, fold, take_byte, take_count, take_dot, take_number, text_digest)
-from cluster.versions.head cimport Head, head_digest, is_head, is_spread
+from cluster.versions.head cimport Head, head_digest, is_head
 from cluster.versions.joining cimport next_ripe_hlc, without_ripe
 from cluster.versions.opened cimport Clock, Item, Opened, covers, lent, open_head, take_item
 from cluster.versions.sibling cimport Sibling, take_sibling
@@ -42,18 +42,6 @@ cdef int digest_row(const char* key, uint32_t key_bytes, const Row* row, uint64_
         if row.deadline_ms and row.deadline_ms >> 47 == 0:
             out.ripe_hlc = max(out.newest_hlc, (row.deadline_ms << 16) - 1)
     return 0
-
-
-cdef bint is_outlived(const Row* old, uint64_t new_hlc, uint64_t line_hlc) except -1:
-    """Return whether a causal record has expired by the line, and must not be merged with a version from
-    `new_hlc`. That one's writer may have purged it: then two numbers would add up, and a new deadline would
-    revive old items. A large collection is left to `joining.join`, since its items lie elsewhere."""
-    cdef Digested digested
-    if not (old.actor & 1 and old.hlc < line_hlc <= new_hlc and old.deadline_ms) or (
-            is_head(old) and is_spread(old)):
-        return False
-    digest_row(b"", 0, old, line_hlc, &digested)
-    return digested.ripe_hlc < line_hlc
 
 
 cdef int digest_causal(const Row* row, uint64_t line_hlc, Digested* out) except -1:

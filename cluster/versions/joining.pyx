@@ -477,4 +477,22 @@ cpdef Head without_late(Head head, Head known, uint64_t line_hlc):
         here = {} if known is None else known.parts.get(tag, {})
         judged.parts[tag] = {subkey: item for subkey, item in items.items()
                              if item.hlc >= line_hlc or subkey in here}
+    return without_replaced(judged, known, line_hlc)
+
+
+cdef Head without_replaced(Head head, Head known, uint64_t line_hlc):
+    """Return a head whose numbers from below the line have given way to later items of `known` (or None).
+    Those have counted them already, or began anew after a purge."""
+    cdef Head judged = head
+    cdef Item item, successor
+    for tag, items in head.parts.items() if known is not None else ():
+        here, replaced = known.parts.get(tag, NOTHING), {}
+        for subkey, item in items.items():
+            if item.count and item.hlc < line_hlc:
+                successor = here.get(subkey)
+                if successor is not None and successor.hlc > item.hlc:
+                    replaced[subkey] = successor
+        if replaced:
+            judged = copy_of(judged)
+            judged.parts = {**judged.parts, tag: {**items, **replaced}}
     return judged

@@ -53,6 +53,7 @@ def read_everywhere(nodes: FaultyNodes, command: str) -> list[object]:
     (["RPUSH k a", "EXPIRE k 9000"], "DEL k", "RPUSH k b", "TTL k", -1),
     (["SET k 5 EX 9000"], "DEL k", "INCR k", "TTL k", -1),
     (["INCRBY k 100"], "DEL k", "INCR k", "GET k", b"1"),
+    (["INCRBY k 100"], "DEL k", "SET k 7", "GET k", b"7"),
     ([LARGE], "DEL k", "HSET k b 2", "HGETALL k", [b"b", b"2"]),
     ([LARGE], "DEL k", LARGE.replace("f", "g"), "HLEN k", 100),
     ([LARGE], "HDEL k f1", "HSET k f2 2", "HLEN k", 99),
@@ -81,6 +82,42 @@ def test_a_key_that_lives_gets_nothing_back(
         nodes.ask(1, after)
     prove(nodes)
     assert read_everywhere(nodes, reading) == [expected] * 3
+
+
+TIMES = ["before", "proved before", "meanwhile", "at once"]        # the last: before it knows the line
+NUMBERS = [
+    ("PING", "INCRBY k {}", "DEL k", "GET k", TIMES),
+    (LARGE, "HINCRBY k n {}", "HDEL k n", "HGET k n", TIMES),
+    (LARGE, "HINCRBY k n {}", "DEL k", "HGET k n", TIMES),
+    ("PING", "HINCRBY k n {}", "DEL k", "HGET k n", TIMES[:-1]),
+    ("HSET k a 1", "HINCRBY k n {}", "HDEL k n", "HGET k n", TIMES[:-1]),
+    ("ZADD k 1 a", "ZINCRBY k {} n", "ZREM k n", "ZSCORE k n", TIMES[:-1]),
+]
+
+
+@pytest.mark.parametrize("others, adding, deleting, reading, written",
+                         [(*case, written) for *case, times in NUMBERS for written in times],
+                         ids=lambda value: value[:14])
+def test_a_deleted_number_is_not_added_to_that_of_another_writer(
+        nodes: FaultyNodes, others: str, adding: str, deleting: str, reading: str, written: str) -> None:
+    nodes.ask(0, others, "KV.CONSISTENCY WRITE ONE", adding.format(100))       # outside the log
+    nodes.wait_ms(500)
+    backup = nodes.back_up(2)
+    nodes.ask(0, deleting)
+    purge(nodes)
+    nodes.ask(1, others)                   # a small collection drops its marks with the next write
+    if "before" in written:
+        nodes.ask(1, adding.format(1))
+    if "proved" in written:
+        prove(nodes)
+    lose_rounds(nodes)
+    nodes.restart(2, backup=backup)
+    if written == "meanwhile":
+        nodes.wait_ms(STEP_MS)
+    if "before" not in written:
+        nodes.ask(1, adding.format(1))
+    prove(nodes)
+    assert read_everywhere(nodes, reading) == [b"1"] * 3
 
 
 def test_a_refilling_replica_fetches_no_purged_item_from_a_backup(nodes: FaultyNodes) -> None:

@@ -362,16 +362,18 @@ cdef class Reads(Course):
         """Two versions of which one at least is a causal state."""
         cdef bytes value
         cdef Row kept, given
-        cdef uint64_t line_hlc = self.replica.lines[request.plan.partition]
+        cdef uint64_t verified_hlc = self.replica.verified[request.plan.partition]
         cdef Version known = Version(request.key, request.hlc, request.actor, request.deadline_ms,
                                      request.annotation, request.tombstone, request.value)
         known.lend(&kept)
         version.lend(&given)
         mine, theirs = from_record(*known.fields), from_record(*version.fields)
-        if is_outlived(&kept, given.hlc, line_hlc):
+        if request.plan.mine < 0 or self.replica.refilling[request.plan.partition]:
+            verified_hlc = max(kept.hlc, given.hlc)        # it has no proof, so any line is possible
+        if is_outlived(&kept, given.hlc, verified_hlc):
             merged = theirs
         else:
-            merged = mine if is_outlived(&given, kept.hlc, line_hlc) else merge(mine, theirs)
+            merged = mine if is_outlived(&given, kept.hlc, verified_hlc) else merge(mine, theirs)
         if merged == mine:
             if merged == theirs:
                 request.equal |= bit

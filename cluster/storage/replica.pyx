@@ -325,7 +325,8 @@ cdef class Replica(ChangedKeys):
         if self.trusting and self.refilling[slot_of(key) >> self.slot_shift] and there != NULL and (
                 there.hlc <= row.hlc and is_below(key, key_bytes, there, line_hlc)):
             there = NULL                   # perhaps of an old backup: the other has all that still counts
-        if there != NULL and there.deadline_ms and is_outlived(there, row.hlc, line_hlc):
+        if there != NULL and there.deadline_ms and is_outlived(
+                there, row.hlc, max(line_hlc, self.verified[slot_of(key) >> self.slot_shift])):
             there = NULL
         if is_head(row) and (there == NULL or (is_head(there) and not handed_over(there))) and succeeds(
                 there, row, line_hlc):

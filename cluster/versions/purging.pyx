@@ -20,13 +20,14 @@ cdef bint is_below(const char* key, uint32_t key_bytes, const Row* row, uint64_t
     return digested.newest_hlc < line_hlc
 
 
-cdef bint is_outlived(const Row* old, uint64_t new_hlc, uint64_t line_hlc) except -1:
-    """Return whether a causal record has expired by the line, and must not be merged with a version from
-    `new_hlc`. That one's writer may have purged it: then two numbers would add up, and a new deadline would
-    revive old items. A large collection is left to `joining.join`, since its items lie elsewhere."""
+cdef bint is_outlived(const Row* old, uint64_t new_hlc, uint64_t verified_hlc) except -1:
+    """Return whether a causal record must not be merged with a version from `new_hlc`, because that one's
+    writer may have purged it: it had expired by then, and by `verified_hlc`, which no replica's line exceeds.
+    Two numbers would add up, and a new deadline would revive old items. A large collection is left to
+    `joining.join`, since its items lie elsewhere."""
     cdef Digested digested
-    if not (old.actor & 1 and old.hlc < line_hlc <= new_hlc and old.deadline_ms) or (
-            is_head(old) and is_spread(old)):
+    cdef uint64_t line_hlc = min(new_hlc, verified_hlc)
+    if not (old.actor & 1 and old.hlc < line_hlc and old.deadline_ms) or (is_head(old) and is_spread(old)):
         return False
     digest_row(b"", 0, old, line_hlc, &digested)
     return digested.ripe_hlc < line_hlc

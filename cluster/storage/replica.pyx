@@ -49,12 +49,13 @@ from cluster.placement.keys cimport DATABASE_AT, is_item_database, is_stored_key
 from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
 from cluster.versions.row cimport newest_in
-from cluster.versions.head cimport Head, is_head
+from cluster.versions.head cimport is_head
 from cluster.versions.joining cimport without_late, without_replaced, without_ripe
 from cluster.versions.purging cimport credible, is_below, is_outlived
 from cluster.versions.sibling cimport Sibling, annotated_later
 from cluster.versions.state cimport (
-    State, is_built_on, merge, prune, state_of, state_of_head, supersedes, to_record, unwritten)
+    State, is_annotated_since, is_built_on, merge, prune, state_of, state_of_head, supersedes, to_record,
+    unwritten)
 from cluster.versions.successor cimport succeeds
 from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -345,6 +346,7 @@ cdef class Replica(ChangedKeys):
         merged = prune(merge(own, other), self.clock_entries_max)
         self.merges += 1
         self.beside = self.beside or is_beside(merged, incoming)
+        self.is_old = self.is_old and not is_annotated_since(present, merged, self.settled_hlc)
         if merged == present:
             return TAKEN
         return self.store_state(key, key_bytes, merged)
@@ -365,7 +367,6 @@ cdef class Replica(ChangedKeys):
         the items below it that only a late message can have."""
         cdef uint64_t line_hlc = self.lines[slot_of(key) >> self.slot_shift]
         cdef State present = State()
-        cdef Head left
         if there != NULL and not (handed_over(there) and not there.actor & 1):
             present = state_of(there)
         if line_hlc and not self.trusting:
@@ -431,8 +432,7 @@ cdef class Replica(ChangedKeys):
     def absorb(self, int partition, bytes parcel, uint64_t before_hlc, bint trusted):
         """Records of another replica of the partition (parcels.pyx): (those that are COLD as a parcel,
         those that are late as a parcel, how many changed something here and have a version older than
-        `before_hlc`).
-        Those from the future are left out, and counted in `disbelieved`.
+        `before_hlc`). Those from the future are left out, and counted in `disbelieved`.
 
         `trusted`: whether the other replica took part in the proof of this partition's line.
         Raises what `apply` does, and Malformed; records before the one that raised are stored."""

@@ -37,6 +37,7 @@ cdef bint supersedes(const Row* there, const Row* row, Py_ssize_t entries_max) e
 cdef bint is_built_on(const Row* row, uint64_t hlc, uint64_t actor) except -1
 cdef State state_of(const Row* row)
 cdef int read_winner(const char* text, Py_ssize_t size, Row* out) except -1
+cdef bint is_annotated_since(State before, State after, uint64_t since_hlc) except -1
 cpdef tuple to_record(State state)
 cdef bytes record_of(State state, Row* out)
 cpdef State from_record(uint64_t hlc, uint64_t actor, uint64_t deadline_ms, uint64_t annotation,

@@ -274,6 +274,12 @@ cpdef State annotate(State state, uint64_t hlc, uint64_t actor, uint64_t deadlin
     return make_state(state.seen, tuple(siblings)) if found else state
 
 
+cdef bint is_annotated_since(State before, State after, uint64_t since_hlc) except -1:
+    """Return whether a merge has brought nothing but annotations from `since_hlc` on."""
+    return before.seen == after.seen and len(before.siblings) == len(after.siblings) and all(
+        [new == old or new.annotation >= since_hlc for old, new in zip(before.siblings, after.siblings)])
+
+
 cpdef State prune(State state, Py_ssize_t entries_max):
     """Forget the oldest entries of a clock (pairs, and dots of the cloud) longer than `entries_max`.
 

@@ -81,3 +81,23 @@ def test_a_read_repair_that_changes_nothing_does_not_restart_a_round(nodes):
     replica = nodes[0].coordinator.replica
     replica.apply_all([nodes[1].store.fetch_version(stored_key(0, b"a"))])
     assert not replica.old_arrivals
+
+
+@pytest.mark.parametrize("writing", ["SET k 1", "INCR k"])
+@pytest.mark.parametrize("is_missed", [False, True])
+def test_only_an_old_deadline_of_an_old_string_restarts_a_round(nodes, writing, is_missed):
+    nodes.ask(0, writing)
+    nodes.repair()                         # so that no round begins by itself
+    if is_missed:
+        nodes.lose_frames(lambda frame: frame.target == 0)
+        nodes.split([1, 2])
+        assert nodes.ask(1, "EXPIRE k 9000") == 1
+    nodes.pass_ms(10_000)
+    replica = nodes[0].coordinator.replica
+    replica.settled_hlc = nodes[0].whole.repairer.settled_hlc()
+    if is_missed:
+        replica.apply_all([nodes[1].store.fetch_version(stored_key(0, b"k"))])
+    else:
+        assert nodes.ask(0, "EXPIRE k 9000") == 1
+        nodes.wait_ms(500)
+    assert bool(replica.old_arrivals) == is_missed

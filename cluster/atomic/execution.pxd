@@ -11,7 +11,7 @@ from libc.stdint cimport uint32_t, uint64_t
 
 cpdef enum Retry:          # how a command that has failed without doing anything may run again
     NO_RETRY
-    RETRY_ELSEWHERE        # too few replicas answer this node; another replica may reach more
+    RETRY_ELSEWHERE        # too few replicas answer this node, or it is refilled; another may do better
     RETRY_MOVED            # the keys have other replicas now
     RETRY_LOCKED           # it reads a large collection, and needs the lock of its key for that
     RETRY_AT_LEADER        # `leader_member` leads the commit log, or reaches the leader

@@ -19,7 +19,7 @@ cdef class KeyReader:
 
     cdef int read(self, list wanted, list copied, then) except -1:
         """Read the `wanted` keys from a quorum, and the `copied` ones from each replica. Call `then(error or
-        None, whether too few replicas were alive to ask)` once."""
+        None, whether another replica may do better)` once."""
         self.then, self.outstanding = then, len(wanted) + len(copied)
         for key in copied:
             self.read_copies(key)
@@ -105,6 +105,8 @@ cdef class OwnSink(Sink):
         if request.succeeded:
             self.reader.take_state(self.key, merge(self.state, state_in(request)))
         else:
+            if self.reader.coordinator.replica.refilling[request.plan.partition]:
+                self.reader.not_begun = True           # the next replica can run the command
             self.reader.read_failed(request.text)
 
 

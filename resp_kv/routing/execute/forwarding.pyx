@@ -217,6 +217,9 @@ cdef class RoutedJob(Task):
         if execution.retry == RETRY_LOCKED:
             self.job.must_lock = True
             return self.start()
+        if execution.retry == RETRY_ELSEWHERE and self.keys and self.leader is None and (
+                self.coordinator.replica.refilling[self.plan.partition]) and self.try_next():
+            return 0
         return self.retry_moved() if execution.retry == RETRY_MOVED else self.answer(None, error)
 
 

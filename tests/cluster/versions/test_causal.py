@@ -54,7 +54,7 @@ class Scripted(Coordinator):
         sink.finished(SimpleNamespace(
             succeeded=text is None, text=text, found=found, hlc=hlc, actor=actor,
             deadline_ms=deadline_ms, annotation=0, tombstone=tombstone, value=value,
-            tally=SimpleNamespace(acks=acks), plan=SimpleNamespace(mine=0, replicas=(member,))))
+            tally=SimpleNamespace(acks=acks), plan=SimpleNamespace(partition=0, mine=0, replicas=(member,))))
 
 
 @pytest.fixture

@@ -174,17 +174,13 @@ cdef class Execution(Proposer):
     cdef bint has_leader(self) except -1:
         """Return whether this node leads. If not, the command has ended, or `start` is called again."""
         cdef Leader leader = self.leader
-        # A deposed leader must not call `before_write`, so it finds that out first.
-        if leader.is_ready() and (not self.task.is_noted or self.term or leader.holds_lease()):
+        if leader.is_ready():
             self.term = leader.term
             return True
         if not self.leader_due_ms:         # before the node of a remote client gives up
             self.leader_due_ms = self.coordinator.env.monotonic_ms + self.levels.write_timeout_ms * 3 // 4
         if not self.coordinator.clock.agreed:
             self.end(outcome.NO_AGREED_TIME)
-        elif leader.is_ready():
-            self.is_renewing_lease, self.term = True, leader.term
-            self.end_reading(None)
         else:
             leader.election.wait(self)
         return False
@@ -209,7 +205,7 @@ cdef class Execution(Proposer):
         self.end(Failure(error, True), RETRY_UNLOGGED if is_disk_full else RETRY_ELSEWHERE)
 
     cdef int restart(self) except -1:
-        """Begin again, because what it has read belongs to a term that has ended. Nothing was done."""
+        """Begin again, because what it has read may be out of date. Nothing was done."""
         if self.leader_due_ms and self.coordinator.env.monotonic_ms >= self.leader_due_ms:
             self.refuse(outcome.LEADER_CHANGES, False)
             return 0
@@ -218,6 +214,7 @@ cdef class Execution(Proposer):
         self.view.begin()
         self.forget_read()
         self.term, self.runs, self.reply, self.is_renewing_lease = 0, 0, None, False
+        self.restarts += 1
         self.unlock()
         self.start()
         return 0
@@ -247,6 +244,10 @@ cdef class Execution(Proposer):
                 self.restart()
             elif not need.possible(0, living):
                 self.refuse(outcome.refused_at_once(need.total, need.counted(living)), False)
+            elif self.task.is_noted and self.renewed_term != self.term and not self.leader.holds_lease():
+                # A deposed leader must not call `before_write`, so it finds that out first.
+                self.is_renewing_lease, self.renewed_term = True, self.term
+                self.end_reading(None)
             else:
                 self.view.end(changes)
                 if self.task.is_noted:
@@ -261,13 +262,12 @@ cdef class Execution(Proposer):
 
     cdef int submit(self, list changes, uint32_t timeout_ms) except -1:
         """Hand its writes, or None, to the leader, and let the next command have its keys."""
-        cdef uint64_t term = self.term
-        cdef bint was_locked = self.locked
+        cdef int restarts = self.restarts
         self.changes = changes
         if self.timer is None and timeout_ms < self.coordinator.defaults.write_timeout_ms:
             self.timer = self.coordinator.env.call_later(timeout_ms, partial(self.run_late, timeout_ms))
         self.hand_over(changes, timeout_ms)
-        if self.term == term and was_locked:       # otherwise it has begun again meanwhile
+        if self.restarts == restarts:      # otherwise the keys belong to its next run
             self.unlock()
         return 0
 
@@ -313,9 +313,7 @@ cdef class Execution(Proposer):
             else:
                 self.restart()
         elif self.is_renewing_lease:
-            self.is_renewing_lease = False
-            self.cancel_timer()
-            self.start()
+            self.restart()
         else:
             if changes is not None and result == COMMITTED:
                 self.view.settle(changes)

@@ -89,6 +89,7 @@ def test_a_client_that_leaves_takes_no_element_although_its_input_was_held_back(
     other.ask(b"CLIENT", b"UNPAUSE")
     assert popping.reply() == b":1\r\n"
     eventually(lambda: b"cmd=blpop" in other.ask(b"CLIENT", b"LIST"))
+    eventually(lambda: b"total_blocking_keys:1" in other.ask(b"INFO", b"clients"))    # its pop has ended
     popping.close()
     eventually(lambda: b"cmd=blpop" not in other.ask(b"CLIENT", b"LIST"), 10)
     assert other.value(b"RPUSH", b"q", b"job") == other.value(b"LLEN", b"q") == 1

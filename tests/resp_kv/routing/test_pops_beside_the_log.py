@@ -77,3 +77,20 @@ def test_a_pop_that_has_waited_beyond_the_lease_finds_the_next_leader(nodes):
     nodes.heal()
     nodes.deliver_late(answers)
     assert nodes.finish(popping) == [b"{t}q", b"two"]
+
+
+@pytest.mark.parametrize("through", [0, 1])
+@pytest.mark.parametrize("pop, push, count", [
+    ("BLPOP {t}q 0", "RPUSH {t}q job", "LLEN {t}q"), ("BZPOPMIN {t}q 0", "ZADD {t}q 1 job", "ZCARD {t}q")])
+def test_a_pop_keeps_its_place_during_an_election(nodes, through, pop, push, count):
+    """So it does not take what was pushed after its client had left."""
+    nodes.wait_ms(3000)                  # the log has no tail then, so the new leader begins without a lease
+    nodes.restart(0)
+    popping = nodes.begin(through, pop)
+    assert not popping.is_done()
+    popping.client.close()
+    nodes[through].rig.node.waiting.remove(popping.client.connection)
+    pushing = nodes.begin(through, push)
+    assert nodes.finish(pushing) == 1
+    assert nodes.ask(through, count) == 1
+    assert not any(node.blocked.pending_pops.log.stamps for node in nodes)

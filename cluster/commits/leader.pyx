@@ -367,7 +367,7 @@ cdef class Entry(Course):
             return self.choose()
         if tally.open:
             return 0
-        tally.acks, request.touched = self.logged, self.exposed
+        tally.acks, request.touched = self.counted, self.exposed
         failure = outcome.no_quorum(request, True)
         return writes.requests.finish(request, NO_QUORUM, failure if self.exposed else refusal(failure))
 
@@ -432,7 +432,7 @@ cdef class Entry(Course):
 
     cdef object give_up(self, Request request):
         if not self.is_chosen:
-            request.tally.acks = self.logged
+            request.tally.acks = self.counted
         return outcome.timed_out(request, True)
 
     cdef int ended(self, Request request) except -1:

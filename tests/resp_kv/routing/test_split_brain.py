@@ -126,6 +126,16 @@ def test_no_command_fails_while_a_node_with_an_empty_disk_is_refilled(nodes, emp
         nodes.wait_ms(100)
 
 
+def test_an_error_does_not_count_a_replica_that_is_refilled(nodes):
+    nodes.open_accounts()
+    nodes.mute_leader()
+    nodes.restart(1, wipe=True)
+    nodes.lose_frames(lambda frame: 2 in (frame.source, frame.target))
+    pending = nodes.begin(0, "INCR {t}a")
+    nodes.split([0, 1], [2])
+    assert "2 responses were required but only 1 replica responded" in str(nodes.finish(pending))
+
+
 @pytest.mark.parametrize("reader", [1, 2])
 @pytest.mark.parametrize("early", range(4))
 def test_mget_of_one_slot_sees_all_of_a_transaction_or_nothing(nodes, reader, early):

@@ -29,7 +29,6 @@ cdef class Execution(Proposer):
     cdef Plan plan
     cdef readonly Leader leader
     cdef uint64_t term                 # in which it has read
-    cdef uint64_t renewed_term         # in which it has renewed the leader's lease
     cdef int read_level
     cdef KeyReader reader              # None until other replicas have to be asked
     cdef list changes                  # that it has proposed
@@ -37,7 +36,6 @@ cdef class Execution(Proposer):
     cdef uint64_t began_ms, due_ms
     cdef readonly uint64_t leader_due_ms
     cdef readonly int runs
-    cdef int restarts
     cdef bint locked, is_renewing_lease
     cdef readonly Retry retry
     cdef readonly int leader_member

@@ -120,7 +120,10 @@ cdef class Execution(Proposer):
         if self.locked:
             if self.keys:
                 self.locks.running[self] = self.partitions()
-            self.begin()
+            if self.task.is_noted and self.leader is not None and not self.leader.holds_lease():
+                self.renew_lease()
+            else:
+                self.begin()
         elif self.task.is_impatient:
             self.end(IN_USE)
         elif not self.locks.wait(self):
@@ -177,13 +180,26 @@ cdef class Execution(Proposer):
         if leader.is_ready():
             self.term = leader.term
             return True
-        if not self.leader_due_ms:         # before the node of a remote client gives up
-            self.leader_due_ms = self.coordinator.env.monotonic_ms + self.levels.write_timeout_ms * 3 // 4
+        self.limit_wait_for_leader()
         if not self.coordinator.clock.agreed:
             self.end(outcome.NO_AGREED_TIME)
         else:
             leader.election.wait(self)
         return False
+
+    def limit_wait_for_leader(self):
+        if not self.leader_due_ms:         # before the node of a remote client gives up
+            self.leader_due_ms = self.coordinator.env.monotonic_ms + self.levels.write_timeout_ms * 3 // 4
+
+    def renew_lease(self):
+        """A deposed leader must not call `before_write`, so it finds that out first. The pop keeps its keys
+        meanwhile, so that no later command overtakes it."""
+        self.limit_wait_for_leader()
+        if self.still_leads(0):
+            self.is_renewing_lease = True
+            self.hand_over(None, 0)
+        else:
+            self.restart()
 
     cdef bint waits_for_staged(self) except -1:
         """Return whether it goes on when the staged writes of its keys have ended. It keeps the keys. Pops
@@ -205,7 +221,7 @@ cdef class Execution(Proposer):
         self.end(Failure(error, True), RETRY_UNLOGGED if is_disk_full else RETRY_ELSEWHERE)
 
     cdef int restart(self) except -1:
-        """Begin again, because what it has read may be out of date. Nothing was done."""
+        """Begin again, because what it has read belongs to a term that has ended. Nothing was done."""
         if self.leader_due_ms and self.coordinator.env.monotonic_ms >= self.leader_due_ms:
             self.refuse(outcome.LEADER_CHANGES, False)
             return 0
@@ -214,7 +230,6 @@ cdef class Execution(Proposer):
         self.view.begin()
         self.forget_read()
         self.term, self.runs, self.reply, self.is_renewing_lease = 0, 0, None, False
-        self.restarts += 1
         self.unlock()
         self.start()
         return 0
@@ -244,10 +259,6 @@ cdef class Execution(Proposer):
                 self.restart()
             elif not need.possible(0, living):
                 self.refuse(outcome.refused_at_once(need.total, need.counted(living)), False)
-            elif self.task.is_noted and self.renewed_term != self.term and not self.leader.holds_lease():
-                # A deposed leader must not call `before_write`, so it finds that out first.
-                self.is_renewing_lease, self.renewed_term = True, self.term
-                self.end_reading(None)
             else:
                 self.view.end(changes)
                 if self.task.is_noted:
@@ -262,12 +273,12 @@ cdef class Execution(Proposer):
 
     cdef int submit(self, list changes, uint32_t timeout_ms) except -1:
         """Hand its writes, or None, to the leader, and let the next command have its keys."""
-        cdef int restarts = self.restarts
+        cdef uint64_t term = self.term
         self.changes = changes
         if self.timer is None and timeout_ms < self.coordinator.defaults.write_timeout_ms:
             self.timer = self.coordinator.env.call_later(timeout_ms, partial(self.run_late, timeout_ms))
         self.hand_over(changes, timeout_ms)
-        if self.restarts == restarts:      # otherwise the keys belong to its next run
+        if self.term == term:              # otherwise it has begun again meanwhile
             self.unlock()
         return 0
 
@@ -313,7 +324,8 @@ cdef class Execution(Proposer):
             else:
                 self.restart()
         elif self.is_renewing_lease:
-            self.restart()
+            self.is_renewing_lease = False
+            self.begin()
         else:
             if changes is not None and result == COMMITTED:
                 self.view.settle(changes)

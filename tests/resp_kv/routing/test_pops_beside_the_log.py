@@ -94,3 +94,27 @@ def test_a_pop_keeps_its_place_during_an_election(nodes, through, pop, push, cou
     assert nodes.finish(pushing) == 1
     assert nodes.ask(through, count) == 1
     assert not any(node.blocked.pending_pops.log.stamps for node in nodes)
+
+
+@pytest.mark.parametrize("through", [0, 1])
+@pytest.mark.parametrize("has_restarted", [False, True], ids=["idle", "elected"])
+def test_pops_keep_their_order_while_the_leader_renews_its_lease(nodes, has_restarted, through):
+    nodes.ask(0, "RPUSH {t}q one two three")
+    nodes.wait_ms(3000)
+    if has_restarted:
+        nodes.restart(0)
+    else:
+        nodes.lose_frames(lambda frame: frame.source == 0)
+    popping = [nodes.begin(through, "BLPOP {t}q 0") for _ in range(3)]
+    unmute_leader(nodes)
+    assert [nodes.finish(one)[1] for one in popping] == [b"one", b"two", b"three"]
+
+
+def test_a_new_pop_at_a_leader_that_is_cut_off_gets_an_error(nodes):
+    nodes.ask(0, "RPUSH {t}q one")
+    nodes.wait_ms(3000)
+    nodes.lose_frames(lambda frame: 0 in (frame.source, frame.target))
+    popping = nodes.begin(0, "BLPOP {t}q 0")
+    nodes.wait_ms(4000)
+    assert popping.is_done()
+    assert str(nodes.finish(popping)).startswith("NOQUORUM")

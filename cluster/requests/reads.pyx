@@ -25,7 +25,7 @@ from cluster.errors import StoreError
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport readable
 from cluster.quorum.tally cimport Tally
-from cluster.storage.replica cimport COLD, handed_over
+from cluster.storage.replica cimport COLD, TAKEN, handed_over
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.purging cimport is_outlived
 from cluster.versions.row cimport newest_in
@@ -408,10 +408,10 @@ cdef class Reads(Course):
                 return 0
             if not (tally.acks & request.hedged and tally.open or request.leased):
                 self.requests.learn_usual(request)
-            if not request.leased and has_it_here(request):
-                self.leases.mark(request.plan, request.key, tally.acks & ~request.stood_in, request.beat)
             if request.stale:
                 self.repair(request)
+            if not request.leased and has_it_here(request):
+                self.leases.mark(request.plan, request.key, tally.acks & ~request.stood_in, request.beat)
             return self.requests.finish(request, SUCCESS, None)
         if tally.hopeful():
             return 0
@@ -481,18 +481,21 @@ cdef class Reads(Course):
         for i in range(plan.count):
             if request.stale & (1 << i):
                 if i == plan.mine:
-                    self.repair_mine(version)
+                    request.equal |= <uint32_t>self.repair_mine(version) << i
                 elif self.roster.alive[plan.members[i]]:
                     self.env.send(plan.members[i], frame)
         request.stale = 0
         return 0
 
     def repair_mine(self, version):
+        """Return whether this node's replica has the version now."""
         try:
-            if self.replica.apply_all([version]) == COLD:
+            answer = self.replica.apply_all([version])
+            if answer == COLD:
                 self.env.when_loaded(partial(self.repair_mine, version))
         except (StoreError, DamagedState):
-            pass               # the next read, or anti-entropy, comes by again
+            return False       # the next read, or anti-entropy, comes by again
+        return answer == TAKEN
 
 
 cdef inline bint has_it_here(Request request) noexcept:

@@ -139,7 +139,7 @@ def test_a_canary_of_a_scenario_is_caught(canary, scenario):
 
 
 def test_serial_commands_without_the_log_are_caught():
-    failures = (failure_of_seed("serial", "offhand", seed) for seed in seeds_of(("islands",), 24))
+    failures = (failure_of_seed("serial", "offhand", seed) for seed in seeds_of(("islands",), 64))
     assert any("no order explains" in failure for failure in failures if failure)
 
 

@@ -61,6 +61,17 @@ def test_what_it_has_not_written_it_reads_from_a_quorum_once(nodes):
     assert not nodes.read(0, b"none").request.found and not asked(nodes)
 
 
+def test_one_read_is_enough_although_the_holder_was_behind(nodes):
+    """The leader of a busy key is always behind: a follower applies each entry first."""
+    for number in (1, 2):
+        nodes[number].whole.replica.apply_all([
+            Version(stored_key(0, b"a"), nodes[1].clock.now_ms << 16, 2, 0, 0, False, b"v")])
+    with_holder(nodes)
+    assert nodes.read(0, b"a").request.value == b"v" and asked(nodes)
+    nodes.delivered.clear()
+    assert nodes.read(0, b"a").request.value == b"v" and not asked(nodes)
+
+
 def test_a_partition_that_was_proved_needs_no_marks(nodes):
     for key in (b"a", b"b"):
         nodes.write(1, key, b"v")

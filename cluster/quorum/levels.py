@@ -92,6 +92,11 @@ def is_leased(wanted, count):
     return count >= 3 and wanted > count - (count // 2 + 1)
 
 
+def is_leased_elsewhere(places, here, count):
+    """Whether a lease in this data centre would make LOCAL_QUORUM writes of another one wait for it."""
+    return any(is_leased(places.count(place) // 2 + 1, count) for place in set(places) - {here})
+
+
 def is_answered_alone(code, wanted, count, is_spread):
     """Whether the holder of a partition has whatever a read at this level would find. `is_spread`: over
     several data centres; then a level that names these may be paired with writes that meet it in one of them

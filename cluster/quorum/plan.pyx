@@ -111,4 +111,6 @@ def shared_need(level, writing, places, here, sets, count):
     cdef Need need = levels.need(level, places, here, sets, count)
     need.leased = (levels.is_leased(need.total, count) if writing
                    else levels.is_answered_alone(level, need.total, count, len(set(places)) > 1))
+    if not writing and level in levels.LOCAL and levels.is_leased_elsewhere(places, here, count):
+        need.leased = False
     return need

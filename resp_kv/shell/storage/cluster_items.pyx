@@ -4,6 +4,9 @@ cluster/items/liveness.pyx has the rule. It needs the head and the line of the p
 through the probe, so they are as durable as the drop and of the same moment. A flush cannot look them up, and
 drops nothing.
 
+The leaves of an earlier release stay until the line has passed this store's conversion. Until then a newer
+version of a leaf may arrive, and only the old one names the items that it removes (cluster/items/leaves.py).
+
 The records of an index (cluster/items/index.pyx) go with their collection, or when a root has a later id.
 """
 
@@ -26,9 +29,11 @@ from libc.string cimport memcmp
 from resp_kv.shell.storage.rows cimport give_row
 
 from cluster.repair.watermarks import key_of, row_in
+from resp_kv.shell.storage.conversion import ITEMS_FORMAT_KEY
 
 cdef enum:
     ROOT_ID_AT = 8
+    LEAF_NUMBER_BYTES = 2
 
 
 cdef class ClusterItemFilter(Filter):
@@ -38,11 +43,13 @@ cdef class ClusterItemFilter(Filter):
     cdef int partitions
     cdef Liveness liveness
     cdef Buffer root_key                   # that was looked up last
-    cdef uint64_t root_id, root_hlc
+    cdef uint64_t root_id, root_hlc, converted_hlc
 
     def __init__(self, Probe probe not None, int partitions):
         self.probe, self.partitions = probe, partitions if probe.complete else 0
         self.liveness = Liveness(partial(version_in, probe), partial(line_of, probe, partitions, {}))
+        converted = version_in(probe, ITEMS_FORMAT_KEY) if self.partitions else None
+        self.converted_hlc = ~<uint64_t>0 if converted is None else converted.hlc
 
     def __dealloc__(self):
         discard(&self.root_key)
@@ -54,10 +61,13 @@ cdef class ClusterItemFilter(Filter):
         cdef bint is_item = is_item_database(<uint8_t>e.key[3])
         cdef size_t size = head_key_bytes(e.key)
         if not (is_item or <uint8_t>e.key[0] & ITEM_BIT) or (
-                e.key_bytes < size + (2 if is_item else KIND_BYTES)):
+                e.key_bytes < size + (LEAF_NUMBER_BYTES if is_item else KIND_BYTES)):
             return 0
         self.liveness.turn_to(e.key, e.key_bytes)
         if self.liveness.is_unsettled:
+            return 0
+        if is_item and e.key_bytes == size + LEAF_NUMBER_BYTES and (
+                self.liveness.line_hlc <= self.converted_hlc):
             return 0
         if is_item:
             give_row(FOUND, e, &row)

@@ -5,9 +5,13 @@ from itertools import islice
 
 import pytest
 
+from cluster.versions.head import EVERYBODY, head_record
+from cluster.versions.state import from_record
+from cluster.versions.version import Version
 from resp_kv.shell.storage import conversion
-from resp_kv.shell.storage.conversion import Conversion, needs_conversion
+from resp_kv.shell.storage.conversion import ITEMS_FORMAT_KEY, Conversion, needs_conversion
 from tests.e2e.released.test_released_data import unpack
+from tests.resp_kv.large import items_start, purge
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.rig import Rig
 
@@ -90,6 +94,38 @@ def test_equal_replicas_stay_equal(tmp_path):
     first, second = ([record for record in converted(tmp_path / f"node{number}/data", tmp_path / str(number),
                                                      True)[1] if record[0] >= b"\x80"] for number in range(2))
     assert first == second != []
+
+
+def test_pops_that_a_replica_has_missed_count_although_it_compacts_after_its_upgrade(tmp_path, nodes):
+    """A leaf that pops have emptied names no item, so the replica needs its own version of that leaf."""
+    unpack("4d75ed3", "three-nodes", tmp_path / "released")
+    rig = Rig(tmp_path / "released/node0/data")
+    Conversion(rig.engine, rig.node.keyspaces, was_member=True).run()
+    records = [*rig.engine.scan(b"", b"\xc0"), *rig.engine.scan(ITEMS_FORMAT_KEY, ITEMS_FORMAT_KEY + b"\0")]
+    rig.close()
+    converted_hlc, key = records[-1].hlc, items_start(b"large:list") + bytes(2)
+
+    def compact(line_hlc):
+        for node in nodes:
+            node.whole.repairer.marks.verify(0, line_hlc, line_hlc)
+        purge(nodes)
+
+    nodes.pass_ms((converted_hlc >> 16) + 1000 - nodes[0].clock.now_ms)
+    for node in nodes:
+        for record in records:
+            node.engine.put_record(record)
+    leaf = from_record(*nodes[0].store.fetch_version(key).fields).head
+    left = nodes.clients[0].run("LLEN", "large:list") - len(leaf.parts[leaf.tag])
+    compact(converted_hlc)
+    leaf.hlc = leaf.cover[EVERYBODY] = converted_hlc + 1
+    leaf.parts[leaf.tag] = {}
+    hlc, actor, deadline_ms, is_empty, value = head_record(leaf)
+    for node in nodes:
+        node.store.fetch_version(key)      # a replica stores nothing while its block is not in memory
+        node.whole.replica.apply_all([Version(key, hlc, actor, deadline_ms, 0, is_empty, value)])
+    assert len(nodes.clients[0].run("LRANGE", "large:list", 0, -1)) == left > 0
+    compact(converted_hlc + 2)
+    assert not any(True for _ in nodes[0].engine.scan(key, key[:-2] + b"\xff"))
 
 
 def test_a_long_conversion_tells_its_progress(single, tmp_path, monkeypatch, caplog):

@@ -92,15 +92,13 @@ def is_leased(wanted, count):
     return count >= 3 and wanted > count - (count // 2 + 1)
 
 
-def is_leased_elsewhere(places, here, count):
-    """Whether a lease in this data centre would make LOCAL_QUORUM writes of another one wait for it."""
-    return any(is_leased(places.count(place) // 2 + 1, count) for place in set(places) - {here})
-
-
-def is_answered_alone(code, wanted, count, is_spread):
+def is_answered_alone(code, wanted, count, is_spread, elsewhere=()):
     """Whether the holder of a partition has whatever a read at this level would find. `is_spread`: over
     several data centres; then a level that names these may be paired with writes that meet it in one of them
-    alone."""
+    alone. `elsewhere`: the replicas of each other data centre, as bits. A local level takes no lease that
+    their LOCAL_QUORUM writes would have to wait for."""
+    if code in LOCAL and any(is_leased(majority(mask), count) for mask in elsewhere):
+        return False
     if count < 3 or code == SERIAL or (is_spread and (
             code == EACH_QUORUM or (code in LOCAL and not is_leased(wanted, count)))):
         return False

@@ -109,8 +109,8 @@ cdef class Plan:
 def shared_need(level, writing, places, here, sets, count):
     """`count`: replicas in the larger of the old set and the new one. Raises levels.BadLevel."""
     cdef Need need = levels.need(level, places, here, sets, count)
+    masks = levels.masks_by_place(places, ~0)
+    elsewhere = [mask for place, mask in masks.items() if place != here]
     need.leased = (levels.is_leased(need.total, count) if writing
-                   else levels.is_answered_alone(level, need.total, count, len(set(places)) > 1))
-    if not writing and level in levels.LOCAL and levels.is_leased_elsewhere(places, here, count):
-        need.leased = False
+                   else levels.is_answered_alone(level, need.total, count, len(masks) > 1, elsewhere))
     return need

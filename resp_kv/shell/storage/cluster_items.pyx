@@ -66,10 +66,9 @@ cdef class ClusterItemFilter(Filter):
         self.liveness.turn_to(e.key, e.key_bytes)
         if self.liveness.is_unsettled:
             return 0
-        if is_item and e.key_bytes == size + LEAF_NUMBER_BYTES and (
-                self.liveness.line_hlc <= self.converted_hlc):
-            return 0
         if is_item:
+            if e.key_bytes == size + LEAF_NUMBER_BYTES and self.liveness.line_hlc <= self.converted_hlc:
+                return 0
             give_row(FOUND, e, &row)
             return self.liveness.is_purged(&row)
         return self.liveness.line_hlc != 0 and self.drops_index(e)

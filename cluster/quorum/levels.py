@@ -86,6 +86,14 @@ def is_majority(code, count):
     return code in (QUORUM, ALL, EACH_QUORUM, SERIAL) or count // 2 < code < QUORUM
 
 
+def causal_read_level(code: int, count: int) -> int:
+    """Return the level at which a causal write reads first, so that its dot is above the acknowledged ones.
+    It needs no more of the `count` replicas than the write at level `code` does."""
+    if code == LOCAL_QUORUM:
+        return code
+    return QUORUM if is_majority(code, count) else 1
+
+
 def is_leased(wanted, count):
     """Whether a write that `wanted` of `count` replicas take meets every majority of them, so that it counts
     only when the holder of its partition knows of it (leases/leases.pyx)."""

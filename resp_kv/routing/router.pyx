@@ -25,7 +25,7 @@ from resp_kv.routing.pipeline.pipeline cimport PendingReply, Pipeline
 from cluster.errors import StoreError
 from cluster.placement.databases import is_whole, shown, whole_in
 from cluster.placement.keys import slot_of
-from cluster.quorum.levels import QUORUM, BadLevel
+from cluster.quorum.levels import QUORUM, BadLevel, causal_read_level
 from cluster.quorum.outcome import MOVED_ON
 from resp_kv.commands.connections.transactions import WATCH_REFUSED, end
 from resp_kv.commands.permission import check_again
@@ -132,7 +132,7 @@ class Router:
         if row.route == SCAN:
             return self.start_whole_scan(client, job, stored)
         if row.demand is not None:
-            self.check_levels(job, stored[0])
+            self.settle_levels(job, stored[0])
         crosses = is_crossing(row, stored)
         if not crosses and not are_together(stored):
             return self.start_scattered(client, job, stored)
@@ -159,9 +159,12 @@ class Router:
                 is_on_the_map(stored)):
             client.pipeline.moved(stored[0])
 
-    def check_levels(self, job, key):
-        """Refuse levels that the replicas of a stored key can never give, before anything is done."""
+    def settle_levels(self, job, key):
+        """Choose the read level of a causal write. Refuse levels that the replicas of a stored key can never
+        give, before anything is done."""
         plan = self.coordinator.roster.plan_for(key)
+        if job.anywhere and job.levels.read == 1:
+            job.levels = job.levels.reading_at(causal_read_level(job.levels.write, max(plan.set_sizes())))
         try:
             plan.need_of(job.levels.read, False)
             if job.row.is_write:

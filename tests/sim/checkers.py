@@ -11,6 +11,8 @@ a power loss between the write and the sync that covers it takes one away. Deman
     order      a blind write that began after another one was acknowledged, quorums overlapping,
                replaces it: clocks that are off do not turn the order of writes round. A write
                that ended in TIMEOUT or NOQUORUM with acknowledgements may take effect at any time
+    follows    a causal write to a majority that began after another write was acknowledged, quorums
+               overlapping, has the greater dot: that write neither covers it nor is shown before it
     once       a SET that a read of a majority has shown is not stamped again afterwards, which would bring it
                back over later writes. Demanded of one that was hedged or taken over, and of one that a
                replica of three has forwarded at QUORUM; not where the network doubles frames
@@ -74,6 +76,7 @@ def check_key(key):
     """Raise Violation if a read of this key shows what it must not. Each is judged once."""
     acknowledged = [w for w in key.writes if w.result == OK]
     reads, key.judged = key.reads[key.judged:], len(key.reads)
+    check_follows(key, acknowledged)
     for read in reads:
         if read.result == OK:
             check_written(key, read)
@@ -163,6 +166,16 @@ def check_order(key, read, acknowledged):
                 raise Violation("an overwritten version is read", key, [old, write, read], read.end_us)
 
 
+def check_follows(key, acknowledged):
+    for write in acknowledged:
+        if write.kind not in ("PUT", "BURY") or write.need < quorum_of(key):
+            continue
+        for old in acknowledged:
+            if old.dot > write.dot and is_read_by(key, old, write):
+                raise Violation("a causal write is stamped before an acknowledged one", key, [old, write],
+                                write.end_us)
+
+
 def check_once(key, read):
     options = key.options
     if not read.siblings or options.doubles or options.sloppy or read.need < quorum_of(key):
@@ -204,9 +217,13 @@ def stored_deadline(operation):
 
 def came_before(key, one, later):
     """Whether the later annotation has seen this one."""
+    return one.annotates and one is not later and one.result == OK and is_read_by(key, one, later)
+
+
+def is_read_by(key, one, later):
+    """Return whether an acknowledged write is found by the quorum read with which a later one begins."""
     options = key.options
-    return (one.annotates and one is not later and one.result == OK and one.end_us < later.start_us
-            and key.holders(one) + quorum_of(key) > key.options.replicas
+    return (one.end_us < later.start_us and key.holders(one) + quorum_of(key) > options.replicas
             and (not options.sloppy or (options.is_steady(one) and options.is_steady(later))))
 
 

@@ -139,8 +139,7 @@ cdef class RoutedJob(Task):
         if spans and self.leader is None:
             return self.answer(None, NOT_TOGETHER)
         if self.leader is not None and levels.read != self.leader.level and job.is_blind():
-            levels = Levels(self.leader.level, levels.write, levels.read_timeout_ms, levels.write_timeout_ms,
-                            levels.flags)      # it reads only to stamp its writes
+            levels = levels.reading_at(self.leader.level)      # it reads only to stamp its writes
         self.levels, self.keys, self.reads = levels, locked, job.reads(self.leader is not None)
         self.gathers = type(job) is not Job and job.gathers
         self.is_impatient, self.is_noted = job.of_many or spans, job.taker is not NOBODY

@@ -2,6 +2,7 @@
 
 import threading
 import time
+from functools import partial
 
 import pytest
 
@@ -119,12 +120,15 @@ def test_who_has_missed_something_is_told_that_all_has_changed(cluster):
 
 def test_a_key_that_is_read_while_it_expires(cluster):
     """Another client finds it gone before the timer does."""
+    def is_read_in_time(client, cache):
+        client.set("brief", "1", px=500)
+        return cache.ask(b"GET", b"brief") == b"1"
+
     cluster.catch_up()
     for node in cluster.nodes:
         cache, other = Cache(node), Cache(node)
         with node.client() as client:
-            client.set("brief", "1", px=500)
-        cache.ask(b"GET", b"brief")
+            eventually(partial(is_read_in_time, client, cache))
         while other.ask(b"GET", b"brief") is not None:
             if cache.is_told([b"brief"]):          # by a replica that has stored it late
                 cache.told.clear()

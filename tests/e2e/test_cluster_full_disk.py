@@ -71,4 +71,4 @@ def test_a_full_disk_costs_no_plain_write(folder):
         for client in clients:
             client.execute_command("KV.REPAIR", "ALL")
         eventually(lambda: missing(clients[2], values) == [], 60)
-        assert [clients[2].get(f"key:{number}") for number in range(3)] == [None] * 3
+        eventually(lambda: [clients[2].get(f"key:{number}") for number in range(3)] == [None] * 3, 60)

@@ -20,7 +20,8 @@ def test_the_node_with_the_clients_leads_everything_until_it_dies(tmp_path):
         eventually(lambda: count_up(first) and second.info("cluster")["favoured_node"] != "none")
         [count] = count_up(first)
         assert second.info("cluster")["favoured_node"].endswith(f":{cluster[0].port}")
-        assert [client.info("cluster")["commit_logs_led"] for client in (second, third)] == [0, 0]
+        # A majority elects, so a former leader may hear of it after the commands have been answered.
+        eventually(lambda: [each.info("cluster")["commit_logs_led"] for each in (second, third)] == [0, 0])
         cluster.kill(0)
         cluster.wait_for_loss(0)
         assert count_up(second) == {count + 1}

@@ -78,7 +78,7 @@ def test_celery_while_a_node_dies(doors, jobs, celery_worker):
     """It runs all of their commands, but neither side is connected to it. Celery takes a task off its list
     before it notes that it has it: one that is between the two when a Redis dies is lost, and so here."""
     before = [jobs.add.delay(number, number) for number in range(100)]
-    doors.midway()
+    doors.victim.kill()
     after = [jobs.add.delay(number, number) for number in range(100)]
     assert [result.get(timeout=WAIT_S) for result in after] == [2 * number for number in range(100)]
     assert sum(result.ready() for result in before) >= 99

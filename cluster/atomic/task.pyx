@@ -9,10 +9,6 @@ cdef class Levels:
         self.read, self.write = read, write
         self.read_timeout_ms, self.write_timeout_ms = read_timeout_ms, write_timeout_ms
 
-    def reading_at(self, int level):
-        """Return the levels of a write whose read serves only to stamp it, within the write's time-out."""
-        return Levels(level, self.write, self.write_timeout_ms, self.write_timeout_ms, self.flags)
-
     cpdef bint same(self, Levels other) except -1:
         """Whether a command with these may run in one piece with one that has the others."""
         return (self.read == other.read and self.write == other.write and self.flags == other.flags

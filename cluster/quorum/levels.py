@@ -86,11 +86,13 @@ def is_majority(code, count):
     return code in (QUORUM, ALL, EACH_QUORUM, SERIAL) or count // 2 < code < QUORUM
 
 
-def causal_read_level(code: int, count: int) -> int:
-    """Return the level at which a causal write reads first, so that its dot is above the acknowledged ones.
+def stamping_level(code: int, count: int) -> int:
+    """Return the level at which a write reads first, so that its dot is above the acknowledged ones.
     It needs no more of the `count` replicas than the write at level `code` does."""
     if code == LOCAL_QUORUM:
         return code
+    if code in (ALL, EACH_QUORUM):         # these also meet the LOCAL_QUORUM of every data centre
+        return EACH_QUORUM
     return QUORUM if is_majority(code, count) else 1
 
 

@@ -25,7 +25,7 @@ from resp_kv.routing.pipeline.pipeline cimport PendingReply, Pipeline
 from cluster.errors import StoreError
 from cluster.placement.databases import is_whole, shown, whole_in
 from cluster.placement.keys import slot_of
-from cluster.quorum.levels import QUORUM, BadLevel, causal_read_level
+from cluster.quorum.levels import QUORUM, BadLevel
 from cluster.quorum.outcome import MOVED_ON
 from resp_kv.commands.connections.transactions import WATCH_REFUSED, end
 from resp_kv.commands.permission import check_again
@@ -33,6 +33,7 @@ from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import BLOCKED, OK
+from resp_kv.routing.causal_write import CausalWrite
 from resp_kv.routing.durability.counting import Durability
 from resp_kv.routing.durability.questions import DURABILITY
 from resp_kv.routing.execute.command_keys import is_on_the_map
@@ -132,7 +133,7 @@ class Router:
         if row.route == SCAN:
             return self.start_whole_scan(client, job, stored)
         if row.demand is not None:
-            self.settle_levels(job, stored[0])
+            self.check_levels(job, stored[0])
         crosses = is_crossing(row, stored)
         if not crosses and not are_together(stored):
             return self.start_scattered(client, job, stored)
@@ -149,6 +150,8 @@ class Router:
         pending.explains, resolve = row.demand is not None, (<object>pending).resolve
         if crosses and row.name == "move":
             CrossDatabaseMove(self, job, resolve).copy()
+        elif job.anywhere and not job.is_serial():
+            CausalWrite(self, job, resolve).start()
         else:
             self.run(job, partial(note_watched, job, resolve) if row.route == WATCH else resolve)
         return STARTED
@@ -159,12 +162,9 @@ class Router:
                 is_on_the_map(stored)):
             client.pipeline.moved(stored[0])
 
-    def settle_levels(self, job, key):
-        """Choose the read level of a causal write. Refuse levels that the replicas of a stored key can never
-        give, before anything is done."""
+    def check_levels(self, job, key):
+        """Refuse levels that the replicas of a stored key can never give, before anything is done."""
         plan = self.coordinator.roster.plan_for(key)
-        if job.anywhere and job.levels.read == 1:
-            job.levels = job.levels.reading_at(causal_read_level(job.levels.write, max(plan.set_sizes())))
         try:
             plan.need_of(job.levels.read, False)
             if job.row.is_write:

@@ -144,7 +144,7 @@ def test_serial_commands_without_the_log_are_caught():
 
 
 def test_a_causal_write_that_reads_only_its_own_replica_is_caught(monkeypatch):
-    monkeypatch.setattr("resp_kv.routing.router.causal_read_level", lambda *_: 1)
+    monkeypatch.setattr("resp_kv.routing.causal_write.stamping_level", lambda *_: 1)
     failures = (failure_of(draw_options(seed, modes=("causal",), sloppy=False))
                 for seed in seeds_of(("network", "islands"), 48))
     assert any("is stamped before" in failure for failure in failures if failure)

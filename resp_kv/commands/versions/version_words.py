@@ -94,8 +94,8 @@ class Words:
 
     @property
     def demand(self):
-        """A causal write says itself what it has seen, so any replica may be its coordinator, and the
-        connection's read level does not apply. The router raises ONE as far as the write's level allows."""
+        """A causal write is put on top of what its coordinator has itself, so it needs no more than
+        that read; and it says itself what it has seen, so any replica may be its coordinator."""
         named = self.level is not None or self.timeout_ms is not None
         if self.token == b"R":
             return Demand(self.level, None, self.timeout_ms, named)

@@ -1,0 +1,39 @@
+"""A write with a context first reads from a quorum, so that its dot is above all acknowledged ones.
+
+Such a write is never stamped again, and a plain SET with a greater dot would cover it. The read only advances
+this node's clock. It therefore needs no lock, and a replica that refuses it has still shown its clock.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from cluster.quorum.failure import refusal
+from cluster.quorum.levels import stamping_level
+from cluster.requests.request import Sink
+
+
+class CausalWrite(Sink):  # type: ignore[misc]  # a compiled class without a stub
+    """Runs a KV.SET or KV.DEL with a context, and calls `then(encoded reply, Failure)` once."""
+
+    def __init__(self, router: Any, job: Any, then: Callable[[bytes | None, str | None], None]) -> None:
+        self.router, self.job, self.then = router, job, then
+
+    def start(self) -> None:
+        coordinator, levels, key = self.router.coordinator, self.job.levels, self.job.stored[0]
+        plan = coordinator.roster.plan_for(key)
+        level = stamping_level(levels.write, max(plan.set_sizes()))
+        if level == 1:
+            self.router.run(self.job, self.then)
+        else:
+            coordinator.read(key, level, levels.write_timeout_ms, self, levels.flags)
+
+    def finished(self, request: Any) -> None:
+        """Where too few replicas are reached, the write is refused in its own words, or run elsewhere."""
+        tally = request.tally
+        if request.not_begun or tally.need.is_met(tally.acks | tally.refused):
+            self.router.run(self.job, self.then)
+        elif request.text.code == "TIMEOUT":
+            self.then(None, refusal(f"TIMEOUT too few replicas responded within {request.timeout_ms} ms "
+                                    "(directive write-request-timeout)"))
+        else:
+            self.then(None, request.text if request.text.definite else refusal(request.text))

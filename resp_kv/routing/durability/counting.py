@@ -63,16 +63,19 @@ class Durability:
         """Return the number of copies, and the replicas that are down or have not synced."""
         replicas = frozenset(member for plan in plans for member in plan.replicas)
         absent = frozenset(member for member in replicas if not self.roster.is_alive(member))
+        silent = frozenset(filter(self.roster.is_silent, replicas - absent))
+        if silent and may_have_only_copies(absent | silent, line, plans):
+            silent = frozenset()
         copies, every = self.least_copies(line, plans), min(plan.readable for plan in plans)
         is_caught_up = self.is_caught_up(line, plans)      # before the sync, which has to cover that
         if copies <= wanted and copies < every and not absent:
-            agreed = yield from self.ask(Kind.GAPS, plans, line.written_ms, until_ms)
+            agreed = yield from self.ask(Kind.GAPS, plans, line.written_ms, silent, until_ms)
             if line.has_flushed:
                 agreed &= yield from self.ask(Kind.SWEEPS, plans, self.questions.checksum_of_sweeps(),
-                                              until_ms)
+                                              silent, until_ms)
             copies = every if agreed == replicas else copies
         if synced:
-            absent = replicas - (yield from self.ask(Kind.SYNC, plans, 0, until_ms))
+            absent = replicas - (yield from self.ask(Kind.SYNC, plans, 0, silent, until_ms))
             if line.written_slots:         # any replica that has not synced may be one of the copies
                 copies -= max(len(absent.intersection(plan.replicas)) for plan in plans)
         if is_caught_up:
@@ -105,17 +108,21 @@ class Durability:
 
     def may_catch_up(self, line: Any, plans: list[Any], absent: frozenset[int], copies: int) -> bool:
         """Return whether a catch-up without the absent members would prove more than so many copies."""
-        return bool(absent and line.written_slots) and copies < present_copies(plans, absent) and not any(
-            may_hold_alone(absent, plan, need) for plan, need in needs_of(line, plans))
+        return bool(absent and line.written_slots) and copies < present_copies(plans, absent) and (
+            not may_have_only_copies(absent, line, plans))
 
     # -- waiting ------------------------------------------------------------------------------
 
-    def ask(self, kind: Kind, plans: list[Any], number: int,
+    def ask(self, kind: Kind, plans: list[Any], number: int, silent: frozenset[int],
             until_ms: int | None) -> Generator[int, None, set[int]]:
-        """Ask each live replica about its partitions, and return the members that have said yes."""
+        """Ask each live replica about its partitions, and return the members that have said yes.
+
+        The `silent` ones are not waited for. Without them only a sync proves anything."""
         poll = self.questions.ask(kind, plans, number)
+        if silent and kind != Kind.SYNC:
+            return set()
         round_ms = self.node.monotonic_ms + self.questions.coordinator.defaults.write_timeout_ms
-        yield from self.wait(lambda: not poll.unanswered or self.is_late(round_ms), until_ms)
+        yield from self.wait(lambda: poll.unanswered <= silent or self.is_late(round_ms), until_ms)
         return set(poll.agreed)
 
     def wait(self, is_over: Callable[[], bool], until_ms: int | None) -> Generator[int, None, None]:
@@ -139,6 +146,10 @@ def needs_of(line: Any, plans: list[Any]) -> list[tuple[Any, Any]]:
             with suppress(levels.BadLevel):        # such a write was refused
                 needs.append((plan, plan.need_of(code, True)))
     return needs
+
+
+def may_have_only_copies(members: frozenset[int], line: Any, plans: list[Any]) -> bool:
+    return any(may_hold_alone(members, plan, need) for plan, need in needs_of(line, plans))
 
 
 def present_copies(plans: list[Any], absent: frozenset[int]) -> int:

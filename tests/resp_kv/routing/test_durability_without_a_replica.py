@@ -155,3 +155,21 @@ def test_a_write_in_the_hint_of_a_fallback_counts_once_it_is_handed_over(tmp_pat
         del hints.member_back
         hints.retry()
         assert wait(client, "WAITAOF", 0, 1, 0) == [0, 1] and holders(nodes) == [0, 1, 2]
+
+
+def test_a_silent_replica_does_not_use_up_the_time_out_and_counts_when_it_is_back(nodes):
+    client = nodes.clients[0]
+    nodes.lose_frames(lambda frame: frame.target == 2)
+    nodes.ask(client, "SET a 1")
+    nodes.wait_ms(250)
+    assert wait(client, "WAITAOF", 1, 1, 500) == wait(client, "WAITAOF", 1, 2, 500) == [1, 1]
+    nodes.lose_frames()
+    assert wait(client, "WAITAOF", 1, 2, 0, patience_ms=20_000) == [1, 2] and 2 in holders(nodes)
+
+
+def test_silent_replicas_are_waited_for_if_they_may_have_the_only_copies(nodes):
+    client = nodes.clients[0]
+    nodes.lose_frames(lambda frame: frame.target == 2)
+    nodes.ask(client, "KV.CONSISTENCY WRITE ONE", "SET a 1")
+    nodes.wait_ms(250)
+    assert wait(client, "WAITAOF", 1, 0, 0, patience_ms=500) is None

@@ -171,7 +171,7 @@ def claim(stream, group, consumer, id, options, now_ms, least_idle_ms):
         return False
     if pending is None and not options.force:
         return False
-    if pending is not None and now_ms - pending.delivered_ms < least_idle_ms:
+    if pending is not None and max(now_ms - pending.delivered_ms, 0) < least_idle_ms:
         return False
     count = 1 if pending is None else pending.count
     if options.count is not None:

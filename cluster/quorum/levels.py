@@ -96,6 +96,16 @@ def stamping_level(code: int, count: int) -> int:
     return QUORUM if is_majority(code, count) else 1
 
 
+def blind_read_level(read: int, write: int, count: int, is_logged: bool) -> int:
+    """Return the level at which MSET or DEL reads, to stamp its writes and to find what it has to delete.
+
+    It hears every data centre only if the connection's reads do, since a refill can prevent that."""
+    level = stamping_level(write, count)
+    if level == 1 or (not is_logged and is_majority(read, count)):
+        return read
+    return QUORUM if level == EACH_QUORUM and read not in (ALL, EACH_QUORUM) else level
+
+
 def is_leased(wanted, count):
     """Whether a write that `wanted` of `count` replicas take meets every majority of them, so that it counts
     only when the holder of its partition knows of it (leases/leases.pyx)."""

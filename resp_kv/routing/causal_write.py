@@ -11,6 +11,8 @@ from cluster.quorum.failure import refusal
 from cluster.quorum.levels import stamping_level
 from cluster.requests.request import Sink
 
+POLL_MS = 2
+
 
 class CausalWrite(Sink):  # type: ignore[misc]  # a compiled class without a stub
     """Runs a KV.SET or KV.DEL with a context, and calls `then(encoded reply, Failure)` once."""
@@ -32,6 +34,8 @@ class CausalWrite(Sink):  # type: ignore[misc]  # a compiled class without a stu
         tally = request.tally
         if request.not_begun or tally.need.is_met(tally.acks | tally.refused):
             self.router.run(self.job, self.then)
+        elif tally.need.is_possible(tally.acks | tally.refused, tally.open):   # a refusal has ended the read
+            self.router.coordinator.env.call_later(POLL_MS, lambda: self.finished(request))
         elif request.text.code == "TIMEOUT":
             self.then(None, refusal(f"TIMEOUT too few replicas responded within {request.timeout_ms} ms "
                                     "(directive write-request-timeout)"))

@@ -24,7 +24,7 @@ from resp_kv.routing.execute.decoding cimport unpack
 
 from cluster.atomic.spanning import NOT_TOGETHER
 from cluster.quorum.failure import Cause, Failure, refusal
-from cluster.quorum.levels import LOCAL, QUORUM, stamping_level
+from cluster.quorum.levels import LOCAL, QUORUM, blind_read_level
 from cluster.quorum.outcome import MOVED_ON, NOT_MERGEABLE
 from resp_kv.routing.execute.job import NOBODY
 
@@ -139,7 +139,9 @@ cdef class RoutedJob(Task):
         if spans and self.leader is None:
             return self.answer(None, NOT_TOGETHER)
         if levels.read != (QUORUM if self.leader is None else self.leader.level) and job.is_blind():
-            levels = blind_levels(levels, self.coordinator.roster.plan_of(<bytes>job.stored[0]))
+            count = max(self.coordinator.roster.plan_of(<bytes>job.stored[0]).set_sizes())
+            levels = Levels(blind_read_level(levels.read, levels.write, count, self.leader is not None),
+                            levels.write, levels.read_timeout_ms, levels.write_timeout_ms, levels.flags)
         self.levels, self.keys, self.reads = levels, locked, job.reads(self.leader is not None)
         self.gathers = type(job) is not Job and job.gathers
         self.is_impatient, self.is_noted = job.of_many or spans, job.taker is not NOBODY
@@ -255,14 +257,6 @@ cdef class ReplySink(Sink):
 
     cdef int done(self, Request request) except -1:
         return pass_on(request, self.then)
-
-
-cdef Levels blind_levels(Levels levels, Plan plan):
-    """Return the Levels of a blind write. One to a quorum reads only to stamp its writes and to find what DEL
-    has to cover, so its write level decides how it reads."""
-    cdef int read = stamping_level(levels.write, max(plan.set_sizes()))
-    return levels if read == 1 else Levels(
-        read, levels.write, levels.read_timeout_ms, levels.write_timeout_ms, levels.flags)
 
 
 cdef bint spans_partitions(Roster roster, list stored) except -1:

@@ -128,3 +128,48 @@ def test_a_write_to_all_data_centres_follows_a_local_one(tmp_path, level, comman
         nodes.ask(0, f"KV.CONSISTENCY READ {level} WRITE {level}", command)
         nodes.repair()
         assert nodes.ask(0, "KV.CONSISTENCY READ ALL", "GET k") == shown
+
+
+@pytest.mark.parametrize("read", ["EACH_QUORUM", "ALL"])
+def test_del_without_a_log_keeps_a_stronger_read_level(tmp_path, read):
+    with closing(FaultyNodes(tmp_path, 6, dcs="aaabbb")) as nodes:
+        nodes.lose_frames(lambda frame: frame.target < 3)
+        assert nodes.ask(3, "KV.CONSISTENCY WRITE LOCAL_QUORUM", "SET k 1") == b"OK"
+        nodes.heal()
+        assert nodes.ask(0, f"KV.CONSISTENCY READ {read} WRITE LOCAL_QUORUM", "DEL k") == 1
+        nodes.repair()
+        assert nodes.ask(0, "KV.CONSISTENCY READ ALL", "EXISTS k") == 0
+
+
+@pytest.mark.parametrize("dcs, level", [("aab", "ALL"), ("aabb", "EACH_QUORUM")])
+@pytest.mark.parametrize("command", [CAUSAL, "MSET k last {k}2 x"])
+def test_a_refill_in_a_small_data_centre_stops_no_write(tmp_path, dcs, level, command):
+    with closing(FaultyNodes(tmp_path, len(dcs), dcs=dcs)) as nodes:
+        nodes[1].coordinator.replica.set_refilling(0, True)
+        assert isinstance(nodes.ask(0, f"KV.CONSISTENCY READ ONE WRITE {level}", command), bytes)
+        assert nodes.ask(2, "GET k") == b"last"
+
+
+@pytest.mark.parametrize("claim", ["XCLAIM s g d 0 1-1", "XAUTOCLAIM s g d 0 0"])
+def test_a_leader_whose_clock_is_behind_claims_without_an_idle_time(nodes, claim):
+    nodes.split([1, 2])
+    for number in (1, 2):
+        nodes[number].clock.now_ms += 450
+        nodes[number].rig.node.now_ms += 450
+    nodes.ask(1, "XADD s 1-1 f v", "XGROUP CREATE s g 0", "XREADGROUP GROUP g c STREAMS s >")
+    nodes.split([0, 2])
+    nodes.ask(0, claim)
+    assert nodes.ask(0, "XPENDING s g")[3] == [[b"d", b"1"]]
+
+
+@pytest.mark.parametrize("command", ["SET k 1 NX", "INCR k", "MSET k 1 {k}2 2"])
+def test_a_write_whose_read_finds_no_quorum_says_that_nothing_was_done(nodes, command):
+    nodes.ask(0, "INCR other")
+    nodes.lose_frames(lambda frame: frame.source == 0)
+    pending = nodes.begin(0, command)
+    nodes.wait_ms(100)
+    nodes.split([1, 2])
+    error = str(nodes.finish(pending))
+    assert error.startswith("NOQUORUM") and error.endswith("; nothing was done")
+    nodes.repair()
+    assert nodes.ask(0, "KV.GET k R 3")[1] == []

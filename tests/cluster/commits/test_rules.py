@@ -49,6 +49,10 @@ class Nodes(FaultyNodes):
         if not self.canary.tampers(self.nodes[target], source, source, frame):
             super().arrive(source, target, frame)
 
+    def wait_for_empty_logs(self):
+        """After this, a new leader has no entry to finish."""
+        self.wait_until(lambda: not any(one.log.count for node in self for one in node.leaders))
+
     def log_only_at(self, followers, leader, command):
         """Begin a command whose entry reaches only these followers, none of which is told to apply it."""
         self.lose_frames(lambda frame: frame.source == leader and (frame.kind == APPLY or (
@@ -174,6 +178,70 @@ def entries_and_promises_outlast_a_restart(nodes):
     assert nodes.balances() == BOTH
 
 
+def a_quorum_read_finds_what_was_acknowledged(nodes):
+    """TEN is chosen, but only the leader has applied it."""
+    nodes.lose_frames(lambda frame: frame.kind == APPLY)
+    pending = nodes.begin(0, TEN)
+    nodes.split([1, 2, 3, 4])
+    reply = nodes.finish(pending)
+    assert (reply, nodes.ask(2, "GET {t}a")) != (b"OK", b"100")
+    assert nodes.balances() == ONLY_TEN
+
+
+def a_read_does_not_show_staged_records_that_are_dropped_later(nodes):
+    nodes.mute_leader()
+    nodes.log_only_at([], 0, TEN)
+    reading = nodes.begin(1, "MGET {t}a {t}b")
+    nodes.split([1, 2])
+    assert nodes.ask(1, ONE) == b"OK"
+    assert nodes.balances() == ONLY_ONE
+    assert nodes.finish(reading) != [b"90", b"110"]
+
+
+def a_command_builds_on_the_entries_in_flight(nodes):
+    pending = [nodes.log_only_at([], 0, command) for command in (TEN, ONE)]
+    nodes.lose_frames()
+    nodes.deliver_late(nodes.lost)
+    assert [nodes.finish(one) for one in pending] == [b"OK", b"OK"]
+    assert nodes.balances() == BOTH
+
+
+def an_entry_is_applied_whole(nodes):
+    assert nodes.ask(0, TEN) == b"OK"
+    nodes.wait_for_empty_logs()
+    nodes.split([1, 2, 3, 4])
+    assert nodes.ask(1, "MGET {t}a {t}b") == [b"90", b"110"]
+
+
+def a_promise_outlasts_a_restart_before_the_first_entry_of_its_term(nodes):
+    """Node 2 votes for node 1 and restarts. Then it gets TEN, and after that ONE, which was built without
+    TEN."""
+    nodes.wait_for_empty_logs()
+    nodes.log_only_at([], 0, TEN)
+    nodes.down(0, seen_by=[1, 2])
+    pending = nodes.log_only_at([], 1, ONE)
+    nodes.restart(2)
+    nodes.lose_frames()
+    nodes.deliver_late([frame for frame in nodes.lost if frame[1] == 2])
+    assert nodes.finish(pending) == b"OK"
+    assert nodes.balances() == ONLY_ONE
+
+
+def a_new_leader_whose_clock_is_behind_overwrites_earlier_terms(nodes):
+    """The clock of node 1 is behind by more than an election takes, and by less than the permitted drift."""
+    for node in nodes:
+        node.clock.drift_ms_max = 10_000
+        node.clock.now_ms += 0 if node.number == 1 else 5000
+    assert nodes.ask(0, "MSET {t}a 90 {t}b 110") == b"OK"
+    nodes.wait_for_empty_logs()
+    nodes.split([1, 2])
+    assert nodes.ask(1, "MSET {t}b 109 {t}c 101") == b"OK"
+    nodes.wait_for_empty_logs()
+    nodes.split([0, 2])
+    assert nodes.ask(2, "MGET {t}a {t}b {t}c") == [b"90", b"109", b"101"]
+    assert nodes.balances() == BOTH
+
+
 HISTORIES = [
     (a_coordinator_that_is_cut_off_stores_nothing, "no-log", (3,)),
     (an_entry_that_is_not_chosen_is_not_applied, "early-apply", (3,)),
@@ -186,6 +254,12 @@ HISTORIES = [
     (a_new_replica_knows_the_term_before_an_old_one_leaves, "unsettled-move", (4, [0, 1, 2])),
     (a_move_settles_the_log_of_another_data_centre, "one-centre", (4, None, ["dc1", "dc2", "dc2", "dc2"])),
     (the_log_of_the_latest_term_wins, "own-log", (5,)),
+    (a_quorum_read_finds_what_was_acknowledged, "early-reply", (5,)),
+    (a_read_does_not_show_staged_records_that_are_dropped_later, "early-read", (3,)),
+    (a_command_builds_on_the_entries_in_flight, "unstaged", (3,)),
+    (an_entry_is_applied_whole, "partial-apply", (5,)),
+    (a_promise_outlasts_a_restart_before_the_first_entry_of_its_term, "lost-promise", (3,)),
+    (a_new_leader_whose_clock_is_behind_overwrites_earlier_terms, "wall-clock", (3,)),
 ]
 each_history = pytest.mark.parametrize("history, canary, layout", HISTORIES,
                                        ids=[history.__name__ for history, _, _ in HISTORIES])

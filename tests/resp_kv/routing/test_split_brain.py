@@ -1,9 +1,11 @@
 """Transactions and locks while nodes disagree about who coordinates. Node 0 is the first replica."""
 
+from contextlib import closing
+
 import pytest
 
 from resp_kv.routing.blocking.waiters import RENEW_MS
-from tests.resp_kv.faulty import nodes, transfer
+from tests.resp_kv.faulty import FaultyNodes, nodes, transfer
 from tests.resp_kv.rig import ReplyError
 
 __all__ = ["nodes"]
@@ -124,6 +126,23 @@ def test_no_command_fails_while_a_node_with_an_empty_disk_is_refilled(nodes, emp
         assert [nodes.ask(healthy, command) for command in commands] == [count] * 3
         assert nodes.ask(healthy, f"HSET h f{count} 1") == 1
         nodes.wait_ms(100)
+
+
+@pytest.mark.parametrize("through", [0, 3], ids=["replica", "fallback"])
+@pytest.mark.parametrize("deciding", [
+    ("SET {t}lock x NX",), (transfer("a", "b", 10),), TEN_BY_EXEC, ("WATCH {t}a",),
+], ids=["set nx", "script", "exec", "watch"])
+def test_fallbacks_serve_an_increment_but_no_command_that_decides(tmp_path, through, deciding):
+    with closing(FaultyNodes(tmp_path, 5, [0, 1, 2])) as five:
+        for node in five:
+            node.coordinator.defaults.sloppy = True
+            node.whole.hints.bytes_max, node.whole.hints.window_ms = 1 << 20, 60_000
+        five.open_accounts()
+        five.split([0, 3, 4])
+        refusal = str(five.ask(through, *deciding))
+        assert refusal.startswith("NOQUORUM") and "nothing was done" in refusal
+        assert five.ask(through, "INCR {t}c") == 101
+        assert (five.balances(), five.ask(through, "GET {t}lock")) == ((100, 100, 101), None)
 
 
 def test_an_error_does_not_count_a_replica_that_is_refilled(nodes):

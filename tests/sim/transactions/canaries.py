@@ -10,13 +10,23 @@
     unsettled-move   a move does not wait for an entry among the old and the new replicas
     one-centre       a move waits only for the logs in the data centre of the node that takes its steps
     no-log           commands go without the commit log
+    early-reply      a leader counts an entry as applied by a follower when it tells the follower to apply it
+    early-read       a forwarded MGET does not wait for the entries whose staged records it has read
+    unstaged         a leader's commands do not see its staged records
+    partial-apply    a follower that is told to apply an entry leaves out the last of its records
+    lost-promise     a restart forgets a promised term in which no entry was accepted
+    wall-clock       the dots that followers get are never ahead of the leader's wall clock
 """
 
-from cluster.bus.wire import HIGHER_TERM, LOGGED, QUIET, TOMBSTONE, frame_of, split_frame
+from cluster.bus.wire import APPLIED, HIGHER_TERM, LOGGED, QUIET, TOMBSTONE, frame_of, split_frame
 from cluster.commits.entries import join_entries, split_entries, tail_versions
+from cluster.commits.log import TERMS, TERMS_PREFIX
 from cluster.commits.logs import CommitLogs
-from cluster.commits.votes import Vote
+from cluster.commits.votes import MEMBER_BITS, Vote
+from cluster.versions.hlc import wall_ms
 from tests.sim import canaries
+
+FRAME_START = b"*4\r\n$1\r\n"
 
 
 def versions_in(body):
@@ -114,6 +124,73 @@ class NoLog(Honest, canaries.Offhand):
     pass
 
 
+class EarlyReply(Honest):
+    def sends(self, node, member, frame):
+        if frame[8:9] == b"T":
+            header = split_frame(frame)[2]
+            node.deliver(node.coordinator.receive_bytes, member, None, frame_of(
+                "A", request=header["request"], hlc=header["hlc"], since=header["since"], status=APPLIED))
+
+
+class EarlyRead(Honest):
+    """While the command runs, no entry seems to be in flight. The leader must hold its leases."""
+
+    def tampers(self, node, member, link, frame):
+        if b"MGET" not in frame:
+            return False
+        hidden = [(leader.queue, leader.queue[:]) for leader in node.leaders]
+        for queue, _ in hidden:
+            queue.clear()
+        node.coordinator.receive_bytes(member, link, frame)
+        node.coordinator.depart()
+        for queue, entries in hidden:
+            queue[:0] = entries
+        return True
+
+
+class Unstaged(Honest):
+    def sends(self, node, member, frame):
+        for leader in node.leaders:
+            leader.staged.clear()
+
+
+class PartialApply(Rewriting):
+    kind = "T"
+
+    def rewrite(self, header, body):
+        return body.rpartition(FRAME_START)[0] or body     # each record is a frame of its own
+
+
+class LostPromise(Honest):
+    class logs_class(CommitLogs):
+        def use_plans(self, plans, has_lost_disk):
+            store = self.coordinator.env.store
+            for group in range(2 * len(plans)):
+                key = TERMS_PREFIX + group.to_bytes(4, "big")
+                stamp, record = store.fetch_stamped(key)
+                if record is not None and group not in self.leaders:
+                    _, accepted, may_vote = TERMS.unpack(record)
+                    store.keep(key, stamp + 1, TERMS.pack(accepted, accepted, may_vote))
+            super().use_plans(plans, has_lost_disk)
+
+
+class WallClock(Rewriting):
+    kind = "a"
+
+    def rewrite(self, header, body):
+        return join_entries([(head, self.stamped_again(head["term"], records))
+                             for head, records in split_entries(body)])
+
+    def stamped_again(self, term, records):
+        now_ms = self.world.nodes[term % (1 << MEMBER_BITS)].clock.now_ms
+        for version in tail_versions(records):
+            hlc = version.hlc - (max(wall_ms(version.hlc) - now_ms, 0) << 16)
+            records = records.replace(version.hlc.to_bytes(8, "little"), hlc.to_bytes(8, "little"))
+        return records
+
+
 CANARIES = {"": Honest, "hidden-entries": HiddenEntries, "own-log": OwnLog, "lower-term": LowerTerm,
             "gap": Gap, "no-lease": NoLease, "early-apply": EarlyApply, "lost-disk": LostDisk,
-            "unsettled-move": UnsettledMove, "one-centre": OneCentre, "no-log": NoLog}
+            "unsettled-move": UnsettledMove, "one-centre": OneCentre, "no-log": NoLog,
+            "early-reply": EarlyReply, "early-read": EarlyRead, "unstaged": Unstaged,
+            "partial-apply": PartialApply, "lost-promise": LostPromise, "wall-clock": WallClock}

@@ -98,6 +98,10 @@ def test_a_member_that_was_declared_dead_and_still_runs_ends_its_move():
     assert failure_of(SCENARIOS["tempest"](2000430)) is None
 
 
+def test_a_delete_whose_connection_broke_may_explain_a_later_nil():
+    assert failure_of(SCENARIOS["tempest"](21003503)) is None
+
+
 def test_a_get_is_not_judged_by_the_forwarded_reads_of_other_clients():
     assert failure_of(SCENARIOS["hedged"](37)) is None
 

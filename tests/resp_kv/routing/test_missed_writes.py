@@ -4,17 +4,12 @@ from contextlib import closing
 
 import pytest
 
-from tests.resp_kv.faulty import FaultyNodes
+from tests.resp_kv.faulty import FaultyNodes, nodes
+
+__all__ = ["nodes"]
 
 CAUSAL = "KV.SET", "k", "last", "CONTEXT", ""
 MAJORITIES = [(), ("W", 2), ("W", 3), ("LEVEL", "ALL"), ("LEVEL", "LOCAL_QUORUM"), ("LEVEL", "EACH_QUORUM")]
-
-
-@pytest.fixture
-def nodes(tmp_path):
-    made = FaultyNodes(tmp_path)
-    yield made
-    made.close()
 
 
 def write_past_node_2(nodes, command):

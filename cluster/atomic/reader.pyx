@@ -2,7 +2,7 @@
 
 from cluster.atomic.view import state_of_nothing
 from cluster.bus.wire cimport INTENT, SOLE
-from cluster.quorum.failure import Failure, refusal
+from cluster.quorum.failure import Failure, as_failure, refusal
 from cluster.requests.request cimport Sink
 from cluster.versions.causal import Copy
 from cluster.versions.state cimport State, from_record, merge
@@ -68,6 +68,7 @@ cdef class KeyReader:
 
     def read_failed(self, text):
         """A command that has locked keys may be a write, whose client has to know the outcome."""
+        text = as_failure(text)
         if self.keys and text.code == "NOQUORUM" and not text.definite:
             text = refusal(text)
         self.error = self.error or text

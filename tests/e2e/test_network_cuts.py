@@ -43,8 +43,12 @@ def sloppy_nodes(tmp_path_factory):
 
 
 def whole(cluster):
+    """A connection that still looks sound may be about to end for its retransmissions, so each node has to
+    get answers first."""
     cluster.network.heal()
     cluster.mend()
+    eventually(lambda: outcome(cluster.catch_up) is None, 60)
+    cluster.wait_for("ok")
 
 
 @pytest.fixture

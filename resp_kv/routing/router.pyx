@@ -7,51 +7,42 @@ or join a batch, and are answered through a PendingReply of their connection. No
 import logging
 from functools import partial
 
-from cluster.placement.keys cimport KEY_BYTES_MAX
 from cluster.requests.remote cimport IncomingCommand
-from libc.stdint cimport uint64_t
 from resp_kv.commands.row cimport (
-    BLOCKING, EXEC, FLUSH, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, SCRIPT, SORT, WATCH,
-    Command,
-)
-from resp_kv.routing.execute.command_keys cimport (
-    are_together, has_pattern, is_crossing, is_in_whole, locked_by, named_by)
+    BLOCKING, EXEC, FLUSH, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, WATCH, Command)
+from resp_kv.routing.admission cimport check_map, job_of, note_writes, silent, touches_others
+from resp_kv.routing.execute.command_keys cimport are_together, is_crossing, locked_by, named_by
 from resp_kv.routing.execute.executor cimport execute_incoming
 from resp_kv.routing.execute.forwarding cimport RoutedJob, route_job
-from resp_kv.routing.execute.job cimport Job, make_job
+from resp_kv.routing.execute.job cimport Job
 from resp_kv.routing.pipeline.batches cimport Batches, enqueue, may_join
 from resp_kv.routing.pipeline.pipeline cimport PendingReply, Pipeline, check_slot, slot_in
+from resp_kv.routing.transactions cimport start_transaction
 
-from cluster.errors import StoreError
 from cluster.placement.databases import is_whole, shown, whole_in
 from cluster.placement.keys import slot_of
-from cluster.quorum.levels import QUORUM, BadLevel
-from resp_kv.commands.connections.transactions import WATCH_REFUSED, end
-from resp_kv.commands.permission import check_again
+from cluster.quorum.levels import BadLevel
+from resp_kv.commands.connections.transactions import WATCH_REFUSED
 from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.errors import CommandError
-from resp_kv.resp.encoding import elements_of, encoded_reply
-from resp_kv.resp.values import BLOCKED, OK
+from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.causal_write import CausalWrite
 from resp_kv.routing.durability.counting import Durability
 from resp_kv.routing.durability.questions import DURABILITY
-from resp_kv.routing.execute.command_keys import is_on_the_map
-from resp_kv.routing.execute.decoding import may_go_without_keys
-from resp_kv.routing.execute.forwarding import ReplySink
-from resp_kv.routing.execute.job import dot_of
+from resp_kv.routing.execute.command_keys import KEY_TOO_LONG
+from resp_kv.routing.flush import start_flush
 from resp_kv.routing.migrate import ClusterMigration
 from resp_kv.routing.move import CrossDatabaseMove
-from resp_kv.routing.pipeline.batches import BATCH_COMMANDS_MAX
 from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
 from resp_kv.routing.redirects import Redirects
 from resp_kv.routing.scan.all_nodes import SCAN_REQUEST, ClusterScans
-from resp_kv.routing.scatter import ScatterGather, gather_parts
+from resp_kv.routing.scatter import gather_parts
+from resp_kv.routing.transactions import note_watched
 
 log = logging.getLogger(__name__)
 
 CROSS_SLOT = "CROSSSLOT Keys in request don't hash to the same slot"
 SHARDED = frozenset(("spublish", "ssubscribe"))
-KEY_TOO_LONG = f"ERR a key has at most {KEY_BYTES_MAX} bytes"
 
 
 class Router:
@@ -218,72 +209,13 @@ class Router:
                         "single Redis find all keys together in the databases '%s' "
                         "(cluster-whole-databases): redis://HOST:PORT/1", what, shown(self.whole_databases()))
 
-    # -- transactions -------------------------------------------------------------------------
-
-    def start_transaction(self, client):
-        cdef Pipeline pipeline = client.pipeline
-        transaction = client.transaction
-        if transaction is None or transaction.broken or client.watched is WATCH_REFUSED:
-            return LOCAL
-        client.reads_one_replica = False
-        cdef Job job = job_of(client, pipeline, None, None)
-        job.queued, job.watched, job.is_transaction = list(transaction.queued), dict(client.watched), True
-        try:
-            db = self.check_transaction(client, job)
-            check_map(pipeline, job.stored, True)
-        except CommandError:
-            end(client)
-            raise
-        if not job.stored:
-            return LOCAL
-        if transaction.writes:
-            note_writes(pipeline, job.stored, job.levels.write)
-        others = any([touches_others(row, args, job.stored) for row, args in job.queued])
-        if not (job.watched or job.is_serial() or db != client.db or len(job.queued) > BATCH_COMMANDS_MAX):
-            if not enqueue(pipeline, job, others, silent(client)):
-                return WAIT
-            count_queued(client, job)
-            end(client)
-            return STARTED
-        pending = (pipeline.reserve_exclusive(silent(client)) if others or db != client.db
-                   else pipeline.reserve(job.stored, silent(client)))
-        if pending is None:
-            return WAIT
-        count_queued(client, job)
-        end(client)
-        client.select(db)
-        resolve = (<object>pending).resolve
-        self.run(job, resolve if db == job.db else partial(undo_select, job, resolve))
-        return STARTED
-
-    def check_transaction(self, client, Job job):
-        """Find the stored keys of a transaction, and return the database that it selects last. Raises
-        CommandError unless one leader can run all of it. That knows none of this node's users."""
-        cdef Command row
-        try:
-            job.stored, db, named = job.named(self.node.keyspaces)
-        except ValueError:
-            raise CommandError(KEY_TOO_LONG) from None
-        for (row, _), own in zip(job.queued, named, strict=True):
-            if row.route == FLUSH or (job.stored and not own and not may_go_without_keys(row)):
-                raise CommandError(f"EXECABORT '{row.name}' is not possible inside a transaction on a "
-                                   "cluster: it runs at the coordinator of its keys")
-        try:
-            for row, args in job.queued if job.stored and client.restricted else []:
-                check_again(client, row, args)
-        except CommandError as error:
-            raise CommandError(f"EXECABORT Transaction discarded because of: {error.text}") from None
-        if job.stored and not are_together(job.stored):
-            raise self.cross_slot(client)
-        return db
-
     # -- commands on whole databases and on all nodes -----------------------------------------
 
     def start_without_keys(self, client, Command row, list args):
         if client.on_cluster_port and row.name in SHARDED:
             check_channels(client.pipeline, row, args)
         if row.route == FLUSH:
-            return self.start_flush(client, row, args)
+            return start_flush(self, client, row, args)
         if row.route == SCAN and not self.scans.is_local(client, row, args):
             return self.start_scan(client, row, args, self.scans.start)
         if row.route == LISTENERS and client.db == 0 and self.node.channels.elsewhere.members:
@@ -295,25 +227,6 @@ class Router:
         if pending is None:
             return WAIT
         start(client, row, args, pending.resolve)
-        return STARTED
-
-    def start_flush(self, client, row, args):
-        if len(args) > 2 or (len(args) == 2 and args[1].upper() not in (b"ASYNC", b"SYNC")):
-            return LOCAL           # its handler has the words for it
-        pending = client.pipeline.reserve_exclusive(silent(client))
-        if pending is None:
-            return WAIT
-        note_flush(client.pipeline)
-        keyspaces = [client.keyspace] if row.name == "flushdb" else self.node.keyspaces
-        gathered = ScatterGather(len(keyspaces), lambda replies, error: pending.resolve(
-            None if error is not None else encoded_reply(OK, False), error))
-        for number, keyspace in enumerate(keyspaces):
-            then = gathered.slot(number)
-            try:
-                self.coordinator.sweep(keyspace.database, ReplySink(then),
-                                       client.pipeline.write_timeout_ms)
-            except StoreError as error:
-                then(None, error.text)
         return STARTED
 
 
@@ -343,7 +256,7 @@ cdef object route(router, client, Pipeline pipeline, Command row, list args):
     if is_answered_here(client, pipeline, row, args):
         return HERE
     if row.route == EXEC:
-        return router.start_transaction(client)
+        return start_transaction(router, client)
     if client.transaction is not None:
         return LOCAL                       # the handlers of WATCH and MULTI refuse it
     if stored is None:
@@ -360,16 +273,6 @@ cdef list stored_keys(router, client, Command row, list args):
         raise CommandError(KEY_TOO_LONG) from None
 
 
-cdef int check_map(Pipeline pipeline, list stored, bint is_write) except -1:
-    """Raise CommandError MOVED unless a command with these stored keys is served here."""
-    if not (pipeline.checked_slots and stored and is_on_the_map(stored)):
-        return 0
-    if are_together(stored):
-        return check_slot(pipeline, slot_in(stored[0]), is_write)
-    pipeline.redirection.check_order(pipeline.owner, {slot_in(key) for key in stored})
-    return 0
-
-
 cdef int check_channels(Pipeline pipeline, Command row, list args) except -1:
     """Raise CommandError MOVED unless a cluster client's command for shard channels is served here."""
     slots = set(map(slot_of, args[1:2] if row.name == "spublish" else args[1:]))
@@ -381,27 +284,6 @@ cdef int check_channels(Pipeline pipeline, Command row, list args) except -1:
 cdef bint may_read_one_replica(client, Pipeline pipeline, list stored) except -1:
     """Return whether READONLY applies to a command. It does not at the master of one of its keys."""
     return not client.on_cluster_port and not any([pipeline.own_slots[slot_in(key)] for key in stored])
-
-
-cdef int count_queued(client, Job job) except -1:
-    """Count the commands of a transaction like all others: at the node of their client."""
-    cdef Command row
-    for row, _ in job.queued:
-        row.calls += 1
-    client.node.traffic.commands += len(job.queued)
-    return 0
-
-
-cdef Job job_of(client, Pipeline pipeline, Command row, list args):
-    cdef Job job = make_job(row, args, client.db, client.resp, client,
-                            pipeline.levels(client.reads_one_replica))
-    # WATCH may have seen a SET that only the leader has so far, and EXEC would not notice an older read.
-    job.must_lock = row is not None and not row.is_write and bool(client.watched)
-    if row is not None and row.demand is not None:
-        demand = row.demand(args)
-        job.levels, job.anywhere = demand.over(job.levels), demand.anywhere
-        pipeline.named_level = job.levels.write if row.is_write else job.levels.read
-    return job
 
 
 cdef bint is_answered_here(client, Pipeline pipeline, Command row, list args) except -1:
@@ -418,48 +300,3 @@ cdef bint is_answered_here(client, Pipeline pipeline, Command row, list args) ex
         if not pipeline.is_here(keyspace, key, level):
             return False
     return True
-
-
-cdef bint touches_others(Command row, list args, list stored) except -1:
-    """Return whether a command may touch keys that it does not name."""
-    return row.route == SCRIPT or row.route == SCAN or (
-        row.route == SORT and is_in_whole(stored[0]) and has_pattern(args))
-
-
-cdef int note_writes(Pipeline pipeline, list stored, int level) except -1:
-    for key in stored:
-        pipeline.note_write(key, level)
-    return 0
-
-
-cdef int note_flush(Pipeline pipeline) except -1:
-    """A sweep is a write of all slots, which a majority of each key's replicas acknowledges."""
-    pipeline.note_write(b"\0", QUORUM)
-    pipeline.written_slots = pipeline.recent_slots = ~<uint64_t>0
-    pipeline.has_flushed = True
-    return 0
-
-
-def undo_select(Job job, then, reply, error):
-    """Return to the database in which a transaction began if it has not run, and tell its client."""
-    if error is not None or reply.startswith((b"*-1", b"_", b"-")):
-        job.home.select(job.db)
-    then(reply, error)
-
-
-def note_watched(Job job, then, reply, error):
-    """Keep the dots that a WATCH has found, or that it has failed, and tell its client."""
-    if error is None and reply.startswith(b"*"):
-        seen = {(job.db, key): dot_of(element.split()[1:])
-                for key, element in zip(job.args[1:], elements_of(reply))}
-        if job.home.watched is not WATCH_REFUSED:
-            job.home.watched = seen | job.home.watched
-        reply = encoded_reply(OK, False)
-    else:
-        job.home.watched = WATCH_REFUSED
-    then(reply, error)
-
-
-cdef bint silent(client) except -1:
-    """Whether CLIENT REPLY swallows the reply."""
-    return client.reply_mode != "on"

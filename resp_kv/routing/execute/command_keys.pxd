@@ -12,3 +12,4 @@ cpdef bint is_crossing(Command row, list stored) except -1
 cpdef list locked_by(Command row, list stored)
 cpdef bint is_in_whole(bytes stored) except -1
 cdef bint has_pattern(list args) except -1
+cdef bint is_on_the_map(list stored) except -1

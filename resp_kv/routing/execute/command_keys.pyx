@@ -8,11 +8,13 @@ What changes as one is a slot, or a whole database (cluster/placement/keys.pyx).
 """
 
 from cluster.placement.databases import is_whole
-from cluster.placement.keys cimport WHOLE, stored_key, unit_of
+from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, stored_key, unit_of
 from libc.stdint cimport int64_t
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.commands.row cimport ONE_KEY, SCAN, SCRIPT, TWO_DATABASES
 from resp_kv.messages.observers import places_in
+
+KEY_TOO_LONG = f"ERR a key has at most {KEY_BYTES_MAX} bytes"
 
 
 cpdef list named_by(keyspaces, db, Command row, list args):
@@ -61,7 +63,7 @@ cdef bint has_pattern(list args) except -1:
     return any([b"*" in word for word in args[2:]])
 
 
-def is_on_the_map(stored):
+cdef bint is_on_the_map(list stored) except -1:
     """Whether CLUSTER SLOTS tells where these are. Cluster clients know database 0 alone; others would take
     MOVED for an error."""
     return stored[0][3] == 0

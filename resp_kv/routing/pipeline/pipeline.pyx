@@ -283,6 +283,12 @@ cdef class Pipeline:
         self.written_slots |= self.recent_slots
         self.written_levels |= <uint64_t>1 << (level & 63)
 
+    def note_flush(self):
+        """A flush is a write of all slots, which a majority of each key's replicas acknowledges."""
+        self.note_write(b"\0", level_codes.QUORUM)
+        self.written_slots = self.recent_slots = ~<uint64_t>0
+        self.has_flushed = True
+
     # -- all other commands -------------------------------------------------------------------
 
     cdef Levels levels(self, bint readonly):

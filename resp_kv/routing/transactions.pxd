@@ -1,0 +1,1 @@
+cdef object start_transaction(router, client)

@@ -111,7 +111,11 @@ cdef class Fields:
         """(name, value) number `index` in an order that stays while nothing changes."""
         cdef Place place
         if self.few is not None:
-            return list(self.few.items())[index]
+            for name, value in self.few.items():
+                if index == 0:
+                    return name, value
+                index -= 1
+            raise IndexError
         place = self.many.at(index)
         return <object>item_at(place).text, <object>item_at(place).value
 

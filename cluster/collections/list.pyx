@@ -13,7 +13,9 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 
 cdef enum:
     POSITION_BYTES = 16
-    BETWEEN_BYTES_MAX = 64         # then the whole list gets new positions
+    BETWEEN_BYTES_MAX = 64         # then its neighbours get new positions
+    RADIUS_FACTOR = 4
+    GAINED_BYTES = 8               # more for each wider range that is renumbered
 
 MIDDLE = 1 << 63
 
@@ -122,26 +124,41 @@ cdef class List(Collection):
 
     def insert(self, index, value, stamp):
         """Put a value before the one at `index`, or at the right end."""
-        self.put_between(self.position(index - 1), self.position(index), value, stamp)
+        if self.put_between(index, [value], stamp) > BETWEEN_BYTES_MAX:
+            self.renumber(index, stamp)
 
     def replace(self, index, value, stamp):
         """Put a value in the place of the one at `index`."""
-        low, high = self.position(index - 1), self.position(index + 1)
         self.remove(index)
-        self.put_between(low, high, value, stamp)
+        self.insert(index, value, stamp)
 
-    def put_between(self, low, high, value, stamp):
-        """`low` and `high`: positions of neighbours, None beyond an end."""
+    def put_between(self, index, values, stamp):
+        """Put values before the one at `index`. Return the length of the text before their positions."""
+        low, high = self.position(index - 1), self.position(index)
         if low is None or high is None:
-            self.push([value], low is None, stamp)
-            return
+            self.push(values[::-1] if low is None else values, low is None, stamp)
+            return 0
         text = between(low, high)
-        hlc, actor = stamp()
-        self.store(text + position_of(MIDDLE + hlc, actor), value)
-        if len(text) > BETWEEN_BYTES_MAX:
-            values = self.slice(0, self.tree.size)
-            self.cut(0, self.tree.size)
-            self.push(values, False, stamp)
+        for value in values:
+            hlc, actor = stamp()
+            self.store(text + position_of(MIDDLE + hlc, actor), value)
+        return len(text)
+
+    def renumber(self, index, stamp):
+        """Give shorter positions to the values around `index`. The wider the range, the more room it has to
+        gain, so that wide ones are rare (Bender et al., "Two simplified algorithms for maintaining order in a
+        list", 2002)."""
+        radius, bytes_max = RADIUS_FACTOR, BETWEEN_BYTES_MAX
+        while True:
+            bytes_max = max(bytes_max - GAINED_BYTES, POSITION_BYTES)
+            start, end = max(index - radius, 0), min(index + radius, self.tree.size)
+            low, high = self.position(start - 1), self.position(end)
+            if low is None or high is None or len(between(low, high)) <= bytes_max:
+                break
+            radius *= RADIUS_FACTOR
+        values = self.slice(start, end)
+        self.cut(start, end)
+        self.put_between(start, values, stamp)
 
     cdef bytes position(self, Py_ssize_t index):
         cdef Place place = self.tree.at(index)

@@ -44,6 +44,8 @@ def draw(collection, count):
         return [collection.at(index) for index in random.sample(range(size), count)]
     if -count > DRAWS_MAX:
         raise CommandError(TOO_MANY_DRAWS)
+    if -count > size:
+        return random.choices(draw(collection, size), k=-count)
     return [collection.at(index) for index in random.choices(range(size), k=-count)]
 
 

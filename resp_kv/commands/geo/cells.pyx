@@ -5,11 +5,16 @@ All cells of one size are runs of scores: a search looks through the few that co
 are those of the Mercator projection, up to 85.05 degrees, and the earth is a ball: both as Redis has it.
 """
 
+from cluster.collections.sorted_set cimport SortedSet, number_of
+from cluster.collections.tree cimport Place, Tree, item_at, reach, step
 from libc.math cimport M_PI, asin, cos, fabs, sin, sqrt
 from libc.stdint cimport uint64_t
 
 cdef enum:
     STEPS = 26
+
+cdef struct Position:
+    double longitude, latitude
 
 CELLS_MAX = 16                     # that a search looks through, on each side of the date line
 LONGITUDE_MAX, LATITUDE_MAX = 180.0, 85.05112878
@@ -49,14 +54,20 @@ def score_of(double longitude, double latitude):
     return <double>encoded(longitude, latitude, LATITUDES)
 
 
-def position_of(double score):
-    """(longitude, latitude) of the middle of a score's cell."""
+cdef Position middle_of(double score) noexcept:
     cdef uint64_t bits = <uint64_t>score
     cdef double up = gathered(bits), across = gathered(bits >> 1), steps = 1 << STEPS
     cdef double west = -180 + across / steps * 360, east = -180 + (across + 1) / steps * 360
     cdef double south = -LATITUDES + up / steps * (2 * LATITUDES)
     cdef double north = -LATITUDES + (up + 1) / steps * (2 * LATITUDES)
-    return min(max((west + east) / 2, -180), 180), min(max((south + north) / 2, -LATITUDES), LATITUDES)
+    return Position(min(max((west + east) / 2, -180), 180),
+                    min(max((south + north) / 2, -LATITUDES), LATITUDES))
+
+
+def position_of(double score):
+    """(longitude, latitude) of the middle of a score's cell."""
+    cdef Position middle = middle_of(score)
+    return middle.longitude, middle.latitude
 
 
 def geohash_of(double score):
@@ -71,12 +82,13 @@ cdef double radians(double degrees) noexcept nogil:
     return degrees * (M_PI / 180)
 
 
-def distance_north(double one, double other):
+cdef double distance_north(double one, double other) noexcept:
     """Metres between two latitudes."""
     return EARTH_RADIUS_M * fabs(radians(other) - radians(one))
 
 
-def distance(double longitude, double latitude, double other_longitude, double other_latitude):
+cpdef double distance(double longitude, double latitude, double other_longitude,
+                      double other_latitude) noexcept:
     """Metres between two positions, by the haversine formula."""
     cdef double north = radians(latitude), other_north = radians(other_latitude)
     cdef double across = sin((radians(other_longitude) - radians(longitude)) / 2)
@@ -84,6 +96,37 @@ def distance(double longitude, double latitude, double other_longitude, double o
     if across == 0:
         return EARTH_RADIUS_M * fabs(other_north - north)
     return 2 * EARTH_RADIUS_M * asin(sqrt(up * up + cos(north) * cos(other_north) * across * across))
+
+
+def find_places(SortedSet zset, double longitude, double latitude, double half_width_m, double half_height_m,
+                bint is_circle, Py_ssize_t count):
+    """Return [(metres away, score, member), ...] of the places in a box around a position, or in the circle
+    that fits the box. It stops at the first `count` unless that is 0. Raises NeedsDisk and StoreError."""
+    cdef Tree order = zset.ordered()
+    cdef list found = []
+    cdef Place place
+    cdef Position there
+    cdef Py_ssize_t rank
+    cdef double first, end, away
+    for first, end in covering(longitude, latitude, half_width_m, half_height_m):
+        rank = order.rank(number_of(first), None, False)
+        place.leaf = NULL
+        while reach(order, &place, rank) and item_at(place).number < number_of(end):
+            score, member = <object>item_at(place).value, <object>item_at(place).text
+            step(&place)
+            rank += 1
+            there = middle_of(score)
+            if not is_circle and (distance_north(there.latitude, latitude) > half_height_m or distance(
+                    there.longitude, there.latitude, longitude, there.latitude) > half_width_m):
+                continue
+            away = distance(longitude, latitude, there.longitude, there.latitude)
+            if is_circle and away > half_width_m:
+                continue
+            found.append((away, score, member))
+            if len(found) == count:
+                return found
+            order.expect(len(found))
+    return found
 
 
 def covering(double longitude, double latitude, double half_width_m, double half_height_m):

@@ -1,7 +1,7 @@
 """Places within a circle or a box: GEOSEARCH, and the older GEORADIUS with its four forms."""
 
 from functools import partial
-from operator import attrgetter
+from operator import itemgetter
 
 from cluster.collections.sorted_set import SortedSet
 from resp_kv.commands import parsing
@@ -22,15 +22,6 @@ from resp_kv.commands.table import KEY, arg
 from resp_kv.errors import CommandError, SyntaxFault
 
 NO_SUCH_MEMBER = "ERR could not decode requested zset member"
-
-
-class Place:
-    """A member that was found; `away` in metres."""
-
-    __slots__ = ("member", "score", "position", "away")
-
-    def __init__(self, member, score, position, away):
-        self.member, self.score, self.position, self.away = member, score, position, away
 
 
 class Search:
@@ -91,7 +82,7 @@ class Search:
             elif shapes and token == b"STOREDIST" and self.target is not None:
                 self.store_distance = True
             else:
-                at += self.take_shape(token, words[at + 1:]) if shapes else refuse()
+                at += self.take_shape(token, words[at + 1:at + 4]) if shapes else refuse()
             at += 1
 
     def take_shape(self, token, words):
@@ -126,55 +117,37 @@ class Search:
     # -- the search itself --------------------------------------------------------------------
 
     def found(self):
-        """The Places, sorted and counted as asked."""
+        """Return [(metres away, score, member), ...], sorted and counted as asked."""
         if not len(self.zset):
             return []
-        places = []
         half_width = self.radius if self.width is None else self.width / 2
         half_height = self.radius if self.height is None else self.height / 2
-        for start, end in cells.covering(*self.centre, half_width, half_height):
-            first = self.zset.below(start, False)
-            for member, score in self.zset.slice(first, self.zset.below(end, False) - first):
-                position = cells.position_of(score)
-                if self.holds(position):
-                    places.append(Place(member, score, position, cells.distance(*self.centre, *position)))
-                    if self.any and len(places) == self.count:
-                        return self.sorted(places)
-        if len(places) > 1 and self.order is None and not self.count:
+        places = cells.find_places(self.zset, *self.centre, half_width, half_height, self.width is None,
+                                   self.count if self.any else 0)
+        if self.order is not None or (self.count and not self.any):
+            places.sort(key=itemgetter(0), reverse=self.order == b"DESC")
+        elif len(places) > 1 and not self.count:
             order = order_around(self.centre, half_width, half_height, self.radius)
-            return sorted(places, key=lambda place: (order(place.position), place.score))
-        return self.sorted(places)[:self.count or None]
-
-    def sorted(self, places):
-        if self.order is None and self.any:
-            return places
-        return sorted(places, key=attrgetter("away"), reverse=self.order == b"DESC")
-
-    def holds(self, position):
-        (longitude, latitude), (east, north) = position, self.centre
-        if self.width is None:
-            return cells.distance(east, north, longitude, latitude) <= self.radius
-        return (cells.distance_north(latitude, north) <= self.height / 2
-                and cells.distance(longitude, latitude, east, latitude) <= self.width / 2)
+            places.sort(key=lambda place: (order(cells.position_of(place[1])), place[1]))
+        return places[:self.count or None]
 
     def reply(self, client):
         places = self.found()
         if self.target is not None:
-            return store(client, self.target, [
-                (place.member, place.away / self.metres if self.store_distance else place.score)
-                for place in places])
+            return store(client, self.target, [(member, away / self.metres if self.store_distance else score)
+                                               for away, score, member in places])
         if not (self.with_distance or self.with_hash or self.with_position):
-            return [place.member for place in places]
-        return [self.described(client, place) for place in places]
+            return [member for _, _, member in places]
+        return [self.described(client, *place) for place in places]
 
-    def described(self, client, place):
-        shown = [place.member]
+    def described(self, client, away, score, member):
+        shown = [member]
         if self.with_distance:
-            shown.append(shown_distance(place.away / self.metres))
+            shown.append(shown_distance(away / self.metres))
         if self.with_hash:
-            shown.append(int(place.score))
+            shown.append(int(score))
         if self.with_position:
-            shown.append(shown_position(client, place.position))
+            shown.append(shown_position(client, cells.position_of(score)))
         return shown
 
 

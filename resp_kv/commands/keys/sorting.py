@@ -80,16 +80,32 @@ def check_elsewhere(client, option, args, *, reads_keys=True):
         raise CommandError(NOT_ALLOWED.format(option))
 
 
-def elements_of(client, key):
-    """(elements in their own order, whether they have one)."""
+def elements_of(client, key, options):
+    """Return the elements in the wanted order, as far as LIMIT chooses them."""
     value = whole_value(client, key)
     if value is None:
-        return [], True
+        value = List()
     if isinstance(value, bytes) or value.name not in ("list", "set", "zset"):
         raise WrongType
+    if value.name == "set":
+        if options.in_order_already:
+            if options.target is None and client.source != "lua":
+                return options.chosen(value.members())
+            options.by, options.alphabetic = None, True        # the same order on every node
+        return options.chosen(in_order(client, options, value.members()))
+    if not options.in_order_already:
+        return options.chosen(in_order(client, options, slice_of(value, 0, len(value))))
+    ranks = options.chosen(range(len(value)))
+    if options.descending:
+        return slice_of(value, len(value) - ranks.stop, len(ranks))[::-1]
+    return slice_of(value, ranks.start, len(ranks))
+
+
+def slice_of(value, start, count):
+    """Return `count` elements of a list or a sorted set from a rank on."""
     if value.name == "zset":
-        return [member for member, _ in value.slice(0, len(value))], True
-    return (value.members(), False) if value.name == "set" else (value.slice(0, len(value)), True)
+        return [member for member, _ in value.slice(start, count)]
+    return value.slice(start, start + count)
 
 
 class Pattern:
@@ -149,14 +165,7 @@ def _sort(client, args, *, storing):
     options = SortOptions(client, args, storing=storing)
     if options.target is not None:
         client.keyspace.need([options.target])
-    found, has_order = elements_of(client, args[1])
-    if options.in_order_already and (has_order or (options.target is None and client.source != "lua")):
-        found = found[::-1] if options.descending and has_order else found
-    else:
-        if options.in_order_already:            # a set, stored or in a script: in the same order everywhere
-            options.by, options.alphabetic = None, True
-        found = in_order(client, options, found)
-    found = options.chosen(found)
+    found = elements_of(client, args[1], options)
     if options.get:
         ReplyBudget(client).charge(None, len(found) * len(options.get))
         budget, of_pattern = ReplyBudget(client), {}

@@ -39,8 +39,23 @@ def union(sets):
 
 def difference(sets):
     first, *others = sets
-    return [member for member in first.members()
-            if not any(member in other for other in others)]
+    return [] if any(other is first for other in others) else in_none_of(first.members(), others)
+
+
+def in_none_of(members, collections):
+    """Return the members that none of these sets and sorted sets has. Each collection is either listed or
+    asked for the remaining members, whichever is less work, so the cost is at most their total size."""
+    remaining = dict.fromkeys(members)
+    for collection in collections:
+        if len(collection) >= len(remaining):
+            remaining = {member: None for member in remaining if member not in collection}
+        elif isinstance(collection, Set):
+            for member in collection.members():
+                remaining.pop(member, None)
+        else:
+            for member, _ in collection.items():
+                remaining.pop(member, None)
+    return list(remaining)
 
 
 def _pair(name, combine, what, complexity):
@@ -69,7 +84,7 @@ _pair("sinter", intersection, "the members that all of several sets have",
       "O(N*M), N the size of the smallest set, M the number of sets")
 _pair("sunion", union, "the members that any of several sets has", "O(N), N the number of all members")
 _pair("sdiff", difference, "the members of the first set that no other has",
-      "O(N*M), N the size of the first set, M the number of sets")
+      "O(N), N the number of all members")
 
 
 CARDINALITY = dict(

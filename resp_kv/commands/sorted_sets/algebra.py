@@ -8,7 +8,7 @@ from cluster.collections.sorted_set import SortedSet
 from cluster.errors import WrongType
 from resp_kv.commands import elements, parsing
 from resp_kv.commands.doubles import double
-from resp_kv.commands.sets.algebra import CARDINALITY, count_common
+from resp_kv.commands.sets.algebra import CARDINALITY, count_common, in_none_of
 from resp_kv.commands.sorted_sets.ranges import WITHSCORES, store
 from resp_kv.commands.sorted_sets.sorted_sets import sorted_set_command
 from resp_kv.commands.table import KEYS, arg
@@ -77,8 +77,10 @@ def intersection(sources, aggregate):
 
 def difference(sources, aggregate):
     first, *others = sources
-    return {member: score for member, score in first.items()
-            if not any(other.score(member) is not None for other in others)}
+    if any(other.collection is first.collection for other in others):
+        return {}
+    scores = dict(first.items())
+    return {member: scores[member] for member in in_none_of(scores, [other.collection for other in others])}
 
 
 class Request:
@@ -95,11 +97,13 @@ class Request:
         opened = {key: Source(client, key) for key in dict.fromkeys(keys)}
         self.sources = [copy(opened[key]) for key in keys]       # each has a weight of its own
         self.aggregate, self.with_scores, self.limit = added, False, 0
-        while words:
-            token = words[0].upper()
+        at = 0
+        while at < len(words):
+            token = words[at].upper()
             if token not in allowed:
                 raise SyntaxFault()
-            words = words[getattr(self, f"take_{token.decode().lower()}")(words[1:]) + 1:]
+            wanted = count if token == b"WEIGHTS" else 1
+            at += 1 + getattr(self, f"take_{token.decode().lower()}")(words[at + 1:at + 1 + wanted])
 
     def take_weights(self, words):
         if len(words) < len(self.sources):
@@ -163,7 +167,7 @@ _pair("zunion", union, "the members that any of several sorted sets has", "2.0.0
 _pair("zinter", intersection, "the members that all of several sorted sets have", "2.0.0", COMBINING,
       WEIGHTS, "O(N*K)+O(M*log(M)), N the size of the smallest, K their number, M that of the result")
 _pair("zdiff", difference, "the members of the first sorted set that no other has", "6.2.0", (), (),
-      "O(N*K)+O(M*log(M)), N the size of the first, K their number, M that of the result")
+      "O(N)+O(M*log(M)), N the number of all members, M that of the result")
 
 
 @sorted_set_command("zintercard", summary="Counts the members that all of several sorted sets have.",

@@ -15,6 +15,7 @@ from resp_kv.resp.values import NULL_ARRAY
 
 LOOKED_AT_FOR_EACH = 10         # XAUTOCLAIM looks at so many entries for each that it may give
 AUTOCLAIM_COUNT = 100
+PORTION_MAX = 1000
 COUNT_MAX = parsing.INT64_MAX // 16
 
 
@@ -60,11 +61,21 @@ def xpending(client, args):
             return []
         pending = group.consumers[words[3]].pending
     now_ms, found = client.node.now_ms, []
-    for id, each in pending.between(first, last, count if not least_idle_ms else -1):
+    for id, each in in_portions(pending, first, last, min(count, PORTION_MAX)):
         idle_ms = max(now_ms - each.delivered_ms, 0)
-        if idle_ms >= least_idle_ms and len(found) < count:
+        if idle_ms >= least_idle_ms:
             found.append([ids.shown(id), each.consumer.name, idle_ms, counter(each.count)])
+            if len(found) == count:
+                break
     return found
+
+
+def in_portions(pending, first, last, size):
+    """Yield (id, Pending) from `first` to `last`, and fetch only `size` of them at a time."""
+    while first is not None and (portion := pending.between(first, last, size)):
+        yield from portion
+        first = ids.following(portion[-1][0])
+        size = min(2 * size, PORTION_MAX)
 
 
 def summary(group):

@@ -1,8 +1,8 @@
 """XREAD and XREADGROUP: what has come behind an id, from several streams at once."""
 
-from collections import Counter
+from collections import Counter, defaultdict
 
-from cluster.collections.stream import LEAST, MOST, UNKNOWN, Stream
+from cluster.collections.stream import MOST, UNKNOWN, Stream
 from resp_kv.commands import parsing
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.reply_limit import ReplyBudget
@@ -37,9 +37,14 @@ class ReadOptions:
         grouped, at = name == "xreadgroup", 1
         while at < len(args) and self.keys is None:
             token, more = args[at].upper(), len(args) - at - 1
-            if token in (b"BLOCK", b"COUNT", b"STREAMS") and more:
-                getattr(self, f"take_{token.decode().lower()}")(args[at + 1:], name)
+            if token == b"COUNT" and more:
                 at += 1
+                self.count = max(parsing.integer(args[at]), 0)
+            elif token == b"BLOCK" and more:
+                at += 1
+                self.take_block(args[at])
+            elif token == b"STREAMS" and more:
+                self.take_streams(args[at + 1:], name)
             elif token == b"GROUP" and more >= 2:
                 if not grouped:
                     raise CommandError(ONLY_GROUPS.format("GROUP"))
@@ -57,13 +62,10 @@ class ReadOptions:
         if grouped and self.group is None:
             raise CommandError("ERR Missing GROUP option for XREADGROUP")
 
-    def take_block(self, words, name):
-        self.block_ms = parsing.integer(words[0], BAD_TIMEOUT)
+    def take_block(self, word):
+        self.block_ms = parsing.integer(word, BAD_TIMEOUT)
         if self.block_ms < 0:
             raise CommandError("ERR timeout is negative")
-
-    def take_count(self, words, name):
-        self.count = max(parsing.integer(words[0]), 0)
 
     def take_streams(self, words, name):
         if len(words) % 2:
@@ -105,23 +107,42 @@ def opened(client, options):
         else:
             wanted.append(ids.parsed(word))
     if len(streams) < len(wanted):
-        check_repeats(client, options, streams)
+        check_repeats(client, options, streams, wanted)
     return streams, wanted
 
 
-def check_repeats(client, options, streams):
+def check_repeats(client, options, streams, wanted):
     """Refuse, before anything is delivered, what could give the same entries too often. Naming a stream twice
     is bounded by the data, and reads a consumer's old and new entries at once."""
     budget, entries = ReplyBudget(client), 0
-    for key, times in Counter(options.keys).items():
-        if times > 2:
+    positions = defaultdict(list)
+    for key, id in zip(options.keys, wanted, strict=True):
+        positions[key].append(id)
+    for key, starts in positions.items():
+        if (times := len(starts)) > 2:
             stream = streams[key]
             pending = 0 if options.group is None else len(stream.groups[options.group].pending)
             entries += times * min(len(stream) + pending, options.count or REPEATED_ENTRIES_MAX)
             if entries > REPEATED_ENTRIES_MAX:
                 raise CommandError(TOO_MANY_REPEATS)
-            found = sorted(entries_behind(stream, LEAST, 0), key=lambda entry: -sum(map(len, entry[1])))
+            found = sorted(reachable(stream, options, starts), key=lambda entry: -sum(map(len, entry[1])))
             budget.charge(found[:options.count or None], times)
+
+
+def reachable(stream, options, starts):
+    """Return the entries that reads behind all these ids could give. None stands for the group's position."""
+    found = {}
+    if options.group is None:
+        for id in set(starts):
+            found.update(entries_behind(stream, id, options.count))
+        return found.items()
+    group = stream.groups[options.group]
+    found.update(undelivered(stream, group, options.count * len(starts)))
+    consumer = group.consumers.get(options.consumer)
+    for id in set(starts) - {None, MOST} if consumer is not None else ():
+        for pending_id, _ in consumer.pending.between(ids.following(id), MOST, options.count or -1):
+            found[pending_id] = stream.entries.get(pending_id) or ()
+    return found.items()
 
 
 def entries_behind(stream, id, count):

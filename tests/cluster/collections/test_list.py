@@ -60,6 +60,21 @@ def test_positions_stay_short_however_often_one_place_is_used(after):
     assert len(list_) == 3002 and max(map(len, positions)) < 100
 
 
+@pytest.mark.parametrize("where", ["left", "right", "middle", "anywhere near"])
+def test_inserts_at_one_place_rewrite_only_their_neighbourhood(where):
+    draw, list_, stamp = random.Random(1), List(), stamps()
+    twin = [b"%d" % number for number in range(20_000)]
+    list_.push(twin, False, stamp)
+    list_.changes()
+    written = 0
+    for number in range(2000):
+        index = 5000 + {"left": 0, "right": number, "middle": number // 2}.get(where, draw.randrange(4))
+        list_.insert(index, b"new %d" % number, stamp)
+        twin.insert(index, b"new %d" % number)
+        written += len(list_.changes())
+    assert list_.slice(0, len(twin)) == twin and written < 20_000        # less than the list, once
+
+
 def test_pushes_of_two_sides_stand_in_the_order_of_their_times():
     one, other, stamp = List(), List(), stamps()
     for number in range(6):

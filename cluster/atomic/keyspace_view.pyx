@@ -1,25 +1,36 @@
-"""One database of a View, with the interface that storage/database.py declares, so that the same handlers run
-on one node and on a cluster."""
+"""The Database of a command on a cluster. It reads through a View, and writes to that View's overlay.
+
+Its C methods pass encoded records, as those of a single node do. What cannot be done on the bytes, such as
+merging siblings or writing to a large collection, is done on States, and the command does not notice.
+"""
 
 from functools import partial
 
 from cluster.atomic.large cimport LargeCollections
+from cluster.collections.collection cimport Collection
 from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
 from cluster.collections.hash import Hash
+from cluster.collections.list cimport end_position
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
-from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, stored_key
+from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
 from cluster.quorum.plan cimport Plan
+from cluster.storage.store cimport FOUND
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.limits cimport check_pair
 from cluster.versions.causal import LateContext
 from cluster.versions.head import has_fields_ended, is_field_due, key_deadline_ms, summary_of
-from cluster.versions.head cimport live_items
+from cluster.versions.head cimport is_head, live_items
 from cluster.versions.joining import dead_at, over_text, under, with_summary
 from cluster.versions.joining cimport change, delete, expire, join
+from cluster.versions.row cimport Row
+from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state import parse_context
 from cluster.versions.state cimport live, merge, state_of_head, winner
 from cluster.versions.summary cimport may_have_summary
+from cpython.bytes cimport PyBytes_FromStringAndSize
+from libc.stdint cimport uint8_t, uint32_t
+from libc.string cimport memcmp
 
 TYPES = {"h": "hash", "s": "set", "z": "zset", "l": "list", "x": "stream"}
 
@@ -47,35 +58,93 @@ cdef Seen record_of(State state, items):
     return record
 
 
-cdef class KeyspaceView:
+cdef class KeyspaceView(Database):
     """One database inside a View. `local` is this node's own Keyspace of that database."""
 
     synchronous = True               # nothing here waits: what is not read yet raises NeedsDisk
 
     def __init__(self, view, local):
-        self.view, self.local, self.database = view, local, local.database
+        self.view, self.local, self.database, self.shared = view, local, local.database, local.shared
 
     @property
     def places(self):
         return self.local.places
 
-    @property
-    def shared(self):
-        return self.local.shared
-
     cdef bytes stored(self, bytes key):
-        """Scripts name the same keys again and again, and an equal stored key would be hashed each time."""
-        if key is self.last_key:
-            return self.last_stored
-        if self.stored_keys is None:
-            self.stored_keys = {}
-        cdef bytes stored = self.stored_keys.get(key)
-        if stored is None:
-            if len(key) > KEY_BYTES_MAX:
-                raise StoreError(f"ERR a key has at most {KEY_BYTES_MAX} bytes, not {len(key)}")
-            stored = self.stored_keys[key] = stored_key(self.database, key)
-        self.last_key, self.last_stored = key, stored
+        if key is not self.last_key:
+            self.stored_of(key, len(key))
+            self.last_key = key
+        return self.last_stored
+
+    cdef bytes stored_of(self, const char* key, Py_ssize_t key_bytes):
+        """Return the stored key. The last one is used again, with the hash that it has computed."""
+        cdef bytes stored = self.last_stored
+        if stored is not None and len(stored) == PREFIX_BYTES + key_bytes and (
+                memcmp(<char*>stored + PREFIX_BYTES, key, key_bytes) == 0):
+            return stored
+        if key_bytes > KEY_BYTES_MAX:
+            raise StoreError(f"ERR a key has at most {KEY_BYTES_MAX} bytes, not {key_bytes}")
+        stored = PyBytes_FromStringAndSize(NULL, PREFIX_BYTES + key_bytes)
+        encode_key(<uint8_t*><char*>stored, self.database, <const uint8_t*>key, <uint32_t>key_bytes)
+        self.last_key, self.last_stored = None, stored
         return stored
+
+    # -- records, for compiled bodies ---------------------------------------------------------
+
+    cdef int find_any(self, const char* key, Py_ssize_t key_bytes, Row* row) except -1:
+        return self.view.find(self.stored_of(key, key_bytes), row)
+
+    cdef int find_of_any_type(self, const char* key, Py_ssize_t key_bytes, Row* row) except -1:
+        cdef int answer = Database.find_of_any_type(self, key, key_bytes, row)
+        if self.view.leader is not None and not (answer == FOUND and is_head(row)):    # see View.inspect
+            self.view.valued[self.last_stored] = True
+        return answer
+
+    cdef int find(self, const char* key, Py_ssize_t key_bytes, Unwrapped* string) except -1:
+        cdef int answer = Database.find(self, key, key_bytes, string)
+        self.view.valued[self.last_stored] = True
+        return answer
+
+    cdef int check_pair(self, Py_ssize_t key_bytes, Py_ssize_t value_bytes) except -1:
+        return check_pair(key_bytes, value_bytes, self.view.pair_bytes_max)
+
+    cdef int reserve(self, Py_ssize_t records, Py_ssize_t text_bytes) except -1:
+        return 0                           # the whole overlay is stored, or none of it
+
+    cdef int blind(self, const char* key, Py_ssize_t key_bytes, const char* value,
+                   Py_ssize_t value_bytes, uint64_t deadline_ms) except -1:
+        return self.rewrite(key, key_bytes, value, value_bytes, deadline_ms, False)
+
+    cdef int rewrite(self, const char* key, Py_ssize_t key_bytes, const char* value,
+                     Py_ssize_t value_bytes, uint64_t deadline_ms, bint adds) except -1:
+        self.check_pair(key_bytes, value_bytes)
+        return self.view.overwrite(self.stored_of(key, key_bytes), value[:value_bytes], False, deadline_ms,
+                                   adds)
+
+    cdef int bury(self, const char* key, Py_ssize_t key_bytes) except -1:
+        return self.remove(self.stored_of(key, key_bytes))
+
+    cdef int set_deadline(self, const char* key, Py_ssize_t key_bytes, uint64_t deadline_ms) except -1:
+        cdef bytes name = key[:key_bytes]
+        record = self.record(name)
+        if record is not None:
+            self.annotate(name, record, deadline_ms)
+        return 0
+
+    cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes,
+                          added=None) except -1:
+        cdef View view = self.view
+        cdef bytes stored = self.stored(key)
+        cdef State state = view.state(stored)
+        if state.head is not None and (state.head.spread or may_have_summary(state.head)):
+            return False
+        self.check_items(key, changes)
+        view.write_head(stored, state, change(state.head, tag, changes, view.clock.now_ms,
+                                              view.stamp_above(state), view.actor, added or ()))
+        return True
+
+    cdef bytes new_position(self, bint left):
+        return end_position(left, self.view.stamp(), self.view.actor | 1)
 
     cdef Sibling shown(self, key):
         return live(self.view.state(self.stored(key)), self.view.clock.now_ms)
@@ -135,10 +204,11 @@ cdef class KeyspaceView:
         return (sibling.hlc, sibling.actor, due + sibling.annotation, expired)
 
     cpdef need(self, keys):
+        cdef Row row
         missing = False
         for key in keys:
             try:
-                self.view.state(self.stored(key))
+                self.view.find(self.stored(key), &row)
             except NeedsDisk:
                 missing = True
         if missing:
@@ -155,17 +225,20 @@ cdef class KeyspaceView:
         return 0
 
     def delete(self, key):
-        stored = self.stored(key)
+        self.remove(self.stored(key))
+
+    cdef int remove(self, bytes stored) except -1:
+        """A collection that the command has looked at loses just the items that it has seen."""
         cdef View view = self.view
-        cdef State state = view.state(stored) if stored in view.states else None
-        if state is not None and state.head is not None:
-            if state.head.spread:
-                view.large.delete(stored, state.head)
-            else:
-                view.write_head(stored, state, delete(
-                    state.head, view.clock.now_ms, view.stamp_above(state), view.actor))
-            return
-        view.overwrite(stored, b"", True, 0, False)
+        cdef Row row
+        if not (view.has_read(stored) and view.find(stored, &row) == FOUND and is_head(&row)):
+            return view.overwrite(stored, b"", True, 0, False)
+        cdef State state = view.state(stored)
+        if state.head.spread:
+            view.large.delete(stored, state.head)
+            return 0
+        return view.write_head(stored, state, delete(
+            state.head, view.clock.now_ms, view.stamp_above(state), view.actor))
 
     def annotate(self, key, record, deadline_ms):
         view, stored = self.view, self.stored(key)
@@ -207,7 +280,7 @@ cdef class KeyspaceView:
         head = self.view.state(self.stored(key)).head
         return head is not None and has_fields_ended(head, self.view.clock.now_ms)
 
-    cpdef collection(self, key, kind, names=None):
+    cpdef object collection(self, bytes key, kind, names=None):
         cdef bytes stored = self.stored(key)
         cdef State state = self.view.state(stored)
         if live(state, self.view.clock.now_ms) is None:
@@ -238,14 +311,16 @@ cdef class KeyspaceView:
             return None if record is None else len(record.value)
         return self.view.large.stored_bytes(self.stored(key), record.head)
 
-    cpdef keep(self, key, Collection value):
+    cpdef int keep(self, bytes key, Collection value) except -1:
         """A value whose changes are refused still has them noted, so a large one is made again."""
         cdef bytes stored = self.stored(key)
         cdef View view = self.view
         cdef State state
         added = value.added or ()
         if not value.changed:
-            return value.commit() if type(value) is ExpiringHash else None
+            if type(value) is ExpiringHash:
+                value.commit()
+            return 0
         self.check_items(key, value.changed)
         state = view.state(stored)
         if state.head is not None and state.head.spread:
@@ -257,6 +332,7 @@ cdef class KeyspaceView:
             if self.loaded and self.loaded.get(stored) == (state.head, value):
                 self.loaded[stored] = view.state(stored).head, value
         value.changed, value.added = {}, None
+        return 0
 
     def replace(self, key, value, deadline_ms=0):
         self.check_items(key, value.changed)
@@ -285,7 +361,7 @@ cdef class KeyspaceView:
     def stamp(self):
         return self.view.clock.stamp(), self.view.actor | 1
 
-    cpdef int rank(self, key) except -1:
+    cpdef object rank(self, bytes key):
         if self.view.coordinator is None:
             return 0
         stored = self.stored(key)
@@ -374,8 +450,8 @@ cdef class KeyspaceView:
         cdef View view = self.view
         states = {key: merge(view.staged_state(key), view.coordinator.replica.known(key) or State())
                   for key in (() if view.leader is None else view.leader.staged) if key[3] == self.database}
-        return {named_in(key): live(state, view.clock.now_ms) is not None
-                for key, state in (states | view.written).items() if key[3] == self.database}
+        states |= {key: view.written_state(key) for key in list(view.written) if key[3] == self.database}
+        return {named_in(key): live(state, view.clock.now_ms) is not None for key, state in states.items()}
 
     def _was_there(self, name):
         return self.local.shared.on_the_spot(self.local.exists, name)
@@ -386,10 +462,11 @@ cdef uint64_t deadline_of(State state) except? 0:
     return key_deadline_ms(state.head) if may_have_summary(state.head) else winner(state).deadline_ms
 
 
-cdef KeyspaceView keyspace_view(View view, local, int database):
-    """`KeyspaceView(view, local)` for callers that know the number of the database."""
+cdef KeyspaceView keyspace_view(View view, Database local):
+    """`KeyspaceView(view, local)` without the cost of a Python call."""
     cdef KeyspaceView keyspace = KeyspaceView.__new__(KeyspaceView)
-    keyspace.view, keyspace.local, keyspace.database = view, local, database
+    keyspace.view, keyspace.local = view, local
+    keyspace.database, keyspace.shared = local.database, local.shared
     return keyspace
 
 

@@ -132,7 +132,7 @@ cdef class LargeCollections:
         cdef Draft draft
         cdef State state
         for stored, draft in list(self.drafts.items()):
-            state = self.view.written.get(stored)
+            state = self.view.written_state(stored)
             if state is None or state.head is None or not state.head.spread:
                 continue
             if len(draft.changes) > REMOVED_ITEMS_MAX and not draft.is_new and (
@@ -217,7 +217,7 @@ cdef class LargeCollections:
         return draft
 
     cdef int use(self, ItemIndex index) except -1:
-        index.allow_waiting(self.waits < WAITS_MAX)
+        index.allow_waiting(self.waits < WAITS_MAX and not self.view.is_synchronous)
         self.read.append(index)
         return 0
 

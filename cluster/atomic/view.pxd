@@ -1,10 +1,13 @@
 from cluster.commits.leader cimport Leader
+from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
 from cluster.storage.replica cimport Replica
 from cluster.versions.context cimport Context
 from cluster.versions.head cimport Head
 from cluster.versions.hlc cimport Clock
+from cluster.versions.row cimport Row
 from cluster.versions.state cimport State
+from cluster.versions.version cimport Version
 from libc.stdint cimport int64_t, uint64_t
 
 
@@ -23,7 +26,8 @@ cdef class View:
     cdef bint is_outdated(self) except -1
     cdef Context replaced_in(self, key, State state)
     cdef State inspect(self, key)
-    cdef State overwrite(self, key, bytes value, bint tombstone, uint64_t deadline_ms, bint adds)
+    cdef int overwrite(self, bytes key, bytes value, bint tombstone, uint64_t deadline_ms,
+                       bint adds) except -1
     cdef public bint builds_on_value
     cdef readonly dict states, wanted, written, valued
     cdef readonly dict copies, wanted_copies       # None until a command asks for one
@@ -36,6 +40,19 @@ cdef class View:
     cdef public bint whole                 # its reads are of a majority of the replicas
     cdef dict locked
     cdef object large_class, used          # `used` is one of that class, once a command has asked for it
+    cdef dict encoded                      # stored key -> (State, its Version), or None
+    cdef uint64_t run_ms                   # by the steady clock, when the run began
+    cdef public bint is_synchronous        # the run waits for the disk itself, as a script does
+    cdef Plan stamped_plan                 # in whose partition the clock is known to be past all writes
+
+    cdef int find(self, bytes key, Row* row) except -1
+    cdef int find_own(self, bytes key, Row* row) except -1
+    cdef int read_own(self, bytes key, Row* row) except -1
+    cdef bint has_read(self, bytes key) except -1
+    cdef int write_record(self, Version version) except -1
+    cdef uint64_t stamp(self) except 0
+    cdef uint64_t stamp_blind(self, bytes key) except 0
+    cpdef State written_state(self, key)
     cpdef State state(self, key)
     cdef State look(self, key)
     cdef Leader leader_of(self, bytes key)

@@ -1,7 +1,14 @@
 """What a command sees while it runs at its coordinator: the merged states of its keys, and its own
 writes on top. Nothing leaves before the command has ended, so it may be run again from the start.
 
-A View is one command, transaction or batch. Handlers see it through keyspace_view.pyx.
+A View is one command, transaction or batch. Handlers see it through keyspace_view.pyx. A key is looked for
+
+    1. in `written`, the overlay that becomes the next entry of the log
+    2. among the versions that the leader has staged
+    3. in this node's store, under its read lease; without one, at a quorum (reader.pyx)
+
+`find` gives the encoded record, and decodes nothing unless versions have to be merged. `state` gives the
+same as a State. The overlay holds either form.
 
 What a command writes is
 
@@ -19,24 +26,25 @@ that has seen everything that was read, so later commands of a transaction see t
 
 from cluster.commits.leader cimport Entry
 from cluster.errors import NeedsDisk, StoreError
-from cluster.quorum.levels import ALL
-from cluster.quorum.plan cimport Plan
+from cluster.quorum.levels import ALL, BadLevel
 from cluster.storage.missed_writes cimport missed_in, with_write_kept
-from cluster.storage.store cimport FOUND, PENDING, Store
+from cluster.storage.store cimport ABSENT, FOUND, PENDING, Store
 from cluster.versions.causal import observe, observe_annotations, observe_state
-from cluster.versions.head cimport exists, items_in, packed_bytes
+from cluster.versions.head cimport exists, is_head, items_in, packed_bytes
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.joining import over_text
-from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, Row
+from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
 from cluster.versions.sibling cimport Sibling, make_sibling
 from cluster.versions.state import overruled
 from cluster.versions.state cimport (
-    annotate as annotated, blind, count_on, merge, put, record_of, state_of, state_of_head, winner)
-from cluster.versions.version cimport Version
+    annotate as annotated, blind, count_on, merge, put, record_of, state_of, state_of_head, supersedes,
+    unwritten, winner)
+from cluster.versions.successor cimport succeeds
 from libc.stdint cimport uint32_t
 
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
 LATELY_MS = 60_000
+cdef Py_ssize_t CLOCK_ENTRIES_MAX = 1 << 16            # replicas prune the clocks, and a View does not
 
 
 cdef class View:
@@ -77,7 +85,10 @@ cdef class View:
         """Before each run: what an earlier one wrote is forgotten."""
         if self.written or self.valued:
             self.written, self.valued, self.late, self.overruled = {}, {}, None, None
-        self.builds_on_value = False
+        self.builds_on_value = self.is_synchronous = False
+        self.stamped_plan = None
+        if self.coordinator is not None:
+            self.run_ms = self.coordinator.env.steady_ms()
         if self.used is not None:
             self.used.begin()
         return 0
@@ -100,6 +111,7 @@ cdef class View:
         if self.late is None and self.overruled is None:
             self.states.clear()
             self.written.clear()
+            self.encoded = None
             self.valued.clear()
         return 0
 
@@ -113,6 +125,7 @@ cdef class View:
     cdef int ask(self, Coordinator coordinator, int level, bint building, execution) except -1:
         """Where this node answers reads alone, what it has counts as read at this level."""
         self.coordinator, self.level, self.building, self.execution = coordinator, level, building, execution
+        self.run_ms = coordinator.env.steady_ms()
         if not self.states:
             self.sweep_rounds = coordinator.sweeps.holds.rounds
         return 0
@@ -134,13 +147,100 @@ cdef class View:
         return self.has_read_foreign or (self.leader is not None and (
             self.coordinator.sweeps.holds.is_any_swept(self.states, self.sweep_rounds)))
 
+    cdef int find(self, bytes key, Row* row) except -1:
+        """Return FOUND and the record of a stored key, own writes included, or ABSENT. Raises NeedsDisk until
+        it is read."""
+        cdef int answer = PENDING
+        written = self.written.get(key)
+        if type(written) is Version:
+            (<Version>written).lend(row)
+            answer = FOUND
+        elif written is None and self.leader is not None and key not in self.states:
+            answer = self.find_own(key, row)
+        if answer == PENDING:
+            return lend_state(self, key, self.state(key), row)
+        if self.leader is not None:
+            self.valued.setdefault(key, False)
+        return answer
+
+    cdef int find_own(self, bytes key, Row* row) except -1:
+        """Return the stored or the staged record, if one of them has all that the other has; else PENDING."""
+        cdef Row newer
+        cdef int answer = self.read_own(key, row)
+        if answer == PENDING or not self.coordinator.replica.staged_entries:
+            return answer
+        if self.is_foreign(key):
+            return PENDING
+        cdef Leader leader = self.leader_of(key)
+        cdef Version staged = None if leader is None else leader.staged.get(key)
+        if staged is None:
+            return answer
+        staged.lend(&newer)
+        if answer == FOUND and not replaces(&newer, row):
+            return PENDING
+        self.read_staged = self.read_staged or set()
+        self.read_staged.add(key)
+        row[0] = newer
+        return FOUND
+
+    cdef int read_own(self, bytes key, Row* row) except -1:
+        """Return what this node has stored of a key, if its read lease covers that; else PENDING. Nothing is
+        stored during a run, so it is enough that the lease was valid when the run began."""
+        cdef Coordinator coordinator = self.coordinator
+        cdef int answer
+        if coordinator is None:
+            return PENDING
+        cdef Plan plan = coordinator.roster.plan_of(key)
+        try:
+            if not (0 <= plan.mine < plan.readable and plan.need(self.level, False).leased
+                    and coordinator.leases.covers(plan, key, len(key), self.run_ms)):
+                return PENDING
+            while (answer := coordinator.replica.read(key, <uint32_t>len(key), row)) == PENDING:
+                if not self.is_synchronous:
+                    return PENDING
+                coordinator.replica.store.load()
+        except (StoreError, BadLevel):     # a quorum is asked instead, which reports it
+            return PENDING
+        if answer == FOUND:
+            if not self.clock.believes(newest_in(row)):
+                return PENDING
+            self.clock.follow(row.hlc)
+        coordinator.reads.begun += 1
+        return answer
+
+    cdef bint has_read(self, bytes key) except -1:
+        return key in self.valued or key in self.states
+
+    cdef int write_record(self, Version version) except -1:
+        """Put a record into the overlay. It has to replace or contain what `find` gives for its key."""
+        self.written[version.key] = version
+        return 0
+
+    cdef uint64_t stamp(self) except 0:
+        """Return a new timestamp. Raises StoreError until the nodes agree on the time."""
+        return self.clock.tick() if self.clock.agreed else self.clock.stamp()
+
+    cpdef State written_state(self, key):
+        """Return what the run has written to a stored key, or None."""
+        cdef Row row
+        written = self.written.get(key)
+        if type(written) is Version:
+            (<Version>written).lend(&row)
+            written = self.written[key] = state_of(&row)
+        return <State>written
+
     cdef State look(self, key):
         """What this node has, if it answers reads of the key alone; else None. A command that writes
         needs the lock of a large collection."""
-        cdef State state
+        cdef State state = None
+        cdef Row row
+        cdef int answer
         if self.coordinator is None:
             return None
-        state = self.coordinator.alone(key, self.level, self.building)
+        if self.leader is None:
+            state = self.coordinator.alone(key, self.level, self.building)
+        elif (answer := self.read_own(key, &row)) != PENDING:
+            state = state_of(&row) if answer == FOUND else unwritten()
         if state is not None and self.coordinator.replica.staged_hlc(key):
             state = merge(self.staged_state(key) or state, state)
         if state is None or (state.head is not None and state.head.spread and self.locked
@@ -219,7 +319,7 @@ cdef class View:
 
     cpdef State state(self, key):
         """The State of a stored key, own writes included. Raises NeedsDisk until it is read."""
-        cdef State state = self.written.get(key)
+        cdef State state = self.written_state(key)
         if state is None:
             state = self.states.get(key)
         if state is None:
@@ -315,30 +415,41 @@ cdef class View:
                 or shown.hlc < self.coordinator.replica.verified[self.leader.log.partition]):
             self.written[key] = state
 
-    cdef State overwrite(self, key, bytes value, bint tombstone, uint64_t deadline_ms, bint adds):
-        """A causal or a blind version, by what the run has seen of the key."""
+    cdef int overwrite(self, bytes key, bytes value, bint tombstone, uint64_t deadline_ms,
+                       bint adds) except -1:
+        """Write a causal or a blind version, by what the run has seen of the key."""
+        cdef Version version
+        cdef State state
         has_value = self.valued.get(key)
         if has_value is None or (tombstone and not has_value):     # DEL itself looks whether the key exists
-            return self.put_blind(key, value, tombstone, deadline_ms)
-        if has_value:
-            return self.replace(key, value, tombstone, deadline_ms, adds)
-        cdef State state = self.state(key)
-        return self.put_over(key, state, self.replaced_in(key, state), value, tombstone, deadline_ms, b"")
+            version = Version.__new__(Version)
+            version.key, version.value, version.tombstone = key, value, tombstone
+            version.hlc, version.actor, version.deadline_ms = self.stamp_blind(key), self.actor, deadline_ms
+            self.write_record(version)
+        elif has_value:
+            self.replace(key, value, tombstone, deadline_ms, adds)
+        else:
+            state = self.state(key)
+            self.put_over(key, state, self.replaced_in(key, state), value, tombstone, deadline_ms, b"")
+        return 0
 
     cpdef State put_blind(self, key, bytes value, bint tombstone=False, uint64_t deadline_ms=0):
+        cdef State state = blind(self.stamp_blind(key), self.actor, value, tombstone, deadline_ms)
+        self.written[key] = state
+        return state
+
+    cdef uint64_t stamp_blind(self, bytes key) except 0:
         """An entry of a log is never stamped again, so it has to be later than all that the key has. The key
         is read only where the clock alone does not prove that."""
         cdef State state
-        if self.leader is not None and key not in self.written and (
-                key in self.states or not is_clock_past(self, key)):
+        if self.leader is not None and (key in self.states or not (
+                is_clock_past(self, key) or key in self.valued)) and key not in self.written:
             state = self.states.get(key) or self.look(key)
             if state is None:
                 self.wanted[key] = True
             else:
                 self.stamp_above(state)
-        state = blind(self.clock.stamp(), self.actor, value, tombstone, deadline_ms)
-        self.written[key] = state
-        return state
+        return self.stamp()
 
     cpdef annotate(self, key, uint64_t hlc, uint64_t actor, uint64_t deadline_ms):
         """Give the version with this dot another deadline, whoever gave it the one that it has.
@@ -383,17 +494,39 @@ cdef class View:
         """The writes have ended, as these: contexts of blind ones are known now."""
         if self.late is not None:
             for late in self.late:
-                late.settle(self.written, changes)
+                late.settle({key: self.written_state(key) for key in list(self.written)}, changes)
 
     cpdef list changes(self):
         """What there is to write, as Versions."""
         cdef list versions = []
         cdef bytes key
-        for key, state in self.written.items():
-            versions.append(version_of(key, state))
+        for key, written in self.written.items():
+            versions.append(written if type(written) is Version else version_of(key, written))
             if self.leader is not None:
                 self.coordinator.sweeps.holds.note_write(key)
         return versions if self.used is None else versions + self.used.versions()
+
+
+cdef int lend_state(View view, bytes key, State state, Row* row) except -1:
+    """Return FOUND and the record of a State, or ABSENT. It is encoded once."""
+    if not state.siblings:
+        return ABSENT
+    if view.encoded is None:
+        view.encoded = {}
+    cdef tuple pair = view.encoded.get(key)
+    if pair is None or pair[0] is not state:
+        pair = view.encoded[key] = state, version_of(key, state)
+    (<Version>pair[1]).lend(row)
+    return FOUND
+
+
+cdef bint replaces(const Row* newer, const Row* older) except -1:
+    """Return whether the merge of two records is certainly the first."""
+    if not newer.actor & 1:
+        return newer.hlc > older.hlc
+    if is_head(newer):
+        return is_head(older) and succeeds(older, newer, 0)
+    return supersedes(older, newer, CLOCK_ENTRIES_MAX)
 
 
 cdef State stored_lately(View view, bytes key):
@@ -431,12 +564,14 @@ def state_of_nothing():
 
 
 cdef bint is_clock_past(View view, bytes key) except -1:
-    """Return whether this node has every acknowledged write of a stored key, and has stored nothing that is
-    later than its clock."""
+    """Return whether this node's clock is later than every acknowledged write of a stored key's partition."""
     cdef Coordinator coordinator = view.coordinator
     if coordinator is None or not view.clock.agreed:
         return False
     cdef Plan plan = coordinator.roster.plan_of(key)
-    return (0 <= plan.mine < plan.readable and plan.need(view.level, False).leased
-            and coordinator.leases.covers(plan, key, len(key), coordinator.env.steady_ms())
-            and coordinator.env.store.greatest_hlc() <= view.clock.last)
+    if plan is not view.stamped_plan and (
+            0 <= plan.mine < plan.readable and plan.need(view.level, False).leased
+            and coordinator.leases.covers_clocks(plan, view.run_ms)
+            and coordinator.env.store.greatest_hlc() <= view.clock.last):
+        view.stamped_plan = plan
+    return plan is view.stamped_plan

@@ -7,7 +7,7 @@ Such a hash is stored like any other, with one more item for each deadline, and 
     summary (versions/head.pyx)         earliest and latest deadline, number of fields and of deadlines
 
 An ExpiringHash is a view of those items that hides deadline items and expired fields. It reads and writes
-them by name through the doors of storage/database.py, so it works at any size, on one node and on a cluster.
+them by name through the doors of storage/database.pyx, so it works at any size, on one node and on a cluster.
 
 **A user's fields** may have any name, even one that begins with MARKER: a deadline item is known by its name
 and its value together (`is_deadline`). Only two things are refused, so that neither is taken for the other:

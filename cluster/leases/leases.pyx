@@ -293,6 +293,18 @@ cdef class Leases:
         self.reads += 1
         return True
 
+    def covers_clocks(self, Plan plan, uint64_t now_ms):
+        """Return whether this node's clock has passed all acknowledged writes of a partition. Each promise has
+        brought the clock of its replica along, and this node hears of all that is acknowledged later."""
+        cdef Held* held = &self.held[plan.partition]
+        cdef int i, given = 1
+        if not self.wanted or self.given_back or not plan.may_lease or plan.mine < 0:
+            return False
+        held.used = True
+        for i in range(plan.count):
+            given += i != plan.mine and held.alone.until_ms[i] > now_ms
+        return 2 * given > plan.count
+
     def covers_partitions(self, partitions):
         """Return whether this node has all that was acknowledged until now of every key of these."""
         cdef Plan plan

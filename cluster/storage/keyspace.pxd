@@ -1,9 +1,7 @@
-from cluster.collections.collection cimport Collection
-from cluster.storage.shared cimport Shared
+from cluster.storage.database cimport Database
 from cluster.versions.head cimport Head
 from cluster.versions.row cimport Row
-from cluster.versions.sibling cimport Unwrapped
-from libc.stdint cimport uint8_t, uint64_t
+from libc.stdint cimport uint64_t
 
 
 cdef class Record:
@@ -12,23 +10,9 @@ cdef class Record:
     cdef readonly uint64_t deadline_ms, hlc, actor, annotation
 
 
-cdef class Keyspace:
-    cdef public int database
-    cdef readonly Shared shared
-    cdef int find(self, const char* key, Py_ssize_t key_bytes, Unwrapped* string) except -1
-    cdef int find_string(self, int answer, const Row* row, Unwrapped* string) except -1
-    cdef int find_any(self, const char* key, Py_ssize_t key_bytes, Row* row) except -1
-    cdef int blind(self, const char* key, Py_ssize_t key_bytes, const char* value,
-                   Py_ssize_t value_bytes, uint64_t deadline_ms) except -1
-    cdef int bury(self, const char* key, Py_ssize_t key_bytes) except -1
+cdef class Keyspace(Database):
     cdef int store_row(self, const char* key, Py_ssize_t key_bytes, const Row* row) except -1
-    cdef int check_pair(self, Py_ssize_t key_bytes, Py_ssize_t value_bytes) except -1
-    cdef bint lives(self, const Row* row) noexcept
-    cdef int find_of_any_type(self, const char* key, Py_ssize_t key_bytes, Row* row) except -1
     cdef int locate(self, bytes key, Row* row) except -1
-    cpdef object collection(self, bytes key, kind, names=*)
-    cpdef int keep(self, bytes key, Collection value) except -1
-    cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes) except -1
     cdef int write_items(self, bytes key, Head head, value, dict changes, uint64_t deadline_ms) except -1
     cdef bint fits(self, Head head)
     cdef int store_head(self, bytes key, Head head) except -1

@@ -10,7 +10,7 @@ Reads answer from memory or say that they must wait (PENDING in C, NeedsDisk in 
 when the blocks are there. Where nothing may run in between (EXEC), or a cache is too small for what a command
 reads, it is run with `Shared.on_the_spot`: then reads go to the disk themselves.
 
-What commands may ask of a Keyspace is declared in database.py, for the keyspaces of a cluster as well.
+What commands may ask of a Keyspace is declared in database.pyx, for the keyspaces of a cluster as well.
 """
 
 from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
@@ -27,17 +27,21 @@ from cluster.placement.keys import run_of, stored_key
 from cluster.storage import key_pages
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.residents import location_of, point_to
+from cluster.collections.collection cimport Collection
+from cluster.collections.list cimport end_position
 from cluster.storage cimport limits
 from cluster.storage.residents cimport Resident, Residents
-from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, encode_key
+from cluster.storage.shared cimport Shared
+from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.versions.head cimport Head, head_record, is_head, is_spread, live_items, read_head
 from cluster.versions.packed cimport (
     Packed, changed_packed, new_packed, open_packed, packed_items, timed_packed)
-from cluster.versions.state cimport take_shown, unwrap
+from cluster.versions.sibling cimport Unwrapped
+from cluster.versions.state cimport unwrap
 from cluster.versions.summary cimport is_summarized
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.stdint cimport uint32_t
+from libc.stdint cimport uint8_t, uint32_t
 
 HEADS_BYTES = 1024             # what RENAME writes beside keys, at most
 TYPES = {b"h": "hash", b"s": "set", b"z": "zset", b"l": "list", b"x": "stream"}
@@ -48,8 +52,8 @@ cdef class Record:
     A collection has no `value`, but its `stored_head`."""
 
 
-cdef class Keyspace:
-    """`database` is the physical number 0..255 that is part of the stored key. See database.Database."""
+cdef class Keyspace(Database):
+    """The Database whose writes go straight to the store."""
 
     def __init__(self, Shared shared, int database):
         self.shared, self.database = shared, database
@@ -75,37 +79,9 @@ cdef class Keyspace:
             answer = shared.store.read(<const char*>shared.stored, size, row)
         return answer
 
-    cdef int find(self, const char* key, Py_ssize_t key_bytes, Unwrapped* string) except -1:
-        """FOUND only if the key is live now. Raises WrongType where it is no string."""
-        cdef Row row
-        return self.find_string(self.find_any(key, key_bytes, &row), &row, string)
-
-    cdef int find_string(self, int answer, const Row* row, Unwrapped* string) except -1:
-        """The same of what the store has answered."""
-        if answer != FOUND:
-            return answer
-        if is_head(row):
-            if self.lives(row):
-                raise WrongType
-            return ABSENT
-        return FOUND if take_shown(row, self.shared.clock.now_ms, string) else ABSENT
-
-    cdef bint lives(self, const Row* row) noexcept:
-        """Whether the head of a collection, or any sibling of a string, is live now."""
-        if row.deadline_ms != 0 and row.deadline_ms <= self.shared.clock.now_ms:
-            return False
-        return not row.tombstone
-
-    cdef int find_of_any_type(self, const char* key, Py_ssize_t key_bytes, Row* row) except -1:
-        """FOUND only if the key is live now. `row` is its record as it is stored: a head, or else one from
-        which `unwrap` takes the string."""
-        cdef Unwrapped string
-        cdef int answer = self.find_any(key, key_bytes, row)
-        if answer != FOUND:
-            return answer
-        if is_head(row):
-            return FOUND if self.lives(row) else ABSENT
-        return FOUND if take_shown(row, self.shared.clock.now_ms, &string) else ABSENT
+    cdef int reserve(self, Py_ssize_t records, Py_ssize_t text_bytes) except -1:
+        self.shared.store.set_aside(records, records * (PREFIX_BYTES + 1) + text_bytes)
+        return 0
 
     cdef int blind(self, const char* key, Py_ssize_t key_bytes, const char* value,
                    Py_ssize_t value_bytes, uint64_t deadline_ms) except -1:
@@ -117,6 +93,25 @@ cdef class Keyspace:
         row.hlc, row.actor = shared.clock.tick(), shared.actor
         row.deadline_ms, row.annotation, row.tombstone = deadline_ms, 0, 0
         return self.store_row(key, key_bytes, &row)
+
+    cdef int rewrite(self, const char* key, Py_ssize_t key_bytes, const char* value,
+                     Py_ssize_t value_bytes, uint64_t deadline_ms, bint adds) except -1:
+        return self.blind(key, key_bytes, value, value_bytes, deadline_ms)
+
+    cdef int set_deadline(self, const char* key, Py_ssize_t key_bytes, uint64_t deadline_ms) except -1:
+        cdef Row row
+        if self.find_of_any_type(key, key_bytes, &row) != FOUND:
+            return 0
+        if row.actor & 1:                  # a head, or a causal state
+            self.annotate(key[:key_bytes], collection_record(&row) if is_head(&row) else string_record(&row),
+                          deadline_ms)
+            return 0
+        cdef bytes value = row.value[:row.value_bytes]         # the store, which lends it, is about to change
+        row.value, row.deadline_ms, row.annotation = value, deadline_ms, self.shared.clock.tick()
+        return self.store_row(key, key_bytes, &row)
+
+    cdef bytes new_position(self, bint left):
+        return end_position(left, self.shared.clock.tick(), self.shared.actor)
 
     cdef int bury(self, const char* key, Py_ssize_t key_bytes) except -1:
         """A blind tombstone with a new dot. Raises WriteRefused."""
@@ -132,9 +127,6 @@ cdef class Keyspace:
             shared.stored, self.database, <const uint8_t*>key, <uint32_t>key_bytes)
         shared.writes += 1
         return shared.store.write(<const char*>shared.stored, size, row)
-
-    cdef int check_pair(self, Py_ssize_t key_bytes, Py_ssize_t value_bytes) except -1:
-        return limits.check_pair(key_bytes, value_bytes, self.shared.pair_bytes_max)
 
     # -- one key ------------------------------------------------------------------------------
 
@@ -347,7 +339,8 @@ cdef class Keyspace:
             self.write_items(key, read_head(&row) if found else None, value, changes, 0)
         return 0
 
-    cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes) except -1:
+    cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes,
+                          added=None) except -1:
         """Write changes of a collection that is small, and stays so; False for any other."""
         cdef Shared shared = self.shared
         cdef uint64_t hlc = shared.clock.tick(), actor = shared.actor | 1
@@ -372,7 +365,7 @@ cdef class Keyspace:
         """(a new timestamp, who gives it): for positions in lists."""
         return self.shared.clock.tick(), self.shared.actor
 
-    def rank(self, key):
+    cpdef object rank(self, bytes key):
         return None
 
     cdef int write_items(self, bytes key, Head head, value, dict changes, uint64_t deadline_ms) except -1:

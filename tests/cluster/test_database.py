@@ -1,4 +1,4 @@
-"""The two keyspaces that commands may meet give the same answers: storage/database.py says which."""
+"""The two keyspaces that commands may meet give the same answers: storage/database.pyx says which."""
 
 import inspect
 import random
@@ -49,7 +49,7 @@ class Replicated:
             except NeedsDisk:
                 view.states.update({key: self.states.get(key, State()) for key in view.unread})
             else:
-                self.states.update(view.written)
+                self.states.update({key: view.written_state(key) for key in list(view.written)})
                 return reply
 
     def advance(self, ms):

@@ -224,7 +224,7 @@ class Witness:
         reply = call()
         if key.stored not in view.written:
             return reply
-        first = winner(view.written[key.stored])
+        first = winner(view.written_state(key.stored))
         if operation.annotates:
             self.note_annotation(operation, seen, first, view.clock.last)
             return reply

@@ -110,7 +110,7 @@ cdef class CommandContext:
         local = node.keyspaces[db]
         self.real, self.view, self.traffic = node, view, node.traffic
         self.db, self.resp, self.home, self.sent_user = db, resp, home, user
-        self.keyspace, self.may_wait = keyspace_view(view, local, local.database), True
+        self.keyspace, self.may_wait = keyspace_view(view, local), True
         return 0
 
     @property

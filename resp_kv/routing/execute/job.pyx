@@ -3,14 +3,13 @@
 import logging
 
 from cluster.atomic.execution cimport Execution
-from cluster.atomic.keyspace_view cimport KeyspaceView
 from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport RESP3, STRICT
 from cluster.placement.keys cimport PREFIX_BYTES, stored_key
 from libc.stdint cimport int64_t
 from posix.strings cimport strcasecmp
 from resp_kv.commands.row cimport (
-    BLIND, BY_SHA, CONDITIONAL, DECIDES, ONE_KEY, SCRIPT, SORT, TWO_DATABASES, WATCH)
+    BLIND, BY_SHA, CONDITIONAL, DECIDES, SCRIPT, SORT, TWO_DATABASES, WATCH)
 from resp_kv.resp.encoding cimport text_bytes_in, write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.writer cimport ReplyBuffer
@@ -230,12 +229,9 @@ cdef class Job:
         cdef list replies = [], args
         cdef Py_ssize_t reply_bytes = 0
         cdef Command row
-        cdef KeyspaceView keyspace = context.keyspace
         if execution.runs > BATCH_RUNS_MAX:
             raise StoreError(BATCH_READS_TOO_OFTEN)
         for row, args in self.queued:
-            if self.has_one_key_each and row.route == ONE_KEY:
-                keyspace.last_key, keyspace.last_stored = args[1], self.stored[len(replies)]
             reply = context.call(row, args)
             if not row.is_write and not is_short(reply):
                 try:

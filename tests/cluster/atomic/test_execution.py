@@ -205,7 +205,7 @@ def test_who_waits_for_a_key_does_not_wait_for_the_time_outs_of_all_before(nodes
 
 
 def add_fields(view):
-    keyspace = KeyspaceView(view, SimpleNamespace(database=0))
+    keyspace = KeyspaceView(view, SimpleNamespace(database=0, shared=None))
     found = keyspace.collection(b"a", Hash)
     for number in range(100):
         found.set(b"%d" % number, b"here")
@@ -217,7 +217,7 @@ def test_a_replica_dies_between_head_and_items(nodes, dying):
     def count(view):
         if view.states:
             nodes.down(dying)
-        return len(KeyspaceView(view, SimpleNamespace(database=0)).collection(b"a", Hash))
+        return len(KeyspaceView(view, SimpleNamespace(database=0, shared=None)).collection(b"a", Hash))
 
     assert nodes.command(0, add_fields, b"a") == [(None, None)]
     nodes[0].coordinator.replica.indexes.close_where(lambda _: True)

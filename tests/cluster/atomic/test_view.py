@@ -24,7 +24,7 @@ def view():
 @pytest.fixture
 def keys(view):
     """Database 5, of which everything is read on demand."""
-    return KeyspaceView(view, SimpleNamespace(database=5))
+    return KeyspaceView(view, SimpleNamespace(database=5, shared=None))
 
 
 def stored(key):

@@ -19,7 +19,7 @@ from tests.cluster.tasks import execution_of
 
 LATE = (START_MS + 9) << 16
 KEY = stored_key(0, b"k")
-LOCAL = SimpleNamespace(database=0)
+LOCAL = SimpleNamespace(database=0, shared=None)
 
 
 class Scripted(Coordinator):

@@ -6,6 +6,7 @@ import pytest
 
 from cluster.atomic.view import View
 from cluster.errors import StoreError
+from cluster.storage.database import Database
 from cluster.versions.hlc import Clock
 from resp_kv.commands.row import Command
 from resp_kv.errors import CommandError
@@ -17,8 +18,14 @@ def row_with(handler):
     return Command("name", handler=handler)
 
 
+def database(number):
+    made = Database()
+    made.database = number
+    return made
+
+
 def node():
-    return SimpleNamespace(keyspaces=[SimpleNamespace(database=number) for number in range(3)],
+    return SimpleNamespace(keyspaces=[database(number) for number in range(3)],
                            version="1.2", traffic=Traffic())
 
 

@@ -1,0 +1,31 @@
+from cluster.collections.collection cimport Collection
+from cluster.storage.shared cimport Shared
+from cluster.versions.row cimport Row
+from cluster.versions.sibling cimport Unwrapped
+from libc.stdint cimport uint8_t, uint64_t
+
+
+cdef class Database:
+    cdef public int database
+    cdef readonly Shared shared
+
+    cdef int find_any(self, const char* key, Py_ssize_t key_bytes, Row* row) except -1
+    cdef int find_of_any_type(self, const char* key, Py_ssize_t key_bytes, Row* row) except -1
+    cdef int find(self, const char* key, Py_ssize_t key_bytes, Unwrapped* string) except -1
+    cdef int find_string(self, int answer, const Row* row, Unwrapped* string) except -1
+    cdef bint lives(self, const Row* row) noexcept
+
+    cdef int check_pair(self, Py_ssize_t key_bytes, Py_ssize_t value_bytes) except -1
+    cdef int reserve(self, Py_ssize_t records, Py_ssize_t text_bytes) except -1
+    cdef int blind(self, const char* key, Py_ssize_t key_bytes, const char* value,
+                   Py_ssize_t value_bytes, uint64_t deadline_ms) except -1
+    cdef int rewrite(self, const char* key, Py_ssize_t key_bytes, const char* value,
+                     Py_ssize_t value_bytes, uint64_t deadline_ms, bint adds) except -1
+    cdef int bury(self, const char* key, Py_ssize_t key_bytes) except -1
+    cdef int set_deadline(self, const char* key, Py_ssize_t key_bytes, uint64_t deadline_ms) except -1
+
+    cpdef object collection(self, bytes key, kind, names=*)
+    cpdef int keep(self, bytes key, Collection value) except -1
+    cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes, added=*) except -1
+    cdef bytes new_position(self, bint left)
+    cpdef object rank(self, bytes key)

@@ -15,9 +15,9 @@ from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
 from cluster.quorum.plan cimport Plan
-from cluster.storage.store cimport FOUND
+from cluster.storage cimport limits
+from cluster.storage.store cimport FOUND, PENDING
 from cluster.storage.limits import LENGTH_MAX
-from cluster.storage.limits cimport check_pair
 from cluster.versions.causal import LateContext
 from cluster.versions.head import has_fields_ended, is_field_due, key_deadline_ms, summary_of
 from cluster.versions.head cimport is_head, live_items
@@ -94,19 +94,21 @@ cdef class KeyspaceView(Database):
     cdef int find_any(self, const char* key, Py_ssize_t key_bytes, Row* row) except -1:
         return self.view.find(self.stored_of(key, key_bytes), row)
 
-    cdef int find_of_any_type(self, const char* key, Py_ssize_t key_bytes, Row* row) except -1:
-        cdef int answer = Database.find_of_any_type(self, key, key_bytes, row)
-        if self.view.leader is not None and not (answer == FOUND and is_head(row)):    # see View.inspect
+    cdef int find(self, const char* key, Py_ssize_t key_bytes, Unwrapped* string) except -1:
+        cdef int answer = Database.find(self, key, key_bytes, string)
+        if answer != PENDING:
             self.view.valued[self.last_stored] = True
         return answer
 
-    cdef int find(self, const char* key, Py_ssize_t key_bytes, Unwrapped* string) except -1:
-        cdef int answer = Database.find(self, key, key_bytes, string)
-        self.view.valued[self.last_stored] = True
-        return answer
+    cdef int mark_seen(self, const char* key, Py_ssize_t key_bytes) except -1:
+        self.view.valued[self.stored_of(key, key_bytes)] = True
+        return 0
+
+    cdef int mark_inspected(self, const char* key, Py_ssize_t key_bytes) except -1:
+        return 0 if self.view.leader is None else self.mark_seen(key, key_bytes)       # see View.inspect
 
     cdef int check_pair(self, Py_ssize_t key_bytes, Py_ssize_t value_bytes) except -1:
-        return check_pair(key_bytes, value_bytes, self.view.pair_bytes_max)
+        return limits.check_pair(key_bytes, value_bytes, self.view.pair_bytes_max)
 
     cdef int reserve(self, Py_ssize_t records, Py_ssize_t text_bytes) except -1:
         return 0                           # the whole overlay is stored, or none of it
@@ -205,12 +207,9 @@ cdef class KeyspaceView(Database):
 
     cpdef need(self, keys):
         cdef Row row
-        missing = False
+        cdef bint missing = False
         for key in keys:
-            try:
-                self.view.find(self.stored(key), &row)
-            except NeedsDisk:
-                missing = True
+            missing |= self.view.find(self.stored(key), &row) == PENDING
         if missing:
             raise NeedsDisk
 
@@ -376,10 +375,10 @@ cdef class KeyspaceView(Database):
         cdef bytes subkey, value
         for subkey, value in changes.items():
             if value is not None:
-                check_pair(len(key), len(subkey) + len(value), self.view.pair_bytes_max)
+                limits.check_pair(len(key), len(subkey) + len(value), self.view.pair_bytes_max)
 
     cpdef check_size(self, Py_ssize_t key_bytes, value_bytes):
-        check_pair(key_bytes, min(value_bytes, LENGTH_MAX), self.view.pair_bytes_max)
+        limits.check_pair(key_bytes, min(value_bytes, LENGTH_MAX), self.view.pair_bytes_max)
 
     def flush(self):
         raise StoreError("ERR a whole database is not deleted inside a transaction on a cluster")

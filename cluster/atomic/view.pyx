@@ -148,7 +148,7 @@ cdef class View:
             self.coordinator.sweeps.holds.is_any_swept(self.states, self.sweep_rounds)))
 
     cdef int find(self, bytes key, Row* row) except -1:
-        """Return FOUND and the record of a stored key, own writes included, or ABSENT. Raises NeedsDisk until
+        """Return FOUND and the record of a stored key, own writes included, or ABSENT; PENDING until
         it is read."""
         cdef int answer = PENDING
         written = self.written.get(key)
@@ -158,7 +158,10 @@ cdef class View:
         elif written is None and self.leader is not None and key not in self.states:
             answer = self.find_own(key, row)
         if answer == PENDING:
-            return lend_state(self, key, self.state(key), row)
+            try:
+                return lend_state(self, key, self.state(key), row)
+            except NeedsDisk:
+                return PENDING
         if self.leader is not None:
             self.valued.setdefault(key, False)
         return answer

@@ -294,8 +294,8 @@ cdef class Leases:
         return True
 
     def covers_clocks(self, Plan plan, uint64_t now_ms):
-        """Return whether this node's clock has passed all acknowledged writes of a partition. Each promise has
-        brought the clock of its replica along, and this node hears of all that is acknowledged later."""
+        """Return whether this node's clock has passed all acknowledged writes of a partition. Each promise
+        has brought its replica's clock along, and this node hears of all that is acknowledged later."""
         cdef Held* held = &self.held[plan.partition]
         cdef int i, given = 1
         if not self.wanted or self.given_back or not plan.may_lease or plan.mine < 0:

@@ -14,6 +14,8 @@ cdef class Database:
     cdef int find(self, const char* key, Py_ssize_t key_bytes, Unwrapped* string) except -1
     cdef int find_string(self, int answer, const Row* row, Unwrapped* string) except -1
     cdef bint lives(self, const Row* row) noexcept
+    cdef int mark_seen(self, const char* key, Py_ssize_t key_bytes) except -1
+    cdef int mark_inspected(self, const char* key, Py_ssize_t key_bytes) except -1
 
     cdef int check_pair(self, Py_ssize_t key_bytes, Py_ssize_t value_bytes) except -1
     cdef int reserve(self, Py_ssize_t records, Py_ssize_t text_bytes) except -1
@@ -25,6 +27,7 @@ cdef class Database:
     cdef int set_deadline(self, const char* key, Py_ssize_t key_bytes, uint64_t deadline_ms) except -1
 
     cpdef object collection(self, bytes key, kind, names=*)
+    cdef Collection recent_large(self, const char* key, Py_ssize_t key_bytes, uint8_t tag)
     cpdef int keep(self, bytes key, Collection value) except -1
     cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes, added=*) except -1
     cdef bytes new_position(self, bint left)

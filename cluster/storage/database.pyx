@@ -65,6 +65,15 @@ cdef class Database:
             return False
         return not row.tombstone
 
+    cdef int mark_seen(self, const char* key, Py_ssize_t key_bytes) except -1:
+        """Note that the command's effect depends on the string that it has found, or on its absence. On a
+        cluster its next write of the key then replaces only that version. `find` does this itself."""
+        return 0
+
+    cdef int mark_inspected(self, const char* key, Py_ssize_t key_bytes) except -1:
+        """The same for a command that shows only the key's type or deadline."""
+        return 0
+
     # -- writing records. Each may raise PairTooLarge or WriteRefused, and has stored nothing then.
 
     cdef int check_pair(self, Py_ssize_t key_bytes, Py_ssize_t value_bytes) except -1:
@@ -99,6 +108,10 @@ cdef class Database:
         A command on single fields or members gives their `names`, so that they are read together. The
         methods of a large value may raise NeedsDisk as well, until changes of it have been kept."""
         raise NotImplementedError
+
+    cdef Collection recent_large(self, const char* key, Py_ssize_t key_bytes, uint8_t tag):
+        """Return the value of a large collection of this type that is open already, or None."""
+        return None
 
     cpdef int keep(self, bytes key, Collection value) except -1:
         """Write what has changed in a value since `collection` gave it. An empty one is deleted, unless it

@@ -1,8 +1,11 @@
-"""EXEC and WATCH on a cluster. A transaction with keys is one Job, which the leader of those keys runs."""
+"""EXEC and WATCH on a cluster. A transaction with keys is one Job, which the leader of those keys runs.
+
+One that also has commands for other places, such as the client's node, is split (split_transaction.py).
+"""
 
 from functools import partial
 
-from resp_kv.commands.row cimport FLUSH, Command
+from resp_kv.commands.row cimport FLUSH, SCAN, SCRIPT, Command
 from resp_kv.routing.admission cimport check_map, job_of, note_writes, silent, touches_others
 from resp_kv.routing.execute.command_keys cimport are_together
 from resp_kv.routing.execute.job cimport Job
@@ -19,6 +22,7 @@ from resp_kv.routing.execute.decoding import may_go_without_keys
 from resp_kv.routing.execute.job import dot_of
 from resp_kv.routing.pipeline.batches import BATCH_COMMANDS_MAX
 from resp_kv.routing.pipeline.reply_queue import LOCAL, STARTED, WAIT
+from resp_kv.routing.split_transaction import SplitTransaction
 
 
 cdef object start_transaction(router, client):
@@ -31,7 +35,14 @@ cdef object start_transaction(router, client):
     cdef Job job = job_of(client, pipeline, None, None)
     job.queued, job.watched, job.is_transaction = list(transaction.queued), dict(client.watched), True
     try:
-        db = check_transaction(router, client, job)
+        db, named = keys_of_transaction(router, job)
+        is_split = must_split(job, named, transaction.selects)
+        if client.restricted and (job.stored or is_split):
+            check_rights(client, job)
+        if is_split:
+            return start_split(router, client, job, named)
+        if job.stored and not are_together(job.stored):
+            raise router.cross_slot(client)
         check_map(pipeline, job.stored, True)
     except CommandError:
         end(client)
@@ -59,26 +70,49 @@ cdef object start_transaction(router, client):
     return STARTED
 
 
-cdef int check_transaction(router, client, Job job) except -1:
-    """Find the stored keys of a transaction, and return the database that it selects last. Raises
-    CommandError unless one leader can run all of it. That knows none of this node's users."""
-    cdef Command row
+cdef tuple keys_of_transaction(router, Job job):
+    """Give a transaction its stored keys. Return the database that it selects last, and the stored keys of
+    each command. Raises CommandError."""
     try:
         job.stored, db, named = job.named(router.node.keyspaces)
     except ValueError:
         raise CommandError(KEY_TOO_LONG) from None
-    for (row, _), own in zip(job.queued, named, strict=True):
-        if row.route == FLUSH or (job.stored and not own and not may_go_without_keys(row)):
-            raise CommandError(f"EXECABORT '{row.name}' is not possible inside a transaction on a "
-                               "cluster: it runs at the coordinator of its keys")
+    return db, named
+
+
+cdef bint must_split(Job job, list named, bint selects) except -1:
+    """Return whether a transaction may have commands that the leader of its keys cannot run."""
+    cdef Command row
+    for (row, args), own in zip(job.queued, named):
+        if row.route == FLUSH:
+            return True
+        if job.stored and not own and not may_go_without_keys(row):
+            return True
+        if job.stored and selects and (row.route == SCAN or row.route == SCRIPT) and not row.keys_of(args):
+            return True
+    return False
+
+
+cdef int check_rights(client, Job job) except -1:
+    """Raise CommandError unless the client may still run all commands. A leader knows none of its users."""
     try:
-        for row, args in job.queued if job.stored and client.restricted else []:
+        for row, args in job.queued:
             check_again(client, row, args)
     except CommandError as error:
         raise CommandError(f"EXECABORT Transaction discarded because of: {error.text}") from None
-    if job.stored and not are_together(job.stored):
-        raise router.cross_slot(client)
-    return db
+    return 0
+
+
+cdef object start_split(router, client, Job job, list named):
+    """Return the generator of a transaction that runs in several places, or WAIT. Raises CommandError."""
+    cdef Pipeline pipeline = client.pipeline
+    if pipeline.replies.count:
+        return WAIT
+    split = SplitTransaction(router, client, job, named)
+    check_map(pipeline, split.stored, True)
+    if client.transaction.writes:
+        note_writes(pipeline, job.stored, job.levels.write)
+    return split.generator
 
 
 cdef int count_queued(client, Job job) except -1:

@@ -9,6 +9,8 @@ from resp_kv.scripting.lua import Lua
 FLAGS: tuple[str, ...]
 BUSY: str
 NOT_BUSY: str
+NO_SCRIPT: str
+SPELLED_OUT: dict[bytes, bytes]
 
 class Script:
     text: bytes

@@ -23,6 +23,7 @@ from resp_kv.routing.execute.job cimport (
 from cluster.bus.wire import BadFrame
 from cluster.quorum.failure import refusal
 from cluster.quorum.levels import TEXTS
+from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.routing.execute.job import dot_of
@@ -91,6 +92,8 @@ cdef int take_commands(Job job, list lines, list keyspaces) except -1:
             if row.route == SCRIPT and is_alike(args, before, 2) and len(stored) > 1:
                 stored = [key if args[at] is before[at] else stored_key((<bytes>key)[DATABASE_AT], args[at])
                           for at, key in enumerate(stored, 3)]
+            elif row.name in CHANGING_FUNCTIONS and not job.is_batch and row.arity_fits(len(args)):
+                stored = []                # it changes only a draft: see Job.run_transaction
             else:
                 stored = checked_keys(keyspaces, db, row, args, True)
             if stored and not are_together(stored):

@@ -8,7 +8,7 @@ member. Hence what is looked at before anything runs:
                 batch, in the slot of their command's first key
     without     in a whole database, scripts; inside a transaction, KEYLESS commands, which read
                 no more than keys and clocks, or publish what any member may, and those that name no key by
-                mistake
+                mistake; and FUNCTION commands, which change only a draft that ends with the transaction
     levels      known ones; handlers find as many words as their row promises
 
 Configuration, SHUTDOWN and the like are only for clients of the node itself. FLUSHALL, FLUSHDB and the

@@ -1,6 +1,7 @@
 """A command, a transaction or a batch of them, with all that the leader of its keys has to know to run it."""
 
 import logging
+from contextlib import nullcontext
 
 from cluster.atomic.execution cimport Execution
 from cluster.bus.roster cimport Roster
@@ -21,6 +22,7 @@ from cluster.quorum import levels
 from cluster.quorum.failure import Cause, Failure, refusal
 from resp_kv.commands.connections.transactions import selected
 from resp_kv.commands.reply_limit import check_reply, run_within_limit
+from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS, draft_functions
 from resp_kv.errors import CommandError, ScriptKilled
 from resp_kv.resp.sizes import is_short
 from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK
@@ -219,7 +221,9 @@ cdef class Job:
         keyspaces = context.node.keyspaces
         if any([keyspaces[db].dot(key) != dot for (db, key), dot in self.watched.items()]):
             return NULL_ARRAY
-        replies = run_within_limit(context, self.queued, lambda row, args: context.call(row, args))
+        changes_functions = any([row.name in CHANGING_FUNCTIONS for row, _ in self.queued])
+        with draft_functions(context) if changes_functions else nullcontext():
+            replies = run_within_limit(context, self.queued, lambda row, args: context.call(row, args))
         return [OK if reply is NO_REPLY else reply for reply in replies]
 
     cdef list run_batch(self, CommandContext context):

@@ -295,10 +295,8 @@ def test_what_a_transaction_cannot_have(nodes):
     client = nodes.clients[0]
     refused = client.pipeline("MULTI", "SET a 1", "FLUSHALL", "EXEC")[-1]
     assert str(refused).startswith("EXECABORT 'flushall' is not possible inside a transaction")
-    for keyless in ("CONFIG GET requirepass", "SHUTDOWN", "ACL LIST", "DEBUG JMAP", "CLIENT LIST"):
-        refused = client.pipeline("MULTI", "SET a 1", keyless, "EXEC")[-1]
-        assert str(refused).startswith("EXECABORT "), keyless
-        assert client.run("GET", "a") is None
+    assert str(client.pipeline("MULTI", "SET a 1", "SHUTDOWN", "EXEC")[-1]).startswith("EXECABORT ")
+    assert client.run("GET", "a") is None
     assert str(client.pipeline("MULTI", "SET a 1", "SET b 1", "EXEC")[-1]).startswith("CROSSSLOT ")
     assert str(client.pipeline("WATCH a", "MULTI", "SET b 1", "EXEC")[-1]).startswith("CROSSSLOT ")
     assert client.pipeline("MULTI", "EXEC")[-1] == []

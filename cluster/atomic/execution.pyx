@@ -461,8 +461,11 @@ cdef class Execution(Proposer):
         return True
 
     cdef bint is_in_scope(self, bytes key) except -1:
-        """Return whether a stored key may change together with one that the task names."""
+        """Return whether a stored key may change together with one that the task names. The receipt of a
+        blocked client that the task serves may."""
         cdef int unit = unit_of(key)
+        if <unsigned char>key[DATABASE_AT] == RECEIPTS:
+            return True
         for named in self.task.keys:
             if unit_of(named) == unit:
                 return True

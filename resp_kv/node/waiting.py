@@ -59,6 +59,7 @@ class Waiting:
         self.waiters = {}            # client -> Waiter
         self.filled = {}             # (db, key): written since the queues were last looked at
         self.serving = False
+        self.at_leader = None        # on a cluster: the clients of all nodes that wait at this one
 
     def add(self, client, keys, timeout_ms, memo=None):
         """From now on, or still. `timeout_ms` 0: without end. `memo`: for each stream, where it is read.

@@ -281,6 +281,8 @@ cdef class RoutedJob(Task):
 
     cpdef ended(self, finished, reply, error):
         cdef Execution execution = finished
+        if self.job.wakeups is not None:
+            self.job.wakeups.end(error)
         if error is None:
             for send in self.job.messages:
                 send()

@@ -1,6 +1,7 @@
 from cluster.atomic.task cimport Levels
 from cluster.atomic.view cimport View
 from resp_kv.commands.row cimport Command
+from resp_kv.routing.blocking.at_leader.wakeups cimport Wakeups
 from resp_kv.routing.execute.context cimport CommandContext, RunConditions
 
 cdef enum:                             # the numbers in the first line of an encoded job
@@ -22,6 +23,7 @@ cdef class Job:
     cdef public dict watched           # (database, key) -> the dot that WATCH saw
     cdef public list messages          # callbacks that publish its messages, once it is done
     cdef public tuple taker            # the blocked client that it pops for (pending_pops.py)
+    cdef readonly Wakeups wakeups      # of the clients that wait for its keys; None while nobody waits here
     cdef public object user            # of a script from another node, unless that user may do everything
     cdef public RunConditions instant
     cdef public bint anywhere          # any replica may coordinate it

@@ -14,6 +14,7 @@ from resp_kv.commands.row cimport (
 from resp_kv.resp.encoding cimport text_bytes_in, write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.resp.writer cimport ReplyBuffer
+from resp_kv.routing.blocking.at_leader.wakeups cimport begin_run
 from resp_kv.routing.execute.command_keys cimport has_pattern, locked_by, named_by
 
 from cluster.errors import NeedsDisk, StoreError, WrongType
@@ -170,8 +171,12 @@ cdef class Job:
         context.instant, self.instant.draws, channels = self.instant, 0, node.channels
         channels.held = self.messages = []
         self.instant.fault, self.instant.scripts = None, 0
+        self.wakeups = begin_run(self.wakeups, node, view)
         try:
-            return self.run_for(context, view)
+            reply = self.run_for(context, view)
+            if self.wakeups is not None:
+                self.wakeups.after_command()
+            return reply
         except ScriptKilled as killed:     # all that the run has written is dropped, and the rest runs again
             self.instant.note_kill(killed.text)
             view.begin()
@@ -188,6 +193,8 @@ cdef class Job:
             if self.queued is not None or self.row.route != SCRIPT:        # Redis undoes no script
                 self.messages = []
                 view.begin()
+            elif self.wakeups is not None:
+                self.wakeups.after_command()
             return error.with_traceback(None)
         except Exception:
             # A bug ends this command and nothing else: its keys must be let go.
@@ -246,6 +253,8 @@ cdef class Job:
             reply_bytes += text_bytes_in(reply)
             if reply_bytes > BATCH_REPLY_BYTES_MAX:
                 raise StoreError(BATCH_TOO_LARGE)
+            if self.wakeups is not None and not self.flags() & STRICT:     # not inside a transaction
+                self.wakeups.after_command()
         return replies
 
     # -- on the wire: see docs/wire-format.md, and executor.pyx for the way back --------------

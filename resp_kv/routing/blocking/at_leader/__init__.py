@@ -1,0 +1,1 @@
+"""Blocked clients of a whole database, which wait at its leader."""

@@ -119,7 +119,7 @@ docs: $(READY)  ## write docs/commands.md and docs/configuration.md again, and a
 bench: $(READY)  ## side by side with redis-server
 	$(BIN)/python -m benchmarks.server $(ARGS)
 
-bench-cluster: $(READY)  ## three nodes side by side with a redis-server and its two replicas
+bench-cluster: $(READY)  ## three nodes beside a redis-server and its two replicas; ARGS="--only families" takes 6 minutes
 	$(BIN)/python -m benchmarks.cluster $(ARGS)
 
 bench-failure: $(READY)  ## what clients see while a node dies, freezes, is cut off, loses its disk; 15 minutes

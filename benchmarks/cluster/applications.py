@@ -21,7 +21,7 @@ from benchmarks.server.load import SMALL_KEYS
 PREFIX = "applications: "          # of the titles of these groups
 BULLMQ = "BullMQ, jobs"
 DATABASES = (0, 1)
-MEAN_MAX, MEAN_AIM, ROW_MAX, BULLMQ_RATE_MIN = 1.5, 1.0, 2.5, 0.7
+MEAN_MAX, MEAN_AIM, ROW_MAX, BULLMQ_RATE_MIN = 1.4, 1.0, 2.5, 0.8
 LOCK_NAMES = 1_000_000_000         # so many that nearly every SET NX gets its lock
 
 Samples = dict[str, dict[Case, list[Any]]]

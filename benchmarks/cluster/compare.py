@@ -12,6 +12,7 @@ does hits both alike; what is printed are medians over the rounds, ratios those 
 ROUNDS and N (operations at P=1; deeper pipelines get five times as many) may come from the
 environment: `make bench-cluster ROUNDS=7 N=100000`. The generators are described in cases.py.
 The loads of applications.py also run on Kvrocks with two replicas, where it is installed.
+The rows of benchmarks/families come first, on standalone nodes of their own.
 """
 
 import argparse
@@ -31,6 +32,10 @@ from benchmarks.cluster.cases import CLIENTS, VALUE_BYTES, groups
 from benchmarks.cluster.load import Load, fill, has_bullmq
 from benchmarks.cluster.report import idle_goal, report
 from benchmarks.cluster.stores import NODES, both, kvrocks
+from benchmarks.families import measure as families
+from benchmarks.families.report import goals
+from benchmarks.families.rows import PREFIX as FAMILIES
+from benchmarks.families.rows import ROWS
 from benchmarks.server.compare import cpu_model, revision
 from benchmarks.server.load import key
 
@@ -52,7 +57,29 @@ class Sample:
 
 def main(arguments=None):
     options = parse(arguments)
+    rows = [row for row in ROWS if re.search(options.only or "", FAMILIES + row.title, re.I)]
     chosen = choose(options)
+    if not rows and not chosen and options.only != "idle":
+        titles = [*(FAMILIES + row.title for row in ROWS), *groups(), *applications.groups()]
+        sys.exit("\n".join([f"no title matches {options.only!r}; there are:", "idle", *titles]))
+    if rows:
+        compare_families(rows, options)
+    if chosen or not rows:
+        compare_groups(chosen, options)
+
+
+def compare_families(rows, options):
+    about = {"time": time.strftime("%Y-%m-%d %H:%M:%S"), "machine": machine(), "commit": revision(),
+             "load": f"{options.rounds} rounds of {options.seconds} s for each store and row",
+             "busy": f"load average {os.getloadavg()[0]:.1f} before the start"}
+    print("\n".join(f"{name:10} {text}" for name, text in about.items()), flush=True)
+    measured = families.measure(rows, options.port, options.directives, options.rounds, options.seconds)
+    print("\n".join(["", *goals(measured), ""]), flush=True)
+    if options.json:
+        append_line(options.json, about, {FAMILIES + row.title: found for row, found in measured.items()})
+
+
+def compare_groups(chosen, options):
     plain = [title for title in chosen if not title.startswith(applications.PREFIX)]
     with (Load(options.keys) as load, both(options.port, options.directives) as (ours, theirs),
           contextlib.ExitStack() as running):
@@ -83,7 +110,8 @@ def main(arguments=None):
         applications.report({title: found for title, found in samples.items() if title not in plain})
     print(idle_goal(idle[ours.name]))
     if options.json:
-        append_line(options.json, about, samples)
+        append_line(options.json, about, {title: {case.name: found for case, found in by_case.items()}
+                                          for title, by_case in samples.items()})
 
 
 def run_rounds(samples, stores, load, options):
@@ -101,8 +129,6 @@ def choose(options):
     """{title: [Case]} of what the options ask for and this machine can run."""
     known = groups() | applications.groups()
     chosen = {title: cases for title, cases in known.items() if re.search(options.only or "", title, re.I)}
-    if not chosen and options.only != "idle":
-        sys.exit(f"no group's title matches {options.only!r}; there are: idle; {'; '.join(known)}")
     if not has_bullmq() and chosen.pop(applications.PREFIX + applications.BULLMQ, None):
         print("BullMQ is left out: it needs `npm install --prefix tests/e2e/node`", file=sys.stderr)
     for title, cases in chosen.items():
@@ -119,17 +145,26 @@ def parse(arguments):
     parser.add_argument("--rounds", type=int, default=int(os.environ.get("ROUNDS", 5)))
     parser.add_argument("--requests", type=int, default=int(os.environ.get("N", 50_000)),
                         help="at P=1; five times as many at P=16")
+    parser.add_argument("--seconds", type=float, default=0.3, help="of each turn in a row of the families")
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--port", type=int, default=7401,
                         help="the first of nine; the bus of the nodes is 10000 above")
-    parser.add_argument("--only", help="groups whose title matches this, such as '^[SG]ET P=16', "
-                                       "'applications' or 'db 1, P=16'; 'idle' for no load")
+    parser.add_argument("--only", help="rows whose title matches this, such as 'families', 'families.*HSET', "
+                                       "'^[SG]ET P=16', 'applications' or 'db 1, P=16'; 'idle' for no load")
     parser.add_argument("--kvrocks", metavar="PROGRAM", default=shutil.which("kvrocks"),
                         help="the second peer; by default the one on the PATH, '' for none")
     parser.add_argument("--level", help="this consistency level alone, such as QUORUM")
-    parser.add_argument("--json", metavar="FILE", help="append one line with everything measured")
+    parser.add_argument("--json", metavar="FILE",
+                        help="append what was measured: a line for the families, and one for the rest")
     parser.add_argument("directives", nargs="*", help="for resp-kv, after --: -- --directive value")
-    return parser.parse_args(arguments)
+    options = parser.parse_args(arguments)
+    if options.rounds < 1 or options.seconds <= 0:
+        parser.error("--rounds and --seconds must be above 0")
+    try:
+        re.compile(options.only or "")
+    except re.error as error:
+        parser.error(f"--only is no regular expression: {error}")
+    return options
 
 
 def prepare(options, ours, theirs):
@@ -157,8 +192,7 @@ def measure(case, store, load, requests):
 def describe(options, ours, theirs):
     return {
         "time": time.strftime("%Y-%m-%d %H:%M:%S"),
-        "machine": f"{cpu_model()}, {os.cpu_count()} cores, Linux {platform.release()}, "
-                   f"Python {platform.python_version()}",
+        "machine": machine(),
         "resp-kv": f"{ours.servers[0].info('server').get('resp_kv_version', '?')}, "
                    f"{len(ours.servers)} nodes, replication-factor {len(ours.servers)} "
                    f"{' '.join(options.directives) or 'else defaults (appendfsync everysec)'}",
@@ -173,9 +207,14 @@ def describe(options, ours, theirs):
     }
 
 
+def machine():
+    return (f"{cpu_model()}, {os.cpu_count()} cores, Linux {platform.release()}, "
+            f"Python {platform.python_version()}")
+
+
 def append_line(path, about, samples):
     line = dict(about, groups={
-        title: {case.name: [vars(sample) for sample in found] for case, found in by_case.items()}
-        for title, by_case in samples.items()})
+        title: {name: [vars(sample) for sample in found] for name, found in by_name.items()}
+        for title, by_name in samples.items()})
     with open(path, "a", encoding="utf-8") as file:
         file.write(json.dumps(line) + "\n")

@@ -99,7 +99,7 @@ class Cluster(Store):
 
     def check(self):
         for server in self.servers:
-            if "cluster_state:ok" not in server.ask("CLUSTER INFO").decode():
+            if not is_in_cluster(server):
                 raise RuntimeError(f"{server.name} lost the others")
 
 
@@ -157,9 +157,13 @@ def founded(port, command, directives=()):
                 "--node-server", f"n{i + 1}", "--node-rack", f"n{i + 1}",
                 "--replication-factor", str(NODES), *directives),
             port + i)) for i in range(NODES)]
-        wait_until("the cluster is founded", lambda: all(
-            b"cluster_state:ok" in node.ask("CLUSTER INFO") for node in nodes))
+        wait_until("the cluster is founded", lambda: all(map(is_in_cluster, nodes)))
         yield nodes
+
+
+def is_in_cluster(node):
+    """A standalone node refuses CLUSTER INFO, and has its state in INFO instead."""
+    return any(b"cluster_state:ok" in node.ask(command) for command in ("CLUSTER INFO", "INFO cluster"))
 
 
 @contextlib.contextmanager

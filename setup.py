@@ -38,8 +38,9 @@ FLAGS = ["-g0", "-fno-plt", "-Wno-sign-compare", "-Wno-all"]
 # that measures the same.
 HOT = ("engine.", "cluster.bus.wire", "cluster.collections.tree", "cluster.paging.paged_tree",
        "cluster.items.layout", "cluster.items.staged_tree",
-       "cluster.storage.item_records", "cluster.versions.fields", "cluster.versions.opened",
-       "cluster.versions.packed", "resp_kv.commands.strings.registers", "resp_kv.dispatch.", "resp_kv.resp.",
+       "cluster.storage.item_records", "cluster.versions.editing", "cluster.versions.fields",
+       "cluster.versions.opened", "cluster.versions.packed", "cluster.versions.successor",
+       "resp_kv.commands.strings.registers", "resp_kv.dispatch.", "resp_kv.resp.",
        "resp_kv.shell.")
 FAST = ["-O3"]
 LEAN = ["-O1", "-finline-small-functions", "-finline-functions", "-fpartial-inlining", "-fstrict-aliasing"]

@@ -10,8 +10,8 @@ cdef class KeyspaceView(Database):
     cdef readonly View view
     cdef readonly object local
     cdef bytes last_key, last_stored       # most commands name their key several times
-    cdef dict loaded                       # stored key -> (Head, the small Collection that it shows), or None
-    cdef object load(self, bytes stored, Head head, kind)
+    cdef dict loaded                       # stored key -> (a head's bytes, its small Collection), or None
+    cdef object load(self, bytes stored, kind)
     cdef bytes stored(self, bytes key)
     cdef bytes stored_of(self, const char* key, Py_ssize_t key_bytes)
     cdef int remove(self, bytes stored) except -1

@@ -6,6 +6,7 @@ merging siblings or writing to a large collection, is done on States, and the co
 
 from functools import partial
 
+from cluster.atomic import view as views
 from cluster.atomic.large cimport LargeCollections
 from cluster.collections.collection cimport Collection
 from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
@@ -19,15 +20,18 @@ from cluster.storage cimport limits
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.storage.limits import LENGTH_MAX
 from cluster.versions.causal import LateContext
+from cluster.versions.editing cimport Edit, edited_head
 from cluster.versions.head import has_fields_ended, is_field_due, key_deadline_ms, summary_of
 from cluster.versions.head cimport is_head, live_items
 from cluster.versions.joining import dead_at, over_text, under, with_summary
 from cluster.versions.joining cimport change, delete, expire, join
+from cluster.versions.packed cimport Packed, open_packed, packed_items
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state import parse_context
 from cluster.versions.state cimport live, merge, state_of_head, winner
 from cluster.versions.summary cimport may_have_summary
+from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
@@ -135,15 +139,8 @@ cdef class KeyspaceView(Database):
 
     cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes,
                           added=None) except -1:
-        cdef View view = self.view
-        cdef bytes stored = self.stored(key)
-        cdef State state = view.state(stored)
-        if state.head is not None and (state.head.spread or may_have_summary(state.head)):
-            return False
         self.check_items(key, changes)
-        view.write_head(stored, state, change(state.head, tag, changes, view.clock.now_ms,
-                                              view.stamp_above(state), view.actor, added or ()))
-        return True
+        return write_packed(self.view, self.stored(key), tag, before, changes, added) is not None
 
     cdef bytes new_position(self, bint left):
         return end_position(left, self.view.stamp(), self.view.actor | 1)
@@ -281,6 +278,8 @@ cdef class KeyspaceView(Database):
 
     cpdef object collection(self, bytes key, kind, names=None):
         cdef bytes stored = self.stored(key)
+        if not is_known_large(self.view, stored) and (value := self.load(stored, kind)) is not None:
+            return value
         cdef State state = self.view.state(stored)
         if live(state, self.view.clock.now_ms) is None:
             return kind()
@@ -292,15 +291,23 @@ cdef class KeyspaceView(Database):
             return ExpiringHash(self, key, summary, names)
         if state.head.spread:
             return large_of(self.view).value(stored, state.head)
-        return self.load(stored, state.head, kind)
+        return kind.load(self._items(stored, state.head))
 
-    cdef object load(self, bytes stored, Head head, kind):
-        """Return a small collection. The commands of a script or a batch share it, like a large one."""
+    cdef object load(self, bytes stored, kind):
+        """Return a small collection from the bytes of its head, or None if the key holds anything else. The
+        commands of a script or a batch share it, like a large one."""
+        cdef Row row
+        cdef Packed packed
+        if not (self.view.find(stored, &row) == FOUND and is_head(&row) and self.lives(&row)
+                and row.value[2] == (<bytes>kind.tag)[0]
+                and open_packed(&row, self.view.clock.now_ms, &packed)):
+            return None
         if self.loaded is None:
             self.loaded = {}
+        cdef bytes head = row.value[:row.value_bytes]
         shown, value = self.loaded.get(stored, (None, None))
-        if shown is not head or type(value) is not kind or (<Collection>value).changed:
-            value = kind.load(self._items(stored, head))
+        if shown != head or type(value) is not kind or (<Collection>value).changed:
+            value = kind.load(packed_items(&packed))
             self.loaded[stored] = head, value
         return value
 
@@ -321,15 +328,24 @@ cdef class KeyspaceView(Database):
                 value.commit()
             return 0
         self.check_items(key, value.changed)
-        state = view.state(stored)
-        if state.head is not None and state.head.spread:
-            large_of(view).write(stored, value, value.changed, added)
-        else:
-            view.write_head(stored, state, change(
-                state.head, (<bytes>value.tag)[0], value.changed, view.clock.now_ms,
-                view.stamp_above(state), view.actor, added))
-            if self.loaded and self.loaded.get(stored) == (state.head, value):
-                self.loaded[stored] = view.state(stored).head, value
+        cdef uint8_t tag = (<bytes>value.tag)[0]
+        cdef bytes head = None
+        cdef Row row
+        cdef bint is_shared = False
+        shown, shared = self.loaded.pop(stored, (None, None)) if self.loaded else (None, None)
+        if not is_known_large(view, stored):
+            is_shared = shared is value and view.find(stored, &row) == FOUND and (
+                shown == row.value[:row.value_bytes])
+            head = write_packed(view, stored, tag, &row if is_shared else NULL, value.changed, value.added)
+        if head is None:
+            state = view.state(stored)
+            if state.head is not None and state.head.spread:
+                large_of(view).write(stored, value, value.changed, added)
+            else:
+                view.write_head(stored, state, change(state.head, tag, value.changed, view.clock.now_ms,
+                                                      view.stamp_above(state), view.actor, added))
+        elif is_shared:
+            self.loaded[stored] = head, value
         value.changed, value.added = {}, None
         return 0
 
@@ -454,6 +470,33 @@ cdef class KeyspaceView(Database):
 
     def _was_there(self, name):
         return self.local.shared.on_the_spot(self.local.exists, name)
+
+
+cdef bytes write_packed(View view, bytes stored, uint8_t tag, const Row* before, dict changes, added):
+    """Write changes of a small collection without decoding it, and return its new head. Return None, and
+    write nothing, if that takes a State. The key's record is looked up if `before` is NULL."""
+    cdef Row found, row
+    cdef int answer = FOUND if before != NULL else view.find(stored, &found)
+    if before == NULL and answer == FOUND:
+        before = &found
+    if answer == PENDING or not view.clock.agreed or (before != NULL and before.hlc > view.clock.last):
+        return None
+    cdef Edit edit = Edit(view.clock.now_ms, view.clock.tick(), view.actor, views.PACKED_ITEMS_MAX,
+                          views.PACKED_BYTES_MAX)
+    cdef bytes head = edited_head(before, tag, changes, added, &edit, &row)
+    if head is None:
+        return None
+    cdef Version version = Version.__new__(Version)
+    version.key, version.value, version.tombstone = stored, head, row.tombstone
+    version.hlc, version.actor, version.deadline_ms = row.hlc, row.actor, row.deadline_ms
+    view.write_record(version)
+    return head
+
+
+cdef bint is_known_large(View view, bytes stored) except -1:
+    """Return whether the command has read the State of a large collection, which then need not be encoded."""
+    cdef State state = view.states.get(stored)
+    return state is not None and state.head is not None and state.head.spread
 
 
 cdef uint64_t deadline_of(State state) except? 0:

@@ -285,7 +285,6 @@ cdef class Keyspace(Database):
         cdef Row row
         cdef Packed packed
         cdef Resident resident
-        cdef list items = None
         if self.locate(key, &row) == ABSENT:
             return kind()
         if not is_head(&row):
@@ -303,11 +302,9 @@ cdef class Keyspace(Database):
             if names is not None and len(names) > 1:
                 resident.prefetch(names)
             return value
-        if open_packed(&row, &packed):
-            items = packed_items(&packed)
-        if items is None:
-            items = list(live_items(read_head(&row), shared.clock.now_ms).items())
-        return kind.load(items)
+        if open_packed(&row, shared.clock.now_ms, &packed):
+            return kind.load(packed_items(&packed))
+        return kind.load(list(live_items(read_head(&row), shared.clock.now_ms).items()))
 
     def stored_bytes(self, bytes key):
         """About how many bytes the value of a key takes, or None."""
@@ -352,7 +349,10 @@ cdef class Keyspace(Database):
             text = changed_packed(before, changes, shared.packed_items_max, shared.packed_bytes_max)
         if text is None:
             return False
-        self.store_text(key, text, hlc, actor, 0 if before == NULL else before.deadline_ms)
+        if text:
+            self.store_text(key, text, hlc, actor, 0 if before == NULL else before.deadline_ms)
+        else:
+            self.bury(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key))
         return True
 
     def replace(self, bytes key, value, uint64_t deadline_ms=0):

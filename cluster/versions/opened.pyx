@@ -21,7 +21,7 @@ cdef bint open_head(const Row* row, Opened* out) except -1 nogil:
     cdef Input source
     cdef uint8_t flags
     cdef Py_ssize_t actors_bytes
-    cdef Dot birth_seen, renamed
+    cdef Dot renamed
     cdef Input home
     cdef Clock inherited
     cdef bint has_origin
@@ -41,10 +41,11 @@ cdef bint open_head(const Row* row, Opened* out) except -1 nogil:
         out.cover.count, out.cover.nodes[0], out.cover.hlcs[0] = 1, ALL, out.birth.hlc - 1
     elif not take_clock(&source, &out.cover):
         return False
-    out.ttl, out.deadline_ms = Dot(0, 0), 0
+    out.ttl = out.ttl_birth = Dot(0, 0)
+    out.deadline_ms = 0
     if flags & HAS_TTL:
         take_dot(&source, &out.ttl)
-        take_dot(&source, &birth_seen)
+        take_dot(&source, &out.ttl_birth)
         out.deadline_ms = take_u64(&source)
     out.generation = out.origin_hlc = 0
     if flags & CHECKED:
@@ -72,7 +73,6 @@ cdef bint open_head(const Row* row, Opened* out) except -1 nogil:
 cdef bint take_clock(Input* source, Clock* out) except -1 nogil:
     cdef Py_ssize_t i
     out.count = take_count(source, PAIR_BYTES)
-    out.text = source.at
     if out.count > WRITERS_MAX:
         return False
     for i in range(out.count):
@@ -81,7 +81,24 @@ cdef bint take_clock(Input* source, Clock* out) except -1 nogil:
     return True
 
 
-cdef int take_item(Opened* head, Item* out) except -1 nogil:
+cdef bint advance(Clock* clock, uint64_t node, uint64_t hlc) noexcept nogil:
+    """Raise a node's entry to `hlc`, unless it is later. Return False if the clock has no room for it."""
+    cdef Py_ssize_t at = 0, i
+    while at < clock.count and clock.nodes[at] < node:
+        at += 1
+    if at < clock.count and clock.nodes[at] == node:
+        clock.hlcs[at] = max(clock.hlcs[at], hlc)
+    elif hlc:
+        if clock.count == WRITERS_MAX:
+            return False
+        for i in range(clock.count, at, -1):
+            clock.nodes[i], clock.hlcs[i] = clock.nodes[i - 1], clock.hlcs[i - 1]
+        clock.nodes[at], clock.hlcs[at] = node, hlc
+        clock.count += 1
+    return True
+
+
+cdef int take_any_item(Opened* head, Item* out) except -1 nogil:
     """The next one, while `head.size` says that there is any."""
     cdef Input* source = &head.items
     out.text.at = source.at

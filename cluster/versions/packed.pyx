@@ -1,21 +1,29 @@
-"""Small collections of a node without others, read and changed in their bytes.
+"""Small collections, read and changed in the bytes of their heads (head.pyx).
 
-All items of such a one have the dot of its birth, nobody has covered any, and nobody else has written: so of
-all that a head may hold (head.pyx) it has
+A command on one field makes no object for the others.
+
+**Reading** works on the head of a single node and on that of a cluster. It shows the live items, and hides
+those that are removed, covered or expired. Every function but `next_item` starts from the first item and
+moves the position of `next_item`. All of them raise DamagedHead for bytes that break the grammar.
+
+**Writing** here is for a node without others; editing.pyx does it for a cluster. All items of such a node
+have the dot of the birth, nobody has covered any, and nobody else has written. So its heads are
 
     2  flags  tag  birth  0  [ttl: 40 bytes]  0  tag  count:number  (0 0 subkey:text value:text)*
 
-and a command on one field makes no object for the others. Of any other head the functions here say None or
-False: it is decoded as a whole then.
+For any other head the writing functions return None, and the caller decodes it as a whole.
 """
 
 from cluster.versions.fields import Malformed
 from cluster.versions.head import DamagedHead
 from cluster.versions.fields cimport (
-    Dot, Input, number_bytes, put_dot, put_number, put_text, put_u64, take_byte, take_count, take_number,
-    take_u64, text_bytes)
-from cluster.versions.head cimport FRESH, HAS_TTL, HEAD_VERSION
-from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+    Dot, number_bytes, pass_text, put_dot, put_number, put_text, put_u64, take_byte, take_number, take_u64,
+    text_bytes)
+from cluster.versions.head cimport ALL, FRESH, HAS_TTL, HEAD_VERSION, is_spread
+from cluster.versions.opened cimport (
+    Item, advance, is_live, is_named, is_timed, lent, open_head, take_any_item, take_usual_item)
+from cluster.versions.summary cimport is_summarized
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.object cimport PyObject
 from libc.stdint cimport uint32_t
 from libc.string cimport memcmp, memcpy, memmove
@@ -27,6 +35,11 @@ cdef enum:
     COUNT_BYTES_MAX = 10
     CHANGES_MAX = 64           # at once; more are for a collection that will not stay small
 
+cdef struct Alone:             # the head of a node without others
+    const uint8_t* count       # the number of items, which is the first byte that a write changes
+    const uint8_t* items
+    const uint8_t* end
+
 cdef struct Change:
     const char* subkey
     Py_ssize_t subkey_bytes
@@ -34,8 +47,109 @@ cdef struct Change:
     bint done
 
 
-cdef bint open_packed(const Row* row, Packed* packed) except -1:
-    """Whether it is one of these. Raises DamagedHead."""
+# -- reading -----------------------------------------------------------------------------------------
+
+cdef bint open_packed(const Row* row, uint64_t now_ms, Packed* packed) except -1:
+    """Open the head of a collection that lives at `now_ms`. Return False if it has to be decoded: it is
+    large, has field deadlines or very many writers, or has replaced a collection of another type."""
+    cdef Opened* head = &packed.head
+    if is_spread(row) or is_summarized(row):
+        return False
+    try:
+        if not open_head(row, head):
+            return False
+    except Malformed as error:
+        raise DamagedHead(error) from None
+    packed.first, packed.stored = head.items.at, head.size
+    if head.deadline_ms <= now_ms and is_timed(head, True):        # only later adds have outlived it
+        return advance(&head.cover, ALL, (head.deadline_ms << 16) - 1)
+    return True
+
+
+cdef bint next_item(Packed* packed, Input* subkey, Input* value) except -1:
+    """Give the next item in stored order, or return False at the end."""
+    cdef Item item
+    while packed.head.size:
+        take_item(&packed.head, &item)
+        if is_live(&packed.head, &item):
+            subkey[0], value[0] = item.subkey, item.value
+            return True
+    return False
+
+
+cdef Py_ssize_t count_items(Packed* packed) except -1:
+    cdef Item item
+    cdef Py_ssize_t count = 0
+    rewind(packed)
+    while packed.head.size:
+        take_item(&packed.head, &item)
+        count += is_live(&packed.head, &item)
+    rewind(packed)
+    return count
+
+
+cdef bint find_item(Packed* packed, const char* subkey, Py_ssize_t subkey_bytes, Input* value) except -1:
+    """Give the value of a subkey, or return False."""
+    cdef Item item
+    rewind(packed)
+    while packed.head.size:
+        take_item(&packed.head, &item)
+        if is_named(&item, subkey, subkey_bytes):
+            value[0] = item.value
+            return is_live(&packed.head, &item)
+    return False
+
+
+cdef bint find_end(Packed* packed, bint greatest, Input* subkey, Input* value) except -1:
+    """Give the item with the least or the greatest subkey, or return False if there is none."""
+    cdef Item item
+    cdef bint found = False
+    rewind(packed)
+    while packed.head.size:
+        take_item(&packed.head, &item)
+        if is_live(&packed.head, &item) and (not found or is_after(item.subkey, subkey[0]) == greatest):
+            subkey[0], value[0] = item.subkey, item.value
+            found = True
+    return found
+
+
+cdef list packed_items(Packed* packed):
+    """Return [(subkey, value), ...]."""
+    cdef Input subkey, value
+    cdef list found = []
+    rewind(packed)
+    while next_item(packed, &subkey, &value):
+        found.append((text_of(subkey), text_of(value)))
+    return found
+
+
+def packed_shown(tuple record, uint64_t now_ms):
+    """Return `packed_items` of a record (hlc, actor, ..., value), or None if it does not open. For tests."""
+    cdef Row row = lent(record)
+    cdef Packed packed
+    return packed_items(&packed) if open_packed(&row, now_ms, &packed) else None
+
+
+cdef inline int take_item(Opened* head, Item* item) except -1:
+    return 0 if take_usual_item(head, item) else take_unusual_item(head, item)
+
+
+cdef int take_unusual_item(Opened* head, Item* item) except -1:
+    try:
+        return take_any_item(head, item)
+    except Malformed as error:
+        raise DamagedHead(error) from None
+
+
+cdef inline bint is_after(Input one, Input other) noexcept:
+    cdef int order = memcmp(one.at, other.at, min(one.end - one.at, other.end - other.at))
+    return order > 0 or (order == 0 and one.end - one.at > other.end - other.at)
+
+
+# -- writing on a node without others ----------------------------------------------------------------
+
+cdef bint open_alone(const Row* row, Alone* packed) except -1:
+    """Return whether the head may be that of a node without others. Its items have the last word."""
     cdef Input source
     cdef const uint8_t* text = <const uint8_t*>row.value
     cdef Py_ssize_t actors_at = CLOCK_AT + 1
@@ -49,85 +163,20 @@ cdef bint open_packed(const Row* row, Packed* packed) except -1:
     packed.count = source.at = text + actors_at + 2
     packed.end = source.end = text + row.value_bytes
     try:
-        packed.size = take_number(&source)
+        take_number(&source)
     except Malformed as error:
         raise DamagedHead(error) from None
     packed.items = source.at
     return True
 
 
-cdef int take_item(Input* source, Input* subkey, Input* value) except -1:
-    """Where the next item has its texts: 0 if it is one with another dot, a mark or a count."""
-    cdef Py_ssize_t size
+cdef inline bint take_plain_item(Input* source, Input* subkey, Input* value) except -1:
+    """Take the next item. Return False if it has another dot, a mark or a count."""
     if take_byte(source) or take_byte(source):
-        return 0
-    size = take_count(source, 1)
-    subkey.at = source.at
-    subkey.end = source.at = source.at + size
-    size = take_count(source, 1)
-    value.at = source.at
-    value.end = source.at = source.at + size
-    return 1
-
-
-cdef list packed_items(const Packed* packed):
-    """[(subkey, value), ...], or None."""
-    cdef Input source, subkey, value
-    cdef list found = []
-    source.at, source.end = packed.items, packed.end
-    try:
-        while source.at < source.end:
-            if not take_item(&source, &subkey, &value):
-                return None
-            found.append((text_of(&subkey), text_of(&value)))
-    except Malformed as error:
-        raise DamagedHead(error) from None
-    return found
-
-
-cdef inline bytes text_of(const Input* text):
-    return PyBytes_FromStringAndSize(<const char*>text.at, text.end - text.at)
-
-
-cdef int find_item(const Packed* packed, const char* subkey, Py_ssize_t subkey_bytes, Row* item) except -1:
-    """1: `item` has its value; 0: there is none; 2: this is for others to tell."""
-    cdef Input source, name, value
-    source.at, source.end = packed.items, packed.end
-    try:
-        while source.at < source.end:
-            if not take_item(&source, &name, &value):
-                return 2
-            if name.end - name.at == subkey_bytes and memcmp(name.at, subkey, subkey_bytes) == 0:
-                item.value, item.value_bytes = <const char*>value.at, value.end - value.at
-                return 1
-    except Malformed as error:
-        raise DamagedHead(error) from None
-    return 0
-
-
-cdef bytes find_end(const Packed* packed, bint greatest, Row* item):
-    """The least or the greatest subkey, with `item` its value; None where this is for others to tell."""
-    cdef Input source, name, value, found
-    cdef Py_ssize_t size
-    cdef int order
-    found.at = NULL
-    source.at, source.end = packed.items, packed.end
-    try:
-        while source.at < source.end:
-            if not take_item(&source, &name, &value):
-                return None
-            if found.at != NULL:
-                size = min(name.end - name.at, found.end - found.at)
-                order = memcmp(name.at, found.at, size)
-                if order == 0:
-                    order = 1 if name.end - name.at > size else -1
-                if (order > 0) != greatest:
-                    continue
-            found = name
-            item.value, item.value_bytes = <const char*>value.at, value.end - value.at
-    except Malformed as error:
-        raise DamagedHead(error) from None
-    return None if found.at == NULL else text_of(&found)
+        return False
+    pass_text(source, subkey)
+    pass_text(source, value)
+    return True
 
 
 cdef int listed(dict changes, Change* out) except -1:
@@ -173,16 +222,16 @@ cdef bytes with_count(bytes text, Py_ssize_t count_at, Py_ssize_t end, Py_ssize_
 
 
 cdef bytes changed_packed(const Row* row, dict changes, Py_ssize_t items_max, Py_ssize_t bytes_max):
-    """The head with some items changed, as bytes. None if it is another kind, or becomes too large for its
-    items to stay in it."""
-    cdef Packed packed
+    """The head with some items changed, as bytes; b"" if that deletes the key. None if it is another kind,
+    or becomes too large for its items to stay in it."""
+    cdef Alone packed
     cdef Change[CHANGES_MAX] wanted
     cdef Change* change
     cdef Input source, subkey, value
     cdef const uint8_t* item
     cdef Py_ssize_t count_at, count = 0, held = 0
     cdef int i, wanted_count
-    if len(changes) > CHANGES_MAX or not open_packed(row, &packed):
+    if len(changes) > CHANGES_MAX or not open_alone(row, &packed):
         return None
     wanted_count = listed(changes, wanted)
     count_at = packed.count - <const uint8_t*>row.value
@@ -194,7 +243,7 @@ cdef bytes changed_packed(const Row* row, dict changes, Py_ssize_t items_max, Py
     try:
         while source.at < source.end:
             item = source.at
-            if not take_item(&source, &subkey, &value):
+            if not take_plain_item(&source, &subkey, &value):
                 return None
             change = change_of(&subkey, wanted, wanted_count)
             if change == NULL:
@@ -217,6 +266,8 @@ cdef bytes changed_packed(const Row* row, dict changes, Py_ssize_t items_max, Py
             count += 1
     if count > 1 and (count > items_max or held > bytes_max):
         return None
+    if count == 0 and row.value[TAG_AT] != c"x":
+        return b""
     return with_count(text, count_at, at - start, count)
 
 
@@ -247,13 +298,13 @@ cdef bytes new_packed(uint8_t tag, uint64_t hlc, uint64_t actor, dict changes, P
 cdef bytes timed_packed(bytes value, uint64_t hlc, uint64_t actor, uint64_t deadline_ms):
     """The head with another deadline (0: none); None for another kind, or one that was born after it."""
     cdef Row row
-    cdef Packed packed
+    cdef Alone packed
     cdef Py_ssize_t behind = CLOCK_AT + 1
     cdef char* old = PyBytes_AS_STRING(value)
     cdef char* at
     cdef Input birth
     row.value, row.value_bytes = old, <uint32_t>PyBytes_GET_SIZE(value)
-    if not open_packed(&row, &packed):
+    if not open_alone(&row, &packed):
         return None
     birth.at = <const uint8_t*>old + TAG_AT + 1
     birth.end = packed.end

@@ -10,9 +10,11 @@ so are numbers that two sides have added to.
 
 from cluster.versions.count cimport has_counted
 from cluster.versions.fields import Malformed
-from cluster.versions.fields cimport below, same, same_text
-from cluster.versions.opened cimport Clock, Item, Opened, at_node, covers, is_ripe, lent, open_head, take_item
-from libc.string cimport memset
+from cluster.versions.fields cimport Input, below, same, same_text, u64_at
+from cluster.versions.opened cimport (
+    Clock, Item, Opened, at_node, covers, is_live, is_ripe, lent, open_head, take_item)
+from libc.stdint cimport uint8_t
+from libc.string cimport memcmp, memset
 
 
 cdef bint is_within(const Clock* one, const Clock* other) noexcept:
@@ -49,11 +51,67 @@ cdef bint replaces(const Item* new, const Item* old) except -1:
         new.count.at == new.count.end or old.count.at == old.count.end or has_counted(new.count, old.count))
 
 
+cdef bint has_moved(Opened* here, const Item* old) except -1:
+    """Return whether one of the remaining items replaces a dead field of a hash, which comes anew at the end
+    when it is set again (joining.goes_last)."""
+    cdef Input rest = here.items
+    cdef Py_ssize_t size = here.size
+    cdef Item new
+    cdef bint found = False
+    if here.tag != c"h" or is_live(here, old):
+        return False
+    while here.size and not found:
+        take_item(here, &new)
+        found = same_text(old.subkey, new.subkey)
+    here.items, here.size = rest, size
+    return found and replaces(&new, old)
+
+
+cdef bint are_encoded_alike(const Opened* there, const Opened* here) noexcept:
+    """Return whether the bytes of an item in the older head mean the same in the newer one."""
+    cdef Py_ssize_t size = there.actors.end - there.actors.at
+    return same(there.birth, here.birth) and there.counted == here.counted and (
+        size <= here.actors.end - here.actors.at and memcmp(there.actors.at, here.actors.at, size) == 0)
+
+
+cdef Py_ssize_t common_prefix(Input one, Input other) noexcept:
+    cdef Py_ssize_t size = min(one.end - one.at, other.end - other.at), at = 0
+    while at + 8 <= size and u64_at(one.at + at) == u64_at(other.at + at):
+        at += 8
+    while at < size and one.at[at] == other.at[at]:
+        at += 1
+    return at
+
+
+cdef bint pass_unchanged(Opened* there, Opened* here, uint64_t line_hlc) except -1:
+    """Skip the next items that have the same bytes in both heads, and decode them only once. Return False if
+    one of them does not last."""
+    cdef Item item
+    cdef const uint8_t* start = there.items.at
+    cdef const uint8_t* limit = start + common_prefix(there.items, here.items)
+    while there.size and here.size and there.items.at < limit:
+        take_item(there, &item)
+        if item.text.end > limit:
+            there.items.at = item.text.at
+            there.size += 1
+            break
+        if not is_lasting(here, &item, line_hlc):
+            return False
+        here.size -= 1
+    here.items.at += there.items.at - start
+    return True
+
+
 cdef bint items_succeed(Opened* there, Opened* here, uint64_t line_hlc) except -1:
     """Both have their items in one order, new ones last, unless somebody else has written meanwhile."""
     cdef Item old, new
-    cdef bint has_new = False
+    cdef bint has_new = False, is_alike = are_encoded_alike(there, here)
     while there.size:
+        if is_alike and not has_new:
+            if not pass_unchanged(there, here, line_hlc):
+                return False
+            if not there.size:
+                break
         take_item(there, &old)
         if not has_new and here.size:
             take_item(here, &new)
@@ -62,7 +120,7 @@ cdef bint items_succeed(Opened* there, Opened* here, uint64_t line_hlc) except -
             if not replaces(&new, &old) or not is_lasting(here, &new, line_hlc):
                 return False
             has_new = False
-        elif not may_lack(here, &old, line_hlc):
+        elif not may_lack(here, &old, line_hlc) and not has_moved(here, &old):
             return False
     while has_new or here.size:
         if not has_new:

@@ -14,6 +14,7 @@ from cluster.collections.stream cimport Stream
 from cluster.collections.tree cimport Place, item_at, reach, step
 from cluster.storage.list_ends cimport pop_again, push_again
 from cluster.storage.store cimport ABSENT
+from cluster.versions.fields cimport Input
 from cluster.versions.packed cimport Packed, find_item
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
@@ -53,9 +54,10 @@ cdef int item_of_small(Connection c, uint8_t tag, Row* item) except -1:
     cdef int exists = small.look(c, tag, &row, &packed)
     if exists == small.OTHER:
         return 2
-    cdef int there = find_item(&packed, c.argv[2].text, c.argv[2].size, item)
-    if there < 2:
-        count_lookups(c, exists, 1)
+    cdef Input value = Input(NULL, NULL)
+    cdef int there = find_item(&packed, c.argv[2].text, c.argv[2].size, &value)
+    item.value, item.value_bytes = <const char*>value.at, value.end - value.at
+    count_lookups(c, exists, 1)
     return there
 
 

@@ -3,8 +3,10 @@ object is made for the rest. Each function takes the plain form of its command."
 
 from cluster.collections.list cimport end_position
 from cluster.storage.store cimport ABSENT, PENDING
+from cluster.versions.fields cimport Input
 from cluster.versions.head cimport is_head
-from cluster.versions.packed cimport Packed, find_end, find_item, open_packed, packed_items
+from cluster.versions.packed cimport (
+    Packed, count_items, find_end, find_item, open_nothing, open_packed, packed_items, text_of)
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint8_t
@@ -20,17 +22,18 @@ cdef int look(Connection c, uint8_t tag, Row* row, Packed* packed) except -1:
     """1: there is a small collection of this type; 0: there is no key; OTHER."""
     cdef int answer = c.keyspace.find_of_any_type(c.argv[1].text, c.argv[1].size, row)
     if answer == ABSENT:
-        packed.size = 0
-        packed.items = packed.end = NULL
+        open_nothing(packed)
         return 0
-    if answer == PENDING or not is_head(row) or row.value[2] != tag or not open_packed(row, packed):
+    if answer == PENDING or not is_head(row) or row.value[2] != tag or not open_packed(
+            row, c.keyspace.shared.clock.now_ms, packed):
         return OTHER
     return 1
 
 
 cdef int set_fields(Connection c) except -1:
     """HSET."""
-    cdef Row row, item
+    cdef Row row
+    cdef Input item
     cdef Packed packed
     cdef dict changes = {}
     cdef int there = look(c, b"h", &row, &packed), found, added = 0
@@ -53,7 +56,8 @@ cdef int set_fields(Connection c) except -1:
 
 cdef int add_to_field(Connection c, int64_t change) except -1:
     """HINCRBY."""
-    cdef Row row, item
+    cdef Row row
+    cdef Input item
     cdef Packed packed
     cdef char[NUMBER_BYTES_MAX] digits
     cdef int64_t number = 0
@@ -61,7 +65,7 @@ cdef int add_to_field(Connection c, int64_t change) except -1:
     if there == OTHER:
         return OTHER
     found = find_item(&packed, c.argv[2].text, c.argv[2].size, &item)
-    if found == 2 or (found and not parse_integer(item.value, item.value_bytes, &number)):
+    if found == 2 or (found and not parse_integer(<const char*>item.at, (item.end - item.at), &number)):
         return OTHER
     if (change > 0 and number > INT64_MAX - change) or (change < 0 and number < INT64_MIN - change):
         return OTHER
@@ -94,7 +98,8 @@ cdef int all_fields(Connection c) except -1:
 
 cdef int add_members(Connection c) except -1:
     """SADD."""
-    cdef Row row, item
+    cdef Row row
+    cdef Input item
     cdef Packed packed
     cdef dict changes = {}
     cdef int there = look(c, b"s", &row, &packed), found
@@ -115,17 +120,18 @@ cdef int add_members(Connection c) except -1:
 
 cdef int put_score(Connection c, double score) except -1:
     """ZADD of one member."""
-    cdef Row row, item
+    cdef Row row
+    cdef Input item
     cdef Packed packed
     cdef double old
     cdef int there = look(c, b"z", &row, &packed), found
     if there == OTHER:
         return OTHER
     found = find_item(&packed, c.argv[3].text, c.argv[3].size, &item)
-    if found == 2 or (found and item.value_bytes != sizeof(double)):
+    if found == 2 or (found and (item.end - item.at) != sizeof(double)):
         return OTHER
     if found:
-        memcpy(&old, item.value, sizeof(double))
+        memcpy(&old, <const char*>item.at, sizeof(double))
     if not found or old != score:
         changes = {word(c, 3): PyBytes_FromStringAndSize(<char*>&score, sizeof(double))}
         if not c.keyspace.keep_packed(word(c, 1), b"z", &row if there else NULL, changes):
@@ -143,32 +149,32 @@ cdef int push(Connection c, bint left) except -1:
     cdef Py_ssize_t i
     if there == OTHER:
         return OTHER
+    cdef Py_ssize_t size = count_items(&packed)
     for i in range(2, c.argc):
         changes[end_position(left, c.keyspace.shared.clock.tick(), c.keyspace.shared.actor)] = word(c, i)
     if not c.keyspace.keep_packed(word(c, 1), b"l", &row if there else NULL, changes):
         return OTHER
-    c.reply.integer(packed.size + len(changes))
+    c.reply.integer(size + len(changes))
     return DONE
 
 
 cdef int pop(Connection c, bint left) except -1:
     """LPOP and RPOP."""
-    cdef Row row, item
+    cdef Row row
+    cdef Input item
     cdef Packed packed
-    cdef bytes position, value
+    cdef Input position
+    cdef bytes value
     cdef int there = look(c, b"l", &row, &packed)
     if there == OTHER:
         return OTHER
     if not there:
         c.reply.null()
         return DONE
-    position = find_end(&packed, not left, &item)
-    if position is None:
+    if not find_end(&packed, not left, &position, &item):
         return OTHER
-    value = PyBytes_FromStringAndSize(item.value, item.value_bytes)
-    if packed.size == 1:
-        c.keyspace.bury(c.argv[1].text, c.argv[1].size)
-    elif not c.keyspace.keep_packed(word(c, 1), b"l", &row, {position: None}):
+    value = PyBytes_FromStringAndSize(<const char*>item.at, (item.end - item.at))
+    if not c.keyspace.keep_packed(word(c, 1), b"l", &row, {text_of(position): None}):
         return OTHER
     c.reply.bulk(PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
     return DONE

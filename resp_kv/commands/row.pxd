@@ -22,7 +22,8 @@ cpdef enum Trait:
     BY_SHA = 64            # names a script by its digest
     READS_FIELDS = 128     # can be answered from the record of a small hash (dispatch/hash_reads.pyx)
 
-ctypedef int (*FastHandler)(object connection) except -1
+# Its argument is a Call. Naming that type here would make all who know rows depend on the storage classes.
+ctypedef int (*Body)(object call) except -1
 
 
 cdef class Command:
@@ -35,16 +36,9 @@ cdef class Command:
     cdef public bint at_coordinator, blocks
     cdef public uint64_t calls, nsec, rejected_calls, failed_calls
     cdef uint64_t[LATENCY_BUCKETS] buckets    # calls by the power of two of their microseconds
-    cdef FastHandler fast          # compiled handler for the plain forms, NULL for none
+    cdef Body body                 # NULL if the command is written in Python: see call.pyx
     cdef int plain                 # has a compiled way to the replicas: see connection.pyx
     cdef bint deferrable           # a compiled read whose reply may come out of turn from disk
     cdef void note(self, uint64_t nsec) noexcept
     cpdef list keys_of(self, list args)
     cpdef bint arity_fits(self, Py_ssize_t count)
-
-
-cdef inline int attach(dict rows, bytes name, FastHandler fast, bint deferrable=False) except -1:
-    """Give a row of the command table its compiled handler."""
-    cdef Command row = rows[name]
-    row.fast, row.deferrable = fast, deferrable
-    return 0

@@ -6,6 +6,8 @@ same row, so what is documented is what runs.
 
 from inspect import isgeneratorfunction
 
+from resp_kv.commands.call cimport CompiledHandler
+
 
 cdef int rows = 0
 
@@ -34,7 +36,7 @@ cdef class Command:
         self.name, self.group, self.since = name, group, since
         self.complexity, self.summary, self.parent = complexity, summary, parent
         self.deprecated_since, self.replaced_by = deprecated_since, replaced_by
-        self.handler, self.arity = handler, arity
+        self.arity = arity
         self.demand, self.at_coordinator = demand, at_coordinator
         self.arguments, self.tips, self.history = tuple(arguments), tuple(tips), tuple(history)
         self.flags, self.acl_categories = tuple(flags), tuple(acl_categories)
@@ -48,8 +50,17 @@ cdef class Command:
         self.key_specs, self.accesses, self.channels, self.need = (), None, None, -1
         self.subcommands = {}
         self.is_container = False
-        self.fast = NULL
-        self.deferrable = False
+        self.set_handler(handler)
+
+    def set_handler(self, handler):
+        """Replace what the command does, also for callers that would run its compiled body directly."""
+        self.handler, self.body, self.deferrable = handler, NULL, False
+        if type(handler) is CompiledHandler:
+            self.body, self.deferrable = <Body>(<CompiledHandler>handler).body, handler.deferrable
+
+    @property
+    def is_compiled(self):
+        return self.body != NULL
 
     cpdef bint arity_fits(self, Py_ssize_t count):
         return count == self.arity if self.arity >= 0 else count >= -self.arity

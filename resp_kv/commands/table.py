@@ -1,5 +1,6 @@
 """The command table: every family file adds its rows here with `@command`.
 
+A command has one body: a compiled one (call.pyx), or a handler in Python.
 A handler is `def handler(client, args)`: `args` is the whole command as a list of bytes, name
 first, arity already checked. It returns a reply value (resp/values.py) or raises CommandError.
 
@@ -31,11 +32,12 @@ def arg(name, kind, token=None, *, flags=(), args=(), key_spec=None, since=None,
     }
 
 
-def command(name, *, arity, flags="", keys=(0, 0, 0), args=(), **documentation):
+def command(name, *, arity, flags="", keys=(0, 0, 0), args=(), body=None, **documentation):
     """Add a row. `name` is lower case; 'client|id' is the subcommand ID of the container CLIENT.
 
     flags: Redis's own words, separated by blanks (write readonly denyoom admin fast loading stale
     no_auth no_multi skip_slowlog movablekeys ...).
+    body: the CompiledHandler of a compiled command. Without it, the result decorates a Python handler.
     """
 
     def register(handler):
@@ -43,7 +45,8 @@ def command(name, *, arity, flags="", keys=(0, 0, 0), args=(), **documentation):
         row = Command(name, handler=handler, arity=arity, flags=tuple(flags.split()), keys=keys,
                       arguments=args, parent=parent if child else "", **documentation)
         describe(row)
-        row.handler = counting_lookups(row, handler)
+        if body is None:
+            row.handler = counting_lookups(row, handler)
         assign_route(row)
         if child:
             COMMANDS[parent.encode()].subcommands[child.encode()] = row
@@ -51,7 +54,7 @@ def command(name, *, arity, flags="", keys=(0, 0, 0), args=(), **documentation):
             COMMANDS[name.encode()] = row
         return handler
 
-    return register
+    return register if body is None else register(body)
 
 
 def row_of(words):

@@ -1,8 +1,10 @@
 """Commands that a script calls, by their compiled handlers: as if its client had sent them."""
 
-from cluster.errors import StoreError
+from cluster.errors import NeedsDisk, StoreError
+from resp_kv.commands.call cimport DONE
 from resp_kv.commands.row cimport Command
-from resp_kv.dispatch.connection cimport DONE, Connection
+from resp_kv.dispatch.connection cimport Connection
+from resp_kv.dispatch.partial cimport body_of
 from resp_kv.resp.parser cimport Arg
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.commands.scripts.run cimport Run
@@ -29,7 +31,7 @@ cdef class Called(Shortcut):
     cdef int call(self, Arg* words, Py_ssize_t count) except -1:
         cdef Connection client = self.client
         cdef Command row = client.index.find(words[0].text, words[0].size)
-        if row is None or row.fast == NULL or row.no_script or not row.arity_fits(count):
+        if row is None or body_of(row) == NULL or row.no_script or not row.arity_fits(count):
             return 0
         self.reply.release()
         before, keyspace = client.reply, client.keyspace
@@ -38,8 +40,10 @@ cdef class Called(Shortcut):
         client.argv, client.argc, client.reply = words, count, self.reply
         client.keyspace = self.run.client.keyspace
         try:
-            if row.fast(client) != DONE:
+            if body_of(row)(client) != DONE:
                 return 0
+        except NeedsDisk:
+            return 0
         except (CommandError, StoreError) as error:
             row.failed_calls += 1
             self.reply.truncate(0)

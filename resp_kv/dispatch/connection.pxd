@@ -5,13 +5,10 @@ from resp_kv.dispatch.session cimport Session
 from resp_kv.node.meter cimport Meter
 from resp_kv.routing.pipeline.pipeline cimport Pipeline
 from resp_kv.routing.pipeline.reply_queue cimport Reply
-from resp_kv.resp.parser cimport Arg
 from resp_kv.resp.writer cimport ReplyBuffer
 
-cdef enum FastOutcome:
-    DONE = 0
-    MUST_WAIT = 1          # nothing written; run again when the row is in memory
-    USE_HANDLER = 2        # nothing done; the general handler takes it
+cdef enum:
+    USE_HANDLER = 2        # beside DONE and MUST_WAIT: nothing is done, the command takes the general path
 
 
 cdef class ColdRead(Reply):
@@ -22,8 +19,6 @@ cdef class ColdRead(Reply):
 
 cdef class Connection(Session):
     cdef CommandIndex index
-    cdef Arg* argv                 # the command under way
-    cdef Py_ssize_t argc
     cdef bint wrote                # a write command ran since the driver last looked
     cdef bint listed               # driver: already in the list of connections with output
     cdef bint greedy               # driver: its last input took more than one share
@@ -48,9 +43,12 @@ cdef class Connection(Session):
     cdef bint owes_enough(self, ReplyBuffer written) noexcept
     cdef int give_way(self) except -1
     cdef int execute(self) except -1
+    cdef int run_body(self, Command row) except -1
+    cdef int fail_internally(self, Command row) except -1
     cdef bint may_follow(self, Command row) noexcept
     cdef int wait_for_replies(self) except -1
     cdef int general(self, Command row) except -1
+    cdef object run_here(self, Command row, list args)
     cdef int gate(self, Command row, list args) except -1
     cdef int wait(self, int reason) except -1
     cdef int defer(self, Command row) except -1

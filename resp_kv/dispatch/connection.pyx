@@ -2,7 +2,7 @@
 
 The driver (shell) hands over what it read with `receive` and sends what stands in `out`.
 
-    receive(bytes) -> parse -> row -> compiled handler, or a ticket for replicas          -> replies
+    receive(bytes) -> parse -> row -> compiled body, or a ticket for replicas             -> replies
                                    -> gate (AUTH, MULTI, PAUSE) -> handler -> encode      -> replies
 
 Commands overlap, replies do not: what the disk or other nodes have to answer leaves its place in the line
@@ -33,7 +33,10 @@ import types
 from cluster.errors import DiskFull, NeedsDisk, Stalled, StoreError
 from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from resp_kv.commands.call cimport DONE, MUST_WAIT, check_written
+from resp_kv.commands.row cimport SCRIPT
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
+from resp_kv.dispatch.partial cimport body_of
 from resp_kv.dispatch.replicated cimport start_at_replicas
 from resp_kv.dispatch.session cimport (
     NOT_WAITING, WAIT_DISK, WAIT_KEYS, WAIT_OUTPUT, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM, WAIT_SHARE,
@@ -55,10 +58,11 @@ from resp_kv.commands.scripts.pausing import busy_error, is_paused_as_write
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
 from resp_kv.dispatch.resolving import ONLY_LISTENING, RUN_AT_ONCE, WHILE_LISTENING, call, resolve
-from resp_kv.resp.values import BLOCKED, QUEUED
+from resp_kv.resp.values import BLOCKED, NO_REPLY, QUEUED
 
 log = logging.getLogger("resp_kv.dispatch.connection")
 cdef object GeneratorType = types.GeneratorType
+cdef tuple EXPECTED_ERRORS = (CommandError, NeedsDisk, Stalled, StoreError)
 
 cdef enum:
     COLD_MAX = 1024                   # cold reads of one connection under way
@@ -197,7 +201,7 @@ cdef class Connection(Session):
             if not self.may_follow(row):
                 return self.wait_for_replies()
             self.reply = self.replies.end()
-        if (row is None or (row.fast == NULL and not self.traffic.replicated)
+        if (row is None or (not self.traffic.replicated and body_of(row) == NULL)
                 or (self.gated and not self.may_pass(row)) or self.traffic.paused != RUNNING
                 or self.traffic.observed > (0 if row.is_write else <int>WRITES_OBSERVED)
                 or not (self.argc == row.arity or (row.arity < 0 and self.argc >= -row.arity))):
@@ -210,9 +214,11 @@ cdef class Connection(Session):
                     if self.keyspace.shared.store.room() == 0:
                         return self.wait(WAIT_ROOM)
                     self.wrote = True
-                outcome = row.fast(self)
+                outcome = self.run_body(row)
         except NeedsDisk:
             outcome = MUST_WAIT
+        except Stalled:
+            return self.wait(WAIT_ROOM)
         except DiskFull:
             outcome = USE_HANDLER          # it may be one that removes data
         except (CommandError, StoreError, BadLevel) as error:
@@ -226,10 +232,37 @@ cdef class Connection(Session):
             if row.deferrable and self.cold < COLD_MAX and self.retries == 0:
                 return self.defer(row)
             return self.wait(WAIT_DISK)
+        if self.aside is not None:
+            self.write_aside()
         if self.traffic.awaited and row.is_write and (not names_one_key(row) or (
                 self.db, self.argv[1].text[:self.argv[1].size]) in self.node.waiting.queues):
             self.wrote_keys(row, self.arguments())
         return self.took(row)
+
+    cdef int run_body(self, Command row) except -1:
+        """Run a compiled command. Unless it returns DONE, nothing is left of its reply."""
+        cdef Py_ssize_t before = self.reply.size
+        cdef int outcome
+        try:
+            outcome = body_of(row)(self)
+            if outcome != DONE:
+                self.reply.truncate(before)
+            elif not row.is_write and row.route != SCRIPT:
+                check_written(self, before)
+            return outcome
+        except BaseException as error:
+            self.reply.truncate(before)
+            if isinstance(error, EXPECTED_ERRORS) or not isinstance(error, Exception):
+                raise
+            self.fail_internally(row)
+            return DONE
+
+    cdef int fail_internally(self, Command row) except -1:
+        """Log the exception that is being handled, which is a bug, and end the command with an error."""
+        name = "?" if row is None else row.name
+        log.exception("command %s failed", name)
+        self.node.note_fault()
+        return self.fail(row, f"ERR internal error while running '{name}', see the server's log")
 
     cdef bint may_follow(self, Command row) noexcept:
         """Whether it may run while replies to earlier commands are owed: see the top."""
@@ -303,8 +336,7 @@ cdef class Connection(Session):
                 if value is WAIT or (self.replies.count and value is not HERE):
                     return self.wait_for_replies()
                 if value is LOCAL or value is HERE:
-                    value = (self.node.observers.run(self, row, args) if self.traffic.observed
-                             else row.handler(self, args))
+                    value = self.run_here(row, args)
             if value is BLOCKED:
                 self.queued = True
                 return self.wait(WAIT_KEYS)
@@ -327,15 +359,22 @@ cdef class Connection(Session):
             else:
                 self.refuse(row, error.text)
         except Exception:
-            log.exception("command %s failed", row.name if row is not None else "?")
-            self.node.note_fault()
             self.reply.truncate(before)
-            self.fail(row, f"ERR internal error while running '{row.name if row else '?'}', "
-                           "see the server's log")
+            self.fail_internally(row)
         if not ran:             # refused, or queued: EXEC counts it when it runs
             self.last_row = row
             return self.settle(None, before, mode, args)
         return self.settle(row, before, mode, args)
+
+    cdef object run_here(self, Command row, list args):
+        """Return the reply value of a command, or NO_REPLY if its body has written the reply already."""
+        if self.traffic.observed:
+            return self.node.observers.run(self, row, args)
+        if row.body == NULL:
+            return row.handler(self, args)
+        if self.run_body(row) == MUST_WAIT:
+            raise NeedsDisk
+        return NO_REPLY
 
     cdef int settle(self, Command row, Py_ssize_t before, str mode, list args) except -1:
         """After a general command: CLIENT REPLY's rule; counters of `row`, None if nothing ran."""
@@ -455,8 +494,10 @@ cdef class Connection(Session):
                 words.add(PyBytes_AS_STRING(arg), PyBytes_GET_SIZE(arg))
             self.argv, self.argc, self.reply = words.argv, words.argc, read.answer
             try:
-                read.done_with = read.row.fast(self) == DONE
-            except StoreError as error:
+                read.done_with = self.run_body(read.row) == DONE
+            except NeedsDisk:
+                pass
+            except (CommandError, StoreError) as error:
                 self.fail(read.row, error.text)
                 read.done_with = True
             if read.done_with:

@@ -13,7 +13,8 @@ from cluster.versions.head cimport is_head, is_spread
 from cluster.versions.opened cimport Item, Opened, covers, open_head, take_item
 from cluster.versions.row cimport Row
 from libc.stdint cimport uint8_t, uint64_t
-from resp_kv.dispatch.connection cimport DONE, USE_HANDLER
+from resp_kv.commands.call cimport DONE
+from resp_kv.dispatch.connection cimport USE_HANDLER
 from resp_kv.resp.parser cimport Arg
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.execute.job cimport Job, make_job

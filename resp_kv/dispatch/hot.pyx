@@ -13,8 +13,10 @@ from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport take_shown, unwrap
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint64_t
-from resp_kv.commands.row cimport PLAIN_GET, PLAIN_SET, Command, attach
-from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
+from resp_kv.commands.row cimport PLAIN_GET, PLAIN_SET, Command
+from resp_kv.dispatch.partial cimport attach
+from resp_kv.commands.call cimport DONE, MUST_WAIT
+from resp_kv.dispatch.connection cimport USE_HANDLER, Connection
 from resp_kv.dispatch.lookahead cimport prefetch_keys
 from resp_kv.dispatch.plain cimport plain_value
 from resp_kv.dispatch.small cimport count_lookups

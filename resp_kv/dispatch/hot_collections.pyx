@@ -12,6 +12,7 @@ from cluster.collections.set cimport Set
 from cluster.collections.sorted_set cimport SortedSet
 from cluster.collections.stream cimport Stream
 from cluster.collections.tree cimport Place, item_at, reach, step
+from cluster.storage.keyspace cimport Keyspace
 from cluster.storage.list_ends cimport pop_again, push_again
 from cluster.storage.store cimport ABSENT
 from cluster.versions.fields cimport Input
@@ -20,10 +21,11 @@ from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t, uint8_t
 from libc.string cimport memcpy
-from resp_kv.commands.row cimport attach
+from resp_kv.dispatch.partial cimport attach
 from resp_kv.dispatch cimport small
 from resp_kv.commands.streams.id_text cimport ID_TEXT_BYTES_MAX, write_id
-from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
+from resp_kv.commands.call cimport DONE, MUST_WAIT
+from resp_kv.dispatch.connection cimport USE_HANDLER, Connection
 from resp_kv.dispatch.small cimport count_lookups, word
 from resp_kv.resp.numbers cimport parse_integer
 
@@ -221,7 +223,8 @@ cdef int fast_zpopmin(object connection) except -1:
 cdef int push(Connection c, bint left) except -1:
     cdef Py_ssize_t length = 0
     if c.argc == 3:
-        length = push_again(c.keyspace, c.argv[1].text, c.argv[1].size, c.argv[2].text, c.argv[2].size, left)
+        length = push_again(<Keyspace>c.keyspace, c.argv[1].text, c.argv[1].size, c.argv[2].text,
+                            c.argv[2].size, left)
     if length:
         c.reply.integer(length)
         return DONE
@@ -251,7 +254,7 @@ cdef int fast_rpush(object connection) except -1:
 cdef int pop(Connection c, bint left) except -1:
     if c.argc != 2:
         return USE_HANDLER
-    cdef bytes value = pop_again(c.keyspace, c.argv[1].text, c.argv[1].size, left)
+    cdef bytes value = pop_again(<Keyspace>c.keyspace, c.argv[1].text, c.argv[1].size, left)
     if value is not None:
         reply_text(c, value)
         return DONE

@@ -10,8 +10,9 @@ from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport unwrap
 from cluster.versions.summary cimport is_summarized
 from libc.stdint cimport int64_t
-from resp_kv.commands.row cimport attach
-from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
+from resp_kv.dispatch.partial cimport attach
+from resp_kv.commands.call cimport DONE, MUST_WAIT
+from resp_kv.dispatch.connection cimport USE_HANDLER, Connection
 from resp_kv.dispatch.small cimport count_lookups
 from resp_kv.resp.numbers cimport relative_deadline
 
@@ -51,7 +52,6 @@ cdef int expire_in(Connection c, const char* unit) except -1:
     """Give a string with a single version a deadline in the future. `unit` is EX or PX."""
     cdef Row row
     cdef int answer
-    cdef bytes value
     cdef int64_t deadline_ms = relative_deadline(
         unit, 2, c.argv[2].text, c.argv[2].size, <int64_t>c.keyspace.shared.clock.now_ms)
     if c.argc != 3 or deadline_ms == 0:
@@ -62,11 +62,7 @@ cdef int expire_in(Connection c, const char* unit) except -1:
     if answer == ABSENT:
         c.reply.integer(0)
         return DONE
-    if row.actor & 1:                          # a head, or a causal state
-        return USE_HANDLER
-    value = row.value[:row.value_bytes]        # the row borrows it from the store, which is about to change
-    row.value, row.deadline_ms, row.annotation = value, deadline_ms, c.keyspace.shared.clock.tick()
-    c.keyspace.store_row(c.argv[1].text, c.argv[1].size, &row)
+    c.keyspace.set_deadline(c.argv[1].text, c.argv[1].size, deadline_ms)
     c.reply.integer(1)
     return DONE
 

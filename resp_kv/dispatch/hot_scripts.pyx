@@ -9,10 +9,11 @@ import logging
 from cluster.errors import NeedsDisk, StoreError
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t
-from resp_kv.commands.row cimport attach
+from resp_kv.dispatch.partial cimport attach
 from resp_kv.commands.scripts.run cimport Run, script_client
 from resp_kv.commands.scripts.scripts cimport Script, Scripts
-from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
+from resp_kv.commands.call cimport DONE, MUST_WAIT
+from resp_kv.dispatch.connection cimport USE_HANDLER, Connection
 from resp_kv.resp.numbers cimport parse_integer
 
 from resp_kv.commands.scripts.scripts import answered

@@ -5,7 +5,7 @@ nothing, so bytes that are no command just end the look. What they mean is for t
 """
 
 from cluster.placement.keys cimport PREFIX_BYTES, encode_key
-from cluster.storage.keyspace cimport Keyspace
+from cluster.storage.database cimport Database
 from cluster.storage.store cimport PREFETCH_MAX, Span
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
@@ -18,7 +18,7 @@ cdef enum:
     WORDS_MAX = 16             # of a command that is looked past
 
 
-cdef inline const char* prefetch_pipeline(Keyspace keyspace, Pipeline line, const char* at,
+cdef inline const char* prefetch_pipeline(Database keyspace, Pipeline line, const char* at,
                                           const char* end) noexcept:
     """For the commands that begin at `at`. Returns where to look again: `end`, if that is not worth it."""
     cdef Arg[PREFETCH_MAX] keys
@@ -36,7 +36,7 @@ cdef inline const char* prefetch_pipeline(Keyspace keyspace, Pipeline line, cons
     return at
 
 
-cdef inline void prefetch_keys(Keyspace keyspace, Pipeline line, const Arg* keys, Py_ssize_t count) noexcept:
+cdef inline void prefetch_keys(Database keyspace, Pipeline line, const Arg* keys, Py_ssize_t count) noexcept:
     """The first PREFETCH_MAX of them. `line` is None on a node without others."""
     cdef uint8_t[PREFETCH_MAX][PREFIX_BYTES + SHORT_KEY_BYTES] stored
     cdef Span[PREFETCH_MAX] spans

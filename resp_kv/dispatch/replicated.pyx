@@ -14,7 +14,8 @@ from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, key_slot
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from posix.strings cimport strncasecmp
 from resp_kv.commands.row cimport BLIND, ONE_KEY, PLAIN_GET, PLAIN_SET, READS_FIELDS, SCRIPT
-from resp_kv.dispatch.connection cimport DONE, MUST_WAIT, USE_HANDLER, Connection
+from resp_kv.commands.call cimport DONE, MUST_WAIT
+from resp_kv.dispatch.connection cimport USE_HANDLER, Connection
 from resp_kv.dispatch.hash_reads cimport read_hash
 from resp_kv.dispatch.plain cimport plain_value
 from resp_kv.dispatch.session cimport WAIT_REPLICAS, WAIT_ROOM

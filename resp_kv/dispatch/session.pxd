@@ -1,5 +1,5 @@
-from cluster.storage.keyspace cimport Keyspace
 from libc.stdint cimport uint64_t
+from resp_kv.commands.call cimport Call
 from resp_kv.commands.row cimport Command
 from resp_kv.node.traffic cimport Traffic
 from resp_kv.routing.pipeline.reply_queue cimport ReplyQueue
@@ -19,13 +19,10 @@ cdef enum Wait:            # what each means stands on top of connection.pyx
     WAIT_KEYS = 8
 
 
-cdef class Session:
+cdef class Session(Call):
     cdef Parser parser
     cdef readonly ReplyQueue replies
     cdef ReplyBuffer out           # of `replies`: goes to the socket
-    cdef ReplyBuffer reply         # where the command under way writes
-    cdef readonly Keyspace keyspace
-    cdef readonly object node
     cdef Traffic traffic
     cdef Unread unread             # what has come and was not run yet
     cdef public int waiting
@@ -39,7 +36,6 @@ cdef class Session:
     cdef Command last_row
     # what CLIENT LIST and the handlers see
     cdef public int fd
-    cdef readonly int db
     cdef readonly uint64_t id
     cdef public str addr, laddr
     cdef public bytes name, lib_name, lib_ver
@@ -55,7 +51,6 @@ cdef class Session:
     cdef public object soft_limit_since
     cdef public object consistency     # KV.CONSISTENCY's choice on a node without others
     cdef public object subscriptions   # messages/channels.py; None: it has never listened
-    cdef readonly bint listening       # on RESP2, where it can do little else
     cdef public bint tracked           # what it reads is remembered: messages/tracking.py
     cdef bytearray aside               # messages that came while a command of its own ran
     cdef public bint told              # it stands in traffic.told

@@ -15,7 +15,7 @@ cdef enum:
     UNCHECKED_BYTES = 1 << 20          # so few unsent messages can wait for the periodic check
 
 
-cdef class Session:
+cdef class Session(Call):
     def select(self, index):
         """Switch to logical database `index` (it must exist)."""
         self.keyspace = self.node.keyspaces[index]

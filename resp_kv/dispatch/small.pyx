@@ -11,7 +11,7 @@ from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint8_t
 from libc.string cimport memcpy
-from resp_kv.dispatch.connection cimport DONE
+from resp_kv.commands.call cimport DONE
 from resp_kv.resp.numbers cimport parse_integer, write_number
 
 cdef enum:

@@ -1,14 +1,15 @@
 cimport cython
 from libc.stdint cimport uint64_t
+from resp_kv.commands.call cimport Call
 from resp_kv.commands.row cimport Command
 from resp_kv.node.traffic cimport Traffic
 
 
 @cython.final
-cdef class ScriptClient:
-    cdef readonly object home, node
-    cdef public object resp, db, keyspace, transaction, waits_with, filled_key
-    cdef public bint restricted, listening, may_wait
+cdef class ScriptClient(Call):
+    cdef readonly object home
+    cdef public object resp, transaction, waits_with, filled_key
+    cdef public bint restricted, may_wait
     cpdef select(self, index)
 
 
@@ -32,7 +33,7 @@ cdef class Run:
     cpdef object look(self)
 
 
-cdef inline ScriptClient script_client(home, node, db, keyspace, bint restricted):
+cdef inline ScriptClient script_client(home, node, int db, keyspace, bint restricted):
     cdef ScriptClient client = ScriptClient.__new__(ScriptClient)
     client.home, client.node, client.resp, client.restricted = home, node, 2, restricted
     client.db, client.keyspace = db, keyspace

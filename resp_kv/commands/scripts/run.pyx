@@ -40,7 +40,7 @@ cdef frozenset RANDOM_COMMANDS = frozenset(("spop", "srandmember", "hrandfield",
 
 
 @cython.final
-cdef class ScriptClient:
+cdef class ScriptClient(Call):
     """The client of a script: its own database and protocol, all else from `home`."""
 
     source, is_guest = "lua", False

@@ -1,4 +1,5 @@
 from cluster.atomic.view cimport View
+from resp_kv.commands.call cimport Call
 from resp_kv.commands.row cimport Command
 from resp_kv.node.traffic cimport Traffic
 
@@ -12,11 +13,11 @@ cdef class RunConditions:
     cdef int begin_script(self) except -1
 
 
-cdef class CommandContext:
-    cdef object real, view, seen_node, sent_user
+cdef class CommandContext(Call):
+    cdef object real, view, sent_user
     cdef Traffic traffic
-    cdef readonly object home, keyspace
-    cdef readonly int db, resp
+    cdef readonly object home
+    cdef readonly int resp
     cdef readonly RunConditions instant
     cdef public object waits_with, filled_key
     cdef public bint may_wait          # not inside a transaction, where nothing does

@@ -73,11 +73,14 @@ cdef class Databases:
 cdef class ContextNode:
     """The node, with the databases as the command may see them."""
 
-    cdef readonly object real, traffic, keyspaces, instant
+    cdef readonly object real, traffic, instant
+    cdef object view, databases
 
-    def __init__(self, node, view, instant):
-        self.real, self.traffic, self.instant = node, node.traffic, instant
-        self.keyspaces = Databases(view, node.keyspaces)
+    @property
+    def keyspaces(self):
+        if self.databases is None:
+            self.databases = Databases(self.view, self.real.keyspaces)
+        return self.databases
 
     def __getattr__(self, name):
         return getattr(self.real, name)
@@ -92,33 +95,38 @@ cdef class ContextNode:
     def config(self):
         return self.real.config
 
+    @property
+    def scripts(self):
+        return self.real.scripts
+
+    @property
+    def waiting(self):
+        return self.real.waiting
+
     def wall_ns(self):
         return (self.instant or self.real).wall_ns()
 
 
-cdef class CommandContext:
+cdef class CommandContext(Call):
     """`home` is the real client, or None away from it; then `user` is whose script runs, None for one who may
     do everything."""
 
     transaction, is_guest = None, True
-    listening = tracked = False
+    tracked = False
 
     def __init__(self, node, view, db, resp, home=None, user=None):
         self.prepare(node, view, db, resp, home, user)
 
     cdef int prepare(self, node, View view, int db, int resp, home, user) except -1:
+        """`instant` has to be set before."""
+        cdef ContextNode seen = ContextNode.__new__(ContextNode)
         local = node.keyspaces[db]
         self.real, self.view, self.traffic = node, view, node.traffic
+        seen.real, seen.view, seen.traffic, seen.instant = node, view, self.traffic, self.instant
+        self.node = seen
         self.db, self.resp, self.home, self.sent_user = db, resp, home, user
         self.keyspace, self.may_wait = keyspace_view(view, local), True
         return 0
-
-    @property
-    def node(self):
-        """Most handlers never ask for it."""
-        if self.seen_node is None:
-            self.seen_node = ContextNode(self.real, self.view, self.instant)
-        return self.seen_node
 
     @property
     def user(self):

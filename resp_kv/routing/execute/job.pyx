@@ -167,8 +167,9 @@ cdef class Job:
         if self.instant is None:
             self.instant = RunConditions.__new__(RunConditions)
             self.instant.node = node
+        context.instant = self.instant
         context.prepare(node, view, self.db, self.resp, self.home, self.user)
-        context.instant, self.instant.draws, channels = self.instant, 0, node.channels
+        self.instant.draws, channels = 0, node.channels
         channels.held = self.messages = []
         self.instant.fault, self.instant.scripts = None, 0
         self.wakeups = begin_run(self.wakeups, node, view)

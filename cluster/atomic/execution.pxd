@@ -36,12 +36,14 @@ cdef class Execution(Proposer):
     cdef uint64_t began_ms, due_ms
     cdef readonly uint64_t leader_due_ms
     cdef readonly int runs
-    cdef bint locked, is_renewing_lease
+    cdef bint locked, is_renewing_lease, has_asked_lease
+    cdef int lease_trips               # for which it may still wait for the read lease
     cdef readonly Retry retry
     cdef readonly int leader_member
     cdef int prepare(self, Coordinator coordinator, Locks locks, Task task) except -1
     cpdef start(self)
     cpdef begin(self)
+    cdef bint awaits_lease(self) except -1
     cdef bint is_its_place(self) except -1
     cdef bint has_leader(self) except -1
     cdef object partitions(self)
@@ -58,6 +60,7 @@ cdef class Execution(Proposer):
     cdef bint has_run(self) except -1
     cpdef write_in_time(self, list changes, bint holds)
     cdef bint may_change(self, dict keys) except -1
+    cdef bint are_free(self, dict keys) except -1
     cdef bint has_all(self, dict keys) except -1
     cdef bint is_in_scope(self, bytes key) except -1
     cdef int write(self, list changes) except -1

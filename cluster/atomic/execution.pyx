@@ -64,6 +64,7 @@ RUNS_PER_KEY = 3                     # beyond RUNS_MAX, within the time-out: a l
 TOO_MANY_RUNS = refusal("ERR on a cluster this command, script or transaction needs too many rounds of "
                         "reading: let it use fewer keys")
 FOREIGN_LOOK_MS = 1
+LEASE_ROUND_TRIPS = 2                # one for the promises, and one for what the replicas have missed
 BUNDLE_BYTES_MAX = ENTRY_BYTES_MAX   # of what is written at once; frames between nodes have an end
 TOO_LARGE = refusal(
     f"ERR on a cluster one command, or a transaction, writes at most {BUNDLE_BYTES_MAX >> 20} MB")
@@ -77,6 +78,21 @@ cdef class WriteSink(Sink):
 
     cdef int done(self, Request request) except -1:
         return self.execution.write_done(request)
+
+
+cdef class RoundTrip(Sink):
+    """Goes on with an Execution when a quorum has answered a read, and so all that was sent before that."""
+
+    cdef Execution execution
+
+    def __init__(self, execution):
+        self.execution = execution
+
+    cdef int done(self, Request request) except -1:
+        if request.result != SUCCESS:
+            self.execution.lease_trips = 0
+        self.execution.begin()
+        return 0
 
 
 cdef class Resumption(Proposer):
@@ -158,6 +174,8 @@ cdef class Execution(Proposer):
         if view.must_wait():
             self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
             return
+        if self.task.runs_script and self.leader is not None and self.awaits_lease():
+            return
         if self.task.reads_committed and self.leader is not None and self.waits_for_staged():
             return
         view.look_ahead(self.task.reads)
@@ -165,6 +183,19 @@ cdef class Execution(Proposer):
             self.read_wanted()             # at first, or what it came to before others were in its way
         else:
             self.step()
+
+    cdef bint awaits_lease(self) except -1:
+        """Return whether `begin` is called again, because the read lease is about to come. An idle partition
+        gives it up, and without it a script would run again for the keys that it finds."""
+        leases = self.coordinator.leases
+        if not self.has_asked_lease and leases.ask_at_once(self.plan):
+            self.has_asked_lease, self.lease_trips = True, LEASE_ROUND_TRIPS
+        if not self.lease_trips or leases.covers_partitions((self.plan.partition,)):
+            return False
+        self.lease_trips -= 1
+        self.coordinator.read(self.key, self.leader.level, self.levels.read_timeout_ms, RoundTrip(self),
+                              SOLE | STRICT)
+        return True
 
     cdef bint is_its_place(self) except -1:
         """Whether this node runs the commands of these keys. While it waited for them another one may have
@@ -229,7 +260,8 @@ cdef class Execution(Proposer):
         self.end(outcome.MOVED_ON, RETRY_AT_LEADER)
 
     def refuse(self, error, is_disk_full):
-        self.end(Failure(error, True), RETRY_UNLOGGED if is_disk_full else RETRY_ELSEWHERE)
+        self.end(Failure(error, True, as_failure(error).cause),
+                 RETRY_UNLOGGED if is_disk_full else RETRY_ELSEWHERE)
 
     cdef int restart(self) except -1:
         """Begin again, because what it has read belongs to a term that has ended. Nothing was done."""
@@ -397,7 +429,7 @@ cdef class Execution(Proposer):
         arranged."""
         cdef View view = self.view
         self.runs += 1
-        if self.keys and view.states:
+        if self.keys and (view.states or self.runs > 1):
             view.guessing = self.coordinator.replica
         view.begin()
         self.failure, self.retry = None, NO_RETRY
@@ -406,6 +438,8 @@ cdef class Execution(Proposer):
             if view.used is not None and not view.lacks():
                 view.finish()
         except NeedsDisk:
+            if self.runs == 1:
+                view.look_ahead(self.task.further_reads())
             if view.used is None or not view.used.is_loading:
                 self.read_wanted()
             elif self.lock_more(view.states):
@@ -419,6 +453,8 @@ cdef class Execution(Proposer):
                 self.end(self.failure, RETRY_MOVED)
                 return False
         if view.lacks():                   # it was run on guesses
+            if self.runs == 1:
+                view.look_ahead(self.task.further_reads())
             self.read_wanted()
             return False
         if self.keys and view.is_outdated():
@@ -445,13 +481,23 @@ cdef class Execution(Proposer):
 
     cdef bint may_change(self, dict keys) except -1:
         """Lock those that it writes without having read them. False: it has ended, or begins anew."""
-        if self.has_all(keys):
+        if self.has_all(keys) or (self.leader is not None and self.are_free(keys)):
             return True
         if not self.lock_more(keys):
             return False
         if not self.has_all(keys):
             self.end(APART)
             return False
+        return True
+
+    cdef bint are_free(self, dict keys) except -1:
+        """Return whether stored keys are in scope, and nobody else has locked any. A logged command stages
+        its writes before anything else runs, so it needs no locks of its own for them."""
+        if not self.locks.are_only(self.keys):
+            return False
+        for key in keys:
+            if not self.is_in_scope(key):
+                return False
         return True
 
     cdef bint has_all(self, dict keys) except -1:

@@ -217,7 +217,7 @@ cdef class LargeCollections:
         return draft
 
     cdef int use(self, ItemIndex index) except -1:
-        index.allow_waiting(self.waits < WAITS_MAX and not self.view.is_synchronous)
+        index.allow_waiting(self.waits < WAITS_MAX and not self.view.is_synchronous())
         self.read.append(index)
         return 0
 
@@ -325,8 +325,9 @@ cdef class LargeCollections:
         """Make `target` a copy of a long collection, as copying.pyx says. Return False, and do nothing,
         if it is short, if this run has changed either key, or if they are not both locked."""
         cdef View view = self.view
-        if not view.locked or source not in view.locked or target not in view.locked or (
-                source in view.written or target in view.written):
+        if not view.locked or source not in view.locked or source in view.written or target in view.written:
+            return False
+        if target not in view.locked and not view.execution.lock_at_once(target):
             return False
         cdef WorkingCopy copy = self.draft(source, original).copy
         if not is_long(copy):

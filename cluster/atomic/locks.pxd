@@ -6,6 +6,7 @@ cdef class Locks:
     cdef readonly Py_ssize_t waiting
     cdef bint has_timer
     cpdef bint acquire(self, dict keys) except -1
+    cdef bint are_only(self, dict keys) except -1
     cpdef bint wait(self, execution) except -1
     cdef int enter_latest(self) except -1
     cpdef int release(self, dict keys) except -1

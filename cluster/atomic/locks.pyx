@@ -36,6 +36,10 @@ cdef class Locks:
         self.latest = keys
         return True
 
+    cdef bint are_only(self, dict keys) except -1:
+        """Return whether these keys, which are locked, are all that are."""
+        return len(self.queues) + (0 if self.latest is None else len(self.latest)) == len(keys)
+
     cdef int enter_latest(self) except -1:
         if self.latest is not None:
             for key in self.latest:

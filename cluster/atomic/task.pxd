@@ -16,8 +16,9 @@ cdef class Task(Sink):
     cdef public Leader leader
     cdef public list keys, reads
     cdef public Py_ssize_t pair_bytes_max, siblings_max
-    cdef public bint gathers, is_impatient, is_noted, reads_committed
+    cdef public bint gathers, is_impatient, is_noted, reads_committed, runs_script
     cpdef run(self, View view)
+    cpdef list further_reads(self)
     cpdef bint is_wanted(self) except -1
     cpdef int prolong(self) except -1
     cpdef bint is_divisible(self) except -1

@@ -27,11 +27,16 @@ cdef class Task(Sink):
     is_noted        it is a blocking pop, which may have to be undone: `before_write` is to be called
     reads_committed it must not see staged writes, because what it learns outlasts a failed entry: as the undo
                     of a pop, or in the index of a hash's deadlines
+    runs_script     it may read many keys that it does not name, so it is worth a wait for the read lease
     """
 
     cpdef run(self, View view):
         """Return the reply. It is called again after NeedsDisk, and under a new leader."""
         raise NotImplementedError
+
+    cpdef list further_reads(self):
+        """Return more keys that it may ask for. They are read together with the first one that it lacks."""
+        return []
 
     cpdef bint is_wanted(self) except -1:
         """Return whether somebody still waits for the reply. If not, nothing is written."""

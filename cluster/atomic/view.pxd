@@ -2,6 +2,7 @@ from cluster.commits.leader cimport Leader
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
 from cluster.storage.replica cimport Replica
+from cluster.storage.shared cimport Shared
 from cluster.versions.context cimport Context
 from cluster.versions.head cimport Head
 from cluster.versions.hlc cimport Clock
@@ -42,12 +43,14 @@ cdef class View:
     cdef object large_class, used          # `used` is one of that class, once a command has asked for it
     cdef dict encoded                      # stored key -> (State, its Version), or None
     cdef uint64_t run_ms                   # by the steady clock, when the run began
-    cdef public bint is_synchronous        # the run waits for the disk itself, as a script does
+    cdef Shared shared                     # says whether a script is running, or None
+    cdef bint has_run_script               # then nothing that follows may make it run again
     cdef Plan stamped_plan                 # in whose partition the clock is known to be past all writes
 
     cdef int find(self, bytes key, Row* row) except -1
     cdef int find_own(self, bytes key, Row* row) except -1
     cdef int read_own(self, bytes key, Row* row) except -1
+    cdef bint is_synchronous(self) noexcept
     cdef bint has_read(self, bytes key) except -1
     cdef int write_record(self, Version version) except -1
     cdef uint64_t stamp(self) except 0

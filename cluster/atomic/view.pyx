@@ -85,7 +85,7 @@ cdef class View:
         """Before each run: what an earlier one wrote is forgotten."""
         if self.written or self.valued:
             self.written, self.valued, self.late, self.overruled = {}, {}, None, None
-        self.builds_on_value = self.is_synchronous = False
+        self.builds_on_value = self.has_run_script = False
         self.stamped_plan = None
         if self.coordinator is not None:
             self.run_ms = self.coordinator.env.steady_ms()
@@ -199,7 +199,7 @@ cdef class View:
                     and coordinator.leases.covers(plan, key, len(key), self.run_ms)):
                 return PENDING
             while (answer := coordinator.replica.read(key, <uint32_t>len(key), row)) == PENDING:
-                if not self.is_synchronous:
+                if not self.is_synchronous():
                     return PENDING
                 coordinator.replica.store.load()
         except (StoreError, BadLevel):     # a quorum is asked instead, which reports it
@@ -210,6 +210,10 @@ cdef class View:
             self.clock.follow(row.hlc)
         coordinator.reads.begun += 1
         return answer
+
+    cdef bint is_synchronous(self) noexcept:
+        """Return whether the run waits for the disk itself, as a script does on a single node."""
+        return self.has_run_script or (self.shared is not None and self.shared.synchronous)
 
     cdef bint has_read(self, bytes key) except -1:
         return key in self.valued or key in self.states

@@ -293,6 +293,16 @@ cdef class Leases:
         self.reads += 1
         return True
 
+    def ask_at_once(self, Plan plan):
+        """Ask for the lease of a partition that has been idle. Return whether that was done."""
+        cdef Held* held = &self.held[plan.partition]
+        cdef uint64_t now_ms = self.env.steady_ms()
+        if held.wanted_ms > now_ms or not plan.may_lease or not self.wanted:
+            return False
+        held.used, self.unasked_reads = True, UNASKED_READS_MAX
+        self.tick()
+        return held.asked_ms >= now_ms and not held.shares
+
     def covers_clocks(self, Plan plan, uint64_t now_ms):
         """Return whether this node's clock has passed all acknowledged writes of a partition. Each promise
         has brought its replica's clock along, and this node hears of all that is acknowledged later."""

@@ -1,29 +1,36 @@
-"""The commands that a connection on a cluster starts straight from its parser, without the router.
+"""How a connection on a cluster starts a command straight from its parser, with no objects for its words.
 
-    plain GET, SET, SETEX       go to the replicas (routing/pipeline/pipeline.pyx); in a whole database
-                                those that write join a batch
-    HGET, HMGET, HGETALL        of a small hash are read like a GET (hash_reads.pyx)
-    one key, and not blind      join a batch for their leader (routing/pipeline/batches.pyx); reads only if
-                                the connection has a batch open
-    scripts with keys           the same
+    a read under this node's lease      runs at once, on the LeasedKeyspace
+    the route LOG                       joins a batch for the leader (routing/pipeline/batches.pyx)
+    a plain GET or SET on another one   goes to the replicas (routing/pipeline/pipeline.pyx)
 
-They follow the rules of hot.pyx. Whatever is unusual about a command or its client is left to the router.
+routing/route.pyx chooses the route. Whatever is unusual about a command or its client is left to the router.
 """
 
 from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, key_slot
+from cluster.storage.database cimport Database
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from posix.strings cimport strncasecmp
-from resp_kv.commands.row cimport BLIND, ONE_KEY, PLAIN_GET, PLAIN_SET, READS_FIELDS, SCRIPT
 from resp_kv.commands.call cimport DONE, MUST_WAIT
+from resp_kv.commands.row cimport BLIND, KEYS, ONE_KEY, PLAIN_GET, PLAIN_SET, SCATTER, SCRIPT
 from resp_kv.dispatch.connection cimport USE_HANDLER, Connection
-from resp_kv.dispatch.hash_reads cimport read_hash
 from resp_kv.dispatch.plain cimport plain_value
 from resp_kv.dispatch.session cimport WAIT_REPLICAS, WAIT_ROOM
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.resp.parser cimport Arg
 from resp_kv.routing.execute.command_keys cimport are_together
 from resp_kv.routing.pipeline.batches cimport Words, enqueue_words
-from resp_kv.routing.pipeline.pipeline cimport BEGUN, HELD_BACK, check_slot, first_of, slot_in, stored_bytes
+from resp_kv.routing.pipeline.pipeline cimport BEGUN, HELD_BACK, check_slot, slot_in, stored_bytes
+from resp_kv.routing.route cimport (
+    LOG, OVERWRITES, QUORUM_READ, READS_KEY, READS_KEYS, UPDATES, Access, Path, choose_route)
+
+from cluster.errors import NeedsDisk
+from resp_kv.commands.reply_limit import check_reply
+from resp_kv.resp.sizes import is_short
+
+
+cdef struct KeyWords:                  # which words of a command are its keys
+    Py_ssize_t first, end, step
 
 
 cdef int start_at_replicas(object connection, Command row) except -1:
@@ -41,90 +48,140 @@ cdef int start_at_replicas(object connection, Command row) except -1:
 
 
 cdef inline int start(Connection c, Command row) except -1:
+    cdef KeyWords keys
+    if c.pipeline is None or not find_keys(c, row, &keys):
+        return USE_HANDLER
+    cdef bint is_whole = c.keyspace.database >= WHOLE, has_one_key = keys.end - keys.first <= keys.step
+    cdef const Arg* key = &c.argv[keys.first]
+    cdef list stored = None
+    if not (is_whole or has_one_key) and (stored := keys_of_one_slot(c, &keys)) is None:
+        return USE_HANDLER
+    if c.pipeline.checked_slots and c.keyspace.database == 0:
+        check_slot(c.pipeline, key_slot(<const uint8_t*>key.text, key.size), row.is_write)
+    c.reads_one_replica = c.readonly and may_read_one_replica(c, key)
+    cdef Access access = access_of(c, row, has_one_key)
+    if not row.is_write and row.route != SCRIPT and read_here(c, row, access):
+        return DONE
+    cdef Path path = choose_route(c.pipeline.coordinator.roster, c.keyspace.database, access,
+                                  1 if c.reads_one_replica else c.pipeline.read_level, c.pipeline.write_level)
+    if not is_whole and (c.pipeline.is_serial(True) or c.pipeline.is_serial(False)):
+        return USE_HANDLER
+    if path == LOG:
+        return join_batch(c, row, key, stored)
+    if c.watched and not row.is_write:
+        return USE_HANDLER
+    if row.plain:
+        return start_plain(c, row)
+    if path == QUORUM_READ and c.pipeline.gathering and c.pipeline.open_batch(stored_key(c, key)) is not None:
+        return join_batch(c, row, key, stored)
+    return USE_HANDLER
+
+
+cdef inline bint find_keys(Connection c, Command row, KeyWords* keys) except -1:
+    """Return whether a command names its keys in the usual places, and the first is not too long."""
+    cdef int64_t count
+    if row.route == ONE_KEY and not row.at_coordinator:
+        keys[0] = KeyWords(1, 2, 1)
+    elif row.route == SCRIPT:
+        if not (parse_integer(c.argv[2].text, c.argv[2].size, &count) and 0 < count <= c.argc - 3):
+            return False
+        keys[0] = KeyWords(3, 3 + count, 1)
+    elif (row.route == KEYS or row.route == SCATTER) and not (row.movable_keys or row.is_generator):
+        keys[0] = KeyWords(row.first_key, 1 + (row.last_key if row.last_key >= 0 else c.argc + row.last_key),
+                           row.key_step)
+    else:
+        return False
+    return row.handler is not None and not row.is_container and keys.first < keys.end <= c.argc and (
+        c.argv[keys.first].size <= KEY_BYTES_MAX)
+
+
+cdef inline Access access_of(Connection c, Command row, bint has_one_key) noexcept:
+    """A SET with other options than NX counts as plain here, and `start_plain` leaves it to the router."""
+    if not row.is_write:
+        return READS_KEY if has_one_key and row.route != SCRIPT else READS_KEYS
+    if row.traits & BLIND and not (row.plain == PLAIN_SET and has_nx(c.argv, c.argc)):
+        return OVERWRITES
+    return UPDATES
+
+
+cdef bint read_here(Connection c, Command row, Access access) except -1:
+    """Return whether this node has answered a read alone. Raises the command's error."""
+    cdef Database own = c.keyspace
+    if not c.pipeline.open_leased(own.database, c.reads_one_replica, access):
+        return False
+    c.keyspace = c.pipeline.leased
+    try:
+        if row.body == NULL:
+            reply = row.handler(c, c.arguments())
+            c.reply.encode(reply if is_short(reply) else check_reply(c, row, reply))
+        elif c.run_body(row) == MUST_WAIT:
+            return False
+    except NeedsDisk:
+        return False
+    finally:
+        c.keyspace = own
+    c.pipeline.count_lease_read()
+    return True
+
+
+cdef int join_batch(Connection c, Command row, const Arg* key, list stored) except -1:
+    """`stored` are the command's keys if it has several in a spread database."""
+    if c.cold or (c.gated and row.route == SCRIPT):
+        return USE_HANDLER
+    cdef bytes first = stored_key(c, key) if stored is None else stored[0]
+    if row.is_write:
+        if not c.traffic.has_room(c.keyspace.shared.store):
+            return wait(c, WAIT_ROOM)
+        c.pipeline.note_write(first, c.pipeline.write_level)
+    cdef Words words = Words(c.argv, c.argc, c.db, 3 if c.out.resp3 else 2, c.reads_one_replica)
+    return DONE if enqueue_words(c.pipeline, row, &words, stored or first) else wait(c, WAIT_REPLICAS)
+
+
+cdef int start_plain(Connection c, Command row) except -1:
+    """Begin a GET or SET that needs no leader."""
     cdef Arg* v = c.argv
     cdef Arg* value
     cdef int64_t deadline_ms
     cdef int outcome
-    if c.pipeline is None or (c.watched and not row.is_write):
-        return USE_HANDLER
-    if row.route == ONE_KEY:
-        if c.pipeline.checked_slots and c.keyspace.database == 0:
-            check_slot(c.pipeline, key_slot(<const uint8_t*>v[1].text, v[1].size), row.is_write)
-        c.reads_one_replica = c.readonly and may_read_one_replica(c)
-    if row.traits & READS_FIELDS and read_hash(c, row) == DONE:
-        return DONE
-    if not row.plain:
-        return USE_HANDLER if row.traits & BLIND else join_batch(c, row)
-    if c.pipeline.is_serial(row.plain == PLAIN_GET):
-        return USE_HANDLER
+    cdef Py_ssize_t owed = c.replies.count
     if row.plain == PLAIN_GET:
-        if c.argc != 2 or v[1].size > KEY_BYTES_MAX:
-            return USE_HANDLER
-        outcome = c.pipeline.get(c.keyspace, v[1].text, v[1].size, c.reads_one_replica, c.reply)
+        outcome = c.pipeline.get(c.keyspace.database, v[1].text, v[1].size, c.reads_one_replica)
     else:
         value = plain_value(v, c.argc, <int64_t>c.keyspace.shared.clock.now_ms, &deadline_ms)
         if value == NULL:
-            return join_batch(c, row) if row.plain == PLAIN_SET and has_nx(v, c.argc) else USE_HANDLER
-        if c.keyspace.database >= WHOLE and goes_through_log(c):
-            return join_batch(c, row)
+            return USE_HANDLER
         if not c.traffic.has_room(c.keyspace.shared.store):
             return wait(c, WAIT_ROOM)
         outcome = c.pipeline.set(c.keyspace.database, v[1].text, v[1].size, value.text, value.size,
                                  <uint64_t>deadline_ms)
     if outcome == HELD_BACK:
         return wait(c, WAIT_REPLICAS)
-    return DONE if outcome == BEGUN else USE_HANDLER
-
-
-cdef bint may_read_one_replica(Connection c) except -1:
-    """Return whether READONLY applies to the first key of a command. It does not at the key's master."""
-    if c.on_cluster_port or c.argv[1].size > KEY_BYTES_MAX:
-        return False
-    stored = stored_bytes(c.keyspace.database, c.argv[1].text, c.argv[1].size)
-    return not c.pipeline.own_slots[slot_in(stored)]
-
-
-cdef bint goes_through_log(Connection c) except -1:
-    """Return whether a plain SET of the connection's whole database is an entry of the commit log."""
-    cdef bytes stored = stored_bytes(c.keyspace.database, b"", 0)
-    return c.pipeline.coordinator.roster.orders_plain_writes(stored, c.pipeline.write_level)
-
-
-cdef int join_batch(Connection c, Command row) except -1:
-    if (not (row.is_write or c.pipeline.gathering) or c.gated or c.cold or c.pipeline.is_serial(True)
-            or c.pipeline.is_serial(False) or row.handler is None):
+    if outcome != BEGUN:
         return USE_HANDLER
-    keys = stored_keys(c, row)
-    if keys is None or (not row.is_write and c.pipeline.open_batch(first_of(keys)) is None):
-        return USE_HANDLER
-    if row.route != ONE_KEY:
-        if c.keyspace.database == 0:
-            check_slot(c.pipeline, slot_in(first_of(keys)), row.is_write)
-        c.reads_one_replica = (c.readonly and not c.on_cluster_port
-                               and not c.pipeline.own_slots[slot_in(first_of(keys))])
-    if row.is_write:
-        if not c.traffic.has_room(c.keyspace.shared.store):
-            return wait(c, WAIT_ROOM)
-        c.pipeline.note_write(first_of(keys), c.pipeline.write_level)
-    cdef Words words = Words(c.argv, c.argc, c.db, 3 if c.out.resp3 else 2, c.reads_one_replica)
-    return DONE if enqueue_words(c.pipeline, row, &words, keys) else wait(c, WAIT_REPLICAS)
+    if c.replies.count != owed:
+        c.pipeline.note_row(row)
+    return DONE
 
 
-cdef object stored_keys(Connection c, Command row):
-    """Return the stored key of a command, or a list of several that lie together, or else None. A script
-    in a whole database reserves all of that, so its first key is enough."""
-    cdef int64_t count = 1, first = 1 if row.route == ONE_KEY else 3, i
-    if row.route != ONE_KEY and not (row.route == SCRIPT and parse_integer(
-            c.argv[2].text, c.argv[2].size, &count) and 0 < count <= c.argc - first):
-        return None
-    for i in range(first, first + count):
+cdef list keys_of_one_slot(Connection c, const KeyWords* keys):
+    """Return the stored keys of a command if they lie together, else None."""
+    cdef Py_ssize_t i = keys.first
+    cdef list stored = []
+    while i < keys.end:
         if c.argv[i].size > KEY_BYTES_MAX:
             return None
-    if count == 1 or c.keyspace.database >= WHOLE:
-        return stored_bytes(c.keyspace.database, c.argv[first].text, c.argv[first].size)
-    keys = [stored_bytes(c.keyspace.database, c.argv[i].text, c.argv[i].size)
-            for i in range(first, first + count)]
-    return keys if are_together(keys) else None
+        stored.append(stored_key(c, &c.argv[i]))
+        i += keys.step
+    return stored if are_together(stored) else None
+
+
+cdef bint may_read_one_replica(Connection c, const Arg* key) except -1:
+    """Return whether READONLY applies to a command with this key. It does not at the key's master."""
+    return not c.on_cluster_port and not c.pipeline.own_slots[slot_in(stored_key(c, key))]
+
+
+cdef inline bytes stored_key(Connection c, const Arg* key):
+    return stored_bytes(c.keyspace.database, key.text, key.size)
 
 
 cdef bint has_nx(const Arg* v, Py_ssize_t count) noexcept:

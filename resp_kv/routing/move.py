@@ -87,7 +87,7 @@ def read_dot(router, job, key, then):
 def transaction(job, *commands):
     """A Job of the same client."""
     made = job.like(commands[0])
-    made.queued = [(row_of(words), words) for words in commands]
+    made.row, made.queued = None, [(row_of(words), words) for words in commands]
     made.is_transaction = True
     return made
 

@@ -8,6 +8,8 @@ import logging
 from functools import partial
 
 from cluster.requests.remote cimport IncomingCommand
+from cluster.storage.store cimport PENDING
+from cluster.versions.row cimport Row
 from resp_kv.commands.row cimport (
     BLOCKING, EXEC, FLUSH, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, WATCH, Command)
 from resp_kv.routing.admission cimport check_map, job_of, note_writes, silent, touches_others
@@ -17,6 +19,7 @@ from resp_kv.routing.execute.forwarding cimport RoutedJob, route_job
 from resp_kv.routing.execute.job cimport Job
 from resp_kv.routing.pipeline.batches cimport Batches, enqueue, may_join
 from resp_kv.routing.pipeline.pipeline cimport PendingReply, Pipeline, check_slot, slot_in
+from resp_kv.routing.route cimport QUORUM_READ, READS_KEY, READS_KEYS
 from resp_kv.routing.transactions cimport start_transaction
 
 from cluster.placement.databases import is_whole, shown, whole_in
@@ -134,7 +137,8 @@ class Router:
             return self.start_scattered(client, job, stored)
         job.stored = locked_by(row, stored)
         others = touches_others(row, args, stored)
-        if not (crosses or job.must_lock) and may_join(job) and (pipeline.gathering or job.needs_leader()):
+        if not (crosses or job.must_lock) and may_join(job) and (
+                pipeline.gathering or job.route(pipeline.coordinator.roster) != QUORUM_READ):
             return STARTED if enqueue(pipeline, job, others, silent(client)) else WAIT
         # MULTI may follow while commands are in flight, and has to know what is watched.
         pending = (pipeline.reserve_exclusive(silent(client)) if others or row.route == WATCH
@@ -220,7 +224,7 @@ class Router:
             return self.start_scan(client, row, args, self.scans.start)
         if row.route == LISTENERS and client.db == 0 and self.node.channels.elsewhere.members:
             return self.start_scan(client, row, args, self.scans.count_listeners)
-        return HERE if row.route == MULTI and not client.pipeline.alone else LOCAL
+        return HERE if row.route == MULTI else LOCAL
 
     def start_scan(self, client, row, args, start):
         pending = client.pipeline.reserve_exclusive(silent(client))
@@ -234,7 +238,10 @@ cdef object route_or_fail(router, client, Pipeline pipeline, Command row, list a
     """`route`, which raises only if the command has no PendingReply. Otherwise that gets the error."""
     cdef Py_ssize_t owed = pipeline.replies.count
     try:
-        return route(router, client, pipeline, row, args)
+        outcome = route(router, client, pipeline, row, args)
+        if outcome is STARTED and pipeline.replies.count != owed:
+            pipeline.note_row(row)
+        return outcome
     except Exception as error:
         if pipeline.replies.count != owed:
             pipeline.fail_newest(error)
@@ -289,14 +296,17 @@ cdef bint may_read_one_replica(client, Pipeline pipeline, list stored) except -1
 cdef bint is_answered_here(client, Pipeline pipeline, Command row, list args) except -1:
     """Return whether a command only reads, and this node has all that was acknowledged of its keys. Keys that
     may change together are read at their leader."""
-    if row.is_write or not (row.route == ONE_KEY or row.traits & KEY_BY_KEY) or client.watched:
+    cdef Row record
+    cdef bytes key
+    if row.is_write or not (row.route == ONE_KEY or row.traits & KEY_BY_KEY):
         return False
-    keyspace, level = client.keyspace, client.reads_one_replica
-    if row.route == ONE_KEY:
-        return pipeline.is_here(keyspace, args[1], level)
-    if len(args) > 2 and (is_whole(keyspace.database) or len(set(map(slot_of, args[1:]))) < len(args) - 1):
+    cdef list keys = args[1:2] if row.route == ONE_KEY else args[1:]
+    cdef int database = client.keyspace.database
+    is_together = len(keys) > 1 and (is_whole(database) or len(set(map(slot_of, keys))) < len(keys))
+    if not pipeline.open_leased(database, client.reads_one_replica, READS_KEYS if is_together else READS_KEY):
         return False
-    for key in args[1:]:
-        if not pipeline.is_here(keyspace, key, level):
+    for key in keys:
+        if pipeline.leased.find_any(key, len(key), &record) == PENDING:
             return False
+    pipeline.count_lease_read()
     return True

@@ -38,7 +38,7 @@ from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import NO_REPLY, Encoded
-from resp_kv.routing.execute.decoding import may_go_without_keys
+from resp_kv.routing.execute.command_keys import may_go_without_keys
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.flush import (
     Then,

@@ -9,7 +9,7 @@ from resp_kv.commands.row cimport FLUSH, SCAN, SCRIPT, Command
 from resp_kv.routing.admission cimport check_map, job_of, note_writes, silent, touches_others
 from resp_kv.routing.execute.command_keys cimport are_together
 from resp_kv.routing.execute.job cimport Job
-from resp_kv.routing.pipeline.batches cimport enqueue
+from resp_kv.routing.pipeline.batches cimport enqueue, may_join
 from resp_kv.routing.pipeline.pipeline cimport Pipeline
 
 from resp_kv.commands.connections.transactions import WATCH_REFUSED, end
@@ -17,10 +17,9 @@ from resp_kv.commands.permission import check_again
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_reply
 from resp_kv.resp.values import OK
-from resp_kv.routing.execute.command_keys import KEY_TOO_LONG
-from resp_kv.routing.execute.decoding import may_go_without_keys
+from resp_kv.routing.execute.command_keys import KEY_TOO_LONG, may_go_without_keys
 from resp_kv.routing.execute.job import dot_of
-from resp_kv.routing.pipeline.batches import BATCH_COMMANDS_MAX
+from resp_kv.routing.pipeline.failures import count_in_transaction
 from resp_kv.routing.pipeline.reply_queue import LOCAL, STARTED, WAIT
 from resp_kv.routing.split_transaction import SplitTransaction
 
@@ -52,7 +51,7 @@ cdef object start_transaction(router, client):
     if transaction.writes:
         note_writes(pipeline, job.stored, job.levels.write)
     others = any([touches_others(row, args, job.stored) for row, args in job.queued])
-    if not (job.watched or job.is_serial() or db != client.db or len(job.queued) > BATCH_COMMANDS_MAX):
+    if not job.watched and db == client.db and may_join(job):
         if not enqueue(pipeline, job, others, silent(client)):
             return WAIT
         count_queued(client, job)
@@ -65,7 +64,7 @@ cdef object start_transaction(router, client):
     count_queued(client, job)
     end(client)
     client.select(db)
-    resolve = (<object>pending).resolve
+    resolve = partial(count_errors, job, (<object>pending).resolve)
     router.run(job, resolve if db == job.db else partial(undo_select, job, resolve))
     return STARTED
 
@@ -122,6 +121,12 @@ cdef int count_queued(client, Job job) except -1:
         row.calls += 1
     client.node.traffic.commands += len(job.queued)
     return 0
+
+
+def count_errors(Job job, then, reply, error):
+    if error is None:
+        count_in_transaction(job.home.node, [row for row, _ in job.queued], reply)
+    then(reply, error)
 
 
 def undo_select(Job job, then, reply, error):

@@ -30,7 +30,8 @@ from cluster.errors import StoreError
 from resp_kv.errors import CommandError
 from resp_kv.routing.blocking.arguments import UNDOING, rewriting_scores, score_query, undo_of
 from resp_kv.routing.blocking.pop_log import PopLog
-from resp_kv.routing.execute.decoding import decoded_job, known_row
+from resp_kv.routing.execute.command_keys import known_row
+from resp_kv.routing.execute.decoding import decoded_job
 from resp_kv.routing.execute.executor import check_keys
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.scatter import ScatterGather
@@ -137,12 +138,12 @@ class PendingPops:
 
     def decode_undo(self, header: dict[str, int], key: bytes, body: bytes) -> Any:
         try:
-            undo = decoded_job(self.node, body, header["flags"], header["level"], header["timeout_ms"])
+            undo = decoded_job(self.node, key, body, header["flags"], header["level"], header["timeout_ms"])
         except CommandError as error:
             raise BadFrame(f"a pop that nothing undoes: {error.text}") from None
         check_keys(undo.stored, key)
         self.roster.plan_for(key).need_of(undo.levels.write, True)
-        if undo.queued is not None or undo.row.name not in UNDOING:
+        if undo.row is None or undo.row.name not in UNDOING:
             raise BadFrame("a pop that nothing undoes")
         return undo
 

@@ -13,3 +13,5 @@ cpdef list locked_by(Command row, list stored)
 cpdef bint is_in_whole(bytes stored) except -1
 cdef bint has_pattern(list args) except -1
 cdef bint is_on_the_map(list stored) except -1
+cpdef Command known_row(list words)
+cpdef bint may_go_without_keys(Command row)

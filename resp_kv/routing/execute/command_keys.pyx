@@ -11,10 +11,16 @@ from cluster.placement.databases import is_whole
 from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, stored_key, unit_of
 from libc.stdint cimport int64_t
 from resp_kv.resp.numbers cimport parse_integer
-from resp_kv.commands.row cimport ONE_KEY, SCAN, SCRIPT, TWO_DATABASES
+from resp_kv.commands.row cimport KEYLESS, ONE_KEY, SCAN, SCRIPT, TWO_DATABASES
+
+from cluster.quorum.failure import refusal
+from resp_kv.commands.table import row_of
+from resp_kv.errors import CommandError
 from resp_kv.messages.observers import places_in
 
 KEY_TOO_LONG = f"ERR a key has at most {KEY_BYTES_MAX} bytes"
+
+cdef dict rows_by_spelling = {}        # the names that clients have used, in upper or lower case
 
 
 cpdef list named_by(keyspaces, db, Command row, list args):
@@ -67,3 +73,22 @@ cdef bint is_on_the_map(list stored) except -1:
     """Whether CLUSTER SLOTS tells where these are. Cluster clients know database 0 alone; others would take
     MOVED for an error."""
     return stored[0][3] == 0
+
+
+cpdef Command known_row(list words):
+    """Return the row of a command. Raises CommandError."""
+    cdef Command row = rows_by_spelling.get(words[0])
+    if row is not None:
+        return row
+    row = row_of(words)
+    if row is None:
+        raise CommandError(refusal("ERR the coordinator of this key runs a version that does not know "
+                                   f"'{words[0].decode(errors='replace')}'"))
+    if not row.parent and not row.subcommands and (words[0].islower() or words[0].isupper()):
+        rows_by_spelling[words[0]] = row
+    return row
+
+
+cpdef bint may_go_without_keys(Command row):
+    """Inside of a transaction. `SINTERCARD 0` names none by mistake, and is told so when it runs."""
+    return row.traits & KEYLESS or (row.movable_keys and row.route != SCRIPT)

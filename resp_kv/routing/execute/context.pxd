@@ -22,5 +22,6 @@ cdef class CommandContext(Call):
     cdef public object waits_with, filled_key
     cdef public bint may_wait          # not inside a transaction, where nothing does
     cdef int prepare(self, node, View view, int db, int resp, home, user) except -1
+    cdef int begin_script(self) except -1
     cdef object run(self, Command row, list args)
     cpdef object call(self, Command row, list args)

@@ -126,6 +126,8 @@ cdef class CommandContext(Call):
         self.node = seen
         self.db, self.resp, self.home, self.sent_user = db, resp, home, user
         self.keyspace, self.may_wait = keyspace_view(view, local), True
+        if view is not None:
+            view.shared = local.shared
         return 0
 
     @property
@@ -154,8 +156,9 @@ cdef class CommandContext(Call):
         self.db, self.keyspace = index, self.node.keyspaces[index]
 
     def on_the_spot(self, run, *arguments):
-        """Nothing here waits: what is not read yet raises NeedsDisk, and all begins again."""
-        return run(*arguments)
+        """Return run(*arguments), whose reads wait for the disk. Keys that have to be read from other
+        replicas still raise NeedsDisk."""
+        return self.keyspace.shared.on_the_spot(run, *arguments)
 
     @property
     def source(self):
@@ -166,11 +169,18 @@ cdef class CommandContext(Call):
         """What a handler answers that has found nothing. It is at home that clients wait (waiter.py)."""
         return otherwise
 
+    cdef int begin_script(self) except -1:
+        """Only the first script of a run may wait for the keys that it names: a later one would repeat it."""
+        if self.instant is None:
+            return 0
+        (<View>self.view).has_run_script |= self.instant.scripts != 0
+        return self.instant.begin_script()
+
     cdef object run(self, Command row, list args):
         """The reply of a row. Raises what its handler does."""
-        if row.route == SCRIPT and self.instant is not None:
-            self.instant.begin_script()
-        if self.traffic.observed or self.traffic.awaited or row.is_generator:
+        if row.route == SCRIPT:
+            self.begin_script()
+        if self.traffic.observed or row.is_generator:
             return run_to_end(row, self, args)
         reply = run_shortcut(self.keyspace, row, args, self.real)
         return row.handler(self, args) if reply is NotImplemented else reply
@@ -186,7 +196,6 @@ cdef class CommandContext(Call):
         try:
             return self.run(row, args)
         except (CommandError, StoreError) as error:
-            row.failed_calls += 1
             if self.instant is not None:
                 self.instant.note_error(error)
             return CommandError(error.text)

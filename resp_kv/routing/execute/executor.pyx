@@ -19,7 +19,7 @@ import logging
 
 from cluster.bus.wire cimport SHA_ONLY
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, unit_of
-from resp_kv.commands.row cimport BY_SHA, SCAN, Command
+from resp_kv.commands.row cimport SCAN
 from resp_kv.routing.execute.command_keys cimport are_together
 from resp_kv.routing.execute.decoding cimport decoded_job
 from resp_kv.routing.execute.incoming cimport IncomingJob
@@ -28,7 +28,6 @@ from resp_kv.routing.execute.job cimport Job
 from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
 from cluster.quorum.failure import Cause, Failure, refusal
-from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.errors import CommandError
 from resp_kv.routing.blocking.arguments import pops
 from resp_kv.routing.execute.recovery import ReceiptQuery
@@ -52,16 +51,18 @@ cdef int execute_incoming(router, IncomingCommand command) except -1:
         if <unsigned char>command.key[DATABASE_AT] == RECEIPTS:
             job = ReceiptQuery.decoded(command)
         else:
-            job = decoded_job(incoming.node, command.body, command.flags, command.level, command.timeout_ms)
+            job = decoded_job(incoming.node, command.key, command.body, command.flags, command.level,
+                              command.timeout_ms)
         incoming.job = job
+        job.unpack(incoming.node, incoming.coordinator.roster)
         check_job_keys(job, command.key)
-        if command.number and job.queued is None and pops(job.row):
+        if command.number and job.row is not None and pops(job.row):
             job.taker = command.origin, command.number
         if incoming.coordinator.roster.plan_of(command.key).mine < 0:
             command.answer(None, "CLUSTERDOWN this node holds no replica of the key")
-        elif job.queued is None and job.row.route == SCAN:
+        elif job.row is not None and job.row.route == SCAN:
             raise BadFrame("a scan as a command")
-        elif command.flags & SHA_ONLY and lacks_script(incoming.node, job):
+        elif command.flags & SHA_ONLY and job.lacks_script(router.scripts):
             command.answer(None, UNKNOWN_SCRIPT)
         else:
             incoming.begin()
@@ -76,14 +77,6 @@ cdef int execute_incoming(router, IncomingCommand command) except -1:
         router.node.note_fault()
         command.answer(None, "ERR internal error, see the coordinator's log")
     return 0
-
-
-cdef bint lacks_script(node, Job job) except -1:
-    cdef Command row
-    for row, args in job.commands():
-        if row.traits & BY_SHA and not scripts_of(node).knows(args[1]):
-            return True
-    return False
 
 
 cdef int check_job_keys(Job job, bytes key) except -1:

@@ -20,12 +20,14 @@ from cluster.commits.logs cimport CommitLogs
 from cluster.requests.request cimport Request, Sink
 from cluster.storage.shared cimport Shared
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
-from resp_kv.routing.execute.decoding cimport unpack
+from resp_kv.routing.route cimport QUORUM_READ, QUORUM_WRITE
 
 from cluster.atomic.spanning import NOT_TOGETHER
 from cluster.quorum.failure import Cause, Failure, refusal
 from cluster.quorum.levels import LOCAL, LOCAL_QUORUM, QUORUM, SERIAL, blind_read_level
 from cluster.quorum.outcome import MOVED_ON, NOT_MERGEABLE
+from resp_kv.resp.encoding import elements_of
+from resp_kv.resp.values import Encoded
 from resp_kv.routing.execute.job import NOBODY
 from resp_kv.routing.execute.recovery import ATTEMPTS_MAX, ReceiptQuery, Recovery
 
@@ -52,10 +54,8 @@ cdef class RoutedJob(Task):
 
     cdef int start(self) except -1:
         cdef Job job = self.job
-        if job.queued is None or self.sends_texts or (job.home is not None and job.home.restricted):
-            unpack(job, self.node)
         job.prepare(self.node)
-        if not job.needs_leader():
+        if job.route(self.coordinator.roster) == QUORUM_READ:
             return self.run_here([])
         self.plan, self.was_declined = self.coordinator.roster.plan_of(<bytes>job.stored[0]), False
         self.member = self.choose()
@@ -88,14 +88,13 @@ cdef class RoutedJob(Task):
 
     cdef bint is_plain(self) except -1:
         """Return whether it is blind, and of a database in which such writes need no leader."""
-        return self.job.is_blind() and not self.coordinator.roster.orders_plain_writes(
-            <bytes>self.job.stored[0], self.job.levels.write)
+        return self.job.route(self.coordinator.roster) == QUORUM_WRITE
 
     cdef bint send_or_run(self) except -1:
         """False: that member cannot be reached, and certainly has not got it."""
         cdef Job job = self.job
         if self.member == self.coordinator.roster.me:
-            unpack(job, self.node)
+            job.unpack(self.node, self.coordinator.roster)
             self.run_here(job.stored)
             return True
         cdef bytes body = job.encoded(self.router.scripts, self.sends_texts)
@@ -118,7 +117,7 @@ cdef class RoutedJob(Task):
         if self.is_unticketed or (job.anywhere and not job.is_serial()) or level not in (
                 QUORUM, LOCAL_QUORUM, SERIAL, self.plan.count // 2 + 1):
             return False
-        if job.queued is None and len(job.stored) == 1 and self.is_plain() and (
+        if job.is_single() and len(job.stored) == 1 and self.is_plain() and (
                 self.member != self.coordinator.roster.preferred(self.plan, level)):
             return False
         return (<CommitLogs>self.coordinator.logs).has_majority(self.plan, level)
@@ -164,7 +163,7 @@ cdef class RoutedJob(Task):
         cdef Job job = self.job
         if not self.may_try_again(request.text, self.coordinator.env.monotonic_ms < request.expires_ms):
             return False
-        unpack(job, self.node)
+        job.unpack(self.node, self.coordinator.roster)
         if request.text.definite or not job.has_effects():
             self.coordinator.env.call_later(RETRY_MS * self.attempts, self.run_again)
             return True
@@ -240,9 +239,10 @@ cdef class RoutedJob(Task):
         if self.receipts is not None:
             self.keys = [*self.keys, *self.receipts.values()]
             self.reads = [*self.reads, *self.receipts.values()]
+        self.runs_script = job.may_run_script()
         self.gathers = type(job) is not Job and job.gathers
         self.is_impatient, self.is_noted = job.of_many or spans, job.taker is not NOBODY
-        self.reads_committed = self.is_noted or (job.queued is None and job.row.name == "kv.hpurge")
+        self.reads_committed = self.is_noted or (job.row is not None and job.row.name == "kv.hpurge")
         self.pair_bytes_max = (<Shared?>self.router.shared).pair_bytes_max
         self.siblings_max = self.router.siblings_max
         execution.prepare(self.coordinator, self.router.locks, self)
@@ -266,12 +266,10 @@ cdef class RoutedJob(Task):
         return None if len(job.stored) == 1 and not leader.holds_lease() and self.is_plain() else leader
 
     cpdef run(self, View view):
-        """The words of a batch are freed while they are in the processor's cache. Few run twice."""
-        unpack(self.job, self.node)
-        reply = self.job.run(self.node, view)
-        if self.job.is_batch and self.job.text is not None:
-            self.job.queued, self.job.is_packed = [], True
-        return reply
+        return self.job.run(self.node, view)
+
+    cpdef list further_reads(self):
+        return self.job.further_reads(self.node)
 
     cpdef bint is_divisible(self) except -1:
         return not self.job.messages
@@ -287,10 +285,10 @@ cdef class RoutedJob(Task):
             for send in self.job.messages:
                 send()
             if type(execution) is SpanningExecution and (<SpanningExecution>execution).undone:
-                reply.append(b" ".join([b"%d" % one for one in (<SpanningExecution>execution).undone]))
+                reply = [*map(Encoded, elements_of(reply.text)),
+                         b" ".join([b"%d" % one for one in (<SpanningExecution>execution).undone])]
             self.answer(encoded_reply(reply, self.job.resp == 3), None)
             return
-        unpack(self.job, self.node)
         if execution.retry == RETRY_AT_LEADER:
             self.redirect(execution.leader_member)
         elif execution.retry == RETRY_UNLOGGED and not self.leader.log.count and not (

@@ -13,7 +13,9 @@ from resp_kv.routing.execute.job cimport Job
 from cluster.errors import StoreError
 from cluster.quorum.outcome import GIVEN_UP, NO_LOG
 from cluster.versions.causal import settled
-from resp_kv.routing.execute.job import BATCH_TOO_LARGE
+from resp_kv.resp.encoding import elements_of
+from resp_kv.resp.values import Encoded
+from resp_kv.routing.execute.batch_job import TOO_LARGE
 
 
 cdef class IncomingJob(RoutedJob):
@@ -45,15 +47,15 @@ cdef class IncomingJob(RoutedJob):
         cdef Roster roster = self.coordinator.roster
         cdef dict replies
         if job.of_many and text_bytes_in(reply) > RECEIPT_REPLY_BYTES_MAX:
-            raise StoreError(BATCH_TOO_LARGE)
+            raise StoreError(TOO_LARGE)
         if len(self.receipts) == 1:
             replies = dict.fromkeys(self.receipts, reply)
         else:
             replies = {partition: [] for partition in self.receipts} if job.messages else {
                 roster.plan_of(<bytes>key).partition: [] for key in view.written}
-            for partition, one in zip(job.partition_of_each(self.node, roster), reply):
+            for partition, one in zip(job.partition_of_each(self.node, roster), elements_of(reply.text)):
                 if partition in replies:
-                    (<list>replies[partition]).append(one)
+                    (<list>replies[partition]).append(Encoded(one))
         for partition, key in self.receipts.items():
             if partition in replies:
                 write_receipt(view, key, self.command.ticket.number,

@@ -1,23 +1,24 @@
-"""A command, a transaction or a batch of them, with all that the leader of its keys has to know to run it."""
+"""A command or a transaction, with all that the leader of its keys has to know to run it.
+
+Most commands travel in batches instead, whose job is in batch_job.pyx.
+"""
 
 import logging
 from contextlib import nullcontext
 
-from cluster.atomic.execution cimport Execution
-from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport RESP3, STRICT
-from cluster.placement.keys cimport PREFIX_BYTES, stored_key
+from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, stored_key
 from libc.stdint cimport int64_t
 from posix.strings cimport strcasecmp
 from resp_kv.commands.row cimport (
-    BLIND, BY_SHA, CONDITIONAL, DECIDES, SCRIPT, SORT, TWO_DATABASES, WATCH)
-from resp_kv.resp.encoding cimport text_bytes_in, write_command
+    BLIND, BY_SHA, CONDITIONAL, DECIDES, SCRIPT, SORT, TWO_DATABASES, VERSIONED, WATCH)
+from resp_kv.resp.encoding cimport write_command
 from resp_kv.resp.numbers cimport write_number
-from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.blocking.at_leader.wakeups cimport begin_run
 from resp_kv.routing.execute.command_keys cimport has_pattern, locked_by, named_by
+from resp_kv.routing.route cimport OVERWRITES, READS_KEY, READS_KEYS, READS_VERSIONS, UPDATES, choose_route
 
-from cluster.errors import NeedsDisk, StoreError, WrongType
+from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys import slot_of
 from cluster.quorum import levels
 from cluster.quorum.failure import Cause, Failure, refusal
@@ -31,16 +32,10 @@ from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK
 cdef int SERIAL = levels.SERIAL
 log = logging.getLogger(__name__)
 
-cdef enum:
-    BATCH_REPLY_BYTES_MAX = 8 << 20
-    BATCH_RUNS_MAX = 16            # each run repeats all commands before the one that had to read more
-
 NOBODY = -1, 0
 PUBLISHING = frozenset(("publish", "spublish"))
 FIELD_CONDITIONS = frozenset((b"FNX", b"FXX"))
 cdef dict NOTHING_WATCHED = {}
-BATCH_TOO_LARGE = refusal("ERR the replies of these commands are too large to go together")
-BATCH_READS_TOO_OFTEN = refusal("ERR these commands read too many keys one by one to go together")
 
 
 cdef class Job:
@@ -51,8 +46,12 @@ cdef class Job:
     gathers = False
 
     def __init__(self, row, args, db, resp, home, job_levels):
+        self.begin(row, args, db, resp, home, job_levels)
+
+    cdef int begin(self, Command row, list args, int db, int resp, home, Levels job_levels) except -1:
         self.row, self.args, self.db, self.resp, self.home = row, args, db, resp, home
         self.levels, self.watched, self.taker = job_levels, NOTHING_WATCHED, NOBODY
+        return 0
 
     def like(self, args):
         """Return the Job for another command of the same client."""
@@ -84,21 +83,18 @@ cdef class Job:
     cdef list reads(self, bint is_logged):
         """Return the keys that it will certainly ask for. The empty key stands for a whole database."""
         cdef bytes key
-        cdef Command row
-        cdef list args
-        if self.stored is None or (self.queued is None and self.is_blind() and (
+        if self.stored is None or (self.row is not None and self.is_blind() and (
                 not is_logged or only_overwrites(self.row, self.args))):
             return []
-        if is_logged and self.queued is not None and self.has_one_key_each:
-            return [key for key, (row, args) in zip(self.stored, self.queued)
-                    if len(key) > PREFIX_BYTES and not only_overwrites(row, args)]
         return [key for key in self.stored if len(key) > PREFIX_BYTES]
 
-    def partition_of_each(self, node, Roster roster):
-        """Return the partition of each command of a batch that spans partitions."""
-        cdef list keys = self.stored if self.has_one_key_each else [
-            own[0] for own in self.named(node.keyspaces)[2]]
-        return [roster.plan_of(<bytes>key).partition for key in keys]
+    cdef list further_reads(self, node):
+        """Return the keys that it may ask for beside those, once it has had to wait for one."""
+        return []
+
+    cpdef int unpack(self, node, Roster roster) except -1:
+        """Complete `stored` at the node that runs it. Raises BadFrame, CommandError."""
+        return 0
 
     def by_slot(self):
         """A Job for each slot. MGET asks once for a key that it names several times."""
@@ -118,25 +114,51 @@ cdef class Job:
 
     # -- where it may run ---------------------------------------------------------------------
 
-    cdef bint needs_leader(self) except -1:
-        """Return whether it writes, or has to see all of a transaction or nothing. WATCH needs the leader,
-        too: a version that only some replicas have applied could be newer than what the client reads next."""
-        return (self.queued is not None or self.row.is_write or self.row.at_coordinator or self.must_lock
-                or self.row.route == WATCH or self.row.route == SCRIPT or len(self.stored) > 1
-                or self.is_serial() or (self.row.route == SORT and has_pattern(self.args)))
+    cdef Path route(self, Roster roster) except *:
+        cdef int database = (<bytes>self.stored[0])[DATABASE_AT] if self.stored else 0
+        return choose_route(roster, database, self.access(), self.levels.read, self.levels.write)
+
+    cdef Access access(self) except *:
+        """WATCH counts as a read of several keys: a version that only some replicas have applied could be
+        newer than what the client reads next."""
+        if self.row is None or self.row.is_write:
+            return OVERWRITES if self.is_blind() else UPDATES
+        if (self.row.at_coordinator or self.must_lock or self.row.route == WATCH or self.row.route == SCRIPT
+                or len(self.stored) > 1 or (self.row.route == SORT and has_pattern(self.args))):
+            return READS_KEYS
+        return READS_VERSIONS if self.row.route == VERSIONED else READS_KEY
+
+    cdef bint is_single(self) except -1:
+        """Return whether it is one command."""
+        return self.row is not None
+
+    cdef bint is_read(self) except -1:
+        return not (self.row is None or self.row.is_write or self.row.route == WATCH)
+
+    cdef bint may_run_script(self) except -1:
+        cdef Command row
+        for row, _ in self.commands():
+            if row.route == SCRIPT:
+                return True
+        return False
+
+    def lacks_script(self, scripts):
+        """Return whether it names a script by a digest that the node's `scripts()` do not know."""
+        return any([(<Command>row).traits & BY_SHA and not scripts().knows(args[1])
+                    for row, args in self.commands()])
 
     cdef bint has_effects(self) except -1:
         """Return whether it may write or publish, so that it must not run twice."""
         cdef Command row
         for row, _ in self.commands():
-            if row.is_write or row.name in PUBLISHING:
+            if may_have_effects(row):
                 return True
         return False
 
     cdef bint is_blind(self) except -1:
         """Return whether it replaces whatever is there, like a plain SET, so that any replica may coordinate
         it. The number of keys that a DEL finds is not exact then."""
-        if self.queued is not None or self.is_serial():
+        if self.row is None or self.is_serial():
             return self.is_all_blind
         return traits_of(self.row, self.args) & BLIND
 
@@ -154,9 +176,7 @@ cdef class Job:
         """Return the level that decides where it runs, and through which commit log."""
         if self.is_serial():
             return SERIAL
-        if self.queued is not None or self.row.is_write or self.row.route == WATCH:
-            return self.levels.write
-        return self.levels.read
+        return self.levels.read if self.is_read() else self.levels.write
 
     # -- running ------------------------------------------------------------------------------
 
@@ -182,16 +202,10 @@ cdef class Job:
             self.instant.note_kill(killed.text)
             view.begin()
             return self.run(node, view)
-        except WrongType:
-            if self.queued is None:
-                self.row.failed_calls += 1
-            raise
         except (NeedsDisk, StoreError):
             raise
         except CommandError as error:
-            if self.queued is None:
-                self.row.failed_calls += 1
-            if self.queued is not None or self.row.route != SCRIPT:        # Redis undoes no script
+            if self.row is None or self.row.route != SCRIPT:        # Redis undoes no script
                 self.messages = []
                 view.begin()
             elif self.wakeups is not None:
@@ -199,20 +213,18 @@ cdef class Job:
             return error.with_traceback(None)
         except Exception:
             # A bug ends this command and nothing else: its keys must be let go.
-            name = "exec" if self.queued is not None else self.row.name
+            name = "exec" if self.row is None else self.row.name
             log.exception("command %s failed", name)
             raise StoreError(refusal(
                 f"ERR internal error while running '{name}', see the log of its coordinator")) from None
         finally:
             channels.held = None
-            if self.instant.fault is not None and self.is_batch:
+            if self.instant.fault is not None and self.is_batch and not self.is_single():
                 raise StoreError(Failure(self.instant.fault.text, True, Cause.ONE_COMMAND))
             if self.instant.fault is not None:
                 raise self.instant.fault
 
     cpdef object run_for(self, CommandContext context, view):
-        if self.is_batch:
-            return self.run_batch(context)
         if self.queued is not None:
             return self.run_transaction(context)
         if self.row.route == WATCH:        # the node of its client notes the dots
@@ -234,30 +246,6 @@ cdef class Job:
             replies = run_within_limit(context, self.queued, lambda row, args: context.call(row, args))
         return [OK if reply is NO_REPLY else reply for reply in replies]
 
-    cdef list run_batch(self, CommandContext context):
-        """Return the replies of its commands. Each has max-reply-bytes to itself. A batch that is
-        refused is split by its sender."""
-        cdef Execution execution = (<View>context.view).execution
-        cdef list replies = [], args
-        cdef Py_ssize_t reply_bytes = 0
-        cdef Command row
-        if execution.runs > BATCH_RUNS_MAX:
-            raise StoreError(BATCH_READS_TOO_OFTEN)
-        for row, args in self.queued:
-            reply = context.call(row, args)
-            if not row.is_write and not is_short(reply):
-                try:
-                    check_reply(context, row, reply)
-                except CommandError as error:
-                    reply = error.with_traceback(None)
-            replies.append(OK if reply is NO_REPLY else reply)
-            reply_bytes += text_bytes_in(reply)
-            if reply_bytes > BATCH_REPLY_BYTES_MAX:
-                raise StoreError(BATCH_TOO_LARGE)
-            if self.wakeups is not None and not self.flags() & STRICT:     # not inside a transaction
-                self.wakeups.after_command()
-        return replies
-
     # -- on the wire: see docs/wire-format.md, and executor.pyx for the way back --------------
 
     cpdef int flags(self) except -1:
@@ -269,13 +257,11 @@ cdef class Job:
         """Return a line of numbers, then the watched dots, then the commands. The node's `scripts` learn the
         text of each EVAL; `with_texts`, they also turn each EVALSHA into an EVAL."""
         cdef ReplyBuffer out = ReplyBuffer.__new__(ReplyBuffer)
-        cdef Command row
         cdef int64_t[NUMBERS] numbers = [self.db, self.levels.read, self.levels.read_timeout_ms,
-                                         (self.queued is not None) + self.of_many, len(self.watched)]
+                                         (self.row is None) + self.of_many, len(self.watched)]
         cdef char[24] digits
         cdef int64_t number
-        cdef list commands = self.commands()
-        cdef bytes user = user_to_send(self.home, commands)
+        cdef bytes user = user_to_send(self)
         out.header(b"*", NUMBERS + (user is not None))
         for number in numbers:
             out.bulk(digits, write_number(digits, number))
@@ -283,22 +269,22 @@ cdef class Job:
             out.bulk(user, len(user))
         for (db, key), dot in self.watched.items():
             write_command(out, [b"%d" % db, key, *dot_words(dot)])
-        if self.is_packed:
-            for text in self.script_texts or ():
-                scripts().spelled_out([b"eval", text])
-            out.raw(self.text, len(self.text))
-        for row, args in commands:
+        self.write_commands(out, scripts, with_texts)
+        return out.start[:out.size]
+
+    cdef int write_commands(self, ReplyBuffer out, scripts, bint with_texts) except -1:
+        cdef Command row
+        for row, args in self.commands():
             if row.route == SCRIPT and scripts is not None and (with_texts or not row.traits & BY_SHA):
                 args = scripts().spelled_out(args)
             write_command(out, args)
-        return out.start[:out.size]
+        return 0
 
 
 cdef Job make_job(Command row, list args, int db, int resp, home, Levels job_levels):
     """`Job(...)` without the cost of a Python call."""
     cdef Job job = Job.__new__(Job)
-    job.row, job.args, job.db, job.resp, job.home = row, args, db, resp, home
-    job.levels, job.watched, job.taker = job_levels, NOTHING_WATCHED, NOBODY
+    job.begin(row, args, db, resp, home, job_levels)
     return job
 
 
@@ -328,13 +314,17 @@ cdef bint only_overwrites(Command row, list args) except -1:
     return traits_of(row, args) & BLIND and row.name != "del" and row.name != "unlink"
 
 
-cdef bytes user_to_send(home, list commands):
+cdef bint may_have_effects(Command row) except -1:
+    return row.is_write or row.name in PUBLISHING
+
+
+cdef bytes user_to_send(Job job):
     """Return the rights of a restricted client whose commands may touch keys that they do not name."""
     cdef Command row
-    if home is not None and home.restricted:
-        for row, _ in commands:
+    if job.home is not None and job.home.restricted:
+        for row, _ in job.commands():
             if row.route == SCRIPT or row.route == SORT:
-                return home.user.to_send
+                return job.home.user.to_send
     return None
 
 

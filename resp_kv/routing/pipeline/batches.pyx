@@ -5,10 +5,12 @@
     client 3: EVALSHA ..          /
 
 A batch leaves when all clients that are ready were served, so many clients that each wait for their reply
-cost little more than one pipeline. It holds the commands as bytes, which only the leader takes apart. Its
-*scope* is a whole database, or all partitions that have the same replicas and the same leader, or else one
-partition (Roster.wide_scope_of). A key is in at most one batch of a connection, which keeps its commands in
-order.
+cost little more than one pipeline. It holds the commands as bytes (execute/batch_job.pyx). Its *scope* is a
+whole database, or all partitions that have the same replicas and the same leader, or else one partition
+(Roster.wide_scope_of).
+
+A connection's commands keep their order, because it has one batch in flight in a whole database, and one for
+each key in a spread database. Its consecutive commands in a whole database share a PendingReply.
 
 Clients that share a batch must not harm each other, and neither must partitions. A shared batch waits for no
 key. If it fails as a whole without having done anything, its commands go again: by partition, then by client,
@@ -20,23 +22,29 @@ import logging
 cimport cython
 from cluster.atomic.task cimport Levels
 from cluster.bus.roster cimport Roster
-from libc.string cimport memcmp
-from resp_kv.commands.row cimport BLOCKING, BY_SHA, KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, SORT, TWO_DATABASES
-from resp_kv.resp.encoding cimport write_command
+from libc.string cimport memchr, memcmp
+from resp_kv.commands.row cimport (
+    BLOCKING, BY_SHA, KEYS, ONE_KEY, QUICK, SCATTER, SCRIPT, SORT, TWO_DATABASES, VERSIONED)
+from resp_kv.resp.encoding cimport behind_reply, write_command
+from resp_kv.resp.parser cimport Parser
 from resp_kv.resp.writer cimport ReplyBuffer
-from resp_kv.routing.execute.job cimport make_job
+from resp_kv.routing.execute.batch_job cimport BatchJob, make_batch_job
+from resp_kv.routing.execute.command_keys cimport is_in_whole
+from resp_kv.routing.execute.job cimport may_have_effects
 from resp_kv.routing.pipeline.pipeline cimport PendingReply, first_of
+from resp_kv.routing.route cimport QUORUM_WRITE
 
 from cluster.quorum.failure import Cause, as_failure
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of
+from resp_kv.routing.pipeline.failures import count_failures
 
 log = logging.getLogger(__name__)
 
 # A batch takes other clients up to half of the first two limits, so that a pipeline is seldom cut in two.
 cpdef enum:
-    BATCH_COMMANDS_MAX = 512
-    BATCH_SLOW_MAX = 64            # commands that are not QUICK
+    BATCH_COMMANDS_MAX = 1024
+    BATCH_SLOW_MAX = 256           # commands that are not QUICK
     BATCH_BYTES_MAX = 256 << 10
     SHARED_BYTES_MAX = 64 << 10
 
@@ -46,6 +54,10 @@ cdef enum:
     OWN_SCRIPTS_MAX = 20
     OWN_SCRIPT_BYTES_MAX = 8 << 10
 
+cdef enum:
+    UNSENT_BYTES_MAX = 32 << 20    # of a client whose remaining commands are sent
+    UNSENT_LOOK_MS = 10
+
 cdef enum:                         # PendingReply.traits
     IS_BLIND = 1
     IS_TRANSACTION = 2
@@ -54,6 +66,7 @@ cdef enum:                         # PendingReply.traits
     IS_PRIVATE = 16                # its leader has to know whose command it is
     IS_NARROW = 32                 # it may read outside its partition, or do more than to change keys
     IS_SILENT = 64
+    HAS_EFFECTS = 128
 
 
 cdef class Batches:
@@ -69,6 +82,7 @@ cdef class Batches:
         cdef Pipeline pipeline
         self.traffic.departing, self.shared = [], ({}, {})
         for batch in batches:
+            batch.has_left = True
             for pipeline in batch.clients:
                 del pipeline.gathering[batch.scope]
         for batch in batches:
@@ -81,8 +95,8 @@ cdef class Batches:
 
 @cython.final
 cdef class Batch:
-    """Commands with the same database, protocol and levels. Each has one of the `replies`, and a transaction
-    has one for all of its commands."""
+    """Commands with the same database, protocol and levels. Each of the `replies` stands for one
+    transaction, or for consecutive commands of one client."""
 
     cdef object router, scope
     cdef Roster roster
@@ -94,6 +108,7 @@ cdef class Batch:
     cdef list script_texts             # of its EVALs, or None
     cdef list singles, outcomes        # the Batches that go one by one, and (reply, error) of those that went
     cdef Py_ssize_t commands, slow
+    cdef bint has_left
     cdef int traits                    # IS_BLIND if all commands have it, the others if any has
 
     cdef bint has_room(self, int db, int resp, Levels levels, int share, Py_ssize_t bytes_max) except -1:
@@ -110,9 +125,12 @@ cdef class Batch:
         return plan.near != plan.everywhere
 
     cdef int add(self, PendingReply pending, Py_ssize_t start, int commands) except -1:
-        """Take in the commands that stand in `text` from `start` on."""
-        pending.text_bytes, pending.commands = self.text.size - start, commands
-        self.replies.append(pending)
+        """Take in the commands that stand in `text` from `start` on. A transaction counts as one."""
+        if not self.replies or self.replies[-1] is not pending:
+            self.replies.append(pending)
+            pending.text_bytes = pending.commands = 0
+        pending.text_bytes += self.text.size - start
+        pending.commands += commands
         self.commands += commands
         self.traits = (self.traits | pending.traits & ~IS_BLIND) & (pending.traits | ~IS_BLIND)
         return 0
@@ -126,15 +144,14 @@ cdef class Batch:
         return 0
 
     cdef int launch(self, then=None) except -1:
-        """Send it as one job. A single command, or transaction, is sent as if there were no batch."""
+        """Send it as one job."""
         cdef PendingReply first = self.replies[0]
-        cdef Job job = make_job(None, None, self.db, self.resp,
-                                self.clients[first.pipeline] if len(self.clients) == 1 else None, self.levels)
-        job.text, job.is_packed, job.script_texts = self.text.start[:self.text.size], True, self.script_texts
-        job.stored, job.is_batch = [first_of(first.keys)], len(self.replies) > 1
+        cdef BatchJob job = make_batch_job(
+            self.text.start[:self.text.size], first_of(first.keys), self.db, self.resp,
+            self.clients[first.pipeline] if len(self.clients) == 1 else None, self.levels)
+        job.script_texts, job.count, job.writes = self.script_texts, self.commands, self.traits & HAS_EFFECTS
         job.is_transaction, job.of_many = self.traits & IS_TRANSACTION, len(self.clients) > 1
-        if job.is_batch or job.is_transaction:
-            job.queued, job.is_all_blind = [], self.traits & IS_BLIND
+        job.is_all_blind = self.traits & IS_BLIND
         then = then or self.ended
         try:
             self.router.run(job, then)
@@ -148,27 +165,73 @@ cdef class Batch:
 
     def ended(self, bytes reply, error):
         cdef PendingReply pending
-        if len(self.replies) > 1 and error is None and reply.startswith(b"*"):
-            self.answer(elements_of(reply))
-        elif len(self.replies) == 1 or error is None or not self.retry(as_failure(error)):
+        if error is None and reply.startswith(b"*"):
+            return self.answer(reply)
+        if error is None:                  # one error reply for all
+            error = reply[1:-2].decode("utf-8", "surrogateescape")
+        if not self.retry(as_failure(error)):
             for pending in self.replies:
-                pending.resolve(reply, error)
+                pending.resolve(None, error)
 
-    cdef int answer(self, list elements) except -1:
-        """Hand out the encoded replies of the commands. Those of a transaction are one array. One more
-        element names the partitions whose commands were not done."""
+    cdef int answer(self, bytes reply) except -1:
+        """Hand out the elements of the job's reply. If there are too few, the batch has ended early. One more
+        names the partitions whose commands were not done."""
+        cdef const char* end = <const char*>reply + len(reply)
+        cdef const char* at = <const char*>memchr(<const char*>reply, c"\n", len(reply)) + 1
+        cdef Py_ssize_t left = int(reply[1:at - <const char*>reply - 2]), text_at = 0, number
+        cdef set undone = partitions_in(elements_of(reply)[-1]) if left == self.commands + 1 else None
         cdef PendingReply pending
-        cdef Py_ssize_t at = 0
-        cdef set undone = partitions_in(elements[-1]) if len(elements) == self.commands + 1 else None
-        if len(elements) != self.commands and not undone:
+        if not (undone or left == self.commands or (0 < left < self.commands and self.is_whole())):
             self.ended(None, "ERR internal error: a node has answered other commands")
             return 0
-        for pending in self.replies:
-            if undone is None or self.partition_of(pending) not in undone:
-                pending.resolve(elements[at] if not pending.traits & IS_TRANSACTION else
-                                b"*%d\r\n" % pending.commands + b"".join(elements[at:at + pending.commands]))
-            at += pending.commands
+        for number, pending in enumerate(self.replies):
+            if left < pending.commands:
+                return self.end_early(number, text_at, at, end, left)
+            at = self.hand_out(pending, text_at, at, end, undone)
+            left, text_at = left - pending.commands, text_at + pending.text_bytes
         return 0 if undone is None else self.divide_by_partition(undone)
+
+    cdef const char* hand_out(self, PendingReply pending, Py_ssize_t text_at, const char* at,
+                              const char* end, set undone) except NULL:
+        """Give a PendingReply its elements, which begin at `at`, and return the place behind them."""
+        cdef const char* start = at
+        cdef bint has_error = False
+        cdef int _i
+        for _i in range(pending.commands):
+            has_error |= at[0] == c"-"
+            at = behind_reply(at, end)
+        if undone is not None and self.partition_of(pending) in undone:
+            return at
+        cdef bytes replies = start[:at - start]
+        if has_error or (pending.traits & IS_TRANSACTION and b"\n-" in replies):
+            count_failures(self.router.node, self.text.start[text_at:text_at + pending.text_bytes], replies)
+        pending.resolve(replies)
+        return at
+
+    cdef int end_early(self, Py_ssize_t first, Py_ssize_t text_at, const char* at, const char* end,
+                       Py_ssize_t answered) except -1:
+        """Hand out the last elements, which begin the PendingReply with the number `first`. The remaining
+        commands go again, by client."""
+        cdef PendingReply pending = self.replies[first], begun
+        if answered:
+            begun = pending.pipeline.split(pending, answered, bytes_of(self.text, text_at, answered))
+            self.hand_out(begun, text_at, at, end, None)
+            text_at += begun.text_bytes
+        self.replies = self.replies[first:]
+        for part in self.divided([pending.pipeline for pending in self.replies], text_at).values():
+            part.launch_when_read()
+        return 0
+
+    def launch_when_read(self):
+        """A client that does not read its replies gets no more of them."""
+        cdef Pipeline pipeline = (<PendingReply>self.replies[0]).pipeline
+        if pipeline.closed or pipeline.replies.out.size - pipeline.replies.out.sent <= UNSENT_BYTES_MAX:
+            self.launch()
+        else:
+            self.roster.env.call_later(UNSENT_LOOK_MS, self.launch_when_read)
+
+    cdef bint is_whole(self) except -1:
+        return is_in_whole(first_of((<PendingReply>self.replies[0]).keys))
 
     # -- after a failure that may concern only some of its commands ---------------------------
 
@@ -176,7 +239,7 @@ cdef class Batch:
         """Send its commands again in smaller batches if that is safe and may help, or return False."""
         cdef PendingReply pending
         cdef Batch part
-        if not error.definite:
+        if not error.definite or self.commands == 1:
             return False
         if self.spans_partitions():
             self.divide_by_partition(None)
@@ -188,9 +251,24 @@ cdef class Batch:
             if len(parts) > 1:
                 part.launch()
                 continue
+            part.separate()
             part.singles, part.outcomes = list(part.divided(list(range(len(part.replies)))).values()), []
             part.send_next()
         return True
+
+    cdef int separate(self) except -1:
+        """Give each command a PendingReply of its own."""
+        cdef list replies = []
+        cdef PendingReply pending
+        cdef Py_ssize_t at = 0
+        for pending in self.replies:
+            while pending.commands > 1:
+                replies.append(pending.pipeline.split(pending, 1, bytes_of(self.text, at, 1)))
+                at += (<PendingReply>replies[-1]).text_bytes
+            replies.append(pending)
+            at += pending.text_bytes
+        self.replies = replies
+        return 0
 
     cdef int partition_of(self, PendingReply pending) except -1:
         return self.roster.plan_of(first_of(pending.keys)).partition
@@ -206,12 +284,12 @@ cdef class Batch:
                 part.launch()
         return 0
 
-    cdef dict divided(self, list labels):
-        """Return {label: the Batch of the commands that have it}, given a label for each of the `replies`."""
+    cdef dict divided(self, list labels, Py_ssize_t at=0):
+        """Return {label: the Batch of the commands that have it}, given a label for each of the `replies`.
+        Their commands begin at `at` in the text."""
         cdef dict parts = {}
         cdef PendingReply pending
         cdef Batch part
-        cdef Py_ssize_t at = 0
         for label, pending in zip(labels, self.replies):
             part = parts.get(label)
             if part is None:
@@ -228,51 +306,63 @@ cdef class Batch:
         single.launch(self.one_ended)
 
     def one_ended(self, reply, error):
+        """Replies free their keys, so they are handed out when the last command has ended."""
         self.outcomes.append((reply, error))
         if len(self.outcomes) < len(self.singles):
             self.send_next()
             return
-        for pending, outcome in zip(self.replies, self.outcomes):
-            pending.resolve(*outcome)
+        for single, outcome in zip(self.singles, self.outcomes):
+            single.ended(*outcome)
 
 
 cdef bint may_join(Job job) except -1:
-    """Return whether a command may run in a batch. A BLOCKING one comes here only if it cannot wait."""
+    """Return whether a command or a transaction may run in a batch. A BLOCKING command comes here only if it
+    cannot wait. The reply of a VERSIONED one is not known before its writes have ended."""
+    cdef Command row
+    if job.is_serial() and not is_in_whole(job.stored[0]):
+        return False
+    if job.row is None:
+        return len(job.queued) < BATCH_COMMANDS_MAX and not any(
+            [row.route == VERSIONED for row, _ in job.queued])
     cdef int route = job.row.route
     return (route == ONE_KEY or route == SCRIPT or route == SCATTER or route == TWO_DATABASES
-            or route == BLOCKING or (route == KEYS and not job.row.is_generator)) and not job.is_serial()
+            or route == BLOCKING or (route == KEYS and not job.row.is_generator))
 
 
 cdef bint enqueue(Pipeline pipeline, Job job, bint touches_others, bint silent) except -1:
     """Put a job into the batch that leaves next for its keys. Return False if it has to wait."""
     cdef Command row
     cdef list args, commands = job.commands()
-    cdef int traits = (IS_BLIND * (job.is_blind() != 0) | IS_TRANSACTION * (job.queued is not None)
-                       | TOUCHES_OTHERS * touches_others | IS_SILENT * silent)
-    if (touches_others or job.queued is not None) and job.home.restricted:
+    cdef int traits = (IS_BLIND * (job.route(pipeline.coordinator.roster) == QUORUM_WRITE)
+                       | IS_TRANSACTION * (job.row is None) | TOUCHES_OTHERS * touches_others
+                       | IS_SILENT * silent)
+    if (touches_others or job.row is None) and job.home.restricted:
         traits |= IS_PRIVATE
     for row, args in commands:
-        traits |= HAS_SCRIPT * (row.route == SCRIPT)
+        traits |= HAS_SCRIPT * (row.route == SCRIPT) | HAS_EFFECTS * may_have_effects(row)
         traits |= IS_NARROW * (row.route == SORT or not (row.first_key or row.keys_of(args)))
     cdef PendingReply pending = reserve(pipeline, job.db, job.resp, job.levels, job.stored, traits)
     if pending is None:
         return False
     cdef Batch batch = <Batch>pending.batch
     cdef Py_ssize_t start = batch.text.size
+    if job.row is None:
+        write_command(batch.text, [b"multi", b"%d" % len(commands)])
+        batch.slow += len(commands) // 4
     for row, args in commands:
         write_command(batch.text, args)
         batch.slow += not row.traits & QUICK
         if has_text(row):
             batch.note_script(args[1], len(args[1]))
-    batch.add(pending, start, len(commands))
+    batch.add(pending, start, 1)
     return True
 
 
 cdef bint enqueue_words(Pipeline pipeline, Command row, const Words* words, keys) except -1:
-    """`enqueue` for a command that is not blind, of a client that may do everything and wants its reply."""
+    """`enqueue` for a command that takes the log, of a client that may run it and wants its reply."""
+    cdef int traits = HAS_EFFECTS * row.is_write | (HAS_SCRIPT | TOUCHES_OTHERS) * (row.route == SCRIPT)
     cdef PendingReply pending = reserve(
-        pipeline, words.db, words.resp, pipeline.levels(words.readonly), keys,
-        HAS_SCRIPT | TOUCHES_OTHERS if row.route == SCRIPT else 0)
+        pipeline, words.db, words.resp, pipeline.levels(words.readonly), keys, traits)
     if pending is None:
         return False
     cdef Batch batch = <Batch>pending.batch
@@ -287,17 +377,34 @@ cdef bint enqueue_words(Pipeline pipeline, Command row, const Words* words, keys
     return True
 
 
+cdef PendingReply shared_reply(Pipeline pipeline, int db, int resp, Levels levels, int traits):
+    """Return the connection's last PendingReply if the next command of its whole database may share it."""
+    cdef Batch batch = <Batch>pipeline.exclusive
+    if batch is None or batch.has_left or not batch.has_room(db, resp, levels, 1, BATCH_BYTES_MAX):
+        return None
+    cdef PendingReply last = <PendingReply>batch.replies[-1]
+    if (traits | last.traits) & ~(HAS_EFFECTS | HAS_SCRIPT | TOUCHES_OTHERS) or not pipeline.extend(last):
+        return None
+    last.traits |= traits
+    return last
+
+
 cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, keys, int traits):
     """Return a command's PendingReply, with the Batch that it joins, or None if it has to wait.
 
     Blind commands have batches of their own, one for each partition, because those go on without a leader."""
     cdef Batches batches = <Batches>pipeline.batches
     cdef Roster roster = pipeline.coordinator.roster
+    cdef PendingReply pending
+    if batches.traffic.observed:
+        traits |= IS_PRIVATE
+    if is_in_whole(first_of(keys)):
+        traits |= TOUCHES_OTHERS
+        if (pending := shared_reply(pipeline, db, resp, levels, traits)) is not None:
+            return pending
     cdef Batch batch = <Batch>pipeline.open_batch(first_of(keys))
     cdef bint is_member = batch is not None, is_blind = traits & IS_BLIND
     cdef dict shared = batches.shared[is_blind]
-    if batches.traffic.observed:
-        traits |= IS_PRIVATE
     if is_member:
         if not batch.has_room(db, resp, levels, 1, BATCH_BYTES_MAX) or (
                 len(batch.clients) > 1 and (traits & IS_PRIVATE or batch.traits & IS_BLIND > is_blind)):
@@ -310,7 +417,7 @@ cdef PendingReply reserve(Pipeline pipeline, int db, int resp, Levels levels, ke
                 or not batch.has_room(db, resp, levels, 2, SHARED_BYTES_MAX)):
             batch = new_batch(batches.router, roster, db, resp, levels)
             batch.scope = scope
-    cdef PendingReply pending = pipeline.join(batch, keys, traits & TOUCHES_OTHERS, traits & IS_SILENT)
+    pending = pipeline.join(batch, keys, traits & TOUCHES_OTHERS, traits & IS_SILENT)
     if pending is None:
         return None
     if not batch.replies:
@@ -333,6 +440,16 @@ cdef Batch new_batch(router, Roster roster, int db, int resp, Levels levels):
 cdef inline bint has_text(Command row) except -1:
     """Return whether a command's first argument is the text of a script."""
     return row.route == SCRIPT and not row.traits & BY_SHA and row.name.startswith("eval")
+
+
+cdef Py_ssize_t bytes_of(ReplyBuffer text, Py_ssize_t start, Py_ssize_t commands) except -1:
+    """Return how many bytes the first commands from a place in a batch's text take."""
+    cdef Parser parser = Parser(1 << 30)
+    cdef Py_ssize_t at = start, _i
+    for _i in range(commands):
+        parser.parse(text.start + at, text.size - at)
+        at += parser.used
+    return at - start
 
 
 cdef set partitions_in(bytes element):

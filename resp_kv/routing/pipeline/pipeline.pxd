@@ -1,15 +1,15 @@
+from cluster.atomic.leased cimport LeasedKeyspace
 from cluster.atomic.task cimport Levels
 from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.request cimport Request
-from cluster.storage.keyspace cimport Keyspace
 from cluster.storage.shared cimport Shared
-from cluster.versions.row cimport Row
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from resp_kv.commands.row cimport Command
 from resp_kv.node.meter cimport Meter, Series
 from resp_kv.node.traffic cimport Traffic
 from resp_kv.routing.pipeline.reply_queue cimport ReplyQueue, Reply
 from resp_kv.resp.writer cimport ReplyBuffer
+from resp_kv.routing.route cimport Access
 
 cpdef enum:
     TICKETS_MAX = 1024             # requests of one connection under way
@@ -47,9 +47,10 @@ cdef class PendingReply(Reply):
     cdef bytes value
     cdef object batch                      # of JOINED_USE, as are the next three
     cdef Py_ssize_t text_bytes             # that its commands take in the batch
-    cdef int commands                      # how many these are
+    cdef int commands                      # how many these are; a transaction counts as one
     cdef int traits                        # see batches.pyx
     cdef readonly object error
+    cdef Command row                       # that has failed if the reply is an error, or None
     cdef bint found
     cdef Series series                     # where it is counted when it ends; None without metrics
     cdef uint64_t began_ns
@@ -71,6 +72,7 @@ cdef class Pipeline:
     cdef object owner, note_error
     cdef public object batches             # the Batches of its node
     cdef Shared shared
+    cdef LeasedKeyspace leased
     cdef public object redirection         # decides about MOVED: see redirects.py
     cdef public int checked_slots          # for which that is asked
     cdef public bytearray own_slots        # 1 for each slot of which this node is the master
@@ -96,23 +98,20 @@ cdef class Pipeline:
     cdef public uint64_t written_ms        # when the first of these writes began
     cdef void note_write(self, bytes stored, int level) noexcept
     cdef void count_lease_read(self) noexcept
+    cdef bint open_leased(self, int database, bint readonly, Access access) except -1
+    cdef int note_row(self, Command row) except -1
     cdef int count_read(self, bint found) except -1
-    cdef int look(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
-                  Row* row) except -1
-    cdef int answer(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
-                    ReplyBuffer out) except -1
-    cdef int get(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
-                 ReplyBuffer out) except -1
+    cdef int get(self, int database, const char* key, Py_ssize_t key_bytes, int level) except -1
     cdef int read_flags(self) except -1
     cdef bint is_serial(self, bint reading) noexcept
     cdef int set(self, int database, const char* key, Py_ssize_t key_bytes, const char* value,
                  Py_ssize_t value_bytes, uint64_t deadline_ms) except -1
-    cdef bint is_here(self, Keyspace keyspace, bytes key, int level) except -1
     cdef Levels levels(self, bint readonly)
     cpdef PendingReply reserve(self, keys, bint silent=*)
-    cdef PendingReply reserve_read(self, bytes stored)
     cpdef PendingReply reserve_exclusive(self, bint silent=*)
     cdef PendingReply join(self, batch, keys, bint touches_others, bint silent)
+    cdef bint extend(self, PendingReply pending) except -1
+    cdef PendingReply split(self, PendingReply pending, int commands, Py_ssize_t text_bytes)
     cdef bint may_join(self, batch, keys, bint touches_others) except -1
     cdef object open_batch(self, bytes stored)
     cdef int enter_keys(self, PendingReply pending) except -1

@@ -3,7 +3,9 @@
 Many commands of a pipeline are under way at once; each has a PendingReply in the connection's line of replies
 (reply_queue.pyx). Commands that could disturb each other wait: of one key, reads may overlap with reads and
 plain writes with plain writes (they go the same way and keep their order), everything else only comes
-when what is under way has ended. So a client sees its own commands as if they ran one by one.
+when what is under way has ended. So a client sees its own commands as if they ran one by one. In a whole
+database other clients see that order, too: nothing is under way there beside one batch or one other command,
+except for the plain reads and writes of the lower levels.
 
 Values may have megabytes, so the number of commands in flight follows their size: it shrinks at once to what
 makes WINDOW_BYTES, and grows by one with each reply. A GET goes by the size of this node's own version; where
@@ -16,15 +18,15 @@ Nobody here knows a socket: when the reply at the head of the queue is done its 
 import logging
 
 cimport cython
+from cluster.atomic.leased cimport leased_keyspace
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.wire cimport STRICT
-from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, SLOTS, encode_key, unit_of
+from cluster.placement.keys cimport PREFIX_BYTES, SLOTS, encode_key, unit_of
 from cluster.requests.request cimport OTHER_TYPE, lend
-from cluster.storage.keyspace cimport Keyspace
 from cluster.storage.limits cimport check_pair
 from cluster.storage.shared cimport Shared
 from cluster.storage.store cimport FOUND, PENDING
-from cluster.versions.head cimport is_head, is_spread
+from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport take_shown
@@ -32,6 +34,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from libc.stdint cimport uint32_t, uint64_t
 from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
 from resp_kv.node.traffic cimport monotonic_ns
+from resp_kv.routing.route cimport READS_KEY, READS_VERSIONS, has_one_order, key_of_database
 
 from cluster.errors import StoreError, WrongType
 from cluster.quorum import levels as level_codes
@@ -109,11 +112,14 @@ cdef class PendingReply(Reply):
         pipeline.window = min(pipeline.window + 1, TICKETS_MAX)
         pipeline.blind_window = min(pipeline.blind_window + 1, TICKETS_MAX)
         if self.value is not None:
-            pipeline.expect(PyBytes_GET_SIZE(self.value))
+            pipeline.expect(PyBytes_GET_SIZE(self.value) // max(self.commands, 1))
         if self.error is not None:
-            pipeline.note_error(self.error)
-        elif self.form == AS_BYTES and self.value and self.value[0] == c"-":       # one of a batch
+            for _ in range(max(self.commands, 1)):
+                pipeline.note_error(self.error)
+        elif self.use != JOINED_USE and is_error(self):        # a batch counts those of its commands
             pipeline.note_error(self.value[1:-2].decode("utf-8", "surrogateescape"))
+        if self.row is not None and is_error(self):
+            self.row.failed_calls += 1
         if self.series is not None:
             self.measure()
         return pipeline.wake()
@@ -131,7 +137,9 @@ cdef class PendingReply(Reply):
             if self.pipeline.cuts and not (self.explains or self.pipeline.chosen) and (
                     as_failure(self.error).is_lost):
                 return self.pipeline.cut(self.error)
-            return out.error(self.error)
+            for _ in range(max(self.commands, 1)):
+                out.error(self.error)
+            return 0
         if self.form == AS_OK:
             return out.ok()
         if self.form == AS_BYTES:
@@ -149,6 +157,7 @@ cdef class Pipeline:
                  note_error):
         self.coordinator, self.traffic, self.owner = coordinator, traffic, owner
         self.shared, self.note_error = shared, note_error
+        self.leased = leased_keyspace(coordinator, shared)
         self.replies, self.busy, self.slots, self.gathering = replies, {}, {}, {}
         self.window, self.blind_window = TICKETS_MAX, FIRST_BLIND_WINDOW
         self.follow_defaults()
@@ -170,6 +179,14 @@ cdef class Pipeline:
         """Answer the command that has just reserved its reply with the exception that its start has raised.
         The connection must neither answer that command nor run it again."""
         (<PendingReply?>self.replies.last).resolve(None, error_line(self.owner.node, error))
+
+    cdef int note_row(self, Command row) except -1:
+        """Name the command that has just reserved its reply outside a batch, so that its failure counts."""
+        cdef PendingReply pending = <PendingReply?>self.replies.last
+        if pending.use != JOINED_USE:
+            pending.row = row
+            row.failed_calls += pending.done_with and is_error(pending)
+        return 0
 
     def unanswered(self):
         """Return the PendingReplies that have not been written yet."""
@@ -194,62 +211,29 @@ cdef class Pipeline:
 
     # -- the plain commands -------------------------------------------------------------------
 
-    cdef int look(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
-                  Row* row) except -1:
-        """FOUND or ABSENT where no other node has to be asked (leases.pyx), else PENDING."""
-        cdef Shared shared = self.shared
-        cdef uint32_t size
+    cdef bint open_leased(self, int database, bint readonly, Access access) except -1:
+        """Return whether a read may be tried on `leased`, and make that ready for it."""
+        cdef int level = 1 if readonly else self.read_level
+        if self.writing or self.alone or self.is_serial(True):
+            return False
         self.is_batching = False
-        if self.writing or self.alone:
-            return PENDING
-        size = encode_key(shared.stored, keyspace.database, <const unsigned char*>key, <uint32_t>key_bytes)
-        return self.coordinator.reads.look(<const char*>shared.stored, size, level or self.read_level,
-                                           self.traffic.steady_ms, row)
-
-    cdef bint is_here(self, Keyspace keyspace, bytes key, int level) except -1:
-        """Whether a command that reads one key may run on this node's own data. Not on large collections,
-        which lie otherwise than on a node without others."""
-        cdef Row row
-        cdef int found
-        if len(key) > KEY_BYTES_MAX or self.is_serial(True):
-            return False
-        found = self.look(keyspace, PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), level, &row)
-        if found == PENDING or (found == FOUND and is_head(&row) and is_spread(&row)):
-            return False
-        self.count_lease_read()
-        return True
+        self.leased.open(database, level, self.traffic.steady_ms)
+        if access != READS_VERSIONS and has_one_order(self.coordinator.roster, database, level,
+                                                      self.write_level):
+            return self.leased.is_leader(key_of_database(database))
+        return access == READS_KEY and not (self.owner is not None and self.owner.watched)
 
     cdef void count_lease_read(self) noexcept:
         self.coordinator.reads.begun += 1
         self.coordinator.roster.commands += 1
+        self.coordinator.roster.logged_commands += self.leased.leader is not None
 
-    cdef int answer(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
-                    ReplyBuffer out) except -1:
-        """1: no other node has to be asked for a GET, and `out` has its reply."""
-        cdef Row row
-        cdef Unwrapped string
-        cdef int found = self.look(keyspace, key, key_bytes, level, &row)
-        if found == PENDING:
-            return 0
-        self.count_lease_read()
-        found = keyspace.find_string(found, &row, &string)
-        self.count_read(found == FOUND)
-        if found == FOUND:
-            out.bulk(string.value, string.value_bytes)
-        else:
-            out.null()
-        return 1
-
-    cdef int get(self, Keyspace keyspace, const char* key, Py_ssize_t key_bytes, int level,
-                 ReplyBuffer out) except -1:
-        """Begin a GET, and return its PlainOutcome. Raises WrongType.
+    cdef int get(self, int database, const char* key, Py_ssize_t key_bytes, int level) except -1:
+        """Begin a GET that other nodes have to answer, and return its PlainOutcome.
 
         `level` 0: that of the connection; 1 where it is READONLY, so that any node will do."""
         cdef PendingReply pending
-        cdef bytes stored
-        if self.answer(keyspace, key, key_bytes, level, out):
-            return BEGUN
-        stored = stored_bytes(keyspace.database, key, key_bytes)
+        cdef bytes stored = stored_bytes(database, key, key_bytes)
         pending = pending_reply(self, AS_VALUE, READ_USE, False)
         if not self.may_read(stored) or not self.take(pending, stored):
             return self.hold_back(stored)
@@ -305,14 +289,11 @@ cdef class Pipeline:
 
     cpdef PendingReply reserve(self, keys, bint silent=False):
         """Return the PendingReply for a command that reads and writes these stored keys, or None if it has to
-        wait."""
+        wait. In a whole database nothing runs beside it, so the connection's commands keep their order."""
+        if unit_of(keys[0]) >= SLOTS:
+            return self.reserve_exclusive(silent)
         cdef PendingReply pending = pending_reply(self, AS_BYTES, SOLE_USE, silent)
         return pending if self.take(pending, tuple(dict.fromkeys(keys))) else None
-
-    cdef PendingReply reserve_read(self, bytes stored):
-        """Return the PendingReply for a command that only reads one stored key, or None if it has to wait."""
-        cdef PendingReply pending = pending_reply(self, AS_BYTES, READ_USE, False)
-        return pending if self.may_read(stored) and self.take(pending, stored) else None
 
     cpdef PendingReply reserve_exclusive(self, bint silent=False):
         """Return the PendingReply for a command that may use any key, or None while others are in flight.
@@ -356,6 +337,26 @@ cdef class Pipeline:
         self.writing += 1
         self.replies.add(pending)
         return pending
+
+    cdef bint extend(self, PendingReply pending) except -1:
+        """Return whether the next command may share a PendingReply of its whole database, and count it. That
+        has to be the connection's last reply, and not to be timed."""
+        if pending is not self.replies.last or pending.series is not None or (
+                pending.after is not None and pending.after.size) or pending.commands >= self.window:
+            return False
+        self.coordinator.roster.commands += 1
+        self.coordinator.roster.logged_commands += 1
+        return True
+
+    cdef PendingReply split(self, PendingReply pending, int commands, Py_ssize_t text_bytes):
+        """Return a new PendingReply for the first commands of a shared one, which keeps the rest."""
+        cdef PendingReply first = pending_reply(self, AS_BYTES, JOINED_USE, False)
+        first.batch, first.keys, first.traits = pending.batch, pending.keys, pending.traits
+        first.commands, first.text_bytes = commands, text_bytes
+        pending.commands, pending.text_bytes = pending.commands - commands, pending.text_bytes - text_bytes
+        self.writing += 1
+        self.replies.insert(first, pending)
+        return first
 
     cdef int enter_keys(self, PendingReply pending) except -1:
         if type(pending.keys) is bytes:
@@ -468,13 +469,14 @@ cdef class Pipeline:
         return 1
 
     cdef int release(self, PendingReply pending) except -1:
-        """Free what a command has reserved. Those of one batch, partition and connection end together."""
+        """Free what a command has reserved. In a spread database, those of one batch, partition and
+        connection end together."""
         if pending.use == ALONE_USE:
             self.alone = False
             return 0
         self.writing -= pending.use != READ_USE
         if pending.use == JOINED_USE:
-            if self.exclusive is pending.batch:
+            if self.exclusive is pending.batch and not self.writing:
                 self.exclusive, self.alone = None, False
             if self.slots and self.slots.get(unit_of(first_of(pending.keys))) is pending.batch:
                 del self.slots[unit_of(first_of(pending.keys))]
@@ -525,6 +527,11 @@ cdef class Pipeline:
         else:
             self.shared.misses += 1
         return 0
+
+
+cdef inline bint is_error(PendingReply pending) except -1:
+    return pending.error is not None or (
+        pending.form == AS_BYTES and pending.value is not None and pending.value.startswith(b"-"))
 
 
 cdef inline PendingReply pending_reply(Pipeline pipeline, int form, uint64_t use, bint silent):

@@ -17,6 +17,7 @@ cdef class ReplyQueue:
     cdef bint woken                # its connection is told that some may leave
     cdef bint cut                  # nothing more is written: the connection closes
     cdef int add(self, Reply reply) except -1
+    cdef int insert(self, Reply reply, Reply later) except -1
     cdef bint head_is_done(self) noexcept
     cdef Reply pop(self)
     cdef ReplyBuffer end(self)

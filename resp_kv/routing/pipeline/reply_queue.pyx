@@ -40,6 +40,18 @@ cdef class ReplyQueue:
         self.count += 1
         return 0
 
+    cdef int insert(self, Reply reply, Reply later) except -1:
+        """Put a reply before another one, unless the queue has forgotten that."""
+        if later is self.first:
+            self.first = reply
+        elif later.earlier != NULL:
+            (<Reply>later.earlier).later = reply
+        else:
+            return 0
+        reply.earlier, reply.later, later.earlier = later.earlier, later, <void*>reply
+        self.count += 1
+        return 0
+
     cdef bint head_is_done(self) noexcept:
         return self.first is not None and self.first.done_with
 

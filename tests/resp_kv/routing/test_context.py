@@ -71,7 +71,7 @@ def test_calls_inside_a_transaction(home):
 
         row = row_with(fail)
         assert guest.call(row, []).text == "ERR no"
-        assert (row.calls, row.failed_calls) == (0, 1)     # the node of its client counts the call
+        assert (row.calls, row.failed_calls) == (0, 0)     # the node of its client counts the call
 
 
 def test_nothing_waits_there(home):

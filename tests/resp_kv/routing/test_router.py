@@ -310,7 +310,7 @@ def test_what_a_transaction_cannot_have(nodes):
 def test_a_job_comes_back(nodes):
     connection, node = nodes.clients[0].connection, nodes[0].rig.node
     job = nodes[0].router.job_of(connection, *row_and(nodes, "SET", "a", "1"))
-    came = decoded_job(node, job.encoded(), 16, 101, 77)
+    came = decoded_job(node, b"", job.encoded(), 16, 101, 77)
     assert (came.row.name, came.args, came.db, came.resp) == ("set", [b"SET", b"a", b"1"], 0, 3)
     assert (came.levels.read, came.levels.write, came.levels.write_timeout_ms) == (100, 101, 77)
     assert came.queued is None and came.home is None
@@ -321,7 +321,7 @@ def test_a_transaction_comes_back(nodes):
     job = nodes[0].router.job_of(connection, None, None)
     job.queued = [row_and(nodes, "SET", "a", "1"), row_and(nodes, "PING")]
     job.watched = {(0, b"a"): None, (3, b"b\r\n"): (5, 6, 7, True)}
-    came = decoded_job(node, job.encoded(), 0, 2, 1)
+    came = decoded_job(node, b"", job.encoded(), 0, 2, 1)
     assert [args for _, args in came.queued] == [[b"SET", b"a", b"1"], [b"PING"]]
     assert came.watched == job.watched
 
@@ -335,7 +335,7 @@ def test_a_command_that_the_coordinator_does_not_know(nodes):
     job = nodes[0].router.job_of(nodes.clients[0].connection, *row_and(nodes, "SET", "a", "1"))
     text = job.encoded().replace(b"SET", b"NEW")
     with pytest.raises(CommandError, match="runs a version that does not know 'NEW'"):
-        decoded_job(nodes[0].rig.node, text, 0, 2, 1)
+        decoded_job(nodes[0].rig.node, b"", text, 0, 2, 1)
 
 
 KEY = stored_key(0, b"a")

@@ -137,6 +137,7 @@ def test_fallbacks_serve_an_increment_but_no_command_that_decides(tmp_path, thro
             node.coordinator.defaults.sloppy = True
             node.whole.hints.bytes_max, node.whole.hints.window_ms = 1 << 20, 60_000
         five.open_accounts()
+        five.wait_ms(2500)                 # the leases of node 0 have ended
         five.split([0, 3, 4])
         refusal = str(five.ask(through, *deciding))
         assert refusal.startswith("NOQUORUM") and "nothing was done" in refusal

@@ -64,7 +64,7 @@ def test_several_keys_are_read_as_they_were_at_one_instant(nodes):
     assert nodes.clients[0].run("MGET", "a", "b") == [b"1", b"1"]
     assert (0, 1, "X") in nodes.delivered
     nodes.delivered.clear()
-    assert nodes.clients[0].run("GET", "a") == b"1" and (0, 1, "X") not in nodes.delivered
+    assert nodes.clients[0].run("GET", "a") == b"1" and (0, 1, "X") in nodes.delivered
 
 
 # -- scripts --------------------------------------------------------------------------------------

@@ -7,7 +7,10 @@ one microsecond happen in the order in which they were asked for; the seed sprea
 import random
 from heapq import heappop, heappush
 
+from tests.sim.bound import Hang
+
 EPOCH_MS = 1_700_000_000_000    # the wall clock's reading at the beginning of a run
+EVENTS_MAX = 2_000_000          # of one run; most have some ten thousand
 
 
 class Timer:
@@ -34,12 +37,14 @@ class Loop:
         heappush(self.heap, (self.now_us + (int(delay_ms * 1000) or 1), self.count, callback, args))
 
     def run(self, until_ms, enough=None):
-        """Until that time, or until `enough()`."""
+        """Until that time, or until `enough()`. Raises Hang."""
         heap, until_us = self.heap, int(until_ms * 1000)
         while heap and heap[0][0] <= until_us:
             if enough is not None and enough():
                 return
-            now_us, _, callback, args = heappop(heap)
+            now_us, number, callback, args = heappop(heap)
+            if number > EVENTS_MAX:
+                raise Hang(f"the run has over {EVENTS_MAX} events by {self.now_ms} ms")
             self.now_us, self.now_ms = now_us, now_us // 1000
             if args:
                 callback(*args)

@@ -61,6 +61,7 @@ from tests.sim.scans.scenario import scans
 from tests.sim.scenario import KINDS_OF, PARTITIONS, draw_options
 from tests.sim.transactions.scenario import transactions
 from tests.sim.waiting.scenario import waiting
+from tests.sim.whole.scenario import whole
 
 SUSPECTED_MS = 4000             # by then gossip has told everybody
 DETECTED_MS = 2500              # by then everybody has noticed, and what was under way has timed out
@@ -384,7 +385,7 @@ def draw_storm(options, random):
 SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lonely": lonely, "bare": bare,
             "astray": astray, "mates": mates, "minority": minority, "frozen": frozen, "untold": untold,
             "elements": elements, "waiting": waiting, "growth": growth, "transactions": transactions,
-            "hedged": hedged, "failover": failover, "scans": scans,
+            "hedged": hedged, "failover": failover, "scans": scans, "whole": whole,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,

@@ -12,9 +12,11 @@ import gc
 import os
 import sys
 import time
+import traceback
 from functools import partial
 from multiprocessing import get_context
 
+from tests.sim.bound import Hang
 from tests.sim.checkers import Violation
 from tests.sim.failover.world import FailoverWorld
 from tests.sim.named import SCENARIOS
@@ -22,9 +24,11 @@ from tests.sim.scans.world import ScanWorld
 from tests.sim.scenario import draw_options, fast_clock
 from tests.sim.transactions.world import BankWorld
 from tests.sim.waiting.world import WaitingWorld
+from tests.sim.whole.world import WholeWorld
 from tests.sim.world import World
 
-WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": FailoverWorld, "scans": ScanWorld}
+WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": FailoverWorld, "scans": ScanWorld,
+          "whole": WholeWorld}
 AROUND_MS = 400
 TASKS_A_PROCESS = 64            # of eight seeds; now and then a crashed node is still not freed
 # Hash trees are megabytes of zeros that a run hardly touches. Left to itself glibc clears them byte by byte.
@@ -60,7 +64,7 @@ def failure_of(options):
         world_of(options).run()
     except Violation as violation:
         return f"{violation}\n  {options}\n  replay: {command_of(options)}"
-    except Exception as error:
+    except (Exception, Hang) as error:
         return f"{type(error).__name__}: {error}\n  {options}\n  replay: {command_of(options)}"
     return None
 
@@ -116,6 +120,9 @@ def replay(options, arguments):
         world.run()
     except Violation as error:
         violation = error
+    except Hang as error:
+        traceback.print_exc()
+        violation = Violation(str(error), world.keys[0], [], world.loop.now_us)
     if arguments.trace:
         print(*world.trace.text(word=arguments.word), sep="\n")
     elif violation is not None:

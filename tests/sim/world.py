@@ -9,6 +9,7 @@ from cluster.placement.keys import stored_key
 from tests.cluster.topology import document_of, member_of
 from tests.sim import canaries
 from tests.sim.agreement import Agreement
+from tests.sim.bound import bounded_cpu_time
 from tests.sim.changes import Changes
 from tests.sim.checkers import (
     Violation,
@@ -160,8 +161,9 @@ class World:
     # -- the run -------------------------------------------------------------------------------
 
     def run(self):
-        """Raises Violation."""
-        with tiny_pages(self.options.segment_items), self.watching(), no_logged_exception():
+        """Raises Violation or Hang."""
+        with (tiny_pages(self.options.segment_items), self.watching(), no_logged_exception(),
+              bounded_cpu_time()):
             return self.run_phases()
 
     def watching(self):

@@ -1,0 +1,116 @@
+"""What a client of a whole database does in one step: a command, a script, a transaction or a WATCH."""
+
+from dataclasses import dataclass, field
+from enum import Enum
+from math import inf
+
+from tests.resp_kv.rig import ReplyError
+from tests.sim.history import NO, OK, UNKNOWN
+from tests.sim.whole.model import comparable
+
+READS = frozenset("""EXISTS TYPE PEXPIRETIME KEYS DBSIZE GET MGET HGET HGETALL HLEN SINTER SMEMBERS SISMEMBER
+    SCARD LRANGE LLEN ZRANGE ZRANGEBYSCORE ZSCORE XRANGE XLEN WATCH""".split())
+OF_ALL_KEYS = ("KEYS", "DBSIZE", "FLUSHDB")
+KEYS = tuple(letter + digit for letter in "snhelzx" for digit in "01")
+BITS = {key: 1 << number for number, key in enumerate(KEYS)}
+EVERY_KEY = sum(BITS.values())
+FAILURES = ("NOQUORUM ", "TIMEOUT ", "CLUSTERDOWN ", "REFILLING ", "LOADING ", "TRYAGAIN ")
+RUN_LINES = """
+local replies = {}
+for i, line in ipairs(ARGV) do
+  local words = {}
+  for word in line:gmatch('%S+') do words[#words + 1] = word end
+  replies[i] = redis.pcall(unpack(words))
+end
+return replies
+"""
+
+
+class Form(Enum):
+    COMMAND = ""
+    SCRIPT = "EVAL "
+    TRANSACTION = "MULTI "
+    TIME = "the clock reaches "            # no client's: the keys with this deadline expire
+
+
+@dataclass(eq=False, repr=False)
+class Operation:
+    """`commands` are tuples of words. `reads` and `writes` are the keys that it may use, as bits."""
+
+    number: int
+    form: Form
+    commands: list
+    watch: "Operation | None" = None       # the WATCH that guards this transaction
+    declared: int = 0                      # how many of its keys a script names
+    connection: int = 0
+    node: int = 0
+    start_us: int = 0
+    end_us: int | None = None              # when the reply came, or the connection broke
+    result: str = UNKNOWN
+    reply: object = None                   # as the model would give it, or the text of a failure
+    reads: int = field(init=False, default=0)
+    writes: int = field(init=False, default=0)
+
+    def __post_init__(self):
+        for words in self.commands:
+            keys = EVERY_KEY if words[0] in OF_ALL_KEYS else sum({BITS.get(word, 0) for word in words})
+            self.reads |= keys
+            self.writes |= 0 if words[0] in READS else keys
+        if self.form is Form.TIME:
+            self.reads = self.writes = EVERY_KEY
+        if self.watch is not None:
+            self.reads |= self.watch.reads
+
+    def __repr__(self):
+        commands = "; ".join(" ".join(words[:9]) + " ..." * (len(words) > 9) for words in self.commands)
+        guard = f" under #{self.watch.number}" if self.watch else ""
+        return (f"#{self.number} node {self.node} connection {self.connection}: {self.form.value}{commands}"
+                f"{guard} -> {repr(self.reply)[:300]} [{self.result}]")
+
+    @property
+    def is_watch(self):
+        return self.commands[0][0] == "WATCH"
+
+    @property
+    def done_us(self):
+        """An operation with an unknown outcome may take effect at any later time."""
+        return self.end_us if self.result == OK else inf
+
+    def conflicts(self, other):
+        return self.writes & other.reads or self.reads & other.writes
+
+    def requests(self):
+        """Return the commands that a client sends for it."""
+        if self.form is Form.TRANSACTION:
+            return [("MULTI",), *self.commands, ("EXEC",)]
+        if self.form is Form.SCRIPT:
+            keys = [key for key in KEYS if BITS[key] & self.reads][:self.declared]
+            return [("EVAL", RUN_LINES, len(keys), *keys, *map(" ".join, self.commands))]
+        return self.commands
+
+    def finish(self, replies, now_us):
+        """Note a server's replies to the `requests`."""
+        self.end_us, last = now_us, replies[-1]
+        if isinstance(last, ReplyError) and str(last).startswith(FAILURES):
+            is_refused = str(last).endswith("nothing was done") or str(last).startswith("CLUSTERDOWN ")
+            self.result, self.reply = NO if is_refused else UNKNOWN, str(last)
+        elif self.form is Form.COMMAND:
+            self.result, self.reply = OK, comparable(self.commands[0][0], last)
+        elif isinstance(last, list):
+            self.result, self.reply = OK, [comparable(words[0], reply)
+                                           for words, reply in zip(self.commands, last, strict=True)]
+        else:
+            self.result, self.reply = OK, last and str(last)
+
+    def run_on(self, database):
+        """Change a model.Database as Redis would, and return the reply."""
+        if self.form is Form.TIME:
+            return database.advance(int(self.commands[0][0]))
+        if self.is_watch:
+            database.watches[self.number] = self.commands[0][1:]
+            return "OK"
+        if self.form is Form.COMMAND:
+            return database.run(self.commands[0])
+        if self.watch is not None and database.watches.pop(self.watch.number, None) is None:
+            return None
+        return [database.run(words) for words in self.commands]

@@ -1,0 +1,149 @@
+"""One run of the scenario `whole`. After the healing every command ends, and every node reads everything."""
+
+from dataclasses import replace
+from functools import partial
+
+from cluster.placement.keys import stored_key
+from tests.resp_kv.replicated import WAIT_DISK, WAIT_TURN
+from tests.sim.checkers import Violation
+from tests.sim.clock import EPOCH_MS
+from tests.sim.failover.world import BusyLeaders, BusyNode
+from tests.sim.history import OK, Key
+from tests.sim.scenario import PARTITIONS
+from tests.sim.transactions.checker import Anomaly
+from tests.sim.transactions.node import DATABASES
+from tests.sim.whole.canaries import CANARIES
+from tests.sim.whole.checker import check_linearizable
+from tests.sim.whole.client import DATABASE, Call, Client, Reader
+from tests.sim.whole.operation import Form, Operation
+from tests.sim.whole.workload import Workload
+from tests.sim.world import World
+
+PATIENCE_MS = 30_000
+LOOK_MS = 20
+AUDITS_MAX, AUDIT_PAUSE_MS = 30, 150
+DEADLINES_APART_MS = 200
+DAY_MS = 86_400_000
+CLOCK_STEP_US = 1000            # a key has expired at its deadline, or one step of the clock after it
+CALM_MS = 30                    # between two times that clients are hurried
+
+
+class WholeNode(BusyNode):
+    def let_clients_go_on(self, traffic):
+        """A long command pauses for the other clients."""
+        super().let_clients_go_on(traffic)
+        for connection in self.sockets.values():
+            if connection.waiting in (WAIT_TURN, WAIT_DISK):
+                self.store.load()
+                connection.resume()
+                self.deliver(self.nothing)
+
+    def request_arrives(self, call):
+        if call.node is not None and call.request:
+            super().request_arrives(call)
+
+
+class WholeLeaders(BusyLeaders):
+    def spring(self, node, plan):
+        self.world.hurry()
+        self.world.loop.call_later(self.ambushes[0].duration_ms, self.world.hurry)
+        super().spring(node, plan)
+
+
+class WholeWorld(World):
+    node_class = WholeNode
+    are_logs_stopped = False
+
+    def __init__(self, options, keep_trace=False):
+        super().__init__(replace(options, canary=""), keep_trace)
+        self.canary, self.leaders = CANARIES[options.canary](self), WholeLeaders(self)
+        self.workload = Workload(self.stream("workload"), options, self.draw_deadline)
+        self.calls, self.failed, self.victims, self.deadlines = [], [], set(), set()
+        self.hurried_ms = 0
+        stored = stored_key(DATABASES[DATABASE], b"s0")
+        partition = int.from_bytes(stored[:2], "big") * PARTITIONS >> 14
+        self.keys = [Key("s0", stored, "plain", partial(self.machines_of, partition), options)]
+
+    def new_client(self, number):
+        return (Client if number < self.options.clients - self.options.readers else Reader)(self, number)
+
+    def watching(self):
+        return self.canary.running()
+
+    def clients_lose(self, node):
+        for call in self.calls:
+            if call.node is node:
+                call.answered(b"")
+
+    def draw_deadline(self):
+        """Near deadlines are few, since each is a step that no other operation is independent of."""
+        if not self.options.has_true_clocks or self.random.random() < 0.3:
+            return EPOCH_MS + DAY_MS + self.loop.now_ms
+        at_ms = (self.loop.now_ms // DEADLINES_APART_MS + self.random.randint(1, 2)) * DEADLINES_APART_MS
+        self.deadlines.add(at_ms)
+        return EPOCH_MS + at_ms
+
+    def hurry(self):
+        if self.loop.now_ms >= self.hurried_ms + CALM_MS:
+            self.hurried_ms = self.loop.now_ms
+            for client in self.clients:
+                client.hurry()
+
+    def run_phases(self):
+        try:
+            self.live()
+            self.heal()
+            self.judge()
+        except Anomaly as anomaly:
+            raise Violation(anomaly.what, self.keys[0], anomaly.operations, self.loop.now_us) from None
+        finally:
+            self.close()
+        return self
+
+    def live(self):
+        for client in self.clients:
+            self.loop.call_later(self.options.first_ms, client.think)
+        moments = [ambush.at_ms for ambush in self.options.ambushes] or [self.options.first_ms + 100]
+        for fault in self.options.schedule[:4]:
+            moments += fault.at_ms - 3, fault.at_ms + fault.duration_ms
+        for at_ms in moments:
+            self.loop.call_later(at_ms, self.hurry)
+        super().live()
+
+    def heal(self):
+        self.faults.heal()
+        self.await_replies()
+        self.moves.settle()
+        for machine in self.in_service:
+            self.audit(machine)
+
+    def await_replies(self):
+        end_ms = self.loop.now_ms + PATIENCE_MS
+        while awaited := [call.awaited[0][0] for call in self.calls if call.awaited]:
+            if self.loop.now_ms >= end_ms:
+                raise Anomaly("a command is never answered", *awaited)
+            self.loop.run(self.loop.now_ms + LOOK_MS)
+
+    def audit(self, machine):
+        """A node that has just been started may refuse at first."""
+        for _ in range(AUDITS_MAX):
+            call, operations = Call(self, machine, False), self.workload.audit()
+            for operation in operations:
+                call.add(operation)
+            call.send()
+            call.leave()
+            self.await_replies()
+            if all(operation.result == OK for operation in operations):
+                return
+            self.loop.run(self.loop.now_ms + AUDIT_PAUSE_MS)
+        raise Anomaly("a healed cluster does not answer", self.failed[-1])
+
+    def judge(self):
+        check_linearizable(self.expiries() + self.operations)
+        for operation in self.failed if self.options.layout in ("calm", "clean") else ():
+            if operation.node not in self.victims:
+                raise Anomaly("a client of a healthy node gets an error", operation)
+
+    def expiries(self):
+        return [Operation(0, Form.TIME, [(str(EPOCH_MS + at_ms),)], start_us=1000 * at_ms,
+                          end_us=1000 * at_ms + CLOCK_STEP_US, result=OK) for at_ms in sorted(self.deadlines)]

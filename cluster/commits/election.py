@@ -70,6 +70,7 @@ class Election:
         self.unable: dict[int, str] = {}
         self.target, self.target_until_ms = -1, 0
         self.hidden_until_ms = 0                               # only other replicas reach the leader
+        self.turned_away_ms = 0                                # since when a demoted candidate gets no vote
         self.establish_until_ms = self.recovery_ms = 0
         self.is_proceeding = self.has_changed = False
 

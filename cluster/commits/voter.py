@@ -4,6 +4,9 @@ It votes unless it has granted the leader lease to somebody else, so one cut lin
 does it vote while the leader signals that it runs a long command of this log; that extends no lease. A
 leader gives way only to the replica that should coordinate, and first finishes its entries in flight, so that
 a planned change of leader fails no command.
+
+A candidate that is behind or slow (cluster/standing) may not know it yet, or may miss answers from before its
+absence. It is sent to a current replica. That lasts only a moment, since the other one may be unable to lead.
 """
 
 from typing import Any
@@ -11,6 +14,8 @@ from typing import Any
 from cluster.commits.election import HEAD_START_MS, LOOK_AGAIN_MS, Election
 from cluster.commits.votes import NO_ROOM, Role, Vote, member_in, vote_frame
 from cluster.errors import StoreError
+
+TURN_AWAY_MS, TURN_AWAY_AGAIN_MS = 250, 1000
 
 
 class Voter:
@@ -32,6 +37,8 @@ class Voter:
             self.send(Vote.LEASED, timeout_ms=forgotten_ms)
         elif not is_preferred and plan.is_read_here and self.election.is_active():
             self.send(Vote.LEASED, member=self.roster.me + 1)
+        elif (better := self.better_than_candidate(plan)) >= 0:
+            self.send(Vote.LEASED, timeout_ms=LOOK_AGAIN_MS, member=better + 1)
         elif self.leader.role is Role.LEADER:
             if is_preferred:
                 self.election.redirect(self.member)
@@ -45,6 +52,20 @@ class Voter:
             self.send(Vote.TOO_LOW, annotation=self.log.promised)
         else:
             self.grant(is_preferred)
+
+    def better_than_candidate(self, plan: Any) -> int:
+        """Return a current replica that shall lead in place of a demoted candidate, or -1."""
+        roster, now_ms = self.roster, self.coordinator.env.monotonic_ms
+        if not roster.is_demoted(plan, self.member):
+            return -1
+        current = [member for member in self.election.voters_of(plan)
+                   if member in plan.replicas[:plan.readable] and not roster.is_demoted(plan, member)
+                   and roster.is_responsive(member) and self.election.logs.full_disks.has_room(member)]
+        if now_ms >= self.election.turned_away_ms + TURN_AWAY_AGAIN_MS:
+            self.election.turned_away_ms = now_ms
+        if not current or now_ms >= self.election.turned_away_ms + TURN_AWAY_MS:
+            return -1
+        return int(roster.me if roster.me in current else current[0])
 
     def grant(self, is_preferred: bool) -> None:
         try:

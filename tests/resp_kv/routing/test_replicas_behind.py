@@ -127,6 +127,21 @@ def test_a_replica_that_has_not_noticed_its_absence_is_told(nodes):
     assert nodes.first_in_rank(0, 1, 2) == {1} and not nodes[2].whole.standings.awaited
 
 
+def test_a_replica_that_has_not_been_told_yet_gets_no_votes(nodes):
+    fill(nodes, 1)
+    for number in 1, 2:
+        nodes[number].coordinator.set_alive(0, False)
+        nodes[number].whole.standings.look_at_members()
+    change(nodes, 1, 1)
+    nodes.replays = False
+    nodes.lose_frames(lambda frame: frame.kind == "r")
+    nodes.split([0, 1, 2])
+    nodes.wait_ms(1000)
+    assert nodes.first_in_rank(0) == {0}
+    assert nodes.ask(0, "SELECT 1", "INCR new1") == 2
+    assert not any(leader.term for leader in nodes[0].whole.logs.leaders.values())
+
+
 def test_a_restart_without_missed_writes_costs_no_rank_and_disturbs_no_leader(nodes):
     fill(nodes, 0)
     for number in 2, 1, 0:

@@ -114,11 +114,11 @@ cdef class Leases:
             self.free_ms = 0
         if given.holder >= 0 and given.holder != member:
             given.ends = given.ends or is_among(given.holder, silent, plan)
-            if now_ms < given.until_ms:
+            if now_ms >= given.until_ms:
+                self.end(given, now_ms)
+            elif given.holder != self.roster.me:           # a second name would make it ANYBODY
                 left_ms[0] = <uint32_t>(given.until_ms - now_ms)
                 named = given.holder + 1
-            else:
-                self.end(given, now_ms)
         if given.shared_ms:
             named = self.named_beside(given, member, named, now_ms, left_ms)
         return named

@@ -15,7 +15,7 @@ from cluster.quorum.levels import (
     is_leased,
 )
 from cluster.versions.version import Version
-from tests.cluster.nodes import Nodes, increment
+from tests.cluster.nodes import Asked, Nodes, increment
 from tests.cluster.requests.test_coordinator import sweep
 from tests.cluster.tasks import execution_of
 
@@ -315,6 +315,18 @@ def test_the_holder_keeps_its_lease_when_one_that_shares_it_is_silent(nodes):
         nodes.read(0, b"a")
     nodes.delivered.clear()
     assert nodes.read(0, b"a").request.value == b"w" and not asked(nodes)
+
+
+def test_a_write_from_outside_waits_for_no_replica_without_a_lease(tmp_path):
+    """The holder once named itself beside the one that shares its lease, which meant all replicas."""
+    with closing(Nodes(tmp_path, 4, (0, 1, 2))) as nodes:
+        sharing(nodes, b"a")
+        nodes.down(2)
+        written, coordinator = Asked(), nodes[3].coordinator
+        version = Version(stored_key(0, b"a"), nodes[3].clock.stamp(), coordinator.roster.actor, 0, 0, False,
+                          b"w")
+        coordinator.write_changes([version], QUORUM, 2000, written)
+        assert nodes.after(written, True).succeeded
 
 
 def test_where_much_is_written_nobody_shares(nodes):

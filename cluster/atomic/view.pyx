@@ -24,6 +24,8 @@ and EXPIRE annotates the version it saw (versions.annotate). Dots are given at o
 that has seen everything that was read, so later commands of a transaction see the earlier ones.
 """
 
+from contextlib import suppress
+
 from cluster.commits.leader cimport Entry
 from cluster.errors import NeedsDisk, StoreError
 from cluster.quorum.levels import ALL, BadLevel
@@ -333,7 +335,7 @@ cdef class View:
             state = self.look(key)
         if state is None:
             self.wanted[key] = True
-            state = None if self.guessing is None else self.guessing.known(key)
+            state = None if self.guessing is None else guess(self, key)
         if state is None:
             raise NeedsDisk
         if self.leader is not None:
@@ -512,6 +514,14 @@ cdef class View:
             if self.leader is not None:
                 self.coordinator.sweeps.holds.note_write(key)
         return versions if self.used is None else versions + self.used.versions()
+
+
+cdef State guess(View view, bytes key):
+    """Return what this node has of a stored key, which may be outdated, or None."""
+    if view.is_synchronous():
+        with suppress(StoreError):
+            view.guessing.store.fetch_version(key)
+    return view.guessing.known(key)
 
 
 cdef int lend_state(View view, bytes key, State state, Row* row) except -1:

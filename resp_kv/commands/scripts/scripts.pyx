@@ -110,8 +110,6 @@ cdef class Scripts:
     cpdef bytes evaluate(self, client, Script script, list keys, list argv, bint read_only, slots):
         cdef Run run = Run.__new__(Run)
         run.prepare(client, self.run_row, read_only or script.read_only, slots, script.name)
-        if run.instant is not None:        # on a cluster no read waits for the disk
-            return self.execute_now(run, client, script.function, keys, argv, client.resp, False)
         return self.execute(run, client, script.function, keys, argv)
 
     def execute(self, Run run, client, function, list keys, list argv, bint of_library=False):

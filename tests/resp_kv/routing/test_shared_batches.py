@@ -64,6 +64,7 @@ def test_a_script_that_needs_too_many_rounds_harms_no_other_client(whole, monkey
     script = encode("EVAL", "for i = 1, 50 do redis.call('hset', 'h' .. i, 'a', 1, 'b', 2) end", "0")
     [refused], other = at_once(whole, 0, [script, encode("EVAL", "return 1", "0")], monkeypatch)[0]
     assert other == [1] and str(refused).endswith("nothing was done")
+    monkeypatch.undo()
     assert whole.clients[0].run("EXISTS", "h1") == 0
 
 

@@ -293,6 +293,20 @@ cdef class KeyspaceView(Database):
             return large_of(self.view).value(stored, state.head)
         return kind.load(self._items(stored, state.head))
 
+    cdef Collection recent_large(self, const char* key, Py_ssize_t key_bytes, uint8_t tag):
+        """Saves encoding the head of a large collection that the run has decoded already."""
+        cdef View view = self.view
+        if view.used is None:
+            return None
+        cdef bytes stored = self.stored_of(key, key_bytes)
+        if not is_known_large(view, stored):
+            return None
+        cdef State state = view.state(stored)
+        if state.head is None or not state.head.spread or state.head.tag != tag or (
+                may_have_summary(state.head) or live(state, view.clock.now_ms) is None):
+            return None
+        return (<LargeCollections>view.used).value(stored, state.head)
+
     cdef object load(self, bytes stored, kind):
         """Return a small collection from the bytes of its head, or None if the key holds anything else. The
         commands of a script or a batch share it, like a large one."""
@@ -381,10 +395,12 @@ cdef class KeyspaceView(Database):
             return 0
         stored = self.stored(key)
         cdef Plan plan = self.view.coordinator.roster.plan_of(stored)
+        if plan.since <= 1:
+            return max(0, plan.mine)
         cdef Head head = self.view.state(stored).head
         cdef bint is_own = head is None or head.birth_actor >> 32 == self.view.actor >> 32
-        if plan.since <= 1 or (plan.mine == 0 and is_own):
-            return max(0, plan.mine)
+        if plan.mine == 0 and is_own:
+            return 0
         return max(0, plan.mine) + 10 * (1 + plan.since % 9)
 
     cpdef check_items(self, bytes key, dict changes):

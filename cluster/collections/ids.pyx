@@ -35,18 +35,18 @@ cdef class Ids:
     def __contains__(self, bytes id):
         return self.tree.get(number_in(id), id) is not None
 
-    def put(self, bytes id, value):
+    cpdef bint put(self, bytes id, value) except -1:
         """Whether the id is new."""
         return self.tree.put(number_in(id), id, value) == 1
 
-    def get(self, bytes id):
+    cpdef get(self, bytes id):
         return self.tree.get(number_in(id), id)
 
-    def remove(self, bytes id):
+    cpdef bint remove(self, bytes id) except -1:
         """Whether it was there."""
         return self.tree.remove(number_in(id), id) == 1
 
-    def rank(self, bytes id, bint inclusive=False):
+    cpdef Py_ssize_t rank(self, bytes id, bint inclusive=False) except -1:
         """How many stand before an id, itself included if wanted."""
         return self.tree.rank(number_in(id), id, inclusive)
 
@@ -57,7 +57,7 @@ cdef class Ids:
     def last(self):
         return None if self.tree.size == 0 else self.slice(self.tree.size - 1, 1)[0]
 
-    def slice(self, Py_ssize_t rank, Py_ssize_t count, bint backwards=False):
+    cpdef list slice(self, Py_ssize_t rank, Py_ssize_t count, bint backwards=False):
         """[(id, value), ...]: `count` of them from a rank on, upwards or back towards 0."""
         cdef Place place = Place(NULL, 0)
         cdef list found = []

@@ -80,14 +80,16 @@ cdef class List(Collection):
         self.changed[position] = value
         return 0
 
-    cdef int add(self, bytes value, bint left, uint64_t hlc, uint64_t actor) except -1:
-        return self.store(end_position(left, hlc, actor), value)
+    cdef int discard(self, bytes position) except -1:
+        self.tree.remove(number_in(PyBytes_AS_STRING(position)), position)
+        self.changed[position] = None
+        return 0
 
     def push(self, values, bint left, stamp):
         """One after the other at an end."""
         for value in values:
             hlc, actor = stamp()
-            self.add(value, left, hlc, actor)
+            self.store(end_position(left, hlc, actor), value)
 
     cpdef bytes pop(self, bint left):
         """The value at an end, which is gone then. The list must not be empty."""
@@ -97,8 +99,7 @@ cdef class List(Collection):
         """The value at an index, which is gone then."""
         cdef Item* item = item_at(self.tree.at(index))
         cdef bytes position = <bytes>item.text, value = <bytes>item.value
-        self.tree.remove(item.number, position)
-        self.changed[position] = None
+        self.discard(position)
         return value
 
     def cut(self, start, end):

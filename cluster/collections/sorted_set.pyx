@@ -30,13 +30,8 @@ cdef double stored_score(bytes text) except? -1:
     return score
 
 
-cdef bytes as_stored(object score):
-    """None for none."""
-    cdef double number
-    if score is None:
-        return None
-    number = score
-    return PyBytes_FromStringAndSize(<char*>&number, SCORE_BYTES)
+cdef bytes as_stored(double score):
+    return PyBytes_FromStringAndSize(<char*>&score, SCORE_BYTES)
 
 
 cdef class SortedSet(Named):
@@ -73,63 +68,51 @@ cdef class SortedSet(Named):
     cpdef bint put(self, bytes member, double score, bint adds=False) except -1:
         """Whether the member is new. `adds`: the score is the one that was there and something more."""
         cdef object old = self.fields.get(member)
-        if old is not None:
-            if <double>old == score:
-                return False
-            if self.order is not None:
-                self.order.remove(number_of(old), member)
+        if old is None or <double>old != score:
+            self.change(member, old, score, adds)
+        return old is None
+
+    cdef int change(self, bytes member, object old, double score, bint adds) except -1:
+        """`put` for a caller that knows the `old` score, which is None or another one."""
+        if old is not None and self.order is not None:
+            self.order.remove(number_of(old), member)
         self.note(member, as_stored(score), adds)
-        return self.place(member, score)
+        self.place(member, score)
+        return 0
 
     cpdef bint remove(self, bytes member) except -1:
         """Whether it was there."""
         cdef object old = self.fields.get(member)
-        if old is None:
-            return False
+        if old is not None:
+            self.discard(member, old)
+        return old is not None
+
+    cdef int discard(self, bytes member, double old) except -1:
+        """`remove` for a caller that knows the member's score."""
         if self.order is not None:
             self.order.remove(number_of(old), member)
         self.fields.remove(member)
         self.changed[member] = None
-        return True
+        return 0
 
     def items(self):
         """[(member, score), ...] in any order."""
         return self.fields.items(PAIRS)
 
-    def rank(self, bytes member):
-        """-1 for what is no member."""
-        cdef object score = self.fields.get(member)
-        return -1 if score is None else self.ordered().rank(number_of(score), member, False)
+    cpdef Py_ssize_t rank(self, bytes member, double score) except -1:
+        """Of a member that has this score."""
+        return self.ordered().rank(number_of(score), member, False)
 
-    def below(self, double score, bint inclusive):
+    cpdef Py_ssize_t below(self, double score, bint inclusive) except -1:
         """How many have a lower score, or one up to it."""
         return self.ordered().rank(number_of(score) + inclusive, None, False)
-
-    def first_from(self, double score, bint is_excluded, count):
-        """Return [(member, score), ...] of the first `count` members from a score on, or None to ask for
-        their ranks instead."""
-        return self.ordered().first_from(number_of(score) + is_excluded, count)
-
-    def before(self, bytes member, bint inclusive):
-        """How many stand before these bytes, where all have one score. Where they have not, the search goes
-        by the members all the same, as Redis's does."""
-        cdef Py_ssize_t low = 0, high = self.ordered().size, middle
-        cdef bytes text
-        while low < high:
-            middle = (low + high) >> 1
-            text = <bytes>item_at(self.order.at(middle)).text
-            if text < member or (inclusive and text == member):
-                low = middle + 1
-            else:
-                high = middle
-        return low
 
     def scan(self, cursor, count):
         """As Fields.scan; where all come at once, in their order."""
         following, found = self.fields.scan(cursor, count)
         return following, found if cursor or following else self.slice(0, len(found))
 
-    def slice(self, Py_ssize_t rank, Py_ssize_t count, bint backwards=False):
+    cpdef list slice(self, Py_ssize_t rank, Py_ssize_t count, bint backwards=False):
         """[(member, score), ...]: `count` of them from a rank on, upwards or back towards 0."""
         cdef Place place = Place(NULL, 0)
         cdef list found = []

@@ -24,7 +24,7 @@ from cluster.collections.collection cimport Collection
 from cluster.collections.ids cimport Ids, number_in
 from cluster.collections.receipts import Receipts
 from cpython.bytes cimport PyBytes_FromStringAndSize
-from libc.stdint cimport INT64_MAX, uint64_t
+from libc.stdint cimport uint64_t
 from libc.string cimport memcpy
 
 ID = Struct(">QQ")
@@ -40,7 +40,7 @@ cdef enum:
     RANKS_MAX = 100
 
 
-cpdef uint64_t own_counter(uint64_t counter, int rank) noexcept:
+cdef uint64_t own_counter(uint64_t counter, int rank) noexcept:
     """Return the first counter from this one on that no other replica uses, should two take entries at once.
     The first replica counts as Redis does; the counter of the second ends in 0100000, that of the third in
     0200000."""
@@ -80,45 +80,49 @@ cdef bytes subkey_of(bytes id):
     return subkey
 
 
-class Entries(Ids):
+cdef bytes encoded_state(bytes last_id, uint64_t entries_added, bytes deleted_id):
+    """Return the item "i", as STATE has it."""
+    cdef char[STATE_BYTES] state
+    assert len(last_id) == len(deleted_id) == ID_BYTES
+    memcpy(state, <char*>last_id, ID_BYTES)
+    memcpy(put_big_endian(state + ID_BYTES, entries_added, 8), <char*>deleted_id, ID_BYTES)
+    return state[:STATE_BYTES]
+
+
+cdef class Entries(Ids):
     """They are put in as they are stored, which is one object each, and come out as words."""
 
-    __slots__ = ()
-
-    def get(self, id):
+    cpdef get(self, bytes id):
         text = Ids.get(self, id)
         return None if text is None else unpacked(text)
 
-    def slice(self, rank, count, backwards=False):
+    cpdef list slice(self, Py_ssize_t rank, Py_ssize_t count, bint backwards=False):
         return [(id, unpacked(text)) for id, text in Ids.slice(self, rank, count, backwards)]
 
 
-class Pending:
+cdef class Pending:
     """An entry that a consumer has and has not acknowledged."""
 
-    __slots__ = ("consumer", "delivered_ms", "count")
 
-    def __init__(self, consumer, delivered_ms, count):
-        self.consumer, self.delivered_ms, self.count = consumer, delivered_ms, count
+cdef Pending new_pending(Consumer consumer, delivered_ms, count):
+    cdef Pending pending = Pending.__new__(Pending)
+    pending.consumer, pending.delivered_ms, pending.count = consumer, delivered_ms, count
+    return pending
 
 
-class Consumer:
+cdef class Consumer:
     """`active_ms` -1: it has never got anything."""
-
-    __slots__ = ("name", "seen_ms", "active_ms", "pending")
 
     def __init__(self, name, seen_ms=0, active_ms=-1):
         self.name, self.seen_ms, self.active_ms, self.pending = name, seen_ms, active_ms, Ids()
 
 
-class Group:
+cdef class Group:
     """`pending` of all its consumers. `missed`: None until Stream.missed has looked for them."""
-
-    __slots__ = ("name", "last_id", "entries_read", "pending", "consumers", "floor", "receipts", "missed")
 
     def __init__(self, name, last_id=LEAST, entries_read=UNKNOWN):
         self.name, self.last_id, self.entries_read = name, last_id, entries_read
-        self.pending, self.consumers = Ids(), {}
+        self.pending, self.consumers, self.prefix = Ids(), {}, packed([name])
         self.floor, self.receipts, self.missed = last_id, Receipts(), None
 
 
@@ -140,7 +144,11 @@ cdef class Stream(Collection):
 
     def count_loose(self):
         """Return the number of its items that are not entries."""
-        return 1 + sum([1 + len(group.consumers) + len(group.pending) for group in self.groups.values()])
+        cdef Group group
+        cdef Py_ssize_t count = 1
+        for group in self.groups.values():
+            count += 1 + len(group.consumers) + group.pending.tree.size
+        return count
 
     # -- stored items -------------------------------------------------------------------------
 
@@ -181,7 +189,7 @@ cdef class Stream(Collection):
         else:
             delivered_ms, count = DELIVERED.unpack_from(value)
             consumer = self.consumer_named(group, value[DELIVERED.size:])
-            pending = Pending(consumer, delivered_ms, count)
+            pending = new_pending(consumer, delivered_ms, count)
             group.pending.put(rest, pending)
             consumer.pending.put(rest, pending)
 
@@ -197,49 +205,36 @@ cdef class Stream(Collection):
         return group.consumers[name]
 
     cpdef note_state(self):
-        cdef char[40] state                # as STATE has it
-        assert len(self.last_id) == len(self.deleted_id) == 16
-        memcpy(state, <char*>self.last_id, 16)
-        memcpy(put_big_endian(state + 16, self.entries_added, 8), <char*>self.deleted_id, 16)
         self.exists = True
-        self.changed[b"i"] = state[:40]
+        self.changed[b"i"] = encoded_state(self.last_id, self.entries_added, self.deleted_id)
 
-    def note_group(self, group):
+    def note_group(self, Group group):
         floor = b"" if group.floor == group.last_id else group.floor
         self.changed[b"g" + group.name] = READ.pack(group.last_id, group.entries_read) + floor
 
-    def note_receipts(self, group, dict changes):
+    def note_receipts(self, Group group, dict changes):
         for name, receipt in changes.items():
-            self.changed[b"r" + packed([group.name]) + name] = receipt
+            self.changed[b"r" + group.prefix + name] = receipt
 
-    def note_consumer(self, group, consumer):
-        self.changed[b"c" + packed([group.name]) + consumer.name] = SEEN.pack(
+    def note_consumer(self, Group group, Consumer consumer):
+        self.changed[b"c" + group.prefix + consumer.name] = SEEN.pack(
             consumer.seen_ms, consumer.active_ms)
 
     # -- entries ------------------------------------------------------------------------------
 
-    cdef bint add_at(self, uint64_t now_ms, int rank, list words) except -1:
-        """Add an entry with the next id at this time, at the replica of this rank. Return False, and do
-        nothing, where a number could get more than 63 bits."""
-        cdef const char* last = self.last_id
-        cdef uint64_t milliseconds = number_at(last, 8), counter = number_at(last + 8, 8)
-        cdef char[16] id
-        if max(milliseconds, counter) >= <uint64_t>INT64_MAX - <uint64_t>RANKS_MAX * RANK_STEP:
-            return False
-        counter = own_counter(0 if now_ms > milliseconds else counter + 1, rank)
-        milliseconds = max(milliseconds, now_ms)
-        put_big_endian(put_big_endian(id, milliseconds, 8), counter, 8)
-        self.add(id[:16], words)
-        return True
-
-    cpdef add(self, bytes id, words):
+    def add(self, bytes id, words):
         """An entry behind all others."""
-        self.changed[subkey_of(id)] = text = packed(words)
-        self.entries.tree.put(number_in(id), id, text)
+        self.add_entry(id, packed(words))
+
+    cdef int add_entry(self, bytes id, bytes entry) except -1:
+        """The same for one that is `packed`."""
+        self.changed[subkey_of(id)] = entry
+        self.entries.tree.put(number_in(id), id, entry)
         self.last_id = id
         self.entries_added += 1
         if self.resident is None or not self.is_complete():
             self.note_state()
+        return 0
 
     cdef bint is_complete(self) noexcept:
         return self.entries_added == <uint64_t>self.entries.tree.size
@@ -295,14 +290,14 @@ cdef class Stream(Collection):
         self.note_receipts(group, group.receipts.clear())
         self.advance_group(group, last_id, entries_read, False)
 
-    def advance_group(self, group, last_id, entries_read, is_alone):
+    def advance_group(self, Group group, last_id, entries_read, is_alone):
         """It has read up to `last_id`. `is_alone`: no other node adds entries."""
         if is_alone and group.floor == group.last_id:
             group.floor = last_id
         group.last_id, group.entries_read = last_id, entries_read
         self.note_group(group)
 
-    def missed(self, group, count=0):
+    def missed(self, Group group, count=0):
         """[(id, words), ...] that a group has passed without seeing them: the first `count`, 0 for all."""
         cdef list found = []
         if group.floor == group.last_id:
@@ -338,7 +333,7 @@ cdef class Stream(Collection):
                     group.missed.put(id, True)
             yield
 
-    def finish(self, group, ids, stamp):
+    def finish(self, Group group, ids, stamp):
         """The group is done with these entries. `stamp` gives (timestamp, actor), another one each time."""
         for id in ids:
             if group.floor < id <= group.last_id:
@@ -346,7 +341,7 @@ cdef class Stream(Collection):
                 if group.missed:
                     group.missed.remove(id)
 
-    def see_consumer(self, group, name, now_ms, *, active=False):
+    def see_consumer(self, Group group, name, now_ms, *, active=False):
         """The consumer of this name, which is made if need be: it has just asked for something."""
         consumer = self.consumer_named(group, name)
         consumer.seen_ms = now_ms
@@ -355,30 +350,30 @@ cdef class Stream(Collection):
         self.note_consumer(group, consumer)
         return consumer
 
-    def remove_consumer(self, group, consumer):
+    def remove_consumer(self, Group group, Consumer consumer):
         """With all that it has not acknowledged."""
         for id, _ in consumer.pending.slice(0, len(consumer.pending)):
             self.acknowledge(group, id)
         del group.consumers[consumer.name]
-        self.changed[b"c" + packed([group.name]) + consumer.name] = None
+        self.changed[b"c" + group.prefix + consumer.name] = None
 
-    def deliver(self, group, id, consumer, delivered_ms, count):
+    def deliver(self, Group group, bytes id, Consumer consumer, delivered_ms, count):
         """A consumer has this entry from now on, whoever had it before."""
-        before = group.pending.get(id)
+        cdef Pending before = group.pending.get(id)
         if before is not None:
             before.consumer.pending.remove(id)
-        pending = Pending(consumer, delivered_ms, count)
+        pending = new_pending(consumer, delivered_ms, count)
         group.pending.put(id, pending)
         consumer.pending.put(id, pending)
-        self.changed[b"p" + packed([group.name]) + id] = DELIVERED.pack(
+        self.changed[b"p" + group.prefix + id] = DELIVERED.pack(
             delivered_ms, count) + consumer.name
 
-    def acknowledge(self, group, id):
+    cpdef bint acknowledge(self, Group group, bytes id) except -1:
         """Whether it was pending."""
-        pending = group.pending.get(id)
+        cdef Pending pending = group.pending.get(id)
         if pending is None:
             return False
         group.pending.remove(id)
         pending.consumer.pending.remove(id)
-        self.changed[b"p" + packed([group.name]) + id] = None
+        self.changed[b"p" + group.prefix + id] = None
         return True

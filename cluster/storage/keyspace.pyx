@@ -30,6 +30,7 @@ from cluster.storage.residents import location_of, point_to
 from cluster.collections.collection cimport Collection
 from cluster.collections.list cimport end_position
 from cluster.storage cimport limits
+from cluster.storage.item_records cimport ID_BYTES
 from cluster.storage.residents cimport Resident, Residents
 from cluster.storage.shared cimport Shared
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
@@ -42,6 +43,7 @@ from cluster.versions.state cimport unwrap
 from cluster.versions.summary cimport is_summarized
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
+from libc.string cimport memcmp
 
 HEADS_BYTES = 1024             # what RENAME writes beside keys, at most
 TYPES = {b"h": "hash", b"s": "set", b"z": "zset", b"l": "list", b"x": "stream"}
@@ -296,7 +298,6 @@ cdef class Keyspace(Database):
         if row.value[2] != (<bytes>kind.tag)[0]:
             raise WrongType
         if is_spread(&row):
-            shared.last_list = key if row.value[2] == c"l" else shared.last_list
             resident = (<Residents>shared.residents).of(&row)
             value = resident.current()
             if names is not None and len(names) > 1:
@@ -305,6 +306,18 @@ cdef class Keyspace(Database):
         if open_packed(&row, shared.clock.now_ms, &packed):
             return kind.load(packed_items(&packed))
         return kind.load(list(live_items(read_head(&row), shared.clock.now_ms).items()))
+
+    cdef Collection recent_large(self, const char* key, Py_ssize_t key_bytes, uint8_t tag):
+        """Looks only for the large collection that was used last, as in a pipeline that feeds a queue."""
+        cdef Residents residents = <Residents>self.shared.residents
+        cdef Row row
+        if residents.last is None or not is_named(residents.last.prefix, key, key_bytes):
+            return None
+        if self.find_of_any_type(key, key_bytes, &row) == FOUND and is_head(&row) and is_spread(&row) and (
+                row.value[2] == tag and not is_summarized(&row)):
+            return residents.of(&row).current()
+        residents.last = None
+        return None
 
     def stored_bytes(self, bytes key):
         """About how many bytes the value of a key takes, or None."""
@@ -533,6 +546,12 @@ cdef Head new_head(Keyspace keyspace, bytes tag, uint64_t deadline_ms):
 cdef int store_large_head(Keyspace keyspace, bytes key, Head head, Resident resident) except -1:
     head.hlc = keyspace.shared.clock.tick()
     return keyspace.store_head(key, point_to(head, resident.prefix))
+
+
+cdef inline bint is_named(bytes prefix, const char* key, Py_ssize_t key_bytes) noexcept:
+    """Return whether the records of a large collection lie under this key, in any database."""
+    return PyBytes_GET_SIZE(prefix) == PREFIX_BYTES + key_bytes + 1 + ID_BYTES and (
+        memcmp(PyBytes_AS_STRING(prefix) + PREFIX_BYTES, key, key_bytes) == 0)
 
 
 cdef int keep_large(Keyspace keyspace, bytes key, Collection value, dict changes) except -1:

@@ -106,17 +106,17 @@ def collections(client, keys, kind):
     return [opened[key] for key in keys]
 
 
-def first_filled(client, keys, kind):
-    """(key, collection) of the first that has something, or None. For a client that waits the key that was
-    filled first comes first, as in Redis."""
+def pop_first(client, keys, pop, count, from_start):
+    """Return [key, elements] of the first key from which `pop(keyspace, key, count, from_start)` takes any,
+    or None. For a client that waits the key that was filled first comes first, as in Redis."""
     keyspace = client.keyspace
-    keyspace.need(keys)
+    if len(keys) > 1:
+        keyspace.need(keys)
     if client.filled_key is not None:
         keys = [client.filled_key, *keys]
-    for key in filter(keyspace.exists, keys):
-        collection = keyspace.collection(key, kind)
-        if len(collection):
-            return key, collection
+    for key in keys:
+        if popped := pop(keyspace, key, count, from_start):
+            return [key, popped]
     return None
 
 

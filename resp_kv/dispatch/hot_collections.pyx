@@ -4,36 +4,22 @@ changes are kept; the command is then run again."""
 
 from random import random
 
-from cluster.errors import NeedsDisk, StoreError
+from cluster.errors import NeedsDisk
 from cluster.collections.fields cimport Fields
 from cluster.collections.hash cimport Hash
-from cluster.collections.list cimport List
 from cluster.collections.set cimport Set
-from cluster.collections.sorted_set cimport SortedSet
-from cluster.collections.stream cimport Stream
-from cluster.collections.tree cimport Place, item_at, reach, step
-from cluster.storage.keyspace cimport Keyspace
-from cluster.storage.list_ends cimport pop_again, push_again
 from cluster.storage.store cimport ABSENT
 from cluster.versions.fields cimport Input
 from cluster.versions.packed cimport Packed, find_item
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t, uint8_t
-from libc.string cimport memcpy
 from resp_kv.dispatch.partial cimport attach
 from resp_kv.dispatch cimport small
-from resp_kv.commands.streams.id_text cimport ID_TEXT_BYTES_MAX, write_id
 from resp_kv.commands.call cimport DONE, MUST_WAIT
 from resp_kv.dispatch.connection cimport USE_HANDLER, Connection
 from resp_kv.dispatch.small cimport count_lookups, word
 from resp_kv.resp.numbers cimport parse_integer
-
-from resp_kv.commands.doubles import double
-from resp_kv.errors import NotAFloat
-from resp_kv.resp import sizes
-
-cdef Py_ssize_t SHORT_BYTES = sizes.SHORT_BYTES
 
 
 cdef bint is_missing(Connection c) except -1:
@@ -133,19 +119,6 @@ cdef int fast_sismember(object connection) except -1:
     return tell_whether_there(<Connection>connection, b"s")
 
 
-cdef int fast_zscore(object connection) except -1:
-    cdef Connection c = <Connection>connection
-    cdef Row item
-    cdef double score
-    cdef int there = item_of_small(c, b"z", &item)
-    if there == 2 or (there and item.value_bytes != sizeof(double)):
-        return USE_HANDLER
-    if there:
-        memcpy(&score, item.value, sizeof(double))
-    c.reply.encode(score if there else None)
-    return DONE
-
-
 cdef int fast_sadd(object connection) except -1:
     cdef Connection c = <Connection>connection
     cdef bytes key = word(c, 1), member = word(c, 2)
@@ -181,165 +154,13 @@ cdef int fast_spop(object connection) except -1:
     return DONE
 
 
-cdef int fast_zadd(object connection) except -1:
-    cdef Connection c = <Connection>connection
-    cdef bytes key = word(c, 1), member
-    cdef bint added
-    if c.argc != 4:
-        return USE_HANDLER
-    member = word(c, 3)
-    try:
-        score = double(word(c, 2))
-    except NotAFloat:
-        return USE_HANDLER
-    cdef int outcome = small.put_score(c, score)
-    if outcome != small.OTHER:
-        return outcome
-    cdef SortedSet found = c.keyspace.collection(key, SortedSet)
-    c.keyspace.check_pair(c.argv[1].size, c.argv[3].size)
-    added = found.put(member, score)
-    c.keyspace.keep(key, found)
-    c.reply.integer(added)
-    return DONE
-
-
-cdef int fast_zpopmin(object connection) except -1:
-    cdef Connection c = <Connection>connection
-    cdef bytes key = word(c, 1)
-    if c.argc != 2:
-        return USE_HANDLER
-    if is_missing(c):
-        c.reply.header(b"*", 0)
-        return DONE
-    cdef SortedSet found = c.keyspace.collection(key, SortedSet)
-    lowest = found.slice(0, 1)
-    if lowest:
-        found.remove(lowest[0][0])
-        c.keyspace.keep(key, found)
-    c.reply.encode(lowest[0] if lowest else lowest)
-    return DONE
-
-
-cdef int push(Connection c, bint left) except -1:
-    cdef Py_ssize_t length = 0
-    if c.argc == 3:
-        length = push_again(<Keyspace>c.keyspace, c.argv[1].text, c.argv[1].size, c.argv[2].text,
-                            c.argv[2].size, left)
-    if length:
-        c.reply.integer(length)
-        return DONE
-    cdef int outcome = small.push(c, left)
-    if outcome != small.OTHER:
-        return outcome
-    cdef bytes key = word(c, 1)
-    cdef List found = c.keyspace.collection(key, List)
-    cdef Py_ssize_t i
-    for i in range(2, c.argc):
-        c.keyspace.check_pair(c.argv[1].size, c.argv[i].size)
-    for i in range(2, c.argc):
-        found.add(word(c, i), left, c.keyspace.shared.clock.tick(), c.keyspace.shared.actor)
-    c.keyspace.keep(key, found)
-    c.reply.integer(found.tree.size)
-    return DONE
-
-
-cdef int fast_lpush(object connection) except -1:
-    return push(<Connection>connection, True)
-
-
-cdef int fast_rpush(object connection) except -1:
-    return push(<Connection>connection, False)
-
-
-cdef int pop(Connection c, bint left) except -1:
-    if c.argc != 2:
-        return USE_HANDLER
-    cdef bytes value = pop_again(<Keyspace>c.keyspace, c.argv[1].text, c.argv[1].size, left)
-    if value is not None:
-        reply_text(c, value)
-        return DONE
-    cdef int outcome = small.pop(c, left)
-    if outcome != small.OTHER:
-        return outcome
-    cdef bytes key = word(c, 1)
-    cdef List found = c.keyspace.collection(key, List)
-    if found.tree.size:
-        value = found.pop(left)
-        c.keyspace.keep(key, found)
-    reply_text(c, value)
-    return DONE
-
-
-cdef int fast_lpop(object connection) except -1:
-    return pop(<Connection>connection, True)
-
-
-cdef int fast_rpop(object connection) except -1:
-    return pop(<Connection>connection, False)
-
-
-cdef int fast_lrange(object connection) except -1:
-    cdef Connection c = <Connection>connection
-    cdef int64_t start, stop, size
-    cdef Py_ssize_t before = c.reply.size
-    cdef Place place = Place(NULL, 0)
-    if not parse_integer(c.argv[2].text, c.argv[2].size, &start) \
-            or not parse_integer(c.argv[3].text, c.argv[3].size, &stop):
-        return USE_HANDLER
-    cdef List found = c.keyspace.collection(word(c, 1), List)
-    size = found.tree.size
-    start = max(start + size if start < 0 else start, 0)
-    stop = min(stop + size if stop < 0 else stop, size - 1)
-    c.reply.header(b'*', stop - start + 1 if start <= stop else 0)       # (their difference may be no int64)
-    try:
-        while start <= stop and reach(found.tree, &place, start):
-            reply_text(c, <bytes>item_at(place).value)
-            if c.reply.size - before > SHORT_BYTES:        # the general path measures it
-                c.reply.truncate(before)
-                return USE_HANDLER
-            step(&place)
-            start += 1
-    except (NeedsDisk, StoreError):
-        c.reply.truncate(before)
-        raise
-    count_lookups(c, size > 0, 1)
-    return DONE
-
-
-cdef int fast_xadd(object connection) except -1:
-    cdef Connection c = <Connection>connection
-    cdef bytes key = word(c, 1)
-    cdef Py_ssize_t i, size = 0
-    cdef char[ID_TEXT_BYTES_MAX] text
-    if c.argc % 2 == 0 or c.argv[2].size != 1 or c.argv[2].text[0] != c"*":
-        return USE_HANDLER
-    cdef Stream found = c.keyspace.collection(key, Stream)
-    for i in range(3, c.argc):
-        size += 4 + c.argv[i].size
-    c.keyspace.check_pair(c.argv[1].size, size)
-    if not found.add_at(c.keyspace.shared.clock.now_ms, 0, [word(c, i) for i in range(3, c.argc)]):
-        return USE_HANDLER
-    c.keyspace.keep(key, found)
-    c.reply.bulk(text, write_id(text, found.last_id))
-    return DONE
-
-
 def install(dict rows):
     """Give the rows of the command table `rows` their compiled handlers."""
     attach(rows, b"hget", fast_hget, True)
     attach(rows, b"hexists", fast_hexists)
     attach(rows, b"sismember", fast_sismember)
-    attach(rows, b"zscore", fast_zscore)
     attach(rows, b"hset", fast_hset)
     attach(rows, b"hincrby", fast_hincrby)
     attach(rows, b"hgetall", fast_hgetall)
     attach(rows, b"sadd", fast_sadd)
     attach(rows, b"spop", fast_spop)
-    attach(rows, b"zadd", fast_zadd)
-    attach(rows, b"zpopmin", fast_zpopmin)
-    attach(rows, b"lpush", fast_lpush)
-    attach(rows, b"rpush", fast_rpush)
-    attach(rows, b"lpop", fast_lpop)
-    attach(rows, b"rpop", fast_rpop)
-    attach(rows, b"lrange", fast_lrange)
-    attach(rows, b"xadd", fast_xadd)

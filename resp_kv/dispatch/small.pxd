@@ -23,6 +23,3 @@ cdef int set_fields(Connection c) except -1
 cdef int add_to_field(Connection c, int64_t change) except -1
 cdef int all_fields(Connection c) except -1
 cdef int add_members(Connection c) except -1
-cdef int put_score(Connection c, double score) except -1
-cdef int push(Connection c, bint left) except -1
-cdef int pop(Connection c, bint left) except -1

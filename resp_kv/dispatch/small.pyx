@@ -1,16 +1,13 @@
 """Writes to small collections: what a command names is looked for and put in the bytes of the record, and no
 object is made for the rest. Each function takes the plain form of its command."""
 
-from cluster.collections.list cimport end_position
 from cluster.storage.store cimport ABSENT, PENDING
 from cluster.versions.fields cimport Input
 from cluster.versions.head cimport is_head
-from cluster.versions.packed cimport (
-    Packed, count_items, find_end, find_item, open_nothing, open_packed, packed_items, text_of)
+from cluster.versions.packed cimport Packed, find_item, open_nothing, open_packed, packed_items
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint8_t
-from libc.string cimport memcpy
 from resp_kv.commands.call cimport DONE
 from resp_kv.resp.numbers cimport parse_integer, write_number
 
@@ -115,66 +112,4 @@ cdef int add_members(Connection c) except -1:
     if changes and not c.keyspace.keep_packed(word(c, 1), b"s", &row if there else NULL, changes):
         return OTHER
     c.reply.integer(len(changes))
-    return DONE
-
-
-cdef int put_score(Connection c, double score) except -1:
-    """ZADD of one member."""
-    cdef Row row
-    cdef Input item
-    cdef Packed packed
-    cdef double old
-    cdef int there = look(c, b"z", &row, &packed), found
-    if there == OTHER:
-        return OTHER
-    found = find_item(&packed, c.argv[3].text, c.argv[3].size, &item)
-    if found == 2 or (found and (item.end - item.at) != sizeof(double)):
-        return OTHER
-    if found:
-        memcpy(&old, <const char*>item.at, sizeof(double))
-    if not found or old != score:
-        changes = {word(c, 3): PyBytes_FromStringAndSize(<char*>&score, sizeof(double))}
-        if not c.keyspace.keep_packed(word(c, 1), b"z", &row if there else NULL, changes):
-            return OTHER
-    c.reply.integer(not found)
-    return DONE
-
-
-cdef int push(Connection c, bint left) except -1:
-    """LPUSH and RPUSH."""
-    cdef Row row
-    cdef Packed packed
-    cdef dict changes = {}
-    cdef int there = look(c, b"l", &row, &packed)
-    cdef Py_ssize_t i
-    if there == OTHER:
-        return OTHER
-    cdef Py_ssize_t size = count_items(&packed)
-    for i in range(2, c.argc):
-        changes[end_position(left, c.keyspace.shared.clock.tick(), c.keyspace.shared.actor)] = word(c, i)
-    if not c.keyspace.keep_packed(word(c, 1), b"l", &row if there else NULL, changes):
-        return OTHER
-    c.reply.integer(size + len(changes))
-    return DONE
-
-
-cdef int pop(Connection c, bint left) except -1:
-    """LPOP and RPOP."""
-    cdef Row row
-    cdef Input item
-    cdef Packed packed
-    cdef Input position
-    cdef bytes value
-    cdef int there = look(c, b"l", &row, &packed)
-    if there == OTHER:
-        return OTHER
-    if not there:
-        c.reply.null()
-        return DONE
-    if not find_end(&packed, not left, &position, &item):
-        return OTHER
-    value = PyBytes_FromStringAndSize(<const char*>item.at, (item.end - item.at))
-    if not c.keyspace.keep_packed(word(c, 1), b"l", &row, {text_of(position): None}):
-        return OTHER
-    c.reply.bulk(PyBytes_AS_STRING(value), PyBytes_GET_SIZE(value))
     return DONE

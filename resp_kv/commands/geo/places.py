@@ -3,13 +3,15 @@
 from cluster.collections.sorted_set import SortedSet
 from resp_kv.commands.doubles import double
 from resp_kv.commands.geo import cells
-from resp_kv.commands.sorted_sets.sorted_sets import add
+from resp_kv.commands.sorted_sets.bodies import CH, NX, XX, add_members
 from resp_kv.commands.table import KEY, arg, family
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY
 
 geo_command = family("geo", "@geo", since="3.2.0")
 
+OPTIONS = {b"NX": int(NX), b"XX": int(XX), b"CH": int(CH)}
+CONTRADICTORY = int(NX | XX)
 METRES = {b"M": 1.0, b"KM": 1000.0, b"FT": 0.3048, b"MI": 1609.34}
 UNIT = arg("unit", "oneof", args=[
     arg("m", "pure-token", "M"), arg("km", "pure-token", "KM"), arg("ft", "pure-token", "FT"),
@@ -55,15 +57,14 @@ def shown_distance(metres):
           arg("data", "block", flags=["multiple"], args=[*POSITION, arg("member", "string")])],
     summary="Adds places to a sorted set, or moves those that are there.")
 def geoadd(client, args):
-    given, words = set(), args[2:]
-    while words and words[0].upper() in (b"NX", b"XX", b"CH"):
-        given.add(words[0].upper())
-        words = words[1:]
-    if len(words) % 3 or not words or {b"NX", b"XX"} <= given:
+    options, start = 0, 2
+    while start < len(args) and (option := OPTIONS.get(args[start].upper())):
+        options |= option
+        start += 1
+    if (len(args) - start) % 3 or start == len(args) or options & CONTRADICTORY == CONTRADICTORY:
         raise SyntaxFault()
-    pairs = [(cells.score_of(*position_in(words[at:at + 2])), words[at + 2])
-             for at in range(0, len(words), 3)]
-    return add(client, args[1], given, pairs)
+    scores = [cells.score_of(*position_in(args[at:at + 2])) for at in range(start, len(args), 3)]
+    return add_members(client.keyspace, args[1], options, scores, args[start + 2::3])
 
 
 @geo_command("geopos", arity=-2, flags="readonly", args=[KEY, MEMBERS], complexity=ONE_STEP,

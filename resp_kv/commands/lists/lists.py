@@ -7,9 +7,10 @@ from cluster.collections.list import List
 from resp_kv.commands import parsing
 from resp_kv.commands.elements import positive
 from resp_kv.commands.limits import check_pair
+from resp_kv.commands.lists import bodies
 from resp_kv.commands.table import KEY, arg, family
 from resp_kv.errors import CommandError, SyntaxFault
-from resp_kv.resp.values import NULL_ARRAY, OK
+from resp_kv.resp.values import OK
 
 list_command = family("list", "@list", since="1.0.0")
 
@@ -24,75 +25,34 @@ def read(client, args):
     return client.keyspace.collection(args[1], List)
 
 
-def check_values(client, key, values):
-    for value in values:
-        check_pair(client, key, len(value))
+def _push(name, since, summary, history, body):
+    list_command(name, arity=-3, flags="write denyoom fast", since=since, args=[KEY, ELEMENTS],
+                 complexity=PER_VALUE, history=((history, "several elements"),), summary=summary, body=body)
 
 
-def _push(name, since, summary, history, *, left, only_if_there=False):
-    @list_command(name, arity=-3, flags="write denyoom fast", since=since, args=[KEY, ELEMENTS],
-                  complexity=PER_VALUE, history=((history, "several elements"),), summary=summary)
-    def handler(client, args):
-        list_ = read(client, args)
-        if only_if_there and not len(list_):
-            return 0
-        check_values(client, args[1], args[2:])
-        list_.push(args[2:], left, client.keyspace.stamp)
-        client.keyspace.keep(args[1], list_)
-        return len(list_)
+_push("lpush", "1.0.0", "Puts values before the first one of a list.", "2.4.0", bodies.LPUSH)
+_push("rpush", "1.0.0", "Puts values behind the last one of a list.", "2.4.0", bodies.RPUSH)
+_push("lpushx", "2.2.0", "Puts values before the first one of a list that exists.", "4.0.0", bodies.LPUSHX)
+_push("rpushx", "2.2.0", "Puts values behind the last one of a list that exists.", "4.0.0", bodies.RPUSHX)
 
 
-_push("lpush", "1.0.0", "Puts values before the first one of a list.", "2.4.0", left=True)
-_push("rpush", "1.0.0", "Puts values behind the last one of a list.", "2.4.0", left=False)
-_push("lpushx", "2.2.0", "Puts values before the first one of a list that exists.", "4.0.0",
-      left=True, only_if_there=True)
-_push("rpushx", "2.2.0", "Puts values behind the last one of a list that exists.", "4.0.0",
-      left=False, only_if_there=True)
+def _pop(name, summary, body):
+    list_command(name, arity=-2, flags="write fast", complexity=PER_VALUE, summary=summary,
+                 args=[KEY, arg("count", "integer", flags=["optional"], since="6.2.0")],
+                 history=(("6.2.0", "a count"),), body=body)
 
 
-def _pop(name, summary, *, left):
-    @list_command(name, arity=-2, flags="write fast", complexity=PER_VALUE, summary=summary,
-                  args=[KEY, arg("count", "integer", flags=["optional"], since="6.2.0")],
-                  history=(("6.2.0", "a count"),))
-    def handler(client, args):
-        if len(args) > 3:
-            raise CommandError(f"ERR wrong number of arguments for '{name}' command")
-        count = positive(args[2]) if len(args) == 3 else None
-        list_ = read(client, args)
-        if not len(list_):
-            return None if count is None else NULL_ARRAY
-        if count == 0:
-            return []
-        popped = take(client, args[1], list_, count or 1, left)
-        return popped[0] if count is None else popped
+_pop("lpop", "Takes values from the left end of a list.", bodies.LPOP)
+_pop("rpop", "Takes values from the right end of a list.", bodies.RPOP)
 
 
-def take(client, key, list_, count, left):
-    """The values popped from an end, the first of them first."""
-    popped = [list_.pop(left) for _ in range(min(count, len(list_)))]
-    client.keyspace.keep(key, list_)
-    return popped
+list_command("llen", arity=2, flags="readonly fast", args=[KEY],
+             summary="Counts the values of a list.", body=bodies.LLEN)
 
 
-_pop("lpop", "Takes values from the left end of a list.", left=True)
-_pop("rpop", "Takes values from the right end of a list.", left=False)
-
-
-@list_command("llen", arity=2, flags="readonly fast", args=[KEY],
-              summary="Counts the values of a list.")
-def llen(client, args):
-    return len(read(client, args))
-
-
-@list_command("lindex", arity=3, flags="readonly", args=[KEY, arg("index", "integer")],
-              complexity="O(log N), N the length of the list",
-              summary="Gives the value at an index.")
-def lindex(client, args):
-    list_ = read(client, args)
-    if not len(list_):
-        return None
-    index = within(list_, parsing.integer(args[2]))
-    return None if index is None else list_.at(index)
+list_command("lindex", arity=3, flags="readonly", args=[KEY, arg("index", "integer")],
+             complexity="O(log N), N the length of the list",
+             summary="Gives the value at an index.", body=bodies.LINDEX)
 
 
 def within(list_, index):
@@ -111,34 +71,19 @@ def lset(client, args):
     index = within(list_, parsing.integer(args[2]))
     if index is None:
         raise CommandError("ERR index out of range")
-    check_values(client, args[1], args[3:])
+    check_pair(client, args[1], len(args[3]))
     list_.replace(index, args[3], client.keyspace.stamp)
     client.keyspace.keep(args[1], list_)
     return OK
 
 
-@list_command("lrange", arity=4, flags="readonly", args=RANGE, complexity=PER_VALUE,
-              summary="Gives the values between two indexes, both included.")
-def lrange(client, args):
-    start, stop = parsing.integer(args[2]), parsing.integer(args[3])
-    list_ = read(client, args)
-    inside = parsing.clamped_indexes(start, stop, len(list_))
-    return [] if inside is None else list_.slice(inside[0], inside[1] + 1)
+list_command("lrange", arity=4, flags="readonly", args=RANGE, complexity=PER_VALUE,
+             summary="Gives the values between two indexes, both included.", body=bodies.LRANGE)
 
 
-@list_command("ltrim", arity=4, flags="write", args=RANGE,
-              complexity="O(N), N the number of values that are removed",
-              summary="Keeps the values between two indexes and removes all others.")
-def ltrim(client, args):
-    start, stop = parsing.integer(args[2]), parsing.integer(args[3])
-    list_ = read(client, args)
-    size = len(list_)
-    start, stop = parsing.clamped_indexes(start, stop, size) or (size, size - 1)
-    if stop - start + 1 < size:
-        list_.cut(stop + 1, size)
-        list_.cut(0, start)
-        client.keyspace.keep(args[1], list_)
-    return OK
+list_command("ltrim", arity=4, flags="write", args=RANGE,
+             complexity="O(N), N the number of values that are removed",
+             summary="Keeps the values between two indexes and removes all others.", body=bodies.LTRIM)
 
 
 @list_command("linsert", arity=5, flags="write denyoom", since="2.2.0", complexity=FROM_THE_END,
@@ -156,7 +101,7 @@ def linsert(client, args):
     found = list_.find(args[3], wanted=1)
     if not found:
         return -1
-    check_values(client, args[1], args[4:])
+    check_pair(client, args[1], len(args[4]))
     list_.insert(found[0] + (where == b"AFTER"), args[4], client.keyspace.stamp)
     client.keyspace.keep(args[1], list_)
     return len(list_)

@@ -1,8 +1,8 @@
 """From one list to another, and from the first of several that has something: LMOVE, LMPOP."""
 
-from cluster.collections.list import List
 from resp_kv.commands import elements, parsing
-from resp_kv.commands.lists.lists import check_values, list_command, take
+from resp_kv.commands.lists import bodies
+from resp_kv.commands.lists.lists import list_command
 from resp_kv.commands.table import arg
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY
@@ -21,37 +21,17 @@ def is_left(word):
     return word.upper() == b"LEFT"
 
 
-def move(client, source, target, from_left, to_left):
-    """The value that went from one list to the other, or round a single one; None: there was none."""
-    keyspace = client.keyspace
-    keyspace.need([source, target])
-    giving = keyspace.collection(source, List)
-    if not len(giving):
-        return None
-    taking = giving if source == target else keyspace.collection(target, List)
-    value = giving.at(0 if from_left else len(giving) - 1)
-    check_values(client, target, [value])
-    giving.pop(from_left)
-    taking.push([value], to_left, keyspace.stamp)
-    if taking is not giving:
-        keyspace.keep(target, taking)
-    keyspace.keep(source, giving)
-    return value
+list_command("lmove", arity=5, flags="write denyoom", keys=(1, 2, 1), since="6.2.0",
+             args=[SOURCE, TARGET, ends("wherefrom"), ends("whereto")],
+             summary="Takes a value from an end of a list and puts it at an end of another.",
+             body=bodies.LMOVE)
 
 
-@list_command("lmove", arity=5, flags="write denyoom", keys=(1, 2, 1), since="6.2.0",
-              args=[SOURCE, TARGET, ends("wherefrom"), ends("whereto")],
-              summary="Takes a value from an end of a list and puts it at an end of another.")
-def lmove(client, args):
-    return move(client, args[1], args[2], is_left(args[3]), is_left(args[4]))
-
-
-@list_command("rpoplpush", arity=3, flags="write denyoom", keys=(1, 2, 1), since="1.2.0",
-              args=[SOURCE, TARGET], doc_flags=("deprecated",), deprecated_since="6.2.0",
-              replaced_by="`LMOVE` with the `RIGHT` and `LEFT` arguments",
-              summary="Takes the last value of a list and puts it before the first one of another.")
-def rpoplpush(client, args):
-    return move(client, args[1], args[2], False, True)
+list_command("rpoplpush", arity=3, flags="write denyoom", keys=(1, 2, 1), since="1.2.0",
+             args=[SOURCE, TARGET], doc_flags=("deprecated",), deprecated_since="6.2.0",
+             replaced_by="`LMOVE` with the `RIGHT` and `LEFT` arguments",
+             summary="Takes the last value of a list and puts it before the first one of another.",
+             body=bodies.RPOPLPUSH)
 
 
 def several(args, at, is_first):
@@ -79,8 +59,4 @@ NO_COUNT = "ERR count should be greater than 0"
               summary="Takes values from the first of several lists that is not empty.")
 def lmpop(client, args):
     keys, left, count = several(args, 1, is_left)
-    found = elements.first_filled(client, keys, List)
-    if found is None:
-        return NULL_ARRAY
-    key, list_ = found
-    return [key, take(client, key, list_, count, left)]
+    return elements.pop_first(client, keys, bodies.pop_values, count, left) or NULL_ARRAY

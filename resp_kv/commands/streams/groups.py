@@ -3,8 +3,8 @@
 from cluster.collections.stream import LEAST, UNKNOWN, Stream
 from resp_kv.commands import parsing
 from resp_kv.commands.help import help_command
-from resp_kv.commands.streams import ids
-from resp_kv.commands.streams.entries import read, stream_command
+from resp_kv.commands.streams import bodies, ids
+from resp_kv.commands.streams.entries import stream_command
 from resp_kv.commands.table import arg, container, family
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import OK
@@ -133,20 +133,9 @@ def delconsumer(client, args):
 help_command("xgroup", since="5.0.0", acl_categories=("@stream", "@slow"))
 
 
-@stream_command("xack", arity=-4, flags="write fast", complexity="O(log N) for each id",
-                args=[arg("key", "key", key_spec=0), GROUP, arg("id", "string", flags=["multiple"])],
-                summary="Marks entries as done and tells how many a group was waiting for.")
-def xack(client, args):
-    stream = read(client, args)
-    group = stream.groups.get(args[2])
-    if group is None:
-        return 0
-    wanted = list(map(ids.parsed, args[3:]))
-    done = [id for id in wanted if stream.acknowledge(group, id)]
-    if done:
-        stream.finish(group, done, client.keyspace.stamp)
-        client.keyspace.keep(args[1], stream)
-    return len(done)
+stream_command("xack", arity=-4, flags="write fast", complexity="O(log N) for each id",
+               args=[arg("key", "key", key_spec=0), GROUP, arg("id", "string", flags=["multiple"])],
+               summary="Marks entries as done and tells how many a group was waiting for.", body=bodies.XACK)
 
 
 # -- how far a group is -------------------------------------------------------------------------

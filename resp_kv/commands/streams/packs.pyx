@@ -7,10 +7,9 @@ its own. Ids are differences to the first one, and numbers take less room than t
 Where the first pack began is not known, since an exact trim may have cut into it: that is estimated.
 """
 
-from cluster.collections.ids import Ids
-
 from cluster.collections.big_endian cimport number_at
-from cluster.collections.stream cimport FirstPack
+from cluster.collections.ids cimport Ids
+from cluster.collections.stream cimport LENGTH_BYTES, FirstPack
 from libc.stdint cimport int64_t, uint64_t
 from libc.string cimport memcmp
 from resp_kv.resp.numbers cimport parse_integer
@@ -23,17 +22,16 @@ cdef enum:
     ENTRY_BYTES = 4                # of an entry beside its id and words
     COUNT_BYTES = 2                # of the number of its fields
     LOOKED_AHEAD_MAX = 128         # entries, to know where the first pack ends before any of it may go
-    LENGTH_BYTES = 4               # before each word of a stored entry
 
 cdef struct Sizes:
     Py_ssize_t raw, fields, values
     bint has_same_fields
 
 
-cpdef Py_ssize_t trimmed_roughly(Stream stream, Py_ssize_t surplus, limit, config) except -1:
-    """Return how many of the first `surplus` entries "~" removes. `limit` is that of the command, or None."""
+cdef Py_ssize_t trimmed_roughly(Stream stream, Py_ssize_t surplus, int64_t limit, config) except -1:
+    """Return how many of the first `surplus` entries "~" removes. `limit` is that of the command, or -1."""
     cdef Py_ssize_t entries_max = config.get("stream-node-max-entries")
-    cdef Py_ssize_t most = limit if limit is not None else (
+    cdef Py_ssize_t most = limit if limit >= 0 else (
         100 * entries_max if 0 < entries_max < TRIMMED_AT_ONCE // 100 else TRIMMED_AT_ONCE)
     surplus = min(surplus, most or surplus)
     if not 0 < surplus < stream.entries.tree.size:

@@ -6,13 +6,12 @@ How a client waits stands in node/waiting.py. Inside a transaction or a script n
 import math
 from functools import partial
 
-from cluster.collections.list import List
-from cluster.collections.sorted_set import SortedSet
 from resp_kv.commands import elements
 from resp_kv.commands.doubles import double
 from resp_kv.commands.lists import moving
-from resp_kv.commands.lists.lists import take as take_values
+from resp_kv.commands.lists.bodies import move_value, pop_values
 from resp_kv.commands.sorted_sets import popping
+from resp_kv.commands.sorted_sets.bodies import pop_members
 from resp_kv.commands.table import KEYS, arg, command
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import NULL_ARRAY
@@ -42,12 +41,22 @@ def timeout_ms(word):
     return math.ceil(seconds * 1000)
 
 
-def pop_first(client, keys, wait_ms, kind, taken):
-    """The key that has something, and what `taken(key, collection)` gives of it; or wait for one."""
-    found = elements.first_filled(client, keys, kind)
+def pop_one(client, args, pop, from_start):
+    """Return [key, element] of the first key that has one, or wait for it."""
+    keys, wait_ms = args[1:-1], timeout_ms(args[-1])
+    found = elements.pop_first(client, keys, pop, 1, from_start)
     if found is None:
         return client.wait_for(keys, wait_ms, NULL_ARRAY)
-    return [found[0], *taken(*found)]
+    key, [element] = found
+    return [key, element] if pop is pop_values else [key, *element]
+
+
+def pop_several(client, args, pop, is_start):
+    """Return [key, elements] of BLMPOP or BZMPOP, or wait for them."""
+    keys, from_start, count = moving.several(args, 2, is_start)
+    wait_ms = timeout_ms(args[1])
+    return (elements.pop_first(client, keys, pop, count, from_start)
+            or client.wait_for(keys, wait_ms, NULL_ARRAY))
 
 
 def _pop(name, *, left):
@@ -56,8 +65,7 @@ def _pop(name, *, left):
                   summary=f"Takes the {'first' if left else 'last'} value of the first list that has one, or "
                           "waits for it.")
     def handler(client, args):
-        return pop_first(client, args[1:-1], timeout_ms(args[-1]), List,
-                         lambda key, list_: take_values(client, key, list_, 1, left))
+        return pop_one(client, args, pop_values, left)
 
 
 _pop("blpop", left=True)
@@ -65,7 +73,7 @@ _pop("brpop", left=False)
 
 
 def moved(client, args, wait_ms, from_left, to_left):
-    value = moving.move(client, args[1], args[2], from_left, to_left)
+    value = move_value(client.keyspace, args[1], args[2], from_left, to_left)
     return client.wait_for([args[1]], wait_ms, None) if value is None else value
 
 
@@ -92,10 +100,7 @@ def brpoplpush(client, args):
                     arg("count", "integer", "COUNT", flags=["optional"])],
               summary="Takes values from the first list that has some, or waits for them.")
 def blmpop(client, args):
-    keys, left, count = moving.several(args, 2, moving.is_left)
-    wait_ms = timeout_ms(args[1])
-    return pop_first(client, keys, wait_ms, List,
-                     lambda key, list_: [take_values(client, key, list_, count, left)])
+    return pop_several(client, args, pop_values, moving.is_left)
 
 
 def _pop_member(name, *, lowest):
@@ -105,8 +110,7 @@ def _pop_member(name, *, lowest):
                         summary=f"Takes the member with the {'lowest' if lowest else 'highest'} score from "
                                 "the first sorted set that has one, or waits for it.")
     def handler(client, args):
-        return pop_first(client, args[1:-1], timeout_ms(args[-1]), SortedSet,
-                         lambda key, zset: popping.take(client, key, zset, 1, lowest)[0])
+        return pop_one(client, args, pop_members, lowest)
 
 
 _pop_member("bzpopmin", lowest=True)
@@ -120,7 +124,4 @@ _pop_member("bzpopmax", lowest=False)
                         arg("count", "integer", "COUNT", flags=["optional"])],
                     summary="Takes members from the first sorted set that has some, or waits for them.")
 def bzmpop(client, args):
-    keys, lowest, count = moving.several(args, 2, popping.is_lowest)
-    wait_ms = timeout_ms(args[1])
-    return pop_first(client, keys, wait_ms, SortedSet,
-                     lambda key, zset: [popping.take(client, key, zset, count, lowest)])
+    return pop_several(client, args, pop_members, popping.is_lowest)

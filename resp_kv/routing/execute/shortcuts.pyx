@@ -20,23 +20,18 @@ from resp_kv.resp.numbers cimport parse_integer, relative_deadline, write_number
 from resp_kv.routing.execute cimport item_shortcuts
 
 from resp_kv.commands import load
-from resp_kv.commands.doubles import double as parse_double
-from resp_kv.errors import NotAFloat
 from resp_kv.resp.values import OK
 
 cdef enum Shortcut:
     NONE, INCR, DECR, INCRBY, GET, SET, EXISTS, EXPIRE, PEXPIRE, PTTL, HSET, HMSET, HINCRBY, HGET, HMGET,
-    HGETALL, DEL, ZADD, COUNT, REMOVE, BY_SCORE, LPUSH, RPUSH, LPOP, RPOP, RPOPLPUSH, XADD, XTRIM
+    HGETALL, DEL, COUNT, REMOVE
 
 cdef dict by_handler = {load()[name].handler: shortcut for name, shortcut in {
     b"incr": INCR, b"decr": DECR, b"incrby": INCRBY, b"get": GET, b"set": SET, b"exists": EXISTS,
     b"expire": EXPIRE, b"pexpire": PEXPIRE, b"pttl": PTTL, b"hset": HSET, b"hmset": HMSET,
-    b"hincrby": HINCRBY, b"hget": HGET, b"hmget": HMGET, b"hgetall": HGETALL, b"del": DEL, b"zadd": ZADD,
-    b"lpush": LPUSH, b"rpush": RPUSH, b"lpop": LPOP, b"rpop": RPOP, b"rpoplpush": RPOPLPUSH, b"xadd": XADD,
-    b"xtrim": XTRIM,
+    b"hincrby": HINCRBY, b"hget": HGET, b"hmget": HMGET, b"hgetall": HGETALL, b"del": DEL,
     # Only for a key that is not there:
-    b"hlen": COUNT, b"llen": COUNT, b"scard": COUNT, b"zcard": COUNT, b"hdel": REMOVE, b"srem": REMOVE,
-    b"zrem": REMOVE, b"zrangebyscore": BY_SCORE}.items()}
+    b"hlen": COUNT, b"scard": COUNT, b"hdel": REMOVE, b"srem": REMOVE}.items()}
 
 
 cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args, node):
@@ -64,18 +59,6 @@ cdef object reply_of(KeyspaceView keyspace, int shortcut, list args, node):
         return reply if shortcut == HSET or reply is NotImplemented else OK
     if shortcut == DEL:
         return delete(keyspace, args[1:])
-    if shortcut == ZADD:
-        return put_score(keyspace, args) if len(args) == 4 else NotImplemented
-    if shortcut == LPUSH or shortcut == RPUSH:
-        return item_shortcuts.push(keyspace, args, shortcut == LPUSH)
-    if shortcut == LPOP or shortcut == RPOP:
-        return item_shortcuts.pop(keyspace, args[1], shortcut == LPOP) if len(args) == 2 else NotImplemented
-    if shortcut == RPOPLPUSH:
-        return item_shortcuts.move(keyspace, args[1], args[2]) if args[1] != args[2] else NotImplemented
-    if shortcut == XTRIM:
-        return item_shortcuts.trim_entries(keyspace, args, node)
-    if shortcut == XADD:
-        return item_shortcuts.add_entry(keyspace, args, node)
     if shortcut == HINCRBY:
         return add_to_field(keyspace, args)
     if shortcut == EXPIRE or shortcut == PEXPIRE:
@@ -108,8 +91,6 @@ cdef object reply_from(View view, bytes stored, State state, Sibling shown, int 
         return max(0, deadline_ms - <int64_t>view.clock.now_ms) if deadline_ms else -1
     if shortcut == COUNT or shortcut == REMOVE:
         return 0 if shown is None else NotImplemented
-    if shortcut == BY_SCORE:
-        return [] if shown is None and is_plain_range(args) else NotImplemented
     if shortcut != GET:
         if not is_small(state, view, c"h"):
             return NotImplemented
@@ -235,27 +216,6 @@ cdef object add_to_field(KeyspaceView keyspace, list args):
     return number + step
 
 
-cdef object put_score(KeyspaceView keyspace, list args):
-    """ZADD of one member."""
-    cdef View view = keyspace.view
-    cdef bytes key = args[1], member = args[3], stored = keyspace.stored(key)
-    cdef double score
-    try:
-        score = <double>parse_double(args[2]) + 0.0
-    except NotAFloat:
-        return NotImplemented
-    if len(key) + len(member) + <Py_ssize_t>sizeof(double) > view.pair_bytes_max:
-        return NotImplemented
-    cdef State state = view.state(stored)
-    if not is_small(state, view, c"z"):
-        return item_shortcuts.put_score(keyspace, args, score)
-    cdef bytes old = field_in(state, view, member), value = (<char*>&score)[:sizeof(double)]
-    if old != value:
-        view.write_head(stored, state, change(state.head, c"z", {member: value}, view.clock.now_ms,
-                                              view.stamp_above(state), view.actor))
-    return int(old is None)
-
-
 cdef object delete(KeyspaceView keyspace, list keys):
     cdef Py_ssize_t count = 0
     keyspace.need(keys)
@@ -266,17 +226,6 @@ cdef object delete(KeyspaceView keyspace, list keys):
         elif keyspace.has_value(key):
             keyspace.delete(key)
     return count
-
-
-cdef bint is_plain_range(list args) except -1:
-    """Return whether a ZRANGEBYSCORE has only integers as its bounds and in its LIMIT."""
-    cdef int64_t number
-    if len(args) != 4 and not (len(args) == 7 and (<bytes>args[4]).lower() == b"limit"):
-        return False
-    for word in args[2:4] + args[5:]:
-        if not parse_integer(word, len(word), &number):
-            return False
-    return True
 
 
 cdef bint is_small(State state, View view, uint8_t tag) except -1:

@@ -24,12 +24,12 @@ def test_a_sorted_set_is_a_sorted_list(members):
     assert len(zset) == len(inner)
     assert zset.slice(0, len(zset)) == [(member, score) for score, member in inner]
     assert zset.slice(len(zset) - 1, len(zset), True) == zset.slice(0, len(zset))[::-1]
-    assert [zset.rank(member) for _, member in inner] == list(range(len(inner)))
+    assert [zset.rank(member, score) for score, member in inner] == list(range(len(inner)))
     scores = [score for score, _ in inner]
     for bound in (float("-inf"), -3, 0, -0.0, 1.5, 8, float("inf")):
         assert zset.below(bound, False) == bisect_left(scores, bound)
         assert zset.below(bound, True) == bisect_right(scores, bound)
-    assert zset.rank(b"nobody") == -1 and zset.score(b"nobody") is None
+    assert zset.score(b"nobody") is None
 
 
 def test_members_of_one_score_stand_in_the_order_of_their_bytes():
@@ -37,14 +37,6 @@ def test_members_of_one_score_stand_in_the_order_of_their_bytes():
     for member in (b"b", b"", b"\xff", b"a\0", b"a", b"ab"):
         zset.put(member, 5)
     assert [member for member, _ in zset.slice(0, 9)] == [b"", b"a", b"a\0", b"ab", b"b", b"\xff"]
-    assert zset.before(b"a", False) == 1 and zset.before(b"a", True) == 2 and zset.before(b"aa", True) == 3
-
-
-def test_a_range_of_members_goes_by_the_members_whatever_their_scores():
-    zset = SortedSet()
-    for score, member in enumerate((b"a1", b"a2", b"a3")):
-        zset.put(member, score)
-    assert zset.before(b"a2", False) == 1 and zset.before(b"a3", False) == 2
 
 
 def test_changes_are_what_storage_needs_to_make_it_again():

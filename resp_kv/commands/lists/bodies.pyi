@@ -1,0 +1,6 @@
+from typing import Any
+
+def pop_values(keyspace: Any, key: bytes, count: int, left: bool) -> list[bytes]: ...
+def move_value(keyspace: Any, source: bytes, target: bytes, from_left: bool,
+               to_left: bool) -> bytes | None: ...
+def __getattr__(name: str) -> Any: ...  # the body of each command

@@ -26,12 +26,13 @@ from cluster.versions.head cimport is_head, live_items
 from cluster.versions.joining import dead_at, over_text, under, with_summary
 from cluster.versions.joining cimport change, delete, expire, join
 from cluster.versions.packed cimport Packed, open_packed, packed_items
+from cluster.versions.rewriting cimport retime
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state import parse_context
 from cluster.versions.state cimport live, merge, state_of_head, winner
 from cluster.versions.summary cimport may_have_summary
-from cluster.versions.version cimport Version
+from cluster.versions.version cimport Version, version_from
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
@@ -131,6 +132,8 @@ cdef class KeyspaceView(Database):
         return self.remove(self.stored_of(key, key_bytes))
 
     cdef int set_deadline(self, const char* key, Py_ssize_t key_bytes, uint64_t deadline_ms) except -1:
+        if is_retimed(self.view, self.stored_of(key, key_bytes), deadline_ms):
+            return 0
         cdef bytes name = key[:key_bytes]
         record = self.record(name)
         if record is not None:
@@ -513,6 +516,29 @@ cdef bint is_known_large(View view, bytes stored) except -1:
     """Return whether the command has read the State of a large collection, which then need not be encoded."""
     cdef State state = view.states.get(stored)
     return state is not None and state.head is not None and state.head.spread
+
+
+cdef bint is_retimed(View view, bytes stored, uint64_t deadline_ms) except -1:
+    """Do what View.annotate does without decoding a record, or return False. That is possible for a blind
+    version, and for one that this run has written."""
+    cdef Row row
+    if view.leader is None or view.find(stored, &row) != FOUND:
+        return False
+    cdef bint is_own = type(view.written.get(stored)) is Version and not row.annotation
+    if row.actor & 1 and not is_own:
+        return False
+    cdef Version version = version_from(stored, &row)
+    if row.actor & 1:
+        if not retime(version, deadline_ms):
+            return False
+    else:
+        view.clock.follow(row.annotation)
+        version.deadline_ms, version.annotation = deadline_ms, 0 if is_own else view.stamp()
+        if version.annotation < row.annotation:
+            return False
+    view.valued[stored] = True
+    view.write_record(version)
+    return True
 
 
 cdef uint64_t deadline_of(State state) except? 0:

@@ -35,6 +35,7 @@ from cluster.versions.causal import observe, observe_annotations, observe_state
 from cluster.versions.head cimport exists, is_head, items_in, packed_bytes
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.joining import over_text
+from cluster.versions.rewriting cimport rewrite
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
 from cluster.versions.sibling cimport Sibling, make_sibling
 from cluster.versions.state import overruled
@@ -427,13 +428,15 @@ cdef class View:
     cdef int overwrite(self, bytes key, bytes value, bint tombstone, uint64_t deadline_ms,
                        bint adds) except -1:
         """Write a causal or a blind version, by what the run has seen of the key."""
-        cdef Version version
+        cdef Version version = Version.__new__(Version)
         cdef State state
+        version.key, version.value, version.tombstone = key, value, tombstone
+        version.deadline_ms = deadline_ms
         has_value = self.valued.get(key)
         if has_value is None or (tombstone and not has_value):     # DEL itself looks whether the key exists
-            version = Version.__new__(Version)
-            version.key, version.value, version.tombstone = key, value, tombstone
-            version.hlc, version.actor, version.deadline_ms = self.stamp_blind(key), self.actor, deadline_ms
+            version.hlc, version.actor = self.stamp_blind(key), self.actor
+            self.write_record(version)
+        elif self.leader is not None and is_rewritten(self, version, adds and has_value):
             self.write_record(version)
         elif has_value:
             self.replace(key, value, tombstone, deadline_ms, adds)
@@ -466,7 +469,8 @@ cdef class View:
         One of this command's own is no other's to replace: it is written with that deadline."""
         cdef State state = self.state(key), read = self.states.get(key)
         cdef Sibling own = winner(state)
-        if (read is not None and read.covers(hlc, actor)) or (actor & 1 and len(state.siblings) > 1):
+        if (read is not None and read.covers(hlc, actor)) or own.annotation or (
+                actor & 1 and len(state.siblings) > 1):
             observe_annotations(self.clock, state)
             self.written[key] = annotated(state, hlc, actor, deadline_ms, self.clock.stamp())
         elif actor & 1:
@@ -514,6 +518,15 @@ cdef class View:
             if self.leader is not None:
                 self.coordinator.sweeps.holds.note_write(key)
         return versions if self.used is None else versions + self.used.versions()
+
+
+cdef bint is_rewritten(View view, Version version, bint adds) except -1:
+    """Make a causal record of a Version without decoding what is there, or return False."""
+    cdef Row there
+    cdef int answer = view.find(version.key, &there)
+    version.hlc, version.actor = view.stamp(), view.actor | 1
+    return answer != PENDING and rewrite(version, &there if answer == FOUND else NULL, adds,
+                                         view.clock.now_ms)
 
 
 cdef State guess(View view, bytes key):

@@ -1,0 +1,6 @@
+from cluster.versions.row cimport Row
+from cluster.versions.version cimport Version
+from libc.stdint cimport uint64_t
+
+cdef bint rewrite(Version version, const Row* there, bint adds, uint64_t now_ms) except -1
+cdef bint retime(Version version, uint64_t deadline_ms) except -1

@@ -1,0 +1,3 @@
+from typing import Any
+
+def rewritten(version: Any, there: Any, adds: bool, now_ms: int) -> Any: ...

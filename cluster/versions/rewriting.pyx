@@ -1,0 +1,119 @@
+"""Causal writes of a string that has one version, done on the bytes of its record (state.pyx).
+
+A command such as INCR replaces all that it has read. If that is nothing, a blind write, or a single sibling
+of the same writer, the new record is one sibling and a context that can be copied. These functions return
+False for any other record, and `state.put` then has to do it. Both give the same bytes.
+"""
+
+from cluster.versions.count cimport JOINED, count_after
+from cluster.versions.fields cimport Dot, Input, put_dot, take_byte, take_count, take_dot, take_number
+from cluster.versions.head cimport is_head
+from cluster.versions.sibling cimport (
+    Sibling, Unwrapped, make_sibling, put_sibling, sibling_bytes, take_sibling, unwrap_blind)
+from cluster.versions.state cimport STATE_VERSION
+from cpython.bytes cimport PyBytes_FromStringAndSize
+from libc.stdint cimport uint8_t
+from libc.string cimport memcpy, memset
+
+from cluster.versions.fields import Malformed
+
+cdef enum:
+    CONTEXT_BYTES = 3              # of an empty one
+    DOT_BYTES = 16
+    HEADER_BYTES = 2               # the version of the format, and one sibling
+
+
+cdef bint rewrite(Version version, const Row* there, bint adds, uint64_t now_ms) except -1:
+    """Turn a Version with a user's value and a causal dot into the record that replaces `there`, which is
+    NULL for an absent key. `adds`: the value is a number that was added to."""
+    cdef char[CONTEXT_BYTES + DOT_BYTES] made
+    cdef Input rest = Input(<const uint8_t*>made, <const uint8_t*>made + CONTEXT_BYTES)
+    cdef Input count = Input(NULL, NULL)
+    cdef Unwrapped old
+    memset(made, 0, sizeof(made))
+    if there != NULL and there.hlc >= version.hlc:
+        return False
+    if there != NULL and not there.actor & 1:
+        unwrap_blind(there, &old)
+        made[0] = 1
+        put_dot(made + 1, Dot(there.hlc, there.actor))
+        rest.end += sizeof(Dot)
+    elif there != NULL and not (there.actor == version.actor and take_only(there, &old, &count, &rest)):
+        return False
+    cdef bytes new_count = count_of(&old if there != NULL else NULL, count, version, now_ms) if adds else b""
+    encode(version, make_sibling(version.hlc, version.actor, version.value, version.tombstone,
+                                 version.deadline_ms, 0, new_count), rest)
+    return True
+
+
+cdef bint retime(Version version, uint64_t deadline_ms) except -1:
+    """Change the deadline of a causal record that nobody else has seen yet."""
+    cdef Row row
+    cdef Unwrapped own
+    cdef Input count, rest
+    version.lend(&row)
+    if not take_only(&row, &own, &count, &rest) or own.annotation or own.tombstone:
+        return False
+    encode(version, make_sibling(own.hlc, own.actor, own.value[:own.value_bytes], False, deadline_ms, 0,
+                                 text_of(count)), rest)
+    return True
+
+
+cdef bint take_only(const Row* row, Unwrapped* sibling, Input* count, Input* rest) except -1:
+    """Return whether a causal record has one plain sibling, and a context without single dots."""
+    cdef Input source = Input(<const uint8_t*>row.value, <const uint8_t*>row.value + row.value_bytes)
+    cdef Dot horizon
+    cdef Py_ssize_t pairs
+    if is_head(row):
+        return False
+    try:
+        if take_byte(&source) != STATE_VERSION or take_number(&source) != 1 or take_sibling(
+                &source, sibling, count):
+            return False
+        rest[0] = source
+        if take_byte(&source):
+            take_dot(&source, &horizon)
+        pairs = take_count(&source, sizeof(Dot))
+        source.at += pairs * sizeof(Dot)
+        if take_number(&source) or source.at != source.end:
+            return False
+    except Malformed:
+        return False
+    return sibling.hlc == row.hlc and sibling.actor == row.actor and (
+        count.at == count.end or not count.at[0] & JOINED)
+
+
+cdef bytes count_of(const Unwrapped* old, Input count, Version version, uint64_t now_ms):
+    """Return what `state.count_on` does."""
+    if old == NULL:
+        return count_after(None, b"", 0, 0, version.value, version.actor, False)
+    if old.tombstone:
+        return count_after(None, b"", old.hlc, old.actor, version.value, version.actor, False)
+    if 0 < old.deadline_ms <= now_ms:
+        return count_after(None, b"", old.deadline_ms << 16, 0, version.value, version.actor, False)
+    return count_after(old.value[:old.value_bytes], text_of(count), old.hlc, old.actor, version.value,
+                       version.actor, False)
+
+
+cdef int encode(Version version, Sibling sibling, Input rest) except -1:
+    """Give a Version the record of one sibling. `rest` may lie in its present value."""
+    cdef bytes text = PyBytes_FromStringAndSize(
+        NULL, HEADER_BYTES + sibling_bytes(sibling) + (rest.end - rest.at))
+    cdef char* at = text
+    at[0], at[1] = STATE_VERSION, 1
+    memcpy(put_sibling(at + HEADER_BYTES, sibling), rest.at, rest.end - rest.at)
+    version.value, version.deadline_ms = text, 0 if sibling.tombstone else sibling.deadline_ms
+    return 0
+
+
+cdef inline bytes text_of(Input text):
+    return PyBytes_FromStringAndSize(<const char*>text.at, text.end - text.at)
+
+
+def rewritten(Version version, Version there, bint adds, uint64_t now_ms):
+    """`rewrite` for Python: a new Version, or None."""
+    cdef Row row
+    version = version.under(version.key)
+    if there is not None:
+        there.lend(&row)
+    return version if rewrite(version, &row if there is not None else NULL, adds, now_ms) else None

@@ -1,6 +1,6 @@
 """keyspace_hits and keyspace_misses, as Redis counts them: once for each key that a command reads.
 
-Commands that only change a key count nothing. The compiled forms of commands count for themselves.
+Commands that only change a key count nothing. Compiled bodies count for themselves.
 """
 
 cimport cython
@@ -8,25 +8,18 @@ from cluster.storage.shared cimport Shared
 
 from cluster.errors import WrongType
 
-READ_THEN_WRITTEN = frozenset(("getset", "getdel", "getex", "pfmerge"))
 NOT_COUNTED = ("watch", "memory|usage", "kv.where")
 
 
 def counting_lookups(row, handler):
     """Return the handler of a row with key specs, wrapped if the command reads keys."""
-    if row.name == "set":
-        return CountingHandler(handler, keys_of_set)
     specs = [spec for spec in row.key_specs
-             if not row.is_write or "RO" in spec.flags or row.name in READ_THEN_WRITTEN]
+             if not row.is_write or "RO" in spec.flags or row.name == "pfmerge"]
     if not specs or row.is_generator or row.group == "scripting" or row.name in NOT_COUNTED:
         return handler
     if not row.movable_keys and (row.first_key, row.last_key) == (1, 1):
         return CountingHandler(handler, None)
     return CountingHandler(handler, lambda args: [key for spec in specs for key in spec.keys_of(args)])
-
-
-def keys_of_set(list args):
-    return args[1:2] if len(args) > 3 and b"GET" in map(bytes.upper, args[3:]) else []
 
 
 @cython.final

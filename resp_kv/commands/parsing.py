@@ -65,15 +65,6 @@ def clamped_indexes(start, stop, length):
     return (start, stop) if start <= stop else None
 
 
-def crossed(start, end):
-    """Whether both count from the end and stand the wrong way round.
-
-    GETRANGE and BITCOUNT then find nothing, also where clamping would leave the first unit of a
-    short string; BITPOS does not ask.
-    """
-    return end < start < 0
-
-
 def deadline(client, text, *, seconds, absolute, name):
     """The deadline in ms that EX, PX, EXAT, PXAT, SETEX or PSETEX mean; it must be positive."""
     number = integer(text)

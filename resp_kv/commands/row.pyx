@@ -10,6 +10,7 @@ from resp_kv.commands.call cimport CompiledHandler
 
 
 cdef int rows = 0
+cdef tuple PLAIN_SETS = ("set", "setex", "psetex")
 
 
 cdef class Command:
@@ -50,6 +51,7 @@ cdef class Command:
         self.key_specs, self.accesses, self.channels, self.need = (), None, None, -1
         self.subcommands = {}
         self.is_container = False
+        self.plain = PLAIN_GET if name == "get" else PLAIN_SET if name in PLAIN_SETS else NOT_PLAIN
         self.set_handler(handler)
 
     def set_handler(self, handler):

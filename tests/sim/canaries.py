@@ -86,6 +86,9 @@ class Honest:
     def keyspace(self, keyspace):
         return keyspace
 
+    def handler(self, row, handler):
+        return handler
+
     def started(self, node):
         """The node has just been made."""
 
@@ -250,14 +253,16 @@ class OfElements(Honest):
         return KEYSPACES[self.world.options.canary](keyspace.view, keyspace.local)
 
 
-class SelfishKeyspace(KeyspaceView):
-    def put(self, key, value, deadline_ms=0, **_):
-        super().put(key, value, deadline_ms)
-
-
 class Selfish(Offhand):
-    def keyspace(self, keyspace):
-        return SelfishKeyspace(keyspace.view, keyspace.local)
+    def handler(self, row, handler):
+        return incr_by_setting if row.name == "incr" else handler
+
+
+def incr_by_setting(client, args):
+    record = client.keyspace.get(args[1])
+    number = 1 + (0 if record is None else int(record.value))
+    client.keyspace.put(args[1], b"%d" % number, 0 if record is None else record.deadline_ms)
+    return number
 
 
 class WholesaleKeyspace(KeyspaceView):

@@ -197,7 +197,7 @@ class Witness:
         operation, keyspace = self.world.operations[client.db], client.keyspace
         if operation.kind != "GET" and (other := self.world.canary.keyspace(keyspace)) is not keyspace:
             client = WithKeyspace(client, other)
-        call = partial(run_as_usual, row, handler, client, args)
+        call = partial(run_as_usual, row, self.world.canary.handler(row, handler), client, args)
         if operation.key.options.elements_max:
             return elements.observe(operation, self.world.running, client, call)
         if operation.kind == "GET":

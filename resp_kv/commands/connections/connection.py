@@ -8,6 +8,7 @@ in `resp_kv_version`.
 from functools import partial
 
 from resp_kv import REDIS_VERSION
+from resp_kv.commands.connections import ping
 from resp_kv.commands.connections.transactions import end
 from resp_kv.commands.parsing import check_attribute, database_index, integer_or_none
 from resp_kv.commands.permission import note
@@ -30,18 +31,13 @@ LOGIN_FIRST = (
 )
 
 
-@connection_command(
+connection_command(
     "ping", arity=-1, flags="fast",
     tips=("request_policy:all_shards", "response_policy:all_succeeded"),
     args=[arg("message", "string", flags=["optional"])],
     summary="Answers PONG, or the message it was given.",
+    body=ping.PING,
 )
-def ping(client, args):
-    if len(args) > 2:
-        raise CommandError("ERR wrong number of arguments for 'ping' command")
-    if client.listening:
-        return [b"pong", args[1] if len(args) == 2 else b""]
-    return args[1] if len(args) == 2 else Simple("PONG")
 
 
 @connection_command(

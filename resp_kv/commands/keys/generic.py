@@ -1,15 +1,15 @@
 """Commands on keys, whatever their values are.
 
-Deletes are tombstones; a handler that counts what it deletes looks at all keys first and deletes then,
-because it may be run again from the start when a look needs the disk.
+DEL, EXISTS and TYPE have compiled bodies, in key_bodies.pyx.
 """
 
 from functools import partial
 
 from resp_kv.commands import parsing
+from resp_kv.commands.keys import key_bodies
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
-from resp_kv.resp.values import OK, Simple
+from resp_kv.resp.values import OK
 
 key_command = partial(command, group="generic")
 
@@ -20,54 +20,37 @@ NO_SUCH_KEY = "ERR no such key"
 SAME_OBJECT = "ERR source and destination objects are the same"
 PER_KEY = "O(N), N the number of keys"
 
-
-def _delete(client, args):
-    keys = list(dict.fromkeys(args[1:]))
-    client.keyspace.need(keys)
-    stored = [key for key in keys if client.keyspace.has_value(key)]
-    count = sum([client.keyspace.exists(key) for key in stored])
-    for key in stored:
-        client.keyspace.delete(key)
-    return count
-
-
 key_command(
     "del", arity=-2, flags="write", keys=(1, -1, 1), args=[KEYS], tips=SUM_TIPS,
     acl_categories=("@keyspace", "@write", "@slow"), complexity=PER_KEY,
     summary="Deletes keys and tells how many there were.",
-)(_delete)
+    body=key_bodies.DEL,
+)
 key_command(
     "unlink", arity=-2, flags="write fast", keys=(1, -1, 1), since="4.0.0", args=[KEYS],
     tips=SUM_TIPS, acl_categories=("@keyspace", "@write", "@fast"), complexity=PER_KEY,
     summary="Deletes keys; here the same as DEL, since no delete waits for memory to be freed.",
-)(_delete)
-
-
-def _count(client, args):
-    keys = args[1:]
-    client.keyspace.need(keys)
-    return sum([client.keyspace.exists(key) for key in keys])
-
+    body=key_bodies.DEL,
+)
 
 COUNTING = dict(arity=-2, flags="readonly fast", keys=(1, -1, 1), args=[KEYS], tips=SUM_TIPS,
-                acl_categories=("@keyspace", "@read", "@fast"), complexity=PER_KEY)
+                acl_categories=("@keyspace", "@read", "@fast"), complexity=PER_KEY, body=key_bodies.EXISTS)
 key_command(
     "exists", history=(("3.0.3", "several keys"),),
     summary="Counts how many of the keys exist; one named twice counts twice.", **COUNTING,
-)(_count)
+)
 key_command(
     "touch", since="3.2.1",
     summary="Counts how many of the keys exist; no time of last use is kept here.", **COUNTING,
-)(_count)
+)
 
 
-@key_command(
+key_command(
     "type", arity=2, flags="readonly fast", keys=(1, 1, 1), args=[KEY],
     acl_categories=("@keyspace", "@read", "@fast"),
     summary="Names the type of the value of a key.",
+    body=key_bodies.TYPE,
 )
-def type_(client, args):
-    return Simple(client.keyspace.type(args[1]) or "none")
 
 
 class CopyOptions:

@@ -1,25 +1,10 @@
-"""The loops of BITCOUNT, BITPOS and BITOP. Bit 0 is the highest bit of the first byte.
+"""The loops of BITPOS and BITOP. Bit 0 is the highest bit of the first byte.
 
 As Python integers, a bitmap of megabytes would be converted and copied several times while all clients wait.
 """
 
 from libc.stdint cimport uint8_t, uint64_t
 from libc.string cimport memcpy, memset
-
-
-def count_ones(bytes value not None, Py_ssize_t start, Py_ssize_t end):
-    """Return how many of the bits from `start` to `end`, both included, are 1."""
-    cdef const uint8_t* text = value
-    cdef Py_ssize_t at = start, count = 0
-    check_range(value, start, end)
-    while at <= end:
-        if at & 63 == 0 and at + 63 <= end:
-            count += ones_in(word_at(text + (at >> 3)))
-            at += 64
-        else:
-            count += bit_at(text, at)
-            at += 1
-    return count
 
 
 def find_bit(bytes value not None, Py_ssize_t start, Py_ssize_t end, bint bit):
@@ -92,10 +77,3 @@ cdef inline uint64_t word_at(const uint8_t* text) noexcept:
     cdef uint64_t word
     memcpy(&word, text, 8)
     return word
-
-
-cdef inline Py_ssize_t ones_in(uint64_t word) noexcept:
-    """Sum the bits in pairs, nibbles and bytes: the build does not assume an instruction for it."""
-    word -= word >> 1 & 0x5555555555555555ULL
-    word = (word & 0x3333333333333333ULL) + (word >> 2 & 0x3333333333333333ULL)
-    return <Py_ssize_t>(((word + (word >> 4)) & 0x0F0F0F0F0F0F0F0FULL) * 0x0101010101010101ULL >> 56)

@@ -1,13 +1,14 @@
 """Bits of string values: bit 0 is the highest bit of the first byte.
 
 A value may have megabytes, so the loops over all its bits are compiled (bit_loops.pyx).
+SETBIT, GETBIT and BITCOUNT are compiled altogether (bit_bodies.pyx).
 """
 
 from functools import partial
 
 from resp_kv.commands import parsing
-from resp_kv.commands.limits import check_pair
-from resp_kv.commands.strings.bit_loops import combine, count_ones, find_bit
+from resp_kv.commands.strings import bit_bodies
+from resp_kv.commands.strings.bit_loops import combine, find_bit
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 
@@ -32,42 +33,19 @@ def bit_offset(client, text, field_bits=0):
     return offset
 
 
-@bitmap_command(
+bitmap_command(
     "setbit", arity=4, flags="write denyoom", keys=(1, 1, 1), since="2.2.0",
     args=[KEY, arg("offset", "integer"), arg("value", "integer")],
     acl_categories=("@write", "@bitmap", "@slow"),
     summary="Sets or clears one bit of a value, which grows when needed.",
+    body=bit_bodies.SETBIT,
 )
-def setbit(client, args):
-    key = args[1]
-    offset = bit_offset(client, args[2])
-    bit = parsing.integer(args[3], "ERR bit is not an integer or out of range")
-    if bit not in (0, 1):
-        raise CommandError("ERR bit is not an integer or out of range")
-    record = client.keyspace.get(key)
-    old = b"" if record is None else record.value
-    check_pair(client, key, max(len(old), (offset >> 3) + 1))
-    at, mask = offset >> 3, 0x80 >> (offset & 7)
-    value = memoryview(old.ljust(at + 1, b"\0"))
-    before = 1 if value[at] & mask else 0
-    if before != bit or at >= len(old):
-        byte = value[at] | mask if bit else value[at] & ~mask
-        client.keyspace.put(key, b"".join((value[:at], bytes([byte]), value[at + 1:])),
-                            0 if record is None else record.deadline_ms)
-    return before
-
-
-@bitmap_command(
+bitmap_command(
     "getbit", arity=3, flags="readonly fast", keys=(1, 1, 1), since="2.2.0",
     args=[KEY, arg("offset", "integer")], acl_categories=("@read", "@bitmap", "@fast"),
     summary="Gives one bit of a value; 0 past its end.",
+    body=bit_bodies.GETBIT,
 )
-def getbit(client, args):
-    offset = bit_offset(client, args[2])
-    record = client.keyspace.get(args[1])
-    if record is None or offset >> 3 >= len(record.value):
-        return 0
-    return record.value[offset >> 3] >> (7 - (offset & 7)) & 1
 
 
 def _unit_is_bit(word):
@@ -86,26 +64,14 @@ def _bits_within(value, start, end, in_bits):
     return within[0] * 8, within[1] * 8 + 7
 
 
-@bitmap_command(
+bitmap_command(
     "bitcount", arity=-2, flags="readonly", keys=(1, 1, 1), since="2.6.0", complexity="O(N)",
     acl_categories=("@read", "@bitmap", "@slow"), history=UNIT_HISTORY,
     summary="Counts the bits that are 1, in a value or in a part of it.",
     args=[KEY, arg("range", "block", flags=["optional"], args=[
         arg("start", "integer"), arg("end", "integer"), UNIT])],
+    body=bit_bodies.BITCOUNT,
 )
-def bitcount(client, args):
-    record, start, end, in_bits = client.keyspace.get(args[1]), 0, -1, False
-    if record is None:
-        return 0
-    if len(args) not in (2, 4, 5):
-        raise SyntaxFault()
-    if len(args) > 2:
-        start, end = parsing.integer(args[2]), parsing.integer(args[3])
-        in_bits = len(args) == 5 and _unit_is_bit(args[4])
-    if parsing.crossed(start, end):
-        return 0
-    within = _bits_within(record.value, start, end, in_bits)
-    return 0 if within is None else count_ones(record.value, *within)
 
 
 @bitmap_command(

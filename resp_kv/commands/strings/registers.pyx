@@ -15,24 +15,30 @@ both can be merged.
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.math cimport INFINITY, llroundl, sqrt
-from libc.stdint cimport uint8_t, uint64_t
-from libc.string cimport memcpy, memset
+from libc.string cimport memcmp, memcpy, memset
 
 cdef enum:
-    COUNT = 16384
     INDEX_BITS = 14
     HASH_BITS = 50                 # that are left for the zeros
     DENSE_BYTES = 12288            # 6 bits each
-    HEADER_BYTES = 16
     SPARSE_VALUE_MAX = 32
+    ENCODING_AT = 4
+    SPLICED_MAX = 8                # elements; more are added to a sparse sketch by unpacking it
+    SPLICE_BYTES_MAX = 3           # that one element adds to a sparse sketch
+
+cdef enum Encoding:
+    DENSE, SPARSE
+
+cdef struct Run:                   # neighbouring registers of one value
+    int value, length
 
 cdef uint64_t SEED = 0xadc83b19
 cdef uint64_t MIX = 0xc6a4a7935bd1e995
 cdef double ALPHA = 0.721347520444481703680    # 1 / (2 ln 2)
 
-DENSE, SPARSE = 0, 1
 SKETCH_BYTES = HEADER_BYTES + DENSE_BYTES
 STALE_COUNT = b"\0\0\0\0\0\0\0\x80"
+SPARSE_HEADER = b"HYLL\1\0\0\0" + STALE_COUNT
 
 
 cdef uint64_t murmur64a(const char* text, Py_ssize_t size) noexcept nogil:
@@ -53,9 +59,9 @@ cdef uint64_t murmur64a(const char* text, Py_ssize_t size) noexcept nogil:
     return h ^ (h >> 47)
 
 
-cdef uint8_t fall(bytes element, int* index) noexcept:
+cdef uint8_t fall(Arg element, int* index) noexcept:
     """Which register an element falls to, and what it would make of it."""
-    cdef uint64_t hashed = murmur64a(PyBytes_AS_STRING(element), PyBytes_GET_SIZE(element))
+    cdef uint64_t hashed = murmur64a(element.text, element.size)
     cdef uint8_t zeros = 1
     index[0] = hashed & (COUNT - 1)
     hashed = hashed >> INDEX_BITS | <uint64_t>1 << HASH_BITS
@@ -65,23 +71,55 @@ cdef uint8_t fall(bytes element, int* index) noexcept:
     return zeros
 
 
-def with_more(bytes text, list elements):
-    """A dense sketch to which elements were added: the same object where they change nothing."""
-    cdef bytes made = text
+cdef bytes with_elements(const char* text, Py_ssize_t size, const Arg* elements, Py_ssize_t count):
+    """Return a stored sketch with more elements, or None if they change no register. Raises ValueError for
+    damaged registers."""
+    cdef bytes made = None
+    cdef Py_ssize_t i
+    cdef int index
+    cdef uint8_t zeros
+    if text[ENCODING_AT] == DENSE:
+        return dense_with(text, size, elements, count)
+    if not 0 < count <= SPLICED_MAX:
+        return unpacked_with(text[:size], elements, count)
+    for i in range(count):
+        zeros = fall(elements[i], &index)
+        if zeros > SPARSE_VALUE_MAX or size + SPLICE_BYTES_MAX > HEADER_BYTES + SPARSE_BYTES_MAX:
+            return unpacked_with(text[:size], elements + i, count - i) or made
+        spliced = sparse_with(<const uint8_t*>text, <const uint8_t*>text + size, index, zeros)
+        if spliced is not None:
+            made = spliced
+            text, size = made, len(made)
+    return made
+
+
+cdef bytes unpacked_with(bytes text, const Arg* elements, Py_ssize_t count):
+    cdef Registers registers = registers_in(text)
+    cdef Py_ssize_t i
+    cdef bint is_changed = False
+    for i in range(count):
+        is_changed |= registers.add(elements[i].text[:elements[i].size])
+    return registers.stored(SPARSE_BYTES_MAX) if is_changed else None
+
+
+cdef bytes dense_with(const char* text, Py_ssize_t size, const Arg* elements, Py_ssize_t count):
+    cdef bytes made = None
     cdef uint8_t* at
     cdef uint8_t zeros
+    cdef Py_ssize_t i
     cdef int index, bit, both
-    for element in elements:
-        zeros = fall(element, &index)
+    for i in range(count):
+        zeros = fall(elements[i], &index)
         bit = index * 6
-        at = <uint8_t*>PyBytes_AS_STRING(made) + HEADER_BYTES + (bit >> 3)
+        at = <uint8_t*>text + HEADER_BYTES + (bit >> 3)
         both = at[0] | (at[1] << 8 if bit & 7 > 2 else 0)
         if (both >> (bit & 7) & 63) >= zeros:
             continue
-        if made is text:
-            made = PyBytes_FromStringAndSize(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
-            at = <uint8_t*>PyBytes_AS_STRING(made) + HEADER_BYTES + (bit >> 3)
-            (<uint8_t*>PyBytes_AS_STRING(made))[HEADER_BYTES - 1] |= 0x80         # the count is not known
+        if made is None:
+            made = PyBytes_FromStringAndSize(text, size)
+            text = made
+            at = <uint8_t*>text + HEADER_BYTES + (bit >> 3)
+            (<uint8_t*>text)[HEADER_BYTES - 1] |= 0x80         # the count is not known
         both = both & ~(63 << (bit & 7)) | zeros << (bit & 7)
         at[0] = both & 0xff
         if bit & 7 > 2:
@@ -89,11 +127,122 @@ def with_more(bytes text, list elements):
     return made
 
 
+cdef bytes sparse_with(const uint8_t* text, const uint8_t* end, int index, int value):
+    """Return a sparse sketch in which one register is raised to `value`, or None if it is no lower. Only the
+    runs between the zeros on both sides of it are encoded anew."""
+    cdef const uint8_t* at = text + HEADER_BYTES
+    cdef const uint8_t* first = at
+    cdef const uint8_t* last = NULL
+    cdef const uint8_t* begun
+    cdef int filled = 0, first_index = 0, old_value = 0
+    cdef Run run
+    while at < end:
+        begun = at
+        run = take_run(&at, end, filled)
+        if filled <= index < filled + run.length:
+            old_value = run.value
+        elif run.value == 0 and filled < index:
+            first, first_index = begun, filled
+        elif run.value == 0 and last == NULL:
+            last = at
+        filled += run.length
+    if filled != COUNT:
+        raise ValueError("the runs of a sparse sketch do not add up")
+    if old_value >= value:
+        return None
+    last = end if last == NULL else last
+    cdef uint8_t[HEADER_BYTES + SPARSE_BYTES_MAX] made
+    memcpy(made, text, first - text)
+    memcpy(made, <const char*><bytes>SPARSE_HEADER, HEADER_BYTES)
+    cdef uint8_t* to = copy_runs(&made[first - text], first, last, index - first_index, value)
+    memcpy(to, last, end - last)
+    return PyBytes_FromStringAndSize(<char*>made, to + (end - last) - &made[0])
+
+
+cdef uint8_t* copy_runs(uint8_t* to, const uint8_t* at, const uint8_t* end, int index, int value) except NULL:
+    """Copy runs, with `value` in the register at `index` among them, and join neighbours of one value."""
+    cdef Run run, pending = Run(0, 0)
+    while at < end:
+        run = take_run(&at, end, 0)
+        if 0 <= index < run.length:
+            to = add_run(to, &pending, Run(run.value, index))
+            to = add_run(to, &pending, Run(value, 1))
+            to = add_run(to, &pending, Run(run.value, run.length - index - 1))
+        else:
+            to = add_run(to, &pending, run)
+        index -= run.length
+    return put_run(to, pending)
+
+
+cdef uint8_t* add_run(uint8_t* to, Run* pending, Run run) noexcept:
+    if run.length and run.value != pending.value:
+        to = put_run(to, pending[0])
+        pending[0] = Run(run.value, 0)
+    pending.length += run.length
+    return to
+
+
+cdef uint8_t* put_run(uint8_t* to, Run run) noexcept:
+    """Encode a run at `to`, and return the place behind it."""
+    if run.value == 0 and run.length > 64:
+        to[0], to[1] = 0x40 | (run.length - 1) >> 8, (run.length - 1) & 0xff
+        return to + 2
+    if run.value == 0 and run.length:
+        to[0] = run.length - 1
+        return to + 1
+    while run.length > 0:
+        to[0] = 0x80 | (run.value - 1) << 2 | min(run.length, 4) - 1
+        to += 1
+        run.length -= 4
+    return to
+
+
+cdef inline Run take_run(const uint8_t** at, const uint8_t* end, int filled) except *:
+    """Decode the run that follows `filled` registers. Raises ValueError."""
+    cdef int code = at[0][0]
+    cdef Run run = Run((code >> 2 & 31) + 1, (code & 3) + 1) if code & 0x80 else Run(0, code + 1)
+    at[0] += 1
+    if code & 0xc0 == 0x40:
+        if at[0] == end:
+            raise ValueError("a sparse sketch ends inside a run")
+        run.length = ((code & 0x3f) << 8 | at[0][0]) + 1
+        at[0] += 1
+    if filled + run.length > COUNT:
+        raise ValueError("a sparse sketch has too many registers")
+    return run
+
+
+cdef int64_t estimate_in(const char* text, Py_ssize_t size) except? -1:
+    """Return the estimate of a stored sketch. Raises ValueError for damaged registers."""
+    cdef const uint8_t* at = <const uint8_t*>text + HEADER_BYTES
+    cdef const uint8_t* end = <const uint8_t*>text + size
+    cdef int[64] histogram
+    cdef int filled = 0
+    cdef Run run
+    if text[ENCODING_AT] == DENSE:
+        return registers_in(text[:size]).estimate()
+    memset(histogram, 0, sizeof(histogram))
+    while at < end:
+        run = take_run(&at, end, filled)
+        histogram[run.value] += run.length
+        filled += run.length
+    if filled != COUNT:
+        raise ValueError("the runs of a sparse sketch do not add up")
+    return estimate_of(histogram)
+
+
+cdef int64_t estimate_of(const int* histogram) noexcept:
+    """`histogram` counts the registers by their value."""
+    cdef double z = COUNT * tau((COUNT - histogram[HASH_BITS + 1]) / <double>COUNT)
+    cdef int i
+    for i in range(HASH_BITS, 0, -1):
+        z = (z + histogram[i]) * 0.5
+    z += COUNT * sigma(histogram[0] / <double>COUNT)
+    return llroundl(ALPHA * COUNT * COUNT / z)
+
+
 cdef class Registers:
     """`is_dense`: it was stored so; then it stays so."""
-
-    cdef uint8_t[COUNT] values
-    cdef public bint is_dense
 
     def __cinit__(self):
         memset(self.values, 0, COUNT)
@@ -101,7 +250,7 @@ cdef class Registers:
     def add(self, bytes element):
         """Whether a register has changed."""
         cdef int index
-        cdef uint8_t zeros = fall(element, &index)
+        cdef uint8_t zeros = fall(Arg(element, len(element)), &index)
         if self.values[index] >= zeros:
             return False
         self.values[index] = zeros
@@ -120,22 +269,17 @@ cdef class Registers:
         cdef int[64] histogram
         cdef int i
         cdef uint8_t* values = self.values
-        cdef double z
         memset(histogram, 0, sizeof(histogram))
         for i in range(COUNT):
             histogram[values[i]] += 1
-        z = COUNT * tau((COUNT - histogram[HASH_BITS + 1]) / <double>COUNT)
-        for i in range(HASH_BITS, 0, -1):
-            z = (z + histogram[i]) * 0.5
-        z += COUNT * sigma(histogram[0] / <double>COUNT)
-        return llroundl(ALPHA * COUNT * COUNT / z)
+        return estimate_of(histogram)
 
     def stored(self, sparse_bytes_max):
         """The whole value: sparse as long as that is short enough."""
         text = None if self.is_dense else self.sparse(sparse_bytes_max)
         if text is None:
             return b"HYLL\0\0\0\0" + STALE_COUNT + self.dense()
-        return b"HYLL\1\0\0\0" + STALE_COUNT + text
+        return SPARSE_HEADER + text
 
     def dense(self):
         cdef bytearray text = bytearray(DENSE_BYTES + 1)
@@ -149,27 +293,16 @@ cdef class Registers:
 
     def sparse(self, Py_ssize_t bytes_max):
         """None where it would be longer, or a value is too great for it."""
-        cdef bytearray text = bytearray()
-        cdef int i = 0, run, length
-        while i < COUNT and len(text) <= bytes_max:
-            run = 1
-            while i + run < COUNT and self.values[i + run] == self.values[i]:
-                run += 1
+        cdef uint8_t[COUNT] text           # a register takes a byte at most
+        cdef uint8_t* to = text
+        cdef Run pending = Run(0, 0)
+        cdef int i
+        for i in range(COUNT):
             if self.values[i] > SPARSE_VALUE_MAX:
                 return None
-            i += run
-            if self.values[i - 1] == 0:
-                if run > 64:
-                    text.append(0x40 | (run - 1) >> 8)
-                    text.append((run - 1) & 0xff)
-                else:
-                    text.append(run - 1)
-                continue
-            while run:
-                length = min(run, 4)
-                text.append(0x80 | (self.values[i - 1] - 1) << 2 | length - 1)
-                run -= length
-        return None if len(text) > bytes_max else bytes(text)
+            to = add_run(to, &pending, Run(self.values[i], 1))
+        cdef Py_ssize_t size = put_run(to, pending) - &text[0]
+        return None if size > bytes_max else PyBytes_FromStringAndSize(<char*>text, size)
 
 
 def registers_in(bytes text):
@@ -178,8 +311,9 @@ def registers_in(bytes text):
     cdef const uint8_t* at = <const uint8_t*>PyBytes_AS_STRING(text) + HEADER_BYTES
     cdef const uint8_t* end = <const uint8_t*>PyBytes_AS_STRING(text) + PyBytes_GET_SIZE(text)
     cdef uint8_t* to = made.values
-    cdef int i, run, filled = 0
-    made.is_dense = text[4] == DENSE
+    cdef int i, filled = 0
+    cdef Run run
+    made.is_dense = text[ENCODING_AT] == DENSE
     if made.is_dense:
         for i in range(0, COUNT, 4):             # in three bytes
             to[i] = at[0] & 63
@@ -189,29 +323,22 @@ def registers_in(bytes text):
             at += 3
         return made
     while at < end:
-        if at[0] & 0x80:
-            run = (at[0] & 3) + 1
-        elif at[0] & 0x40:
-            if at + 1 == end:
-                raise ValueError(text)
-            run = ((at[0] & 0x3f) << 8 | at[1]) + 1
-        else:
-            run = at[0] + 1
-        if filled + run > COUNT:
-            raise ValueError(text)
-        if at[0] & 0x80:
-            memset(made.values + filled, (at[0] >> 2 & 31) + 1, run)
-        at += 1 if at[0] & 0x80 or not at[0] & 0x40 else 2
-        filled += run
+        run = take_run(&at, end, filled)
+        memset(to + filled, run.value, run.length)
+        filled += run.length
     if filled != COUNT:
-        raise ValueError(text)
+        raise ValueError("the runs of a sparse sketch do not add up")
     return made
 
 
-def is_sketch(bytes text):
-    """Whether a string begins as one and has the length of one."""
-    return (len(text) >= HEADER_BYTES and text[:4] == b"HYLL" and text[4] in (DENSE, SPARSE)
-            and (text[4] == SPARSE or len(text) == HEADER_BYTES + DENSE_BYTES))
+def is_sketch(bytes text not None):
+    return has_header(text, len(text))
+
+
+cdef bint has_header(const char* text, Py_ssize_t size) noexcept:
+    """Return whether a string begins as a sketch and has the length of one."""
+    return size >= HEADER_BYTES and memcmp(text, b"HYLL", 4) == 0 and (
+        text[ENCODING_AT] == SPARSE or (text[ENCODING_AT] == DENSE and size == HEADER_BYTES + DENSE_BYTES))
 
 
 cdef double sigma(double x) noexcept:

@@ -5,7 +5,6 @@ returns NotImplemented, before it has written anything, for every other form and
 The general handlers stay complete.
 """
 
-from cluster.atomic.keyspace_view cimport deadline_of
 from cluster.atomic.view cimport View
 from cluster.storage.keyspace cimport Keyspace
 from cluster.storage.shared cimport Shared
@@ -15,21 +14,18 @@ from cluster.versions.sibling cimport Sibling
 from cluster.versions.state cimport State, live
 from cluster.versions.summary cimport may_have_summary
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t, uint8_t
-from posix.strings cimport strcasecmp
-from resp_kv.resp.numbers cimport parse_integer, relative_deadline, write_number
+from resp_kv.resp.numbers cimport parse_integer, write_number
 from resp_kv.routing.execute cimport item_shortcuts
 
 from resp_kv.commands import load
 from resp_kv.resp.values import OK
 
 cdef enum Shortcut:
-    NONE, INCR, DECR, INCRBY, GET, SET, EXISTS, EXPIRE, PEXPIRE, PTTL, HSET, HMSET, HINCRBY, HGET, HMGET,
-    HGETALL, DEL, COUNT, REMOVE
+    NONE, HSET, HMSET, HINCRBY, HGET, HMGET, HGETALL, COUNT, REMOVE
 
 cdef dict by_handler = {load()[name].handler: shortcut for name, shortcut in {
-    b"incr": INCR, b"decr": DECR, b"incrby": INCRBY, b"get": GET, b"set": SET, b"exists": EXISTS,
-    b"expire": EXPIRE, b"pexpire": PEXPIRE, b"pttl": PTTL, b"hset": HSET, b"hmset": HMSET,
-    b"hincrby": HINCRBY, b"hget": HGET, b"hmget": HMGET, b"hgetall": HGETALL, b"del": DEL,
+    b"hset": HSET, b"hmset": HMSET,
+    b"hincrby": HINCRBY, b"hget": HGET, b"hmget": HMGET, b"hgetall": HGETALL,
     # Only for a key that is not there:
     b"hlen": COUNT, b"scard": COUNT, b"hdel": REMOVE, b"srem": REMOVE}.items()}
 
@@ -47,22 +43,11 @@ cpdef object run_shortcut(KeyspaceView keyspace, Command row, list args, node):
 
 
 cdef object reply_of(KeyspaceView keyspace, int shortcut, list args, node):
-    cdef int64_t step = 1 if shortcut == INCR else -1
-    if shortcut == INCRBY and not parse_integer(args[2], len(args[2]), &step):
-        return NotImplemented
-    if shortcut == INCR or shortcut == DECR or shortcut == INCRBY:
-        return add(keyspace, args[1], step)
-    if shortcut == SET:
-        return set_string(keyspace, args)
     if shortcut == HSET or shortcut == HMSET:
         reply = set_fields(keyspace, args)
         return reply if shortcut == HSET or reply is NotImplemented else OK
-    if shortcut == DEL:
-        return delete(keyspace, args[1:])
     if shortcut == HINCRBY:
         return add_to_field(keyspace, args)
-    if shortcut == EXPIRE or shortcut == PEXPIRE:
-        return expire(keyspace, args, b"ex" if shortcut == EXPIRE else b"px")
     return read(keyspace, shortcut, args)
 
 
@@ -80,98 +65,15 @@ cdef object read(KeyspaceView keyspace, int shortcut, list args):
 
 
 cdef object reply_from(View view, bytes stored, State state, Sibling shown, int shortcut, list args):
-    cdef int64_t deadline_ms
-    if shortcut == EXISTS:
-        return int(shown is not None) if len(args) == 2 else NotImplemented
-    if shortcut == PTTL:
-        view.inspect(stored)
-        if shown is None:
-            return -2
-        deadline_ms = deadline_of(state)
-        return max(0, deadline_ms - <int64_t>view.clock.now_ms) if deadline_ms else -1
     if shortcut == COUNT or shortcut == REMOVE:
         return 0 if shown is None else NotImplemented
-    if shortcut != GET:
-        if not is_small(state, view, c"h"):
-            return NotImplemented
-        if shortcut == HGETALL:
-            return {} if shown is None else live_items(state.head, view.clock.now_ms)
-        if shortcut == HGET:
-            return field_in(state, view, args[2])
-        return [field_in(state, view, field) for field in args[2:]]
-    if shown is not None and state.head is not None:
+    if not is_small(state, view, c"h"):
         return NotImplemented
-    note_read(view, stored)
-    return None if shown is None else shown.value
-
-
-cdef object add(KeyspaceView keyspace, bytes key, int64_t step):
-    cdef View view = keyspace.view
-    cdef bytes stored = keyspace.stored(key)
-    cdef State state = view.state(stored)
-    cdef Sibling shown = live(state, view.clock.now_ms)
-    cdef int64_t number = 0
-    cdef char[24] digits
-    if shown is not None and (
-            state.head is not None or not parse_integer(shown.value, len(shown.value), &number)):
-        return NotImplemented
-    if overflows(number, step):
-        return NotImplemented
-    cdef bytes value = digits[:write_number(digits, number + step)]
-    if len(key) + len(value) > view.pair_bytes_max:
-        return NotImplemented
-    note_read(view, stored)
-    view.replace(stored, value, False, 0 if shown is None else shown.deadline_ms, True)
-    return number + step
-
-
-cdef object set_string(KeyspaceView keyspace, list args):
-    """SET with NX, with EX or PX, or with both."""
-    cdef View view = keyspace.view
-    cdef bytes key = args[1], value = args[2], word, stored
-    cdef Py_ssize_t at = 3
-    cdef int64_t deadline_ms = 0
-    cdef bint if_absent = False
-    while at < len(args):
-        word = args[at]
-        if len(word) == 2 and strcasecmp(word, b"nx") == 0:
-            if_absent, at = True, at + 1
-            continue
-        if deadline_ms or at + 1 == len(args):
-            return NotImplemented
-        deadline_ms = relative_deadline(word, len(word), args[at + 1], len(args[at + 1]), view.clock.now_ms)
-        if not deadline_ms:
-            return NotImplemented
-        at += 2
-    if len(key) + len(value) > view.pair_bytes_max:
-        return NotImplemented
-    if if_absent:
-        stored = keyspace.stored(key)
-        if live(view.state(stored), view.clock.now_ms) is not None:
-            return NotImplemented if view.state(stored).head is not None else note_read(view, stored)
-        note_read(view, stored)
-    keyspace.store(key, value, deadline_ms, False)
-    return OK
-
-
-cdef object note_read(View view, bytes stored):
-    """The command has seen the value of a string, so what it writes there is causal."""
-    view.valued[stored] = True
-
-
-cdef object expire(KeyspaceView keyspace, list args, const char* unit):
-    cdef View view = keyspace.view
-    cdef int64_t deadline_ms = relative_deadline(unit, 2, args[2], len(args[2]), view.clock.now_ms)
-    if len(args) != 3 or not deadline_ms:
-        return NotImplemented
-    cdef bytes stored = keyspace.stored(args[1])
-    cdef State state = view.state(stored)
-    cdef Sibling shown = live(state, view.clock.now_ms)
-    if shown is None or state.head is not None:
-        return NotImplemented
-    note_read(view, stored)
-    view.annotate(stored, shown.hlc, shown.actor, deadline_ms)
-    return 1
+    if shortcut == HGETALL:
+        return {} if shown is None else live_items(state.head, view.clock.now_ms)
+    if shortcut == HGET:
+        return field_in(state, view, args[2])
+    return [field_in(state, view, field) for field in args[2:]]
 
 
 cdef object set_fields(KeyspaceView keyspace, list args):
@@ -214,18 +116,6 @@ cdef object add_to_field(KeyspaceView keyspace, list args):
     view.write_head(stored, state, change(state.head, c"h", {field: value}, view.clock.now_ms,
                                           view.stamp_above(state), view.actor, (field,)))
     return number + step
-
-
-cdef object delete(KeyspaceView keyspace, list keys):
-    cdef Py_ssize_t count = 0
-    keyspace.need(keys)
-    for key in keys:
-        if keyspace.shown(key) is not None:
-            keyspace.delete(key)
-            count += 1
-        elif keyspace.has_value(key):
-            keyspace.delete(key)
-    return count
 
 
 cdef bint is_small(State state, View view, uint8_t tag) except -1:

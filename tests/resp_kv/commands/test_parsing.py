@@ -27,10 +27,3 @@ def test_everything_else(text):
     (-100, -100, 5, (0, 0)), (5, 9, 5, None)])
 def test_clamped_ranges(start, end, length, within):
     assert parsing.clamped_range(start, end, length) == within
-
-
-def test_crossed_ranges():
-    assert parsing.crossed(-1, -2)
-    assert not parsing.crossed(-2, -1)
-    assert not parsing.crossed(-1, 0)
-    assert not parsing.crossed(3, 2)

@@ -57,3 +57,22 @@ def test_a_dense_one_is_changed_in_place_as_it_would_be_as_a_whole(rig):
         assert rig.run("PFADD", "dense", number) == changed
         assert registers_in(rig.run("GET", "dense")).dense() == whole.dense()
     assert rig.run("PFADD", "dense", *range(20_400)) == 0
+
+
+def test_a_sparse_one_is_changed_in_place_as_it_would_be_as_a_whole(rig):
+    """It goes on until the sketch has become dense."""
+    whole = Registers()
+    for number in range(0, 2400, 3):
+        elements = [b"%d" % (number + step) for step in range(1 + number % 4)]
+        changed = any([whole.add(element) for element in elements])
+        assert rig.run("PFADD", "k", *elements) == changed
+        assert rig.run("GET", "k") == whole.stored(3000)
+        assert rig.run("PFCOUNT", "k") == whole.estimate()
+    assert rig.run("STRLEN", "k") == 12_304
+
+
+@pytest.mark.parametrize("runs", [b"\x7f\xfe", b"\x7f\xff\x00", b"\x7f\xfe\x40", b"\x80" * 5000])
+def test_damaged_runs_are_refused(rig, runs):
+    rig.run("SET", "k", b"HYLL\1" + bytes(11) + runs)
+    for words in (["PFADD", "k"], ["PFADD", "k", "a"], ["PFCOUNT", "k"], ["PFCOUNT", "k", "k"]):
+        assert str(rig.run(*words)) == "INVALIDOBJ Corrupted HLL object detected"

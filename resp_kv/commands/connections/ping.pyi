@@ -1,0 +1,3 @@
+from resp_kv.commands.call import CompiledHandler
+
+PING: CompiledHandler

@@ -1,0 +1,6 @@
+from resp_kv.commands.call import CompiledHandler
+
+DAMAGED: str
+NO_SKETCH: str
+PFADD: CompiledHandler
+PFCOUNT: CompiledHandler

@@ -6,6 +6,7 @@ same row, so what is documented is what runs.
 
 from inspect import isgeneratorfunction
 
+from cpython.object cimport PyObject_GenericSetAttr
 from resp_kv.commands.call cimport CompiledHandler
 
 
@@ -52,17 +53,14 @@ cdef class Command:
         self.subcommands = {}
         self.is_container = False
         self.plain = PLAIN_GET if name == "get" else PLAIN_SET if name in PLAIN_SETS else NOT_PLAIN
-        self.set_handler(handler)
+        use_handler(self, handler)
 
-    def set_handler(self, handler):
-        """Replace what the command does, also for callers that would run its compiled body directly."""
-        self.handler, self.body, self.deferrable = handler, NULL, False
-        if type(handler) is CompiledHandler:
-            self.body, self.deferrable = <Body>(<CompiledHandler>handler).body, handler.deferrable
-
-    @property
-    def is_compiled(self):
-        return self.body != NULL
+    def __setattr__(self, name, value):
+        """A new `handler` also replaces the compiled body, which many callers run directly."""
+        if name == "handler":
+            use_handler(self, value)
+        else:
+            PyObject_GenericSetAttr(self, name, value)
 
     cpdef bint arity_fits(self, Py_ssize_t count):
         return count == self.arity if self.arity >= 0 else count >= -self.arity
@@ -106,3 +104,10 @@ cdef class Command:
         self.calls = self.nsec = self.rejected_calls = self.failed_calls = 0
         for i in range(LATENCY_BUCKETS):
             self.buckets[i] = 0
+
+
+cdef int use_handler(Command row, handler) except -1:
+    row.handler, row.body, row.deferrable = handler, NULL, False
+    if type(handler) is CompiledHandler:
+        row.body, row.deferrable = <Body>(<CompiledHandler>handler).body, handler.deferrable
+    return 0

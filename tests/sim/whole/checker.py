@@ -12,72 +12,114 @@ The search goes depth first, and tries the operation with the earliest reply fir
 right. It remembers where it has been. It does not branch at a read that fits, nor at an operation that shares
 no key with any that could precede it: some valid order begins with these, if there is one at all.
 
+After a stall, dozens of operations are concurrent, and a wrong step may show only much later. So a longer
+search is *guided*: it takes a step only if the rest of the history still has an order for each family of
+keys by itself. These searches are far smaller, and each step concerns few of them.
+
 The last operations of a broken connection could take effect until the end, and would double the search for
-that long. So the first attempt assumes that they are settled once a later operation has succeeded.
+that long. So all attempts but the last assume that they are *settled* once a later write has succeeded.
 
 Sources: Wing and Gong, "Testing and Verifying Concurrent Objects", 1993; Lowe, "Testing for Linearizability",
 2017; Godefroid, "Partial-Order Methods for the Verification of Concurrent Systems", 1996.
 """
 
 from collections import defaultdict
+from contextlib import suppress
+from itertools import accumulate
 from math import inf
 
 from tests.sim.history import NO, OK
 from tests.sim.transactions.checker import Anomaly
 from tests.sim.whole.model import Database
+from tests.sim.whole.operation import FAMILY_BITS
 
-STATES_MAX = 100_000
+STATES_MAX = 200_000            # of one Search
+UNGUIDED_STATES = 2             # for each operation
 SHOWN_BEFORE = 8                # operations of the same keys that an anomaly names
+
+
+class GivenUp(Exception):
+    """A Search has met too many states."""
 
 
 def check_linearizable(operations):
     """`operations` are in the order in which they were sent. Raises Anomaly."""
-    relevant = [one for one in operations
-                if one.result == OK or (one.result != NO and (one.writes or one.is_watch))]
-    if Search(relevant, settles=True).succeeds():
-        return
-    search = Search(relevant, settles=False)
-    if not search.succeeds():
-        raise search.anomaly()
+    by_connection = defaultdict(list)
+    for operation in operations:
+        if operation.result == OK or (operation.result != NO and (operation.writes or operation.is_watch)):
+            by_connection[operation.connection].append(operation)
+    chains = list(by_connection.values())
+    settled = due_times(chains, lambda last: settled_us(last, operations))
+    with suppress(GivenUp):
+        if Search(chains, settled, min(STATES_MAX, UNGUIDED_STATES * len(operations))).succeeds():
+            return
+    with suppress(GivenUp):
+        if GuidedSearch(chains, settled, STATES_MAX).succeeds():
+            return
+    search = GuidedSearch(chains, due_times(chains, lambda last: inf), STATES_MAX)
+    try:
+        for part in (*[guide.search for guide in search.guides], search):
+            if not part.succeeds():
+                raise part.anomaly("no order explains")
+    except GivenUp as error:
+        raise error.args[0].anomaly("the search finds no order for") from None
+
+
+def due_times(chains, due_of_last):
+    """Return for each operation the time after which all that begin follow it, in the shape of `chains`."""
+    return [list(accumulate([one.done_us for one in reversed(chain)], min,
+                            initial=due_of_last(chain[-1])))[:0:-1] for chain in chains]
+
+
+def settled_us(last, operations):
+    """Return when the first write succeeded that began after the last operation of a connection had ended."""
+    if last.result == OK:
+        return last.end_us
+    return min([one.done_us for one in operations if one.writes and one.start_us > last.end_us], default=inf)
 
 
 class Search:
     """A state is a Database, and the position of the next operation in each of the `chains`."""
 
-    def __init__(self, operations, settles):
-        by_connection = defaultdict(list)
-        for operation in operations:
-            by_connection[operation.connection].append(operation)
-        self.chains = list(by_connection.values())
-        self.due_us = {}                   # operation -> all that begin after this follow it
-        for chain in self.chains:
-            due_us = settled_us(chain[-1], operations) if settles else inf
-            for operation in reversed(chain):
-                due_us = self.due_us[operation] = min(due_us, operation.done_us)
-        self.seen = set()
+    def __init__(self, chains, due_us, states_max):
+        self.chains, self.due_us, self.states_max = chains, due_us, states_max
+        self.verdicts = {}                 # state -> whether the rest of the history has an order
         self.furthest = -1, None, None, None
 
     def succeeds(self):
-        """Return False if there is no order, or none within STATES_MAX states."""
-        stack = [iter([(Database(), (0,) * len(self.chains), None)])]
-        while stack and len(self.seen) < STATES_MAX:
+        return self.can_finish(Database(), (0,) * len(self.chains))
+
+    def can_finish(self, database, positions):
+        """Raises GivenUp."""
+        stack, names = [iter([(database, positions, None)])], []
+        while stack:
             if (state := next(stack[-1], None)) is None:
                 stack.pop()
+                del names[-1:]
                 continue
-            database, positions, path = state
-            heads = [(self.due_us[chain[position]], number, chain[position])
-                     for number, (chain, position) in enumerate(zip(self.chains, positions))
-                     if position < len(chain)]
-            heads.sort()
-            if not heads or heads[0][0] == inf:
+            name = state[1], state[0].frozen()
+            verdict = self.verdicts.get(name)
+            if verdict is False:
+                continue
+            if verdict or not (ready := self.ready_at(state[1])):
+                self.verdicts.update(dict.fromkeys(names, True))
                 return True
-            if (name := (positions, database.frozen())) not in self.seen:
-                self.seen.add(name)
-                ready = [(number, one) for _, number, one in heads if one.start_us <= heads[0][0]]
-                if len(stack) > self.furthest[0]:
-                    self.furthest = len(stack), database, ready, path
-                stack.append(self.successors(state, self.worth_trying(ready, database, positions)))
+            if len(self.verdicts) >= self.states_max:
+                raise GivenUp(self)
+            self.verdicts[name] = False
+            if len(stack) > self.furthest[0]:
+                self.furthest = len(stack), state[0], ready, state[2]
+            names.append(name)
+            stack.append(self.successors(state, self.worth_trying(ready, state[0], state[1])))
         return False
+
+    def ready_at(self, positions):
+        """Return (chain, operation) for those that may come next; none if no more have to."""
+        heads = sorted([(due_us[position], number, chain[position]) for number, (chain, due_us, position)
+                        in enumerate(zip(self.chains, self.due_us, positions)) if position < len(chain)])
+        if not heads or heads[0][0] == inf:
+            return []
+        return [(number, operation) for _, number, operation in heads if operation.start_us <= heads[0][0]]
 
     def worth_trying(self, ready, database, positions):
         for number, operation in ready if len(ready) > 1 else ():
@@ -89,7 +131,7 @@ class Search:
 
     def has_rival(self, own, operation, positions):
         """Return whether an operation of another chain could come first, and matter to this one."""
-        due_us = self.due_us[operation]
+        due_us = self.due_us[own][positions[own]]
         for number, (chain, position) in enumerate(zip(self.chains, positions)):
             while number != own and position < len(chain) and chain[position].start_us <= due_us:
                 if operation.conflicts(chain[position]):
@@ -98,33 +140,62 @@ class Search:
         return False
 
     def successors(self, state, candidates):
+        """Yield (database, positions, the operations so far as a linked list)."""
         database, positions, path = state
         for number, operation in candidates:
             following = (*positions[:number], positions[number] + 1, *positions[number + 1:])
-            if operation.result != OK:
+            if operation.result != OK and self.is_promising(operation, database, following):
                 yield database, following, path
             changed = database.copy()
-            if operation.run_on(changed) == operation.reply or operation.result != OK:
+            fits = operation.run_on(changed) == operation.reply or operation.result != OK
+            if fits and self.is_promising(operation, changed, following):
                 yield changed, following, (operation, path)
 
-    def anomaly(self):
+    def is_promising(self, operation, database, positions):
+        return True
+
+    def anomaly(self, verdict):
         """Name the operations at which the longest valid beginning of an order ends, after the last ones of
         their keys."""
         _, database, ready, path = self.furthest
-        stuck = [one for _, one in ready if one.result == OK and one.run_on(database.copy()) != one.reply]
+        ready = [one for _, one in ready]
+        stuck = [one for one in ready if one.result == OK and one.run_on(database.copy()) != one.reply]
         before = []
         while path is not None and len(before) < SHOWN_BEFORE:
             operation, path = path
-            if any(operation.reads & one.reads for one in stuck):
+            if any(operation.reads & one.reads for one in stuck or ready):
                 before.insert(0, operation)
-        verdict = "no order explains" if len(self.seen) < STATES_MAX else "the search finds no order for"
         expected = ", ".join(f"#{one.number} (Redis answers {repr(one.run_on(database.copy()))[:300]})"
-                             for one in stuck)
-        return Anomaly(f"{verdict} {expected}", *before, *stuck)
+                             for one in stuck or ready)
+        return Anomaly(f"{verdict} {expected}", *before, *ready)
 
 
-def settled_us(last, operations):
-    """Return when the first operation succeeded that began after the last one of a connection had ended."""
-    if last.result == OK:
-        return last.end_us
-    return min([one.done_us for one in operations if one.writes and one.start_us > last.end_us], default=inf)
+class GuidedSearch(Search):
+    def __init__(self, chains, due_us, states_max):
+        super().__init__(chains, due_us, states_max)
+        used = {family for chain in chains for one in chain for words in one.commands
+                for family in FAMILY_BITS if family + "0" in words or family + "1" in words}
+        self.guides = [Guide(self, family) for family in sorted(used)]
+
+    def is_promising(self, operation, database, positions):
+        return all(guide.can_finish(database, positions) for guide in self.guides
+                   if operation.reads & FAMILY_BITS[guide.family])
+
+
+class Guide:
+    """The search among the parts of a history's operations that concern one family of keys."""
+
+    def __init__(self, whole, family):
+        parts = [[operation.part_for(family) for operation in chain] for chain in whole.chains]
+        self.family = family
+        self.numbers = [number for number, chain in enumerate(parts) if any(chain)]
+        self.positions = [list(accumulate(map(bool, chain), initial=0)) for chain in parts]
+        self.search = Search(
+            [list(filter(None, parts[number])) for number in self.numbers],
+            [[due_us for due_us, part in zip(whole.due_us[number], parts[number]) if part]
+             for number in self.numbers], whole.states_max)
+
+    def can_finish(self, database, positions):
+        """Return whether there is an order from a state of the whole search."""
+        return self.search.can_finish(database.part_for(self.family), tuple(
+            [self.positions[number][positions[number]] for number in self.numbers]))

@@ -64,6 +64,11 @@ class Database:
     def copy(self):
         return Database(self.entries, self.watches, self.now_ms)
 
+    def part_for(self, family):
+        """Return the database of the keys that begin with a letter."""
+        return Database([item for item in self.entries.items() if item[0][0] == family],
+                        [item for item in self.watches.items() if item[1][0][0] == family], self.now_ms)
+
     def frozen(self):
         return frozenset(self.entries.items()), frozenset(self.watches)
 

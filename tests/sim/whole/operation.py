@@ -1,6 +1,6 @@
 """What a client of a whole database does in one step: a command, a script, a transaction or a WATCH."""
 
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from math import inf
 
@@ -13,6 +13,7 @@ READS = frozenset("""EXISTS TYPE PEXPIRETIME KEYS DBSIZE GET MGET HGET HGETALL H
 OF_ALL_KEYS = ("KEYS", "DBSIZE", "FLUSHDB")
 KEYS = tuple(letter + digit for letter in "snhelzx" for digit in "01")
 BITS = {key: 1 << number for number, key in enumerate(KEYS)}
+FAMILY_BITS = {key[0]: BITS[key[0] + "0"] | BITS[key[0] + "1"] for key in KEYS}
 EVERY_KEY = sum(BITS.values())
 FAILURES = ("NOQUORUM ", "TIMEOUT ", "CLUSTERDOWN ", "REFILLING ", "LOADING ", "TRYAGAIN ")
 RUN_LINES = """
@@ -53,9 +54,8 @@ class Operation:
 
     def __post_init__(self):
         for words in self.commands:
-            keys = EVERY_KEY if words[0] in OF_ALL_KEYS else sum({BITS.get(word, 0) for word in words})
-            self.reads |= keys
-            self.writes |= 0 if words[0] in READS else keys
+            self.reads |= keys_of(words)
+            self.writes |= 0 if words[0] in READS else keys_of(words)
         if self.form is Form.TIME:
             self.reads = self.writes = EVERY_KEY
         if self.watch is not None:
@@ -69,7 +69,7 @@ class Operation:
 
     @property
     def is_watch(self):
-        return self.commands[0][0] == "WATCH"
+        return self.form is Form.COMMAND and self.commands[0][0] == "WATCH"
 
     @property
     def done_us(self):
@@ -78,6 +78,26 @@ class Operation:
 
     def conflicts(self, other):
         return self.writes & other.reads or self.reads & other.writes
+
+    def part_for(self, family):
+        """Return what it does and shows of the keys of one family, or None. Each command and each WATCH has
+        keys of one family, or all keys. A part may be possible where the whole is not, never the reverse."""
+        bits = FAMILY_BITS[family]
+        if self.form is Form.TIME:
+            return self
+        kept = [number for number, words in enumerate(self.commands)
+                if keys_of(words) & bits and words[0] != "DBSIZE"]
+        watch = self.watch if self.watch is not None and self.watch.reads & bits else None
+        is_aborted = self.watch is not None and self.result == OK and self.reply is None
+        if watch is None and (is_aborted or not kept):
+            return None
+        reply = self.reply
+        if self.form is Form.COMMAND:
+            reply = part_of_reply(self.commands[0], reply, family)
+        elif isinstance(reply, list):
+            reply = [part_of_reply(self.commands[number], reply[number], family) for number in kept]
+        part = replace(self, commands=[self.commands[number] for number in kept], watch=watch, reply=reply)
+        return part if part.result == OK or part.writes or part.is_watch or watch else None
 
     def requests(self):
         """Return the commands that a client sends for it."""
@@ -114,3 +134,12 @@ class Operation:
         if self.watch is not None and database.watches.pop(self.watch.number, None) is None:
             return None
         return [database.run(words) for words in self.commands]
+
+
+def keys_of(words):
+    return EVERY_KEY if words[0] in OF_ALL_KEYS else sum({BITS.get(word, 0) for word in words})
+
+
+def part_of_reply(words, reply, family):
+    is_listing = words[0] == "KEYS" and isinstance(reply, list)
+    return [key for key in reply if key[:1] == family] if is_listing else reply

@@ -61,7 +61,11 @@ def whole(seed, layout=None):
         options.has_true_clocks, options.offset_ms, options.drift = True, 0, 0
     else:
         options.extreme_clocks = random.random() < 0.5
-    if not is_stormy:                      # as with TCP, no frame is lost while its link stands
+    options.loss = options.doubles = options.stragglers = 0
+    if is_stormy:                          # a lost frame stalls a run for seconds, so they are rare
+        options.loss, options.stragglers = random.choice(((0, 0), (0, 0), (0, 0.02), (0.005, 0)))
+        options.doubles, options.straggler_ms = random.choice((0, 0.05)), 200
+    else:                                  # as with TCP, no frame is lost while its link stands
         options.ordered, options.resent, options.slow_syncs, options.write_ms = True, 1, 0, 2000
     draw_faults(options, random)
     return options

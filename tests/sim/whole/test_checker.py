@@ -90,9 +90,11 @@ def test_a_search_that_is_given_up_is_a_failure(monkeypatch):
         check_linearizable(VALID["concurrent writes in any order"])
 
 
-def test_the_search_agrees_with_trying_every_order():
+@pytest.mark.parametrize("unguided_states", [0, 100])
+def test_the_search_agrees_with_trying_every_order(unguided_states, monkeypatch):
+    monkeypatch.setattr(checker, "UNGUIDED_STATES", unguided_states)
     verdicts = []
-    for seed in range(300):
+    for seed in range(200):
         history = random_history(Random(seed))
         verdicts.append(has_some_order(history))
         try:
@@ -101,7 +103,7 @@ def test_the_search_agrees_with_trying_every_order():
             assert not verdicts[-1], history
         else:
             assert verdicts[-1], history
-    assert 50 < sum(verdicts) < 250
+    assert 30 < sum(verdicts) < 170
 
 
 def random_history(random):

@@ -15,7 +15,7 @@ FAMILIES = {                               # (reads, writes)
     "s": (("GET K", "GET K", "GET K", "MGET K L"),
           ("SET K V", "SET K V", "SET K V", "SET K V NX", "SET K V XX", "SET K V GET", "SET K V KEEPTTL",
            "SET K V PXAT D", "MSET K V L V", "APPEND K V", "APPEND K V", "GETDEL K")),
-    "n": (("GET K", "MGET K L s0"), ("INCR K", "INCR K", "INCRBY K N", "SET K N")),
+    "n": (("GET K", "MGET K L"), ("INCR K", "INCR K", "INCRBY K N", "SET K N")),
     "h": (("HGET K M", "HGETALL K", "HGETALL K", "HLEN K"),
           ("HSET K M V", "HSET K M V", "HSET K MANY", "HSETNX K M V", "HINCRBY K sum N", "HDEL K M M")),
     "e": (("SMEMBERS K", "SMEMBERS K", "SISMEMBER K M", "SCARD K", "SINTER K L"),
@@ -54,8 +54,8 @@ class Workload:
             return self.operation(Form.SCRIPT, self.commands(write_share),
                                   declared=self.random.choice((0, 1, 9, 9)))
         if chance > 0.88 and write_share and not watch:
-            keys = [key for key in self.keys if key[0] != "x"]     # some changes of a stream break no watch
-            watched = self.random.sample(keys, self.random.randint(1, 2))
+            family = self.draw_family()
+            watched = self.random.sample((family + "0", family + "1"), self.random.randint(1, 2))
             return self.operation(Form.COMMAND, [("WATCH", *watched)])
         return self.operation(Form.COMMAND, [self.command(write_share)])
 
@@ -84,11 +84,14 @@ class Workload:
         if not is_write and chance < LISTING_SHARE:
             return random.choice((("KEYS", "*"), ("DBSIZE",)))
         family = random.choice(self.options.families)
-        key, other = (family + digit for digit in random.choice(("01", "01", "10")))
-        if family != "x" and random.random() < STRAY_SHARE:
-            key = random.choice([one for one in self.keys if one != other])
+        letter = self.draw_family() if family != "x" and random.random() < STRAY_SHARE else family
+        key, other = (letter + digit for digit in random.choice(("01", "01", "10")))
         templates = OF_ANY_KEY if chance > 1 - ANY_KEY_SHARE else FAMILIES[family]
         return self.filled(random.choice(templates[is_write]), key, other)
+
+    def draw_family(self):
+        """Return one to watch or to get stray commands. Not all changes of a stream break a watch."""
+        return self.random.choice(self.options.families.replace("x", ""))
 
     def filled(self, template, key, other):
         words = []

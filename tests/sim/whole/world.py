@@ -113,7 +113,6 @@ class WholeWorld(World):
     def heal(self):
         self.faults.heal()
         self.await_replies()
-        self.moves.settle()
         for machine in self.in_service:
             self.audit(machine)
 

@@ -120,12 +120,14 @@ cdef class Fields:
         return <object>item_at(place).text, <object>item_at(place).value
 
     cdef tuple scan_few(self, list pairs, uint64_t cursor, Py_ssize_t count):
-        cdef list found = [(name_hash(name) >> CURSOR_SHIFT, name, value) for name, value in pairs]
         cdef bint short = True
         cdef Py_ssize_t end = 0
-        for _, name, value in found:
+        for name, value in pairs:
             if len(name) > SHORT_BYTES or (type(value) is bytes and len(value) > SHORT_BYTES):
                 short = False
+        if short and cursor == 0:
+            return 0, pairs
+        cdef list found = [(name_hash(name) >> CURSOR_SHIFT, name, value) for name, value in pairs]
         if not short:
             found.sort()
         found = [item for item in found if item[0] >= cursor]

@@ -38,7 +38,6 @@ ROUTES = {
     Route.FLUSH: "flushall flushdb",
 }
 TRAITS = {
-    Trait.READS_FIELDS: "hget hgetall hmget",
     Trait.BLIND: "del mset psetex set setex unlink",
     Trait.DECIDES: "delex delifeq hsetnx msetnx renamenx setnx watch",
     Trait.CONDITIONAL: "hsetex set",

@@ -9,11 +9,9 @@ Nothing here decides anything. It looks at two places below the router:
 from contextlib import contextmanager
 from functools import partial
 
-from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.placement.keys import DATABASE_AT, RECEIPTS
 from cluster.storage.keyspace import Keyspace
 from cluster.versions.state import State, from_record, winner
-from resp_kv.routing.execute.shortcuts import run_shortcut
 from tests.sim.checkers import check_alive
 from tests.sim.clock import EPOCH_MS
 from tests.sim.elements import observed as elements
@@ -163,17 +161,6 @@ class WithKeyspace:
         return getattr(self.client, name)
 
 
-def run_as_usual(row, handler, client, args):
-    """Run a command by its compiled shortcut, if it has one. A row that is being watched has none."""
-    watching, row.handler = row.handler, handler
-    try:
-        is_usual = type(client.keyspace) is KeyspaceView
-        reply = run_shortcut(client.keyspace, row, args, client.node) if is_usual else NotImplemented
-        return handler(client, args) if reply is NotImplemented else reply
-    finally:
-        row.handler = watching
-
-
 class Witness:
     """A handler may be run several times for one command; only the last run can take effect."""
 
@@ -197,7 +184,7 @@ class Witness:
         operation, keyspace = self.world.operations[client.db], client.keyspace
         if operation.kind != "GET" and (other := self.world.canary.keyspace(keyspace)) is not keyspace:
             client = WithKeyspace(client, other)
-        call = partial(run_as_usual, row, self.world.canary.handler(row, handler), client, args)
+        call = partial(self.world.canary.handler(row, handler), client, args)
         if operation.key.options.elements_max:
             return elements.observe(operation, self.world.running, client, call)
         if operation.kind == "GET":

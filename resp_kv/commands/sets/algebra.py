@@ -1,5 +1,7 @@
 """Several sets as one: intersection, union, difference, and the same kept under a key."""
 
+from itertools import chain
+
 from cluster.collections.set import Set
 from resp_kv.commands import elements
 from resp_kv.commands.sets.sets import set_command
@@ -13,7 +15,10 @@ SOURCES = arg("key", "key", key_spec=1, flags=["multiple"])
 
 def intersection(sets):
     smallest, *others = sorted(sets, key=len)
-    return [member for member in smallest.members() if all(member in other for other in others)]
+    members = smallest.members()
+    for other in others:
+        members = [member for member in members if member in other]
+    return members
 
 
 def count_common(collections, limit):
@@ -34,7 +39,7 @@ def count_common(collections, limit):
 
 
 def union(sets):
-    return list(dict.fromkeys(member for set_ in sets for member in set_.members()))
+    return list(dict.fromkeys(chain.from_iterable(set_.members() for set_ in sets)))
 
 
 def difference(sets):

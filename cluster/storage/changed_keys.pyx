@@ -1,15 +1,18 @@
 """Which keys of a replica have changed, whoever has changed them: a command, a hint or repair.
 
 Clients that wait for keys *heed* those, and hear how new each is. Client-side caching *watches* all keys, and
-hears only their names. A write pays one look into a small table while nobody does either.
+hears which of the writes a leader announces. A write pays one look into a small table while nobody does
+either.
 """
 
-from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, is_item_database
+from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, WHOLE, is_item_database
+from cluster.versions.row cimport LOG_ACTOR
 
 EVERYTHING = b""
+UNANNOUNCED = 0, 0
 cdef enum:
     BUCKET_AT = 2              # in a stored key
-    TOUCHED_MAX = 10_000
+    TOUCHED_MAX = 200_000
 
 
 cdef class ChangedKeys:
@@ -23,15 +26,17 @@ cdef class ChangedKeys:
             self.changed[key[:key_bytes]] = row.hlc, bool(row.tombstone)
         if self.touched is not None and <uint8_t>key[0] < SLOTS >> 8 and (
                 not is_item_database(<uint8_t>key[DATABASE_AT]) and <uint8_t>key[DATABASE_AT] != RECEIPTS):
-            self.touched[key[:key_bytes]] = None
+            stored = key[:key_bytes]
+            if self.touched.get(stored) is not UNANNOUNCED:
+                self.touched[stored] = note_of(key, row)
             if len(self.touched) > TOUCHED_MAX:
-                self.touched = {EVERYTHING: None}
+                self.touched = {EVERYTHING: UNANNOUNCED}
         return 0
 
     cdef int note_sweep_of(self, int database, uint64_t hlc) except -1:
         self.changed.update({key: (hlc, True) for key in self.heeded if key[DATABASE_AT] == database})
         if self.touched is not None:
-            self.touched[EVERYTHING] = None
+            self.touched[database] = hlc, 0
         return 0
 
     def heed(self, bytes key):
@@ -58,6 +63,20 @@ cdef class ChangedKeys:
             self.touched = {} if wanted else None
 
     def take_touched(self):
-        """[stored key, ...] of what was written since this was last asked. EVERYTHING stands for all keys."""
+        """Return {stored key: (hlc, deadline_ms)} of what was written since this was last asked, with
+        UNANNOUNCED for a write that went through no commit log. In place of a key, a number stands for the
+        flush of that database, and EVERYTHING for all keys."""
         touched, self.touched = self.touched, {}
-        return list(touched)
+        return touched
+
+    def note_merge(self, bytes key):
+        """What was just merged into a stored key came from no commit log, even if the greatest dot did."""
+        if key in self.touched:
+            self.touched[key] = UNANNOUNCED
+
+
+cdef tuple note_of(const char* key, const Row* row):
+    """A new deadline of a plain write keeps that write's actor, whether it was logged or not."""
+    if not row.actor & 1 and row.annotation and (row.actor & LOG_ACTOR or <uint8_t>key[DATABASE_AT] >= WHOLE):
+        return max(row.hlc, row.annotation), row.deadline_ms
+    return (row.hlc, row.deadline_ms) if row.actor & LOG_ACTOR else UNANNOUNCED

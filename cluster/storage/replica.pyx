@@ -48,7 +48,7 @@ from cluster.placement.keys import can_have_items, items_database
 from cluster.placement.keys cimport DATABASE_AT, is_item_database, is_stored_key, owner_of
 from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
-from cluster.versions.row cimport newest_in
+from cluster.versions.row cimport LOG_ACTOR, newest_in
 from cluster.versions.head cimport is_head
 from cluster.versions.joining cimport without_late, without_replaced, without_ripe
 from cluster.versions.purging cimport credible, is_below, is_outlived
@@ -163,7 +163,12 @@ cdef class Replica(ChangedKeys):
         if answer == PENDING:
             return COLD
         self.writes += 1
-        return self.merge_in(key, key_bytes, &there if answer == FOUND else NULL, row)
+        cdef uint64_t stored = self.stored
+        answer = self.merge_in(key, key_bytes, &there if answer == FOUND else NULL, row)
+        if self.touched is not None and self.stored != stored and (
+                self.absorbing or not row.actor & LOG_ACTOR):
+            self.note_merge(key[:key_bytes])
+        return answer
 
     cdef int note_arrival(self, const Row* row) except -1:
         """A read repair or a hint may bring what a running round has still to pass on (`note_stored`)."""

@@ -40,6 +40,12 @@ def propagate(client: Any) -> Generator[int, None, None]:
         yield from calls.call(client, [b"PING"])
 
 
+def confirm_when_propagated(client: Any) -> None:
+    """Like `propagate`, but only the reply waits: the client's next commands take effect at once."""
+    if client.may_wait and (calls := calls_of(client)):
+        calls.hold_replies(client)
+
+
 def for_their_clients(client: Any, args: list[bytes]) -> Generator[int, None, list[bytes]]:
     """Run a CLIENT command on the other nodes, and return the encoded replies that are no errors. A cluster
     client asks each node itself, so nothing is run for it."""

@@ -45,12 +45,12 @@ cdef class Called(Shortcut):
         except NeedsDisk:
             return 0
         except (CommandError, StoreError) as error:
-            row.failed_calls += 1
+            self.run.count_failure(row, error.text, True)
             self.reply.truncate(0)
             self.reply.error(error.text)
             return 1
         finally:
             client.argv, client.argc, client.reply, client.keyspace = argv, argc, before, keyspace
-        row.calls += 1
+        self.run.count_call(row)
         self.run.wrote = self.run.wrote or row.is_write
         return 1

@@ -11,6 +11,7 @@ of replies (routing/pipeline/reply_queue.pyx), and the next command may run if i
     owed by       may run meanwhile
     the disk      compiled reads; so a client always sees its own writes in its own order
     replicas      commands with keys, unless theirs are under way (pipeline.pyx); whole transactions
+    a Barrier     all commands (session.pyx)
 
 A command that cannot finish now leaves the connection waiting: its bytes stay unread, and `resume` runs it
 again from the start. That is safe because handlers read before they write (commands/table.py).
@@ -58,6 +59,7 @@ from resp_kv.commands.scripts.pausing import busy_error, is_paused_as_write
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
 from resp_kv.dispatch.resolving import ONLY_LISTENING, RUN_AT_ONCE, WHILE_LISTENING, call, resolve
+from resp_kv.dispatch.session import Barrier
 from resp_kv.resp.values import BLOCKED, NO_REPLY, QUEUED
 
 log = logging.getLogger("resp_kv.dispatch.connection")
@@ -198,7 +200,7 @@ cdef class Connection(Session):
         cdef Command row = self.index.find(self.argv[0].text, self.argv[0].size)
         cdef int outcome
         if self.replies.count:
-            if not self.may_follow(row):
+            if not (self.may_follow(row) or type(self.replies.last) is Barrier):
                 return self.wait_for_replies()
             self.reply = self.replies.end()
         if (row is None or (not self.traffic.replicated and body_of(row) == NULL)
@@ -325,15 +327,16 @@ cdef class Connection(Session):
                         return self.wait(WAIT_ROOM)
                 self.last_row = row        # CLIENT LIST shows itself
                 ran = True
-                if self.tracked and self.traffic.replicated:
-                    self.node.observers.will_read(self, row, args)
                 value = self.node.router.start(self, row, args) \
                     if self.traffic.replicated else LOCAL
                 if value is STARTED:
                     if mode == "skip":
                         self.reply_mode = "on"
+                    if self.tracked:
+                        self.node.observers.command_ended(self, row)
                     return self.took(row, args)
-                if value is WAIT or (self.replies.count and value is not HERE):
+                if value is WAIT or (
+                        self.replies.count and value is not HERE and type(self.replies.last) is not Barrier):
                     return self.wait_for_replies()
                 if value is LOCAL or value is HERE:
                     value = self.run_here(row, args)
@@ -383,6 +386,8 @@ cdef class Connection(Session):
             self.reply.truncate(before)
         if mode == "skip":
             self.reply_mode = "on"
+        if self.tracked:
+            self.node.observers.command_ended(self, row)
         if self.aside:
             self.write_aside()
         if self.queued:

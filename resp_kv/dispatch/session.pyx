@@ -5,6 +5,7 @@ import logging
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from resp_kv.commands.row cimport PLAIN_SET
 from resp_kv.resp.parser cimport Arg
+from resp_kv.routing.pipeline.reply_queue cimport Reply
 from resp_kv.users.rights cimport WRITE, allowed
 
 from resp_kv.resp.values import BLOCKED
@@ -13,6 +14,22 @@ log = logging.getLogger("resp_kv.driver")
 
 cdef enum:
     UNCHECKED_BYTES = 1 << 20          # so few unsent messages can wait for the periodic check
+
+
+cdef class Barrier(Reply):
+    """Stands in a client's line of replies, and holds back those behind it until it is released."""
+
+    cdef Session client
+
+    cdef int write(self, ReplyBuffer out) except -1:
+        return 0
+
+    def release(self):
+        cdef Session client = self.client
+        self.done_with, self.client = True, None
+        if not client.replies.woken:
+            client.replies.woken = True
+            client.traffic.woken.append(client)
 
 
 cdef class Session(Call):
@@ -164,7 +181,16 @@ cdef class Session(Call):
     cdef int write_aside(self) except -1:
         cdef bytearray messages = self.aside
         self.aside = None
-        return self.reply.raw(messages, len(messages))
+        return self.replies.end().raw(messages, len(messages))
+
+    def hold_replies(self):
+        """Return a Barrier in front of the reply to the command that is running."""
+        cdef Barrier barrier = Barrier.__new__(Barrier)
+        barrier.client = self
+        self.replies.add(barrier)
+        self.reply = self.replies.end()
+        self.tell(b"")                     # so that Observers.end_batch is called
+        return barrier
 
     def listen(self):
         """Its subscriptions have changed, or its protocol: RESP2 cannot tell messages from replies."""

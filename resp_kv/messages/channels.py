@@ -7,7 +7,7 @@ There are three kinds of subscriptions, each with names of its own:
     shard      a channel that belongs to a slot, as keys do     SSUBSCRIBE, SPUBLISH
 
 A message is encoded once for each version of the protocol, whatever the number of its listeners. A client is
-anything with `tell(bytes)`, `tell_behind(bytes)`, `resp` (2 or 3) and `subscriptions`.
+anything with `tell_behind(bytes)`, `resp` (2 or 3) and `subscriptions`.
 
 A cluster client subscribes to events of keys at every master, so it hears only those of each master's own
 slots there (key_events.py).
@@ -32,6 +32,7 @@ CALL_KIND = 64                   # the same: a call or its answer (shell/cluster
 EXPIRED_KIND = 65                # the same, unasked and so no bit: expired keys (shell/expiry/votes.py)
 CLAIM_KIND = 66                  # the same: the partitions of which the sender is master (routing/masters.py)
 KEY_EVENT_KIND = 67              # to those who want PLAIN_KIND: an event of a key (key_events.py)
+FENCE_KIND = 68                  # to the node of a job's client: its messages have been sent (reports.py)
 
 
 class Subscriptions:
@@ -54,12 +55,11 @@ class Subscriptions:
 
 
 class Channels:
-    """`listeners[kind]` is {name: {client: None}}; `fits` has the matcher of each pattern. `early`: {client:
-    [message, ...]} of those whose subscription is not confirmed yet, to come behind that."""
+    """`listeners[kind]` is {name: {client: None}}; `fits` has the matcher of each pattern."""
 
     def __init__(self):
         self.listeners = {PLAIN: {}, PATTERN: {}, SHARD: {}}
-        self.fits, self.early = {}, {}
+        self.fits = {}
         self.held = None                 # None: messages leave at once
         self.notice = lambda: None       # somebody listens to something
         self.counted = lambda kind, name: None       # another number of clients listens to it now
@@ -88,7 +88,8 @@ class Channels:
         del listeners[client]
         if not listeners:
             del self.listeners[kind][name]
-            self.fits.pop(name, None)
+            if kind == PATTERN:
+                del self.fits[name]
         self.counted(kind, name)
 
     def end_shard_subscription(self, client, name):
@@ -99,7 +100,6 @@ class Channels:
 
     def leave(self, client):
         """Without a word: the client is gone, or starts anew."""
-        self.early.pop(client, None)
         if client.subscriptions is not None:
             for kind, names in client.subscriptions.names.items():
                 for name in list(names):
@@ -162,12 +162,7 @@ class Channels:
             version = client.resp
             if version not in forms:
                 forms[version] = pushed(parts, version)
-            if client in self.early:
-                self.early[client].append(forms[version])
-            elif version == 3:             # it may have published this itself, by a command under way
-                client.tell_behind(forms[version])
-            else:
-                client.tell(forms[version])
+            client.tell_behind(forms[version])     # it may still be owed the confirmation
         return len(listeners)
 
     @property

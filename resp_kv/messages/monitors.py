@@ -1,10 +1,16 @@
 """MONITOR: clients that are shown every command, as Redis prints it.
 
     1700000000.123456 [0 127.0.0.1:5000] "set" "key" "value"
+
+On a cluster it shows the clients of its own node. A command is shown when it leaves for its leader. A script,
+or a transaction with one, is *postponed* until its report says what it has called (reports.py).
 """
+
+from itertools import zip_longest
 
 from resp_kv.config.redaction import redacted
 
+SCRIPTS = frozenset(("eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"))
 SECRET = frozenset(("auth", "hello"))
 PRINTED = {ord('"'): b'\\"', ord("\\"): b"\\\\", 10: b"\\n", 13: b"\\r", 9: b"\\t", 7: b"\\a", 8: b"\\b"}
 PRINTED.update({byte: b"\\x%02x" % byte for byte in range(256) if byte not in PRINTED and not 32 <= byte <
@@ -12,15 +18,33 @@ PRINTED.update({byte: b"\\x%02x" % byte for byte in range(256) if byte not in PR
 
 
 class Monitors:
-    def __init__(self):
-        self.clients = {}
+    def __init__(self, node):
+        self.node, self.clients = node, {}
+        self.unshown = {}                # client -> [(database, row, args), ...] that are postponed
 
-    def show(self, now_ns, db, source, args):
+    def show_sent(self, client, commands, called=()):
+        """Show [(database, row, args), ...] of a client. `called` has [(database, args), ...] for each."""
+        for (db, row, args), inner in zip_longest(commands, called, fillvalue=()):
+            if is_shown(row):
+                self.show(db, client.source, args)
+            for inner_db, words in inner:
+                self.show(inner_db, "lua", words)
+
+    def show_postponed(self, client, called=()):
+        commands = self.unshown.pop(client, ())
+        self.show_sent(client, commands, called[:len(commands)])
+
+    def show(self, db, source, args):
         """`source`: the client's address, or lua."""
+        now_ns = self.node.wall_ns()
         words, usec = b" ".join(map(quoted, redacted(args))), now_ns // 1000 % 10**6
         line = b"+%d.%06d [%d %b] %b\r\n" % (now_ns // 10**9, usec, db, source.encode(), words)
         for client in self.clients:
             client.tell(line)
+
+
+def is_shown(row):
+    return "admin" not in row.flags and row.name not in SECRET
 
 
 def quoted(word):

@@ -3,21 +3,25 @@
 While anybody does, `traffic.observed` is set, and every command is run from here, or for caching every write;
 else nothing of this costs anything. A command may be run again when the disk has answered, so that nobody is
 told before it has ended.
+
+On a cluster, tracking and the monitors of other nodes concern only the jobs that this node runs. It observes
+those for as long as they run, and adds what it sees to their reports (reports.py).
 """
 
 from cluster.collections.stream import Stream
 from cluster.errors import StoreError
 from cluster.placement.keys import named_in
+from cluster.quorum.levels import LOCAL_QUORUM, is_majority
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import EVENTS_KIND, Channels
 from resp_kv.messages.events import Events, events_of
 from resp_kv.messages.key_events import KeyEvents
-from resp_kv.messages.monitors import SECRET, Monitors
+from resp_kv.messages.monitors import SCRIPTS, Monitors, is_shown
+from resp_kv.messages.reports import CHANGED, FLUSHED, READ, REWRITTEN, SHOWN, Reports
 from resp_kv.messages.tracking import Tracking
 
-SCRIPTS = frozenset(("eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"))
 SWEEPING = frozenset(("flushall", "flushdb"))
-KEEP_CACHING = frozenset(("client|caching", "multi"))
+MONITORED = b"monitored"                  # the key of an EVENTS_KIND frame of a node with monitors
 WRITES, EVERYTHING = 1, 2                 # as node/traffic.pxd has them
 MAKE_CONSUMERS = frozenset(("xreadgroup", "xclaim", "xautoclaim"))
 LAST_FIRST = frozenset(("lmove", "blmove", "rpoplpush", "brpoplpush"))      # Redis tells of the push first
@@ -34,25 +38,44 @@ class Observers:
         self.channels = Channels()
         self.key_events = KeyEvents(node, self.channels)
         self.events, self.chosen_here, self.chosen_elsewhere = Events(self.key_events.publish), "", {}
-        self.monitors = Monitors()
+        self.monitors = Monitors(node)
+        self.monitored_elsewhere = set()           # members
         self.tracking = Tracking(node.clients)
         self.field_events = None         # set by the handler that runs: see events_of
         self.expiry = node.keyspaces[0].shared.store.expiry        # shell/expiry/tracker.pyx
         self.expiry.start(node.keyspaces[0].shared)
         self.expiry_votes = None         # on a cluster: shell/expiry/votes.py
+        self.caching = None              # the same: shell/cluster/caching.py
         self.others_track = False        # clients of other nodes keep copies
+        self.is_tracked = False          # clients of any node do
+        self.reports = Reports(node, self)
+        self.report = None               # of the job that is running
+        self.observed_in_jobs = 0        # what `traffic.observed` is while a job runs; 0: as always
+        self.expects_reports = False     # the end of a job matters here even if it brings no report
 
     def choose_events(self, chosen):
         """The value of notify-keyspace-events. Commands of a client may run at any node of a cluster, and
         whoever listens may be connected to another one: so all tell of what is chosen at any."""
         self.chosen_here = chosen
         self.unite_events()
-        if self.node.relay is not None:
-            self.node.relay.publish(b"", chosen.encode(), EVENTS_KIND)
+        self.share_choices()
 
-    def others_choose(self, member, chosen):
+    @property
+    def choices(self):
+        """The key and the body of the frame that tells other nodes what is observed here."""
+        return MONITORED if self.monitors.clients else b"", self.chosen_here.encode()
+
+    def share_choices(self):
+        if self.node.relay is not None:
+            self.node.relay.publish(*self.choices, EVENTS_KIND)
+
+    def others_choose(self, member, chosen, is_monitored=False):
         """The same of another node; "" when it is gone."""
         self.chosen_elsewhere[member] = chosen
+        if is_monitored:
+            self.monitored_elsewhere.add(member)
+        else:
+            self.monitored_elsewhere.discard(member)
         self.unite_events()
 
     def unite_events(self):
@@ -64,8 +87,10 @@ class Observers:
             self.node.traffic.observed = EVERYTHING
         else:
             self.node.traffic.observed = WRITES if self.tracking.trackers and not self.is_cluster else 0
-        self.expiry.keeps_keys = (self.events.wanted and "x" in self.events.chosen) or bool(
-            self.tracking.trackers or self.others_track)
+        self.is_tracked = bool(self.tracking.trackers or self.others_track)
+        self.observed_in_jobs = EVERYTHING if self.is_tracked or self.monitored_elsewhere else 0
+        self.expects_reports = bool(self.tracking.trackers or self.monitors.clients)
+        self.expiry.keeps_keys = (self.events.wanted and "x" in self.events.chosen) or self.is_tracked
 
     @property
     def is_cluster(self):
@@ -75,12 +100,18 @@ class Observers:
     def add_monitor(self, client):
         self.monitors.clients[client] = None
         self.update()
+        self.share_choices()
 
     def leave(self, client):
         """A client is gone, or starts anew."""
         self.channels.leave(client)
-        if client in self.monitors.clients or client in self.tracking.trackers:
-            self.monitors.clients.pop(client, None)
+        if client in self.monitors.clients:
+            del self.monitors.clients[client]
+            self.update()
+            if not self.monitors.clients:
+                self.monitors.unshown.clear()
+                self.share_choices()
+        if client in self.tracking.trackers:
             self.track(client, None)
 
     def may_tell(self, client):
@@ -96,6 +127,9 @@ class Observers:
         client.tracked = tracker is not None
         client.listen()
         self.update()
+        if tracker is not None and self.caching is not None:
+            tracker.reads_weakly |= reads_weakly(client)
+            self.caching.look()
 
     # -- one command --------------------------------------------------------------------------
 
@@ -103,8 +137,8 @@ class Observers:
         """What the handler of a row answers: its reply value, or its generator."""
         if self.expiry.has_work and self.expiry.keeps_keys and not self.is_cluster:
             self.expire_keys(EXPIRED_BEFORE_COMMAND)
-        wanted = self.events.wanted or row.is_write or client.tracked
-        places = places_of(client, row, args) if wanted else ()
+        wanted = self.events.wanted or row.is_write
+        places = places_of(client, row, args) if wanted and row.name not in SCRIPTS else ()
         if row.is_write and row.name not in EACH_MENTION:
             places = list(dict.fromkeys(places))
         before = [self.look(client, place) for place in places]
@@ -113,6 +147,8 @@ class Observers:
         if row.name in SCRIPTS:            # before what it calls; it runs once when its keys are at hand
             client.keyspace.need(row.keys_of(args))
             self.show(client, row, args)
+            if self.is_tracked and (report := self.report_of(client)) is not None:
+                report.add(READ, [])
         self.field_events = None
         try:
             value = row.handler(client, args)
@@ -136,6 +172,11 @@ class Observers:
         self.tell(client, row, args, *looked)
         return value
 
+    def report_of(self, client):
+        """Return the Report that a command belongs to, or None. Connections may be served while a job's
+        script is busy."""
+        return self.report if hasattr(client, "is_guest") else None
+
     def look(self, client, place):
         """(deadline or -2 for no key, dot)."""
         db, key = place
@@ -151,31 +192,28 @@ class Observers:
 
     def show_ended(self, client, row, args):
         """Unless that was done when it began, or began to wait."""
-        if self.monitors.clients and row.name not in SCRIPTS and not getattr(client, "queued", False):
+        if (self.monitors.clients or self.monitored_elsewhere) and row.name not in SCRIPTS and (
+                not getattr(client, "queued", False)):
             self.show(client, row, args)
 
     def show(self, client, row, args):
-        """To MONITOR, which sees commands that failed as well. What replicas run was shown when it left."""
-        if self.monitors.clients and "admin" not in row.flags and row.name not in SECRET and (
-                not getattr(client, "is_guest", False)):
-            self.monitors.show(self.node.wall_ns(), client.db, client.source, args)
-
-    def sent(self, client, row, args, transaction):
-        """A command of a client has gone to replicas; EXEC takes those of the transaction with it."""
-        for one, words in transaction.queued if row.name == "exec" else ():
-            self.show(client, one, words)
-        self.show(client, row, args)
+        """To MONITOR, which sees commands that failed as well. The node of a job's clients shows the job."""
+        if not (self.monitors.clients or self.monitored_elsewhere) or not is_shown(row) or (
+                getattr(client, "is_guest", False)):
+            return
+        if (report := self.report_of(client)) is not None:
+            report.add(SHOWN, [b"%d" % client.db, *args])
+        elif self.monitors.clients:
+            self.monitors.show(client.db, client.source, args)
 
     def tell(self, client, row, args, places, before):
         self.show_ended(client, row, args)
-        owner = getattr(client, "home", client)          # of a script: who runs it
         if self.expiry.has_work and not self.is_cluster:
             self.expire_keys(0)            # what the command has overwritten comes before its own events
-        if client.tracked and row.name not in KEEP_CACHING:
-            read = () if row.is_write or row.name in SCRIPTS else [key for _, key in places]
-            self.remember(owner, read, client.may_wait)
-        if self.tracking.trackers and row.name in SWEEPING:
-            self.tracking.flushed()
+        if self.is_tracked and "readonly" in row.flags and row.name not in SCRIPTS:
+            self.note_read(client, row.keys_of(args))
+        if self.is_tracked and row.name in SWEEPING:
+            self.note_flush(client, row)
         if not places or row.group == "scripting":       # what a script runs has told of itself
             return
         after = self.node.keyspaces[0].shared.on_the_spot(
@@ -183,38 +221,94 @@ class Observers:
         told = list(enumerate(zip(places, before, after, strict=True)))
         for number, (place, (was_due, old), (due, new)) in reversed(told) if row.name in LAST_FIRST else told:
             if old != new and row.is_write:
-                if self.tracking.trackers and (was_due != -2 or due != -2):
-                    self.tracking.changed(place[1], owner)
+                if self.is_tracked:
+                    self.note_change(client, *place, was_due != -2 or due != -2)
                 for letter, event in events_of(row, args, number, was_due != -2, due != -2, due > 0,
                                                self.field_events if row.group == "hash" else None):
                     self.events.notify(letter, event, *place)
             elif due == -2 and not row.is_write:
                 self.events.notify("m", "keymiss", *place)
 
-    def last_field_expired(self, db, key):
+    def last_field_expired(self, client, key):
         """A hash was deleted that commands have not seen since then, so `tell` finds no change."""
-        self.events.notify("h", "hexpired", db, key)
-        self.events.notify("g", "del", db, key)
-        if self.tracking.trackers:
-            self.tracking.changed(key, None)
+        self.events.notify("h", "hexpired", client.db, key)
+        self.events.notify("g", "del", client.db, key)
+        if self.is_tracked:
+            self.note_change(client, client.db, key, True)
 
-    def will_read(self, client, row, args):
-        """A command of a client that keeps copies goes to the replicas. It is remembered now: a change may be
-        told before the reply is there, and is passed on behind it."""
-        if row.name in KEEP_CACHING:
-            return
-        commands = client.transaction.queued if row.name == "exec" and client.transaction else [(row, args)]
-        places = [place for one, words in commands if not one.is_write or one.group == "scripting"
-                  for place in places_of(client, one, words)]
-        self.remember(client, [key for _, key in places], True)
+    # -- client-side caching ------------------------------------------------------------------
 
-    def remember(self, client, keys, all_of_it):
-        """What a client has read; CLIENT CACHING was about this command alone, or this transaction."""
-        tracker = self.tracking.trackers[client]
-        if tracker.remembers:
-            self.tracking.read(client, keys)
-        if all_of_it:
-            tracker.caching = None
+    def note_read(self, client, keys):
+        """The reads of a job were remembered when it left, except for those of its scripts."""
+        report = self.report_of(client)
+        if report is None and client.tracked:
+            owner = getattr(client, "home", client)      # of a script: who runs it
+            if self.tracking.trackers[owner].remembers:
+                self.tracking.read(owner, keys)
+        elif report is not None and keys and not client.is_guest:
+            report.add(READ, keys)
+
+    def note_change(self, client, db, key, is_visible):
+        report = self.report_of(client)
+        if report is not None:
+            report.add(CHANGED if is_visible else REWRITTEN, [b"%d" % self.node.keyspaces[db].database, key])
+        elif is_visible:
+            self.tracking.changed(key, getattr(client, "home", client))
+
+    def note_flush(self, client, row):
+        """A flush that is a command of its own may be a job for each database: see `flush_ended`."""
+        report = self.report_of(client)
+        if report is None:
+            self.tracking.flushed()
+        elif not client.may_wait:
+            keyspaces = self.node.keyspaces if row.name == "flushall" else [client.keyspace]
+            report.add(FLUSHED, [b"%d" % keyspace.database for keyspace in keyspaces])
+
+    def flush_ended(self, databases):
+        """A client of this node has flushed these logical databases of a cluster."""
+        if self.is_tracked and self.caching is not None:
+            self.caching.announce_flush([self.node.keyspaces[db].database for db in databases])
+
+    def command_ended(self, client, row):
+        """CLIENT CACHING applies to the next command alone, or to the next transaction."""
+        if client.transaction is None and (row is None or row.name != "client|caching"):
+            self.tracking.trackers[client].caching = None
+
+    # -- commands that go to their replicas ---------------------------------------------------
+
+    def must_wait(self, client):
+        """Return whether a client's next command would be shown to MONITOR before its postponed script."""
+        if client in self.monitors.unshown and not client.replies.count:
+            self.monitors.show_postponed(client)
+        return client in self.monitors.unshown
+
+    def will_send(self, client, row, args):
+        """Return the commands that MONITOR is to be shown if this one leaves, as Monitors.show_sent takes
+        them. A script may end before the router returns, so it is postponed already."""
+        queued = client.transaction.queued if row.name == "exec" and client.transaction is not None else []
+        commands = [*queued, (row, args)]
+        if client.tracked:
+            self.tracking.trackers[client].reads_weakly |= reads_weakly(client) or (
+                row.demand is not None and not row.is_write)
+            self.tracking.will_send(client, commands)
+        if not self.monitors.clients:
+            return []
+        db, shown = client.db, []
+        for one, words in commands:
+            if one.name == "select" and words[1].isdigit() and int(words[1][:9]) < len(self.node.keyspaces):
+                db = int(words[1][:9])
+            shown.append((db, one, words))
+        if any(one.name in SCRIPTS for one, _ in commands):
+            self.monitors.unshown[client] = shown
+            return []
+        return shown
+
+    def sent(self, client, shown, has_left):
+        """Follows `will_send`. A command that has not left is shown when it runs here, or is tried again."""
+        if has_left:
+            self.monitors.show_sent(client, shown)
+        else:
+            self.monitors.unshown.pop(client, None)
 
     # -- time ---------------------------------------------------------------------------------
 
@@ -248,6 +342,19 @@ class Observers:
         """What is told of a whole batch of commands at once."""
         if self.tracking.changes:
             self.tracking.end_batch()
+        if self.node.relay is not None and self.node.relay.calls is not None:
+            self.node.relay.calls.send_barrier()
+
+
+def reads_weakly(client):
+    """Return whether a client's reads may miss a write that a majority has acknowledged."""
+    pipeline = client.pipeline
+    if pipeline is None:
+        return False
+    plans = pipeline.coordinator.roster.plans
+    return client.readonly or not plans or not (
+        is_majority(pipeline.read_level, plans[0].count)
+        or (pipeline.read_level == LOCAL_QUORUM and plans[0].near == plans[0].everywhere))
 
 
 def side_event_of(row, args):

@@ -6,23 +6,35 @@
 What is remembered has an end: the key that was read first is taken for changed when there are too many. Keys
 count by name alone, whatever their database, as in Redis.
 
-On a cluster a read may be under way while its key changes: what is told then stands behind the reply.
+On a cluster a read may be under way while its key changes. So it is remembered when it leaves, what is told
+meanwhile stands behind its reply, and the key stays remembered. What a script reads is known only afterwards:
+it is compared with the keys that have changed meanwhile. shell/cluster/caching.py tells a node of changes.
 """
 
+from resp_kv.messages.monitors import SCRIPTS
+
 GONE_MAX = 100                 # readers of one key that may have left, beside as many as there are clients
+IN_FLIGHT_KEYS_MAX = 10_000    # of `Tracker.reading` and `Tracker.missed`
 CHANNEL = b"__redis__:invalidate"
 
 
 class Tracker:
     """How one client is told. `redirect`: the id of the client that hears it, 0: itself. `caching`: what
-    CLIENT CACHING has said of the next command."""
+    CLIENT CACHING has said of the next command. The rest concerns a cluster:
 
-    __slots__ = ("redirect", "broadcast", "opt_in", "opt_out", "no_loop", "prefixes", "caching", "broken")
+    reads_weakly    it has read below a majority
+    reading         {key: whether it had no copy before} of its reads in flight, unless it writes the key next
+    missed          keys that others have changed while a script of it is in flight; None if none is
+    """
+
+    __slots__ = ("redirect", "broadcast", "opt_in", "opt_out", "no_loop", "prefixes", "caching", "broken",
+                 "reads_weakly", "reading", "missed")
 
     def __init__(self, redirect=0, broadcast=False, opt_in=False, opt_out=False, no_loop=False, prefixes=()):
         self.redirect, self.broadcast, self.no_loop = redirect, broadcast, no_loop
         self.opt_in, self.opt_out, self.prefixes = opt_in, opt_out, tuple(prefixes)
         self.caching, self.broken = None, False
+        self.reads_weakly, self.reading, self.missed = False, {}, None
 
     @property
     def remembers(self):
@@ -61,30 +73,105 @@ class Tracking:
     def keep_at_most(self, keys_max):
         self.keys_max = keys_max
         while 0 < keys_max < len(self.readers):
-            self.forget(next(iter(self.readers)), None)
+            key = next(iter(self.readers))
+            for client, tracker in self.readers_of(key):
+                self.invalidate(client, tracker, [key])
+            del self.readers[key]
 
-    def changed(self, key, by):
-        """Somebody has changed a key; `by` None: nobody did, it has expired."""
-        self.forget(key, by)
+    def readers_of(self, key):
+        """Return [(client, Tracker), ...] of those who are to be told of a key that they have read."""
+        clients = [self.clients.get(id) for id in self.readers.get(key, ())]
+        return [(client, tracker) for client in clients
+                if (tracker := self.trackers.get(client)) is not None and not tracker.broadcast]
+
+    def changed(self, key, by, weak_readers_only=False):
+        """Somebody has changed a key. `by` is that client if it is one of this node, else None."""
+        if key in self.readers:
+            self.tell_readers(key, by, weak_readers_only)
         for client, tracker in self.trackers.items():
+            if weak_readers_only and not tracker.reads_weakly:
+                continue
+            if tracker.missed is not None and client is not by:
+                self.note_missed(client, tracker, key)
             if tracker.broadcast and not (tracker.no_loop and client is by):
                 for prefix in tracker.prefixes or (b"",):
                     if key.startswith(prefix):
                         self.changes.setdefault(client, {}).setdefault(prefix, {})[key] = None
                         client.tell(b"")             # (it hears more at the end of the batch)
 
-    def forget(self, key, by):
-        for id in self.readers.pop(key, ()):
-            client = self.clients.get(id)
-            tracker = self.trackers.get(client)
-            if tracker is not None and not tracker.broadcast and not (tracker.no_loop and client is by):
+    def tell_readers(self, key, by, weak_readers_only):
+        remaining = {}
+        for client, tracker in self.readers_of(key):
+            is_spared = weak_readers_only and not tracker.reads_weakly
+            is_reading = key in tracker.reading and client.replies.count > 0
+            if is_spared or is_reading:
+                remaining[client.id] = None
+            if client is by and (tracker.no_loop or (is_reading and tracker.reading[key])):
+                continue                             # its only read of the key follows this write
+            if not is_spared:
+                self.invalidate(client, tracker, [key])
+        if remaining:
+            self.readers[key] = remaining
+        else:
+            del self.readers[key]
+
+    def flushed(self, weak_readers_only=False):
+        """All keys are gone."""
+        if not weak_readers_only:
+            self.readers.clear()
+        for client, tracker in self.trackers.items():
+            if tracker.reads_weakly or not weak_readers_only:
+                self.invalidate(client, tracker, None)
+                if tracker.reading and client.replies.count:
+                    self.read(client, list(tracker.reading))
+
+    # -- commands that run at another node ----------------------------------------------------
+
+    def has_weak_readers(self):
+        return any(tracker.reads_weakly for tracker in self.trackers.values())
+
+    def will_send(self, client, commands):
+        """A client is about to send [(row, args), ...] to their replicas. It may have to try again."""
+        tracker = self.trackers[client]
+        if not client.replies.count or len(tracker.reading) > IN_FLIGHT_KEYS_MAX:
+            tracker.reading.clear()
+        if not client.replies.count:
+            tracker.missed = None
+        for row, args in commands:
+            if row.name in SCRIPTS:
+                tracker.reading.clear()
+                if tracker.remembers and tracker.missed is None:
+                    tracker.missed = set()
+            elif row.is_write:
+                for key in row.keys_of(args):
+                    tracker.reading.pop(key, None)
+            elif tracker.remembers and "readonly" in row.flags:
+                keys = row.keys_of(args)
+                for key in keys:
+                    tracker.reading.setdefault(key, client.id not in self.readers.get(key, ()))
+                self.read(client, keys)
+
+    def note_missed(self, client, tracker, key):
+        if not client.replies.count:
+            tracker.missed = None
+        elif len(tracker.missed) < IN_FLIGHT_KEYS_MAX:
+            tracker.missed.add(key)
+
+    def script_has_read(self, client, keys):
+        tracker = self.trackers.get(client)
+        if tracker is None or tracker.missed is None:
+            return
+        self.read(client, keys)
+        for key in keys:
+            if key in tracker.missed or len(tracker.missed) == IN_FLIGHT_KEYS_MAX:
                 self.invalidate(client, tracker, [key])
 
-    def flushed(self):
-        """All keys are gone."""
-        self.readers.clear()
-        for client, tracker in self.trackers.items():
+    def script_has_read_unknown_keys(self, client):
+        tracker = self.trackers.get(client)
+        if tracker is not None and tracker.missed is not None:
             self.invalidate(client, tracker, None)
+
+    # -- telling ------------------------------------------------------------------------------
 
     def end_batch(self):
         changes, self.changes = self.changes, {}
@@ -106,10 +193,10 @@ class Tracking:
         if listener is None:
             return False
         if listener.resp == 3:
-            listener.tell(push(keys))
+            listener.tell_behind(push(keys))
         elif listener.subscriptions:
-            listener.tell(b"*3\r\n$7\r\nmessage\r\n$%d\r\n%b\r\n" % (len(CHANNEL), CHANNEL)
-                          + (b"$-1\r\n" if keys is None else names(keys)))
+            listener.tell_behind(b"*3\r\n$7\r\nmessage\r\n$%d\r\n%b\r\n" % (len(CHANNEL), CHANNEL)
+                                 + (b"$-1\r\n" if keys is None else names(keys)))
         return True
 
     def redirect_gone(self, id):

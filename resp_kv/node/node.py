@@ -213,3 +213,11 @@ class Node:
         if 0 <= slow_usec <= usec and "skip_slowlog" not in row.flags:
             self.slowlog.note(self.now_ms // 1000, usec, args, client)
         self.latency.note("command", usec // 1000)
+
+    def note_time_at_leader(self, row, nsec, args, client):
+        """Add the time that a client's command has taken in a job to the time that it took to send it."""
+        row.nsec += nsec
+        usec = nsec // 1000
+        if 0 <= self.config.get("slowlog-log-slower-than") <= usec and "skip_slowlog" not in row.flags:
+            self.slowlog.note_or_prolong(self.now_ms // 1000, usec, args, client)
+        self.latency.note("command", usec // 1000)

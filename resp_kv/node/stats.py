@@ -86,8 +86,8 @@ class Stats:
             for field in fields:
                 self.start[field] = getattr(getattr(self, source), field)
 
-    def note_error(self, code):
-        """Count an error reply by its code word; the list of codes has an end, as in Redis.
+    def note_error(self, code, count=1):
+        """Count error replies by their code word; the list of codes has an end, as in Redis.
 
         A script chooses its own code, which then is a field name in INFO and a label of a metric. As in
         Redis, a long one counts as ERR, and separators become underscores."""
@@ -95,7 +95,13 @@ class Stats:
             fits = 0 < len(code) <= ERROR_CODE_LETTERS_MAX
             code = printable(code.translate(INFO_SEPARATORS)) if fits else "ERR"
         if code in self.errors or len(self.errors) < ERROR_CODES_MAX or code in ERROR_CODES:
-            self.errors[code] = self.errors.get(code, 0) + 1
+            self.errors[code] = max(0, self.errors.get(code, 0) + count)
+
+    def count_errors(self, code, count):
+        """Count errors that scripts have caught. As in Redis, they count as error replies. A negative
+        `count` takes one back, because it has become the reply of its script."""
+        self.traffic.errors += count
+        self.note_error(code, count)
 
     def tick(self, now_ms):
         """Take one sample for the rates; the driver calls it about ten times a second."""

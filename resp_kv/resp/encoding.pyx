@@ -99,6 +99,8 @@ cdef const char* behind_reply(const char* at, const char* end) noexcept:
             return NULL
         missing -= 1
         count = 0
+        if kind == b'|':                   # a report in front of the reply: commands/messages/report.pyx
+            kind, missing = b'$', missing + 1
         if kind == b'$' or kind == b'=' or kind == b'*' or kind == b'~' or kind == b'%':
             count = count_in(at + 1, line - 1)
             if count < -1:

@@ -39,6 +39,8 @@ def flush_databases(router: Any, client: Any, databases: list[int], then: Then) 
     """Flush logical databases for a client."""
     def ended(replies: list[bytes | None], error: Any) -> None:
         then(encoded_reply(OK, False) if error is None else None, error)
+        if error is None and databases:
+            router.node.observers.flush_ended(databases)
 
     if not databases:
         ended([], None)

@@ -80,13 +80,16 @@ class Router:
         WAIT      try again when a reply has come
         A blocking command may also return BLOCKED, or its reply value."""
         cdef Pipeline pipeline = client.pipeline
-        if not pipeline.traffic.observed:
+        if not (pipeline.traffic.observed or client.tracked):
             return route_or_fail(self, client, pipeline, row, args)
-        transaction = client.transaction
-        outcome = route_or_fail(self, client, pipeline, row, args)
-        if self.node.observers.monitors.clients and (
-                outcome is STARTED or (outcome is BLOCKED and not client.queued)):
-            self.node.observers.sent(client, row, args, transaction)
+        observers, outcome = self.node.observers, WAIT
+        if observers.must_wait(client):
+            return WAIT
+        lines = observers.will_send(client, row, args)
+        try:
+            outcome = route_or_fail(self, client, pipeline, row, args)
+        finally:
+            observers.sent(client, lines, outcome is STARTED or (outcome is BLOCKED and not client.queued))
         return outcome
 
     def masters_changed(self):

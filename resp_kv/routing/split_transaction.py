@@ -186,8 +186,8 @@ class SplitTransaction:
         replies = [self.run_here(step) for step in self.steps[:ahead]]
         steps, elements = self.steps[ahead:], []
         if self.stored and (job := self.job_for(steps)).stored:
-            for row, args in job.commands() if client.tracked and not was_tracked else ():
-                self.router.node.observers.will_read(client, row, args)
+            if client.tracked and (ahead or not was_tracked):
+                self.router.node.observers.tracking.will_send(client, job.commands())
             reply, error = yield from self.wait(partial(self.router.run, job))
             if reply is None or not reply.startswith(b"*") or reply.startswith(b"*-1"):
                 return self.abort(reply, error)

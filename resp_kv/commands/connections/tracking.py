@@ -1,8 +1,7 @@
 """CLIENT TRACKING and its kin: a client is told when what it has read is changed (messages/tracking.py)."""
 
 from resp_kv.commands.connections.client import on_off, own_command
-from resp_kv.commands.messages.pubsub import known
-from resp_kv.commands.other_nodes import has_client
+from resp_kv.commands.other_nodes import has_client, propagate
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.table import arg
 from resp_kv.errors import CommandError, SyntaxFault
@@ -89,10 +88,15 @@ def tracking(client, args):
         return OK
     before = tracker_of(client)
     check(tracker, before)
-    yield from known(client, CACHED_KIND)
     if before is not None:
         tracker.prefixes = (*before.prefixes, *tracker.prefixes)
+        tracker.reads_weakly = before.reads_weakly
     client.node.observers.track(client, tracker)
+    relay = client.node.relay
+    if relay is not None:                # no read may follow before the other nodes tell of changes
+        relay.announce()
+        if not relay.is_known(CACHED_KIND):
+            yield from propagate(client)
     return OK
 
 

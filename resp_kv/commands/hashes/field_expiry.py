@@ -213,7 +213,7 @@ def set_field(client: Any, hash_: ExpiringHash, field: bytes, value: bytes, opti
 def hpurge(client: Any, args: list[bytes]) -> int:
     if client.keyspace.has_lost_last_field(args[1]):
         client.keyspace.delete(args[1])
-        client.node.observers.last_field_expired(client.db, args[1])
+        client.node.observers.last_field_expired(client, args[1])
         return 0
     hash_ = client.keyspace.collection(args[1], Hash, ())
     if not isinstance(hash_, ExpiringHash):

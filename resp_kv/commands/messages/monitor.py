@@ -1,5 +1,6 @@
 """MONITOR: see everything that clients do."""
 
+from resp_kv.commands.other_nodes import confirm_when_propagated
 from resp_kv.commands.table import command
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import OK
@@ -12,4 +13,5 @@ def monitor(client, args):
     if client.transaction is not None:
         raise CommandError("ERR Command not allowed inside a transaction")
     client.node.observers.add_monitor(client)
+    confirm_when_propagated(client)
     return OK

@@ -2,22 +2,24 @@
 
 A subscription is answered with one message for each name. On RESP2 a client that listens can do little else
 (connection.pyx, gate), since what comes might be an answer or a message; on RESP3 messages are marked.
+
+On a cluster a change of subscriptions holds at its own node at once. Its confirmation waits until the other
+nodes know of it, so whoever has seen that may publish at any node.
 """
 
 from functools import partial
 
 from resp_kv.commands.help import help_command
-from resp_kv.commands.other_nodes import is_on_cluster_port, propagate
+from resp_kv.commands.other_nodes import confirm_when_propagated, is_on_cluster_port
 from resp_kv.commands.table import arg, command, container
 from resp_kv.messages.audience import Audience
-from resp_kv.messages.channels import PATTERN, PLAIN, PLAIN_KIND, SHARD, SHARD_KIND
+from resp_kv.messages.channels import PATTERN, PLAIN, SHARD, SHARD_KIND
 from resp_kv.pattern import matches
-from resp_kv.resp.values import Encoded, Push, Several
+from resp_kv.resp.values import Push, Several
 
 pubsub_command = partial(command, group="pubsub", acl_categories=("@pubsub", "@slow"))
 CHANNELS = arg("channel", "string", flags=["multiple"])
 SOME_CHANNELS = arg("channel", "string", flags=["optional", "multiple"])
-LONG_PIPELINE_BYTES = 256
 WORDS = {PLAIN: b"subscribe", PATTERN: b"psubscribe", SHARD: b"ssubscribe"}
 LEAVING = {PLAIN: b"unsubscribe", PATTERN: b"punsubscribe", SHARD: b"sunsubscribe"}
 
@@ -28,36 +30,8 @@ def subscribed(client, kind, names):
         channels.subscribe(client, kind, name, partial(matches, name) if kind == PATTERN else None)
         replies.append(Push([WORDS[kind], name, client.subscriptions.count(kind)]))
     client.listen()
+    confirm_when_propagated(client)
     return Several(replies)
-
-
-def known(client, kind):
-    """On a cluster, wait until the other nodes send messages of this kind here, and count the listeners:
-    whoever sees the confirmation may publish at any of them at once."""
-    relay = client.node.relay
-    if relay is not None:
-        relay.announce(kind)
-        yield from counted(client) if relay.is_known(kind) else propagate(client)
-
-
-def counted(client):
-    """Wait until the other nodes count the client's subscriptions. In a long pipeline only the last commands
-    wait, or each would cost a round trip."""
-    if client.node.relay is not None:
-        yield                            # by now the rest of its input is in the query buffer
-        if client.query_buffer_bytes < LONG_PIPELINE_BYTES:
-            yield from propagate(client)
-
-
-def confirmed(client, kind, names):
-    """Subscribe. It holds before others know: some clients publish without waiting for the confirmation."""
-    confirmation, channels = subscribed(client, kind, names), client.node.channels
-    early = channels.early[client] = []
-    try:
-        yield from known(client, SHARD_KIND if kind == SHARD else PLAIN_KIND)
-    finally:
-        channels.early.pop(client, None)
-    return Several([*confirmation.replies, Encoded(b"".join(early))]) if early else confirmation
 
 
 def unsubscribed(client, kind, names):
@@ -70,7 +44,7 @@ def unsubscribed(client, kind, names):
         replies.append(Push([LEAVING[kind], None, own.count(kind) if own is not None else 0]))
     client.listen()
     if own is not None:
-        yield from counted(client)
+        confirm_when_propagated(client)
     return Several(replies)
 
 
@@ -79,7 +53,7 @@ def unsubscribed(client, kind, names):
     complexity="O(N) where N is the number of channels to subscribe to.",
     summary="Listens to channels.")
 def subscribe(client, args):
-    return (yield from confirmed(client, PLAIN, args[1:]))
+    return subscribed(client, PLAIN, args[1:])
 
 
 @pubsub_command(
@@ -88,7 +62,7 @@ def subscribe(client, args):
     complexity="O(N) where N is the number of patterns to subscribe to.",
     summary="Listens to all channels whose names fit a pattern.")
 def psubscribe(client, args):
-    return (yield from confirmed(client, PATTERN, args[1:]))
+    return subscribed(client, PATTERN, args[1:])
 
 
 @pubsub_command(
@@ -96,7 +70,7 @@ def psubscribe(client, args):
     complexity="O(N) where N is the number of channels to unsubscribe.",
     summary="Listens no longer to these channels, or to none at all.")
 def unsubscribe(client, args):
-    return (yield from unsubscribed(client, PLAIN, args[1:]))
+    return unsubscribed(client, PLAIN, args[1:])
 
 
 @pubsub_command(
@@ -105,7 +79,7 @@ def unsubscribe(client, args):
     complexity="O(N) where N is the number of patterns to unsubscribe.",
     summary="Listens no longer to these patterns, or to none at all.")
 def punsubscribe(client, args):
-    return (yield from unsubscribed(client, PATTERN, args[1:]))
+    return unsubscribed(client, PATTERN, args[1:])
 
 
 @pubsub_command(
@@ -114,7 +88,7 @@ def punsubscribe(client, args):
     complexity="O(N) where N is the number of shard channels to subscribe to.",
     summary="Listens to channels that belong to slots, as keys do.")
 def ssubscribe(client, args):
-    return (yield from confirmed(client, SHARD, args[1:]))
+    return subscribed(client, SHARD, args[1:])
 
 
 @pubsub_command(
@@ -123,7 +97,7 @@ def ssubscribe(client, args):
     complexity="O(N) where N is the number of shard channels to unsubscribe.",
     summary="Listens no longer to these shard channels, or to none at all.")
 def sunsubscribe(client, args):
-    return (yield from unsubscribed(client, SHARD, args[1:]))
+    return unsubscribed(client, SHARD, args[1:])
 
 
 @pubsub_command(

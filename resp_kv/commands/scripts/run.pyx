@@ -23,6 +23,7 @@ from resp_kv.commands.row cimport Command
 from resp_kv.node.traffic cimport monotonic_ns
 
 from resp_kv.errors import CommandError
+from resp_kv.messages.reports import ERRORS, FAILED, REJECTED
 
 cdef enum:
     LOOK_NS = 1_000_000             # between two looks at the clock, about
@@ -71,6 +72,7 @@ cdef class Run:
         self.begin(script_client(client, seen, client.db, client.keyspace, client.restricted),
                    node, node.traffic, run_row, read_only, name)
         self.slots, self.instant = slots, getattr(client, "instant", None)
+        self.report = None if self.instant is None else node.observers.report
         self.run_at_leader = None if self.instant is None else client.run_for_script
         return 0
 
@@ -99,6 +101,7 @@ cdef class Run:
         row = self.row_of(words)
         problem = self.refusal(row, words)
         if problem is not None:
+            self.count_failure(row, problem, False)
             return False, problem
         self.wrote = self.wrote or row.is_write
         if self.instant is not None and not self.commands_seeded and row.name in RANDOM_COMMANDS:
@@ -115,7 +118,7 @@ cdef class Run:
             self.must_wait = True
             return False, ENDED
         except (CommandError, StoreError) as error:
-            row.failed_calls += 1
+            self.count_failure(row, error.text, not error.text.startswith("NOPERM"))
             if self.instant is not None:
                 self.instant.note_error(error)
             return False, error.text
@@ -123,12 +126,42 @@ cdef class Run:
             if self.instant is not None:
                 self.instant.note_error(StoreError(INTERNAL_ERROR))
             raise
-        row.calls += 1
         if type(value) is LateContext:     # a script cannot wait for it; too early a one only makes a sibling
             value = value.context
         if PyObject_TypeCheck(value, <PyTypeObject*>CommandError):     # `isinstance` looks up __class__
+            self.count_failure(row, value.text, True)
             return False, value.text
+        self.count_call(row)
         return True, value
+
+    cdef int count_failure(self, Command row, text, bint has_run) except -1:
+        """Count a command that has failed or was refused. `row` is None for an unknown one."""
+        self.last_error = text
+        self.count_error(1)
+        if row is None:
+            return 0
+        if has_run:
+            self.count_call(row)
+        if self.report is not None:
+            self.report.count(FAILED if has_run else REJECTED, row.name, 1)
+        elif has_run:
+            row.failed_calls += 1
+        else:
+            row.rejected_calls += 1
+        return 0
+
+    cdef int count_error(self, int change) except -1:
+        code = self.last_error.partition(" ")[0]
+        if self.report is not None:
+            return self.report.count(ERRORS, code, change)
+        self.node.stats.count_errors(code, change)
+        return 0
+
+    cdef int note_reply(self, text) except -1:
+        """The script ends in an error. If that is the one of its last failed command, it counts only once."""
+        if self.last_error is not None and self.last_error in text:
+            self.count_error(-1)
+        return 0
 
     cdef bint is_plain(self) except -1:
         """Whether its next command needs none of what `call` looks after."""

@@ -128,6 +128,7 @@ cdef class Scripts:
                 raise ScriptKilled(described(failure, run.name)) from None
             if run.must_wait:
                 raise NeedsDisk from None
+            run.note_reply(failure.text)
             raise CommandError(described(failure, run.name)) from None
         finally:
             self.running = before
@@ -138,6 +139,8 @@ cdef class Scripts:
             raise ScriptKilled(KILLED.decode())
         if run.must_wait:
             raise NeedsDisk
+        if run.last_error is not None and reply.startswith(b"-"):
+            run.note_reply(reply.decode(errors="surrogateescape"))
         return reply
 
     @property

@@ -42,6 +42,7 @@ from cluster.quorum.failure import refusal
 from resp_kv.commands import load
 from resp_kv.commands.reply_limit import check_reply, run_within_limit
 from resp_kv.errors import CommandError, ProtocolError
+from resp_kv.messages.reports import UNDONE
 from resp_kv.resp.sizes import is_short
 from resp_kv.resp.values import NO_REPLY, OK, Encoded
 
@@ -99,6 +100,8 @@ cdef class BatchJob(Job):
             (<View>view).has_run_script = context.instant.scripts != 0
             if self.wakeups is not None:
                 self.wakeups.after_command()
+        if answered < self.count:
+            context.report.add(UNDONE, [])
         return Encoded(b"*%d\r\n" % answered + out.start[:out.size])
 
     cdef Py_ssize_t run_reply(self, CommandContext context, Py_ssize_t at) except -1:
@@ -106,6 +109,7 @@ cdef class BatchJob(Job):
         cdef Py_ssize_t end = at + 1 + self.lines[at].queued, i
         if self.lines[at].row != NULL:
             self.run_command(context, &self.lines[at])
+            context.report.command_ended()
             return end
         queued = [(<Command>self.lines[i].row, self.arguments(&self.lines[i])) for i in range(at + 1, end)]
         replies = run_within_limit(context, queued, (<object>context).call)

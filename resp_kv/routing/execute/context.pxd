@@ -1,5 +1,6 @@
 from cluster.atomic.view cimport View
 from resp_kv.commands.call cimport Call
+from resp_kv.commands.messages.report cimport Report
 from resp_kv.commands.row cimport Command
 from resp_kv.node.traffic cimport Traffic
 
@@ -19,6 +20,7 @@ cdef class CommandContext(Call):
     cdef readonly object home
     cdef readonly int resp
     cdef readonly RunConditions instant
+    cdef Report report                 # None unless it runs the commands of a job
     cdef public object waits_with, filled_key
     cdef public bint may_wait          # not inside a transaction, where nothing does
     cdef int prepare(self, node, View view, int db, int resp, home, user) except -1

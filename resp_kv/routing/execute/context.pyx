@@ -196,3 +196,6 @@ cdef class CommandContext(Call):
             if self.instant is not None:
                 self.instant.note_error(error)
             return CommandError(error.text)
+        finally:
+            if self.report is not None:
+                self.report.command_ended()

@@ -14,6 +14,7 @@ cdef class RoutedJob(Task):
     cdef Coordinator coordinator
     cdef Job job
     cdef Plan plan
+    cdef int origin                    # the member of its clients; -1: this one
     cdef int member                    # that runs it
     cdef bint was_declined             # by the member before that one
     cdef bint sends_texts              # of scripts, because the member did not know one

@@ -19,6 +19,7 @@ from cluster.bus.wire cimport PLAIN, SHA_ONLY
 from cluster.commits.logs cimport CommitLogs
 from cluster.requests.request cimport Request, Sink
 from cluster.storage.shared cimport Shared
+from resp_kv.commands.messages.report cimport deliver
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
 from resp_kv.routing.route cimport QUORUM_READ, QUORUM_WRITE
 
@@ -49,7 +50,7 @@ cdef class RoutedJob(Task):
     cdef int prepare(self, router, Job job, then) except -1:
         self.router, self.job, self.then = router, job, then
         self.node, self.coordinator = router.node, router.coordinator
-        self.began_ms = self.coordinator.env.monotonic_ms
+        self.began_ms, self.origin = self.coordinator.env.monotonic_ms, -1
         return 0
 
     cdef int start(self) except -1:
@@ -69,8 +70,7 @@ cdef class RoutedJob(Task):
 
     cdef int answer(self, bytes reply, error) except -1:
         self.return_ticket()
-        self.then(reply, error)
-        return 0
+        return deliver(self.node, self.job, reply, error, self.then)
 
     # -- where ---------------------------------------------------------------------------------
 
@@ -155,8 +155,8 @@ cdef class RoutedJob(Task):
             return self.start()
         if error is not None and (error.is_open or error.cause == Cause.TRY_AGAIN) and self.recover(request):
             return 0
-        self.return_ticket()
-        return pass_on(request, self.then)
+        reply, error = outcome_of(request)
+        return self.answer(reply, error)
 
     cdef int recover(self, Request request) except -1:
         """Go on after an attempt that has given no reply. Return False if there is no time or no way."""
@@ -287,7 +287,8 @@ cdef class RoutedJob(Task):
             if type(execution) is SpanningExecution and (<SpanningExecution>execution).undone:
                 reply = [*map(Encoded, elements_of(reply.text)),
                          b" ".join([b"%d" % one for one in (<SpanningExecution>execution).undone])]
-            self.answer(encoded_reply(reply, self.job.resp == 3), None)
+            self.answer(self.job.report.in_front_of(encoded_reply(reply, self.job.resp == 3), self.origin,
+                                                    self.leader is not None, bool(self.job.messages)), None)
             return
         if execution.retry == RETRY_AT_LEADER:
             self.redirect(execution.leader_member)
@@ -332,7 +333,8 @@ cdef class ReplySink(Sink):
         self.then = then
 
     cdef int done(self, Request request) except -1:
-        return pass_on(request, self.then)
+        self.then(*outcome_of(request))
+        return 0
 
 
 cdef bint spans_partitions(Roster roster, list stored) except -1:
@@ -343,13 +345,12 @@ cdef bint spans_partitions(Roster roster, list stored) except -1:
     return False
 
 
-cdef int pass_on(Request request, then) except -1:
+cdef tuple outcome_of(Request request):
+    """Return (encoded reply, Failure) of a request to another node."""
     if request.result == MOVED:
-        then(None, MOVED_ON)
-    elif request.result != SUCCESS:
-        then(None, request.text)
-    elif request.value is not None and not is_reply(request.value):
-        then(None, Failure("ERR internal error: the coordinator of this key answered what is no reply"))
-    else:
-        then(request.value, None)
-    return 0
+        return None, MOVED_ON
+    if request.result != SUCCESS:
+        return None, request.text
+    if request.value is not None and not is_reply(request.value):
+        return None, Failure("ERR internal error: the coordinator of this key answered what is no reply")
+    return request.value, None

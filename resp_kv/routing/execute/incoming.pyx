@@ -22,6 +22,8 @@ cdef class IncomingJob(RoutedJob):
     """The job of an IncomingCommand, which takes its outcome back."""
 
     cdef int begin(self) except -1:
+        if self.command.origin != self.coordinator.roster.me:      # it may have been relayed back
+            self.origin = self.command.origin
         if self.command.ticket.session and self.job.has_effects():
             self.job.needs_log = True
             if self.leader_of_job() is None:
@@ -58,8 +60,10 @@ cdef class IncomingJob(RoutedJob):
                     (<list>replies[partition]).append(Encoded(one))
         for partition, key in self.receipts.items():
             if partition in replies:
-                write_receipt(view, key, self.command.ticket.number,
-                              encoded_reply(replies[partition], job.resp == 3))
+                text = encoded_reply(replies[partition], job.resp == 3)
+                if len(self.receipts) == 1:
+                    text = job.report.for_receipt(text, RECEIPT_REPLY_BYTES_MAX)
+                write_receipt(view, key, self.command.ticket.number, text)
         return 0
 
     cpdef bint is_wanted(self) except -1:

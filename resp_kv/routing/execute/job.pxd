@@ -1,6 +1,7 @@
 from cluster.atomic.task cimport Levels
 from cluster.atomic.view cimport View
 from cluster.bus.roster cimport Roster
+from resp_kv.commands.messages.report cimport Report
 from resp_kv.commands.row cimport Command
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.routing.blocking.at_leader.wakeups cimport Wakeups
@@ -29,6 +30,8 @@ cdef class Job:
     cdef readonly Wakeups wakeups      # of the clients that wait for its keys; None while nobody waits here
     cdef public object user            # of a script from another node, unless that user may do everything
     cdef public RunConditions instant
+    cdef Report report                 # of its last run
+    cdef object batch                  # the Batch that it was made of, at the node of its clients; or None
     cdef public bint anywhere          # any replica may coordinate it
     cdef public bint is_transaction    # it is one, or holds one
     cdef public bint must_lock         # it reads a large collection, or for a client that watches keys

@@ -10,6 +10,7 @@ from cluster.bus.wire cimport RESP3, STRICT
 from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, stored_key
 from libc.stdint cimport int64_t
 from posix.strings cimport strcasecmp
+from resp_kv.commands.messages.report cimport begin_report
 from resp_kv.commands.row cimport (
     BLIND, BY_SHA, CONDITIONAL, DECIDES, SCRIPT, SORT, TWO_DATABASES, VERSIONED, WATCH)
 from resp_kv.resp.encoding cimport write_command
@@ -59,6 +60,11 @@ cdef class Job:
 
     cpdef list commands(self):
         return [(self.row, self.args)] if self.queued is None else self.queued
+
+    def senders(self):
+        """Return [(client, [(row, args), ...]), ...] for its commands and transactions, in their order. Only
+        the node of its clients can tell. The client is None for the node's own work."""
+        return [(self.home, self.commands())] if self.batch is None else self.batch.senders()
 
     # -- its keys -----------------------------------------------------------------------------
 
@@ -193,6 +199,7 @@ cdef class Job:
         channels.held = self.messages = []
         self.instant.fault, self.instant.scripts = None, 0
         self.wakeups = begin_run(self.wakeups, node, view)
+        context.report = self.report = begin_report(node)
         try:
             reply = self.run_for(context, view)
             if self.wakeups is not None:
@@ -219,6 +226,7 @@ cdef class Job:
                 f"ERR internal error while running '{name}', see the log of its coordinator")) from None
         finally:
             channels.held = None
+            context.report.end_run()
             if self.instant.fault is not None and self.is_batch and not self.is_single():
                 raise StoreError(Failure(self.instant.fault.text, True, Cause.ONE_COMMAND))
             if self.instant.fault is not None:
@@ -234,7 +242,10 @@ cdef class Job:
             return [b" ".join(dot_words(context.keyspace.dot(key))) for key in self.args[1:]]
         if self.row.route == TWO_DATABASES and len(self.stored) == 1 and self.row.name == "move":
             return copy_for_move(context, self.args[1], self.args[2])
-        reply = context.run(self.row, self.args)
+        try:
+            reply = context.run(self.row, self.args)
+        finally:
+            context.report.command_ended()
         return reply if self.row.is_write or is_short(reply) else check_reply(context, self.row, reply)
 
     def run_transaction(self, CommandContext context):

@@ -37,7 +37,7 @@ from resp_kv.routing.route cimport QUORUM_WRITE
 from cluster.quorum.failure import Cause, as_failure
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of
-from resp_kv.routing.pipeline.failures import count_failures
+from resp_kv.routing.pipeline.failures import commands_in, count_failures
 
 log = logging.getLogger(__name__)
 
@@ -152,6 +152,7 @@ cdef class Batch:
         job.script_texts, job.count, job.writes = self.script_texts, self.commands, self.traits & HAS_EFFECTS
         job.is_transaction, job.of_many = self.traits & IS_TRANSACTION, len(self.clients) > 1
         job.is_all_blind = self.traits & IS_BLIND
+        job.batch = self
         then = then or self.ended
         try:
             self.router.run(job, then)
@@ -162,6 +163,13 @@ cdef class Batch:
             self.router.node.note_fault()
             then(None, "ERR internal error, see the server's log")
         return 0
+
+    def senders(self):
+        """See Job.senders."""
+        cdef PendingReply pending
+        commands = commands_in(self.text.start[:self.text.size])
+        return [(self.clients[pending.pipeline], next(commands))
+                for pending in self.replies for _ in range(pending.commands)]
 
     def ended(self, bytes reply, error):
         cdef PendingReply pending

@@ -19,6 +19,14 @@ def count_failures(node: Any, commands: bytes, replies: bytes) -> None:
             count_failure(node, known_row(words), reply)
 
 
+def commands_in(text: bytes) -> Iterator[list[tuple[Any, list[bytes]]]]:
+    """Yield [(row, args), ...] for each command or transaction of a batch's text."""
+    lines: Iterator[list[bytes]] = iter(decoded_commands(text)[0])
+    for words in lines:
+        queued = islice(lines, int(words[1])) if words[0] == b"multi" else [words]
+        yield [(known_row(args), args) for args in queued]
+
+
 def count_in_transaction(node: Any, rows: Iterable[Any], reply: bytes) -> None:
     if reply.startswith(b"*") and b"\n-" in reply:
         for row, element in zip(rows, elements_of(reply), strict=False):

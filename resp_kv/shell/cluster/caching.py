@@ -1,100 +1,244 @@
-"""Client-side caching on a cluster: each node hears from all replicas which keys have changed.
+"""Client-side caching on a cluster: how a node learns which keys have changed.
+
+The leader that has committed a write *announces* it to all nodes with tracking clients; the writer's own node
+reads that in the job's report (messages/reports.py). Every later read at a majority sees the write, so one
+invalidation is enough. A flush is announced by the node of its client.
+
+An announcement is lost if its leader fails or is cut off. So each replica also sends a *note* of what it has
+stored. A note that no announcement covers within GRACE_MS takes the place of one. Notes count at once
+
+    for writes that went through no commit log, or came by repair: no node knows when all readers see them
+    for clients that read below a majority: the replica that they ask may get the write last
+
+Nobody knows what a broken or full connection has dropped, so all keys count as changed then.
+A key that expires is changed by nobody. Its replicas tell of that separately (shell/expiry/votes.py).
 
     L   with CACHED_KIND (relay.py): clients of the sender keep copies of what they read
-    B   with CACHED_KIND, key: b"" or "all", body: (size:u32 key)*, what the sender's replicas have stored
-
-Every replica tells of a key when it has stored it. So a client that is told by the first, and reads again
-before the others have it, is told once more. What a broken connection has swallowed, or one that took no
-more, nobody knows: then all keys count as changed.
-
-A key that expires is changed by nobody. Its replicas tell of that separately (shell/expiry/votes.py).
+    B   with CACHED_KIND, key NOTES, body: (hlc:u64 deadline_ms:u64 database:u8 form:u8 size:u32 key)*
+                          key ANNOUNCED, body: the same, with the job's stamp as the hlc
+                          key ALL: anything may have changed
 """
 
-from struct import pack, unpack_from
+from collections.abc import Iterator
+from struct import Struct
+from typing import Any
 
 from cluster.bus.wire import BadFrame
+from cluster.placement.databases import is_whole
 from cluster.placement.keys import named_in
 from cluster.storage.changed_keys import EVERYTHING
 from resp_kv.messages.channels import CACHED_KIND
+from resp_kv.messages.observers import DATABASE_AT
+from resp_kv.messages.reports import CHANGED, FLUSHED, REWRITTEN, Line
 
-ALL = b"all"
+ALL, NOTES, ANNOUNCED = b"all", b"notes", b"announced"
+HEADER = Struct("<QQBBI")
+KEY, SILENT_KEY, DATABASE = range(3)       # forms. A SILENT_KEY was stored anew, but looks as it did before
+GRACE_MS = 250                             # a note waits for one or two of these
+COVERED_MAX = 50_000                       # keys of one generation; two are remembered
+FRAME_BYTES = 1 << 20
+ANY_DEADLINE = -1
+
+Name = tuple[int, bytes | None]            # physical database and key; None stands for a flush
+Change = tuple[int, int, int, int, bytes]  # as on the wire
 
 
 class Caching:
     """`observers` are those of the Node, with the clients that keep copies."""
 
-    def __init__(self, relay, observers, coordinator):
+    def __init__(self, relay: Any, observers: Any, coordinator: Any) -> None:
         self.relay, self.observers, self.tracking = relay, observers, observers.tracking
-        self.replica = coordinator.replica
-        self.owed = set()                # members that have missed something
-        self.doubted = set()             # members of which this node may have missed something
-        relay.caching = self
+        self.replica, self.clock = coordinator.replica, coordinator.clock
+        self.owed: set[int] = set()        # members that have missed something
+        self.doubted: set[int] = set()     # members of which this node may have missed something
+        self.covered: dict[Name, tuple[int, int]] = {}         # (hlc, deadline_ms) up to which it was told
+        self.covered_before: dict[Name, tuple[int, int]] = {}
+        self.unannounced: dict[Name, tuple[int, int]] = {}     # the same of notes, since the last check
+        self.unannounced_before: dict[Name, tuple[int, int]] = {}
+        self.has_timer = False
+        relay.caching = observers.caching = self
 
     @property
-    def is_wanted(self):
+    def is_wanted(self) -> bool:
         """Whether clients of this node keep copies."""
         return bool(self.tracking.trackers)
 
-    def look(self):
+    def look(self) -> None:
         """Somebody begins to listen, or listens no more."""
-        self.observers.others_track = any(kinds & CACHED_KIND for kinds in self.relay.listening.values())
+        self.observers.others_track = bool(self.listeners())
         self.observers.update()
         self.replica.watch(self.is_wanted or self.observers.others_track)
+        if not self.is_wanted:
+            self.covered, self.covered_before = {}, {}
+
+    def listeners(self) -> list[int]:
+        return [member for member, kinds in self.relay.listening.items() if kinds & CACHED_KIND]
 
     # -- what has changed here ----------------------------------------------------------------
 
-    def tell(self):
-        """At the end of a turn in which something was written here."""
+    def announce(self, lines: list[Line], origin: int = -1) -> int:
+        """Announce the changes in a report to all nodes but its `origin`, which is -1 for this one. Return
+        the stamp that covers them."""
+        stamp: int = self.clock.last
+        changes = [change for line in lines for change in changes_in(line, stamp)]
+        self.send([member for member in self.listeners() if member != origin], ANNOUNCED, changes)
+        if origin >= 0:
+            self.take_announced(changes, None)
+        return stamp
+
+    def announce_flush(self, databases: list[int]) -> None:
+        """A client of this node has flushed these physical databases."""
+        line = [FLUSHED, b"0", *[b"%d" % database for database in databases]]
+        self.apply(line, self.announce([line]), None)
+
+    def tell(self) -> None:
+        """Send the notes, at the end of a turn in which something was written here."""
         touched = self.replica.take_touched()
-        everything = EVERYTHING in touched
-        keys = [] if everything else list(dict.fromkeys(map(named_in, touched)))
-        body = b"".join([pack("<I", len(key)) + key for key in keys])
-        for member, kinds in self.relay.listening.items():
-            if kinds & CACHED_KIND:
-                self.send(member, ALL if everything or member in self.owed else b"", body)
-        if self.is_wanted:
-            self.changed(everything, keys)
-
-    def send(self, member, whole, body=b""):
-        if self.relay.send_one(member, CACHED_KIND, whole, b"" if whole else body):
-            self.owed.discard(member)
-        else:
-            self.owed.add(member)
-
-    def tick(self):
-        for member in list(self.owed):
-            if self.relay.listening.get(member, 0) & CACHED_KIND:
-                self.send(member, ALL)
-            else:
-                self.owed.discard(member)          # it takes all for changed when it is back
-
-    # -- what has changed elsewhere -----------------------------------------------------------
-
-    def heard(self, whole, body):
-        """Raises BadFrame."""
-        keys, at = [], 0
-        while at < len(body):
-            size = unpack_from("<I", body, at)[0] if at + 4 <= len(body) else len(body)
-            if at + 4 + size > len(body):
-                raise BadFrame("damaged names of keys")
-            keys.append(body[at + 4:at + 4 + size])
-            at += 4 + size
-        self.changed(bool(whole), keys)
-
-    def changed(self, everything, keys):
-        if everything:
+        if EVERYTHING in touched:
+            self.send(self.listeners(), ALL, [])
             self.tracking.flushed()
-        for key in keys:
-            self.tracking.changed(key, None)
+            return
+        notes = [(hlc, deadline_ms, stored, DATABASE, b"") if isinstance(stored, int)
+                 else (hlc, deadline_ms, stored[DATABASE_AT], KEY, named_in(stored))
+                 for stored, (hlc, deadline_ms) in touched.items()]
+        self.send(self.listeners(), NOTES, notes)
+        self.take_notes(notes)
 
-    def lost(self, member):
+    def send(self, members: list[int], kind: bytes, changes: list[Change]) -> None:
+        bodies = list(encode(changes)) if members else []
+        for member in members:
+            frames = [(ALL, b"")] if kind == ALL or member in self.owed else [(kind, body) for body in bodies]
+            if all(self.relay.send_one(member, CACHED_KIND, *frame) for frame in frames):
+                self.owed.discard(member)
+            else:
+                self.owed.add(member)
+
+    def tick(self) -> None:
+        self.owed.intersection_update(self.listeners())        # it takes all for changed when it is back
+        self.send(list(self.owed), ALL, [])
+
+    # -- what has changed anywhere ------------------------------------------------------------
+
+    def heard(self, kind: bytes, body: bytes) -> None:
+        """Raises BadFrame."""
+        if kind == ANNOUNCED:
+            self.take_announced(list(decode(body)), None)
+        elif kind == NOTES:
+            self.take_notes(list(decode(body)))
+        else:
+            self.tracking.flushed()
+
+    def apply(self, line: Line, stamp: int, writer: Any) -> None:
+        """Take a change that a client of this node has made."""
+        self.take_announced(changes_in(line, stamp), writer)
+
+    def take_announced(self, changes: list[Change], writer: Any) -> None:
+        if not self.is_wanted:
+            return
+        if any(form == DATABASE for _, _, _, form, _ in changes):
+            self.tracking.flushed()
+        for stamp, _, database, form, key in changes:
+            self.cover((database, None if form == DATABASE else key), stamp, ANY_DEADLINE)
+            if form == KEY:
+                self.tracking.changed(key, writer)
+
+    def take_notes(self, notes: list[Change]) -> None:
+        """A note without a timestamp is of a version that nobody announces."""
+        if not self.is_wanted:
+            return
+        has_weak_readers = self.tracking.has_weak_readers()
+        for hlc, deadline_ms, database, form, key in notes:
+            name = database, None if form == DATABASE else key
+            if has_weak_readers or not hlc:
+                self.invalidate(name, weak_readers_only=bool(hlc))
+            if hlc and not self.is_covered(name, hlc, deadline_ms):
+                self.unannounced[name] = max(self.unannounced.get(name, (0, 0)), (hlc, deadline_ms))
+        self.set_timer()
+
+    def invalidate(self, name: Name, weak_readers_only: bool) -> None:
+        if name[1] is None:
+            self.tracking.flushed(weak_readers_only)
+        else:
+            self.tracking.changed(name[1], None, weak_readers_only)
+
+    # -- notes that wait for their announcement -----------------------------------------------
+
+    def cover(self, name: Name, hlc: int, deadline_ms: int) -> None:
+        if hlc >= self.covered.get(name, (0, 0))[0]:
+            self.covered[name] = hlc, deadline_ms
+        if len(self.covered) >= COVERED_MAX:
+            for unannounced in (self.unannounced, self.unannounced_before):
+                for other in [other for other, note in unannounced.items() if self.is_covered(other, *note)]:
+                    del unannounced[other]
+            self.covered_before, self.covered = self.covered, {}
+
+    def is_covered(self, name: Name, hlc: int, deadline_ms: int) -> bool:
+        """A new deadline leaves the timestamp of a version as it is."""
+        told_hlc, told_deadline_ms = self.covered.get(name) or self.covered_before.get(name, (0, 0))
+        return hlc < told_hlc or (hlc == told_hlc and told_deadline_ms in (ANY_DEADLINE, deadline_ms))
+
+    def set_timer(self) -> None:
+        if not self.has_timer and (self.unannounced or self.unannounced_before):
+            self.has_timer = True
+            self.observers.node.host.call_later(GRACE_MS, self.check_unannounced)
+
+    def check_unannounced(self) -> None:
+        """In a whole database every read sees an entry that one replica has applied, so the notes of the
+        other replicas add nothing. Elsewhere a majority may still lack it."""
+        self.has_timer = False
+        overdue = [(name, note) for name, note in self.unannounced_before.items()
+                   if not self.is_covered(name, *note)]
+        self.unannounced_before, self.unannounced = self.unannounced, {}
+        if any(key is None for (_, key), _ in overdue):
+            self.tracking.flushed()
+        for (database, key), note in overdue:
+            if key is not None:
+                self.tracking.changed(key, None)
+            if is_whole(database):
+                self.cover((database, key), *note)
+        self.set_timer()
+
+    # -- connections --------------------------------------------------------------------------
+
+    def lost(self, member: int) -> None:
         """There is no connection from it any more."""
         if self.is_wanted:
             self.doubted.add(member)
             self.tracking.flushed()
 
-    def confirmed(self, member):
+    def confirmed(self, member: int) -> None:
         """It tells this node of changes from now on."""
         if member in self.doubted:
             self.doubted.discard(member)
             self.tracking.flushed()
+
+
+def changes_in(line: Line, stamp: int) -> list[Change]:
+    """Return the changes that a line of a report stands for."""
+    if line[0] in (CHANGED, REWRITTEN):
+        return [(stamp, 0, int(line[2]), KEY if line[0] == CHANGED else SILENT_KEY, line[3])]
+    return [(stamp, 0, int(database), DATABASE, b"") for database in line[2:]]
+
+
+def encode(changes: list[Change]) -> Iterator[bytes]:
+    """Yield the bodies of as many frames as the changes need."""
+    body = bytearray()
+    for hlc, deadline_ms, database, form, key in changes:
+        body += HEADER.pack(hlc, deadline_ms, database, form, len(key)) + key
+        if len(body) >= FRAME_BYTES:
+            yield bytes(body)
+            body.clear()
+    if body:
+        yield bytes(body)
+
+
+def decode(body: bytes) -> Iterator[Change]:
+    at = 0
+    while at < len(body):
+        if at + HEADER.size > len(body):
+            raise BadFrame("damaged names of keys")
+        hlc, deadline_ms, database, form, size = HEADER.unpack_from(body, at)
+        at += HEADER.size + size
+        if at > len(body) or form > DATABASE:
+            raise BadFrame("damaged names of keys")
+        yield hlc, deadline_ms, database, form, body[at - size:at]

@@ -37,9 +37,10 @@ Replies = dict[int, bytes]           # member -> encoded reply
 
 @dataclass(slots=True)
 class Call:
-    client: Any
+    then: Callable[[], None]
     awaited: set[int] = field(default_factory=set)
     replies: Replies = field(default_factory=dict)
+    timer: Any = None
 
 
 @dataclass(slots=True)
@@ -61,6 +62,7 @@ class PeerCalls:
         self.overdue: set[int] = set()
         self.listeners: dict[int, set[int]] = {}       # member -> clients here that it sends invalidations to
         self.unsent: set[int] = set()                  # clients elsewhere that have missed an invalidation
+        self.barriers: list[Any] = []                  # that wait for the end of this batch of commands
         relay.calls, self.tracking.forward = self, self.invalidate
 
     # -- the caller ---------------------------------------------------------------------------
@@ -69,19 +71,40 @@ class PeerCalls:
              timeout_ms: int = TIMEOUT_MS) -> Generator[int, None, Replies]:
         """Call the members, or all others, and pause the client's command until they have answered. Inside a
         transaction nothing can pause, so no reply is returned."""
+        call = Call(partial(self.node.traffic.woken.append, client))
+        self.send(call, args, self.relay.others if members is None else members,
+                  max(timeout_ms, TIMEOUT_MS) if client.may_wait else 0)
+        while call.awaited:
+            yield UNTIL_WOKEN
+        return call.replies
+
+    def send(self, call: Call, args: list[bytes], members: Iterable[int], timeout_ms: int) -> None:
+        """`call.then` is called when the members have answered, unless `call.awaited` is empty at once."""
         self.number += 1
-        number, call, body = self.number, Call(client), encoded_commands([args])
-        for member in self.relay.others if members is None else members:
-            is_sent = self.relay.send_one(member, CALL_KIND, b"?%d" % number, body)
-            if is_sent and client.may_wait and self.is_alive(member) and member not in self.overdue:
+        body = encoded_commands([args])
+        for member in members:
+            is_sent = self.relay.send_one(member, CALL_KIND, b"?%d" % self.number, body)
+            if is_sent and timeout_ms and self.is_alive(member) and member not in self.overdue:
                 call.awaited.add(member)
         if call.awaited:
-            self.calls[number] = call
-            timer = self.node.host.call_later(max(timeout_ms, TIMEOUT_MS), partial(self.time_out, number))
-            while number in self.calls:
-                yield UNTIL_WOKEN
-            timer.cancel()
-        return call.replies
+            self.calls[self.number] = call
+            call.timer = self.node.host.call_later(timeout_ms, partial(self.time_out, self.number))
+
+    def hold_replies(self, client: Any) -> None:
+        """Hold back the reply to the client's command, and all later ones, until the other nodes have handled
+        what this one has sent them. The client's next commands run meanwhile."""
+        self.barriers.append(client.hold_replies())
+
+    def send_barrier(self) -> None:
+        """At the end of a batch of commands: one call serves all replies that it has held back."""
+        if not self.barriers:
+            return
+        call = Call(partial(release, self.barriers))
+        self.barriers = []
+        self.relay.tell_changes()
+        self.send(call, [b"PING"], self.relay.others, TIMEOUT_MS)
+        if not call.awaited:
+            call.then()
 
     def time_out(self, number: int) -> None:
         if number in self.calls:
@@ -99,7 +122,10 @@ class PeerCalls:
                 self.end(number)
 
     def end(self, number: int) -> None:
-        self.node.traffic.woken.append(self.calls.pop(number).client)
+        call = self.calls.pop(number)
+        call.awaited.clear()
+        call.timer.cancel()
+        call.then()
 
     def member_of(self, client_id: int) -> int | None:
         """Return the other member that has given out a client id, if any."""
@@ -183,3 +209,8 @@ class PeerCalls:
             self.answered(member, number, None)
         for client_id in self.listeners.get(member, ()):
             self.tracking.redirect(client_id, None)
+
+
+def release(barriers: list[Any]) -> None:
+    for barrier in barriers:
+        barrier.release()

@@ -24,6 +24,7 @@ from resp_kv.messages.channels import (
     COUNT_KIND,
     EVENTS_KIND,
     EXPIRED_KIND,
+    FENCE_KIND,
     KEY_EVENT_KIND,
     PATTERN,
     PLAIN,
@@ -31,6 +32,7 @@ from resp_kv.messages.channels import (
     SHARD,
     SHARD_KIND,
 )
+from resp_kv.messages.observers import MONITORED
 from resp_kv.resp.encoding import decoded_commands, encoded_commands
 
 HEARD = 128
@@ -69,9 +71,9 @@ class Relay:
         return self.channels.kinds_wanted | (CACHED_KIND if is_cached else 0) | (
             CODE_KIND if self.shelf is not None else 0) | (EVENTS_KIND if self.observers is not None else 0)
 
-    def announce(self, kinds=0):
-        """Clients here listen to something, or will in a moment: the others hear of a new kind at once."""
-        kinds |= self.kinds_wanted
+    def announce(self):
+        """Clients here listen to something: the others hear of a new kind at once."""
+        kinds = self.kinds_wanted
         if kinds & ~self.told:
             self.tell(kinds | self.told)
 
@@ -126,7 +128,7 @@ class Relay:
             for key, body in self.shelf.everything():
                 self.send_one(member, CODE_KIND, key, body)
         if kinds & EVENTS_KIND and self.observers is not None:
-            self.send_one(member, EVENTS_KIND, b"", self.observers.chosen_here.encode())
+            self.send_one(member, EVENTS_KIND, *self.observers.choices)
 
     def forget(self, member):
         """It has no connection to this node any more."""
@@ -135,6 +137,7 @@ class Relay:
         self.channels.elsewhere.forget(member)
         if self.observers is not None:
             self.observers.others_choose(member, "")
+            self.observers.reports.fences.give_up(member)
         if self.caching is not None:
             self.caching.lost(member)
         if self.calls is not None:
@@ -236,7 +239,10 @@ class Relay:
                 self.shelf.heard(channel, message)
         elif flags == EVENTS_KIND:
             if self.observers is not None:
-                self.observers.others_choose(member, message.decode("ascii"))
+                self.observers.others_choose(member, message.decode("ascii"), channel == MONITORED)
+        elif flags == FENCE_KIND:
+            if self.observers is not None:
+                self.observers.reports.fences.heard(member, int(message))
         elif flags == COUNT_KIND and channel == ASK:
             self.tell_counts(member)
         elif flags == COUNT_KIND:

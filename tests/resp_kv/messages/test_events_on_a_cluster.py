@@ -16,7 +16,7 @@ class Listener:
     resp, subscriptions = 2, None
 
     def __init__(self, number, told):
-        self.tell = lambda text: told.append((number, text))
+        self.tell_behind = lambda text: told.append((number, text))
 
 
 @pytest.fixture

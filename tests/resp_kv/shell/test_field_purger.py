@@ -35,7 +35,7 @@ def listen(server):
     class Listener:
         resp, subscriptions = 2, None
 
-        def tell(self, text):
+        def tell_behind(self, text):
             events.append(text.split()[-1].decode())
 
     events = []

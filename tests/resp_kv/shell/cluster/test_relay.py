@@ -1,11 +1,8 @@
 """Messages between the clients of three nodes, without connections: what each sends, the others hear."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from cluster.bus.wire import BadFrame, split_frame
-from resp_kv.commands.messages.pubsub import confirmed
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import PATTERN, PLAIN, SHARD, Channels
 from resp_kv.shell.cluster import relay as module
@@ -18,7 +15,7 @@ class Client:
     def __init__(self):
         self.heard = []
 
-    def tell(self, message):
+    def tell_behind(self, message):
         self.heard.append(message.split(b"\r\n")[-2])
 
 
@@ -85,32 +82,6 @@ def test_who_comes_later_is_told(cluster):
     cluster.relays[1].greet(0)
     cluster.relays[0].publish(b"news", b"x")
     assert cluster.frames == [(1, 0, "B"), (1, 0, "L"), (0, 1, "L"), (0, 1, "B")]
-
-
-def test_what_comes_before_the_confirmation_comes_behind_it(cluster):
-    relay, client = cluster.relays[1], Client()
-    cluster.relays[2].send = lambda to, frame: True                # it does not confirm the new kind
-    relay.calls = SimpleNamespace(call=lambda *_: iter([0]))       # the others answer after one pause
-    client.node, client.listen = SimpleNamespace(channels=relay.channels, relay=relay), lambda: None
-    steps = confirmed(client, PLAIN, [b"news"])
-    next(steps)
-    assert relay.channels.publish(b"news", b"early") == 1 and client.heard == []
-    with pytest.raises(StopIteration) as ended:
-        next(steps)
-    confirmation, early = ended.value.value.replies
-    assert confirmation.items == [b"subscribe", b"news", 1] and early.text.endswith(b"early\r\n")
-    relay.channels.publish(b"news", b"late")
-    assert client.heard == [b"late"]
-
-
-@pytest.mark.parametrize(("unread_bytes", "calls"), [(0, 1), (5000, 0)])
-def test_a_long_pipeline_of_subscriptions_does_not_wait_for_each(cluster, unread_bytes, calls):
-    relay, client, made = cluster.relays[1], Client(), []
-    relay.calls = SimpleNamespace(call=lambda *call: made.append(call) or ())
-    client.node, client.listen = SimpleNamespace(channels=relay.channels, relay=relay), lambda: None
-    client.query_buffer_bytes = unread_bytes
-    list(confirmed(client, PLAIN, [b"news"]))
-    assert len(made) == calls
 
 
 def test_a_message_has_an_end(cluster, monkeypatch):

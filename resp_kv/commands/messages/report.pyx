@@ -1,0 +1,150 @@
+"""What a job has done besides computing its reply, for the node of its clients.
+
+A client expects MONITOR, SLOWLOG, the statistics and its invalidations at the node that it is connected to,
+although a leader runs its commands. The leader may also run a job several times, and fail to commit it. So
+each run fills a Report, and only that of the run that counts travels, in front of the reply:
+
+    reply with a report := "|" size CRLF line* CRLF reply
+    line                := a RESP array of bulk strings: kind, number, word*
+
+An empty report is left out. messages/reports.py lists the kinds of lines, and acts on all but the counts.
+"""
+
+from functools import partial
+
+from resp_kv.resp.encoding cimport write_command
+from resp_kv.resp.writer cimport ReplyBuffer
+
+from resp_kv.messages.reports import CALLS, CHANGES, ERRORS, FAILED, REJECTED, TIME
+from resp_kv.resp.encoding import decoded_commands
+
+cdef dict rows_by_name = {}
+
+
+cdef Report begin_report(node):
+    """Return the Report for a run that begins now. `Report.end_run` must follow."""
+    cdef Report report = Report.__new__(Report)
+    report.observers, report.began_ns = node.observers, monotonic_ns()
+    report.observers.report = report
+    if report.observers.observed_in_jobs:
+        report.is_observed = True
+        node.traffic.observed = report.observers.observed_in_jobs
+    return report
+
+
+cdef class Report:
+    cdef int count_call(self, Command row) except -1:
+        if self.calls is None:
+            self.calls = {}
+        self.calls[row] = self.calls.get(row, 0) + 1
+        return 0
+
+    cdef int count(self, bytes kind, str name, int change) except -1:
+        if self.counts is None:
+            self.counts = {}
+        self.counts[kind, name] = self.counts.get((kind, name), 0) + change
+        return 0
+
+    cdef int note_time(self, uint64_t nsec) except -1:
+        self.add(TIME, [b"%d" % nsec])
+        return 0
+
+    def add(self, bytes kind, list words):
+        """Add a line about the command that is running."""
+        if self.records is None:
+            self.records = []
+        self.records.append([kind, b"%d" % self.position, *words])
+
+    cdef int end_run(self) except -1:
+        self.observers.report = None
+        if self.is_observed:
+            self.observers.update()
+        return 0
+
+    cdef list lines(self):
+        cdef Command row
+        cdef list lines = []
+        if self.calls is not None:
+            for row, count in self.calls.items():
+                lines.append([CALLS, b"%d" % count, row.name.encode()])
+        if self.counts is not None:
+            for (kind, name), count in self.counts.items():
+                if count:
+                    lines.append([kind, b"%d" % count, name.encode(errors="surrogateescape")])
+        return lines
+
+    cdef bytes in_front_of(self, bytes reply, int origin, bint is_logged, bint has_messages):
+        """Announce the changes of a job that has been committed, and return its reply with the report.
+
+        `origin` is the member that has sent the job, or -1 for this node. `has_messages` says that the job
+        has just published something."""
+        if self.calls is None and self.counts is None and self.records is None and not has_messages:
+            return reply
+        cdef list lines = self.lines()
+        if self.records is not None or has_messages:
+            lines += self.observers.reports.committed(self.records or [], origin, is_logged, has_messages)
+        return joined(lines, reply)
+
+    cdef bytes for_receipt(self, bytes reply, Py_ssize_t bytes_max):
+        """Return the reply with the report, if that fits, as it is to outlast a failure of the leader. The
+        replicas tell of the changes then."""
+        if self.calls is None and self.counts is None and self.records is None:
+            return reply
+        cdef bytes both = joined(
+            self.lines() + [line for line in self.records or () if line[0] not in CHANGES], reply)
+        return both if len(both) <= bytes_max else reply
+
+
+cdef bytes joined(list lines, bytes reply):
+    cdef ReplyBuffer out = ReplyBuffer.__new__(ReplyBuffer)
+    for line in lines:
+        write_command(out, line)
+    return b"|%d\r\n%b\r\n%b" % (out.size, out.start[:out.size], reply) if lines else reply
+
+
+cdef int deliver(node, job, bytes reply, error, then) except -1:
+    """End a job at the node of its clients: call `then(reply, error)`, and act on the report, if any."""
+    cdef list records = []
+    cdef Py_ssize_t start, end
+    if reply is not None and reply.startswith(b"|"):
+        start = reply.index(b"\n") + 1
+        end = start + int(reply[1:start - 2])
+        records = count_all(node, decoded_commands(reply[start:end])[0])
+        reply = reply[end + 2:]
+    if records or node.observers.expects_reports:
+        node.observers.reports.received(job, records, partial(then, reply, error))
+    else:
+        then(reply, error)
+    return 0
+
+
+cdef list count_all(node, list lines):
+    """Add the counts among the lines of a report to the node's statistics, and return the other lines."""
+    cdef list others = [], line
+    cdef bytes kind
+    cdef Command row
+    cdef uint64_t count
+    for line in lines:
+        kind = line[0]
+        if kind == CALLS or kind == FAILED or kind == REJECTED:
+            row, count = row_named(node, line[2]), int(line[1])
+            if kind == CALLS:
+                row.calls += count
+                node.traffic.commands += count
+            elif kind == FAILED:
+                row.failed_calls += count
+            else:
+                row.rejected_calls += count
+        elif kind == ERRORS:
+            node.stats.count_errors(line[2].decode(errors="surrogateescape"), int(line[1]))
+        else:
+            others.append(line)
+    return others
+
+
+cdef Command row_named(node, bytes name):
+    cdef Command row = rows_by_name.get(name)
+    if row is None:
+        parent, _, child = name.partition(b"|")
+        row = rows_by_name[name] = node.commands[parent].subcommands[child] if child else node.commands[name]
+    return row

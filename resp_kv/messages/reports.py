@@ -1,0 +1,195 @@
+"""What the two ends of a job do with its report (commands/messages/report.pyx).
+
+    kind        number          words
+    CALLS       how often       a command that scripts have called; FAILED and REJECTED likewise
+    ERRORS      how often       the code of an error that scripts have caught
+    TIME        position        the nanoseconds that the job's command at this position took
+    SHOWN       position        database, then a command that the script at this position has called
+    READ        position        keys that this script has read; a line without keys says that reads are told
+    CHANGED     position        physical database, key
+    REWRITTEN   position        the same, of a key that is stored anew although no reader can tell
+    FLUSHED     position        physical database*
+    UNDONE      position        none. The batch has ended early, and the commands from here on go again
+    STAMP       timestamp       none. The versions and flushes of the job are no later than this
+    FENCE       fence           the member that ran the job
+
+The leader itself publishes the job's messages and events, so that subscribers get them in the order of the
+commits. They reach the client's node over another connection than the reply does. The leader therefore sends
+a *fence* behind them, and the reply waits for that. Otherwise a PUBLISH that follows the reply could overtake
+them.
+"""
+
+from collections import deque
+from collections.abc import Callable
+from functools import partial
+from itertools import accumulate
+from typing import Any
+
+from resp_kv.messages.channels import FENCE_KIND, PLAIN_KIND, SHARD_KIND
+from resp_kv.messages.monitors import SCRIPTS
+
+CALLS, FAILED, REJECTED, ERRORS, TIME, SHOWN, READ = b"c", b"f", b"j", b"e", b"t", b"m", b"r"
+CHANGED, REWRITTEN, FLUSHED, UNDONE, STAMP, FENCE = b"w", b"x", b"a", b"u", b"s", b"b"
+CHANGES = frozenset((CHANGED, REWRITTEN, FLUSHED))
+BULK_BYTES_MAX = 8 << 20           # of the lines of one report that grow with the length of a script
+WORD_OVERHEAD_BYTES = 12
+FENCE_WAIT_MS = 1000
+
+Line = list[bytes]
+
+
+class Reports:
+    """`observers` are those of the `node`."""
+
+    def __init__(self, node: Any, observers: Any) -> None:
+        self.node, self.observers = node, observers
+        self.fences = Fences(node)
+
+    # -- at the node that has run the job -----------------------------------------------------
+
+    def committed(self, lines: list[Line], origin: int, is_logged: bool, has_messages: bool) -> list[Line]:
+        """Tell the nodes other than the `origin` of the job's changes, and return the lines for that one."""
+        caching = self.observers.caching
+        changes = [line for line in lines if line[0] in CHANGES]
+        if changes and is_logged and caching is not None:
+            stamp = caching.announce(changes, origin)
+            lines = [[STAMP, b"%d" % stamp], *lines]
+        elif changes:                      # the replicas tell of what has not gone through a commit log
+            lines = [line for line in lines if line[0] not in CHANGES]
+        lines = within_limit(lines)
+        if has_messages and origin >= 0:
+            lines += self.fences.send(origin)
+        return lines
+
+    # -- at the node of its clients -----------------------------------------------------------
+
+    def received(self, job: Any, lines: list[Line], answer: Callable[[], None]) -> None:
+        """Call `answer`, which hands out the replies of a job, and act on the lines of its report."""
+        if lines and lines[-1][0] == FENCE:
+            _, fence, member = lines.pop()
+            self.fences.after(int(member), int(fence), partial(self.received, job, lines, answer))
+            return
+        senders = senders_served(job, lines) if self.needs_senders(lines) else []
+        answer()
+        if not senders:
+            return
+        clients = [client for client, commands in senders for _ in commands]
+        self.note_times(lines, clients, [command for _, commands in senders for command in commands])
+        if self.observers.monitors.unshown:
+            self.show_scripts(lines, senders)
+        if self.observers.tracking.trackers:
+            self.track(lines, clients)
+            self.check_reads_are_told(lines, senders)
+
+    def needs_senders(self, lines: list[Line]) -> bool:
+        return bool(self.observers.expects_reports or any(line[0] == TIME for line in lines))
+
+    def note_times(self, lines: list[Line], clients: list[Any], commands: list[tuple[Any, Line]]) -> None:
+        for line in lines:
+            if line[0] == TIME and int(line[1]) < len(commands):
+                row, args = commands[int(line[1])]
+                self.node.note_time_at_leader(row, int(line[2]), args, clients[int(line[1])])
+
+    def show_scripts(self, lines: list[Line], senders: list[Any]) -> None:
+        """Show the scripts of a job to MONITOR, each followed by the commands that it has called."""
+        called: dict[int, list[tuple[int, Line]]] = {}
+        for line in lines:
+            if line[0] == SHOWN:
+                called.setdefault(int(line[1]), []).append((int(line[2]), line[3:]))
+        position = 0
+        for client, commands in senders:
+            if any(row.name in SCRIPTS for row, _ in commands):
+                self.observers.monitors.show_postponed(
+                    client, [called.get(at, []) for at in range(position, position + len(commands))])
+            position += len(commands)
+
+    def track(self, lines: list[Line], clients: list[Any]) -> None:
+        """Repeat the reads and the changes of a job for the tracking table, in their order."""
+        stamp = 0
+        for line in lines:
+            if line[0] == STAMP:
+                stamp = int(line[1])
+            elif line[0] == READ or line[0] in CHANGES:
+                client = clients[int(line[1])] if int(line[1]) < len(clients) else None
+                if line[0] == READ:
+                    self.observers.tracking.script_has_read(client, line[2:])
+                else:
+                    self.observers.caching.apply(line, stamp, client)
+
+    def check_reads_are_told(self, lines: list[Line], senders: list[Any]) -> None:
+        """A script's report is missing if its leader has failed, or did not know that clients track keys."""
+        if not any(line[0] == READ for line in lines):
+            for client, commands in senders:
+                if any(row.name in SCRIPTS for row, _ in commands):
+                    self.observers.tracking.script_has_read_unknown_keys(client)
+
+
+class Fences:
+    """Holds back replies until the messages that their leader has sent before them have arrived."""
+
+    def __init__(self, node: Any) -> None:
+        self.node = node
+        self.last_sent = node.now_ms << 16         # later than the fences of the process before this one
+        self.last_heard: dict[int, int] = {}
+        self.waiting: dict[int, deque[tuple[int, Callable[[], None]]]] = {}
+        self.overdue: set[int] = set()             # members that are not waited for until they send a fence
+
+    def send(self, member: int) -> list[Line]:
+        """Send a fence to a member that has subscribers. Return the line that makes a reply wait for it."""
+        relay = self.node.relay
+        if relay is None or not relay.listening.get(member, 0) & (PLAIN_KIND | SHARD_KIND):
+            return []
+        self.last_sent += 1
+        fence = b"%d" % self.last_sent
+        if not relay.send_one(member, FENCE_KIND, b"", fence):
+            return []
+        return [[FENCE, fence, b"%d" % self.node.router.coordinator.roster.me]]
+
+    def after(self, member: int, fence: int, then: Callable[[], None]) -> None:
+        if fence <= self.last_heard.get(member, 0) or member in self.overdue:
+            then()
+            return
+        if member not in self.waiting:
+            self.waiting[member] = deque()
+            self.node.host.call_later(FENCE_WAIT_MS, partial(self.check, member, fence))
+        self.waiting[member].append((fence, then))
+
+    def heard(self, member: int, fence: int) -> None:
+        self.last_heard[member] = fence
+        self.overdue.discard(member)
+        waiting = self.waiting.get(member)
+        while waiting and waiting[0][0] <= fence:
+            waiting.popleft()[1]()
+
+    def check(self, member: int, fence: int) -> None:
+        """Stop waiting if a fence has not come in its time. One timer serves all replies of a member."""
+        waiting = self.waiting[member]
+        if waiting and waiting[0][0] <= fence:
+            self.give_up(member)
+        if waiting:
+            self.node.host.call_later(FENCE_WAIT_MS, partial(self.check, member, waiting[-1][0]))
+        else:
+            del self.waiting[member]
+
+    def give_up(self, member: int) -> None:
+        self.overdue.add(member)
+        waiting = self.waiting.get(member)
+        while waiting:
+            waiting.popleft()[1]()
+
+
+def senders_served(job: Any, lines: list[Line]) -> list[Any]:
+    """Return those of `Job.senders` whose commands the job has run."""
+    senders: list[Any] = job.senders()
+    for line in lines:
+        if line[0] == UNDONE:
+            ends = accumulate(len(commands) for _, commands in senders)
+            return [sender for sender, end in zip(senders, ends, strict=True) if end <= int(line[1])]
+    return senders
+
+
+def within_limit(lines: list[Line]) -> list[Line]:
+    """Return the lines, or for a very long script only those that cannot be done without. The client's node
+    then hears of the changes from the replicas, and does not know what was read."""
+    size = sum([len(word) + WORD_OVERHEAD_BYTES for line in lines for word in line])
+    return lines if size <= BULK_BYTES_MAX else [line for line in lines if line[0] in (TIME, UNDONE)]

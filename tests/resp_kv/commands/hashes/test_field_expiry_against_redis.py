@@ -83,7 +83,7 @@ def compare(server, link, port, seed, size, steps):
     class Listener:
         resp, subscriptions = 2, None
 
-        def tell(self, text):
+        def tell_behind(self, text):
             heard.append(text.split()[-1])
 
     chance, names, heard = random.Random(seed), numbered(size), []

@@ -142,6 +142,8 @@ cdef class KeyspaceView(Database):
 
     cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes,
                           added=None) except -1:
+        if type(self) is not KeyspaceView:         # a subclass that overrides `keep` has to see every write
+            return False
         self.check_items(key, changes)
         return write_packed(self.view, self.stored(key), tag, before, changes, added) is not None
 

@@ -52,7 +52,7 @@ from cluster.quorum.plan import Plan
 from cluster.repair.format import EQUAL, ROOT
 from cluster.repair.part import Part
 from cluster.versions.parcels import packed, unpacked
-from tests.sim.elements.canaries import KEYSPACES
+from tests.sim.elements.canaries import KEYSPACES, delete_if_small
 
 GRACE_MS = 4000
 SUCCESS, OVERTAKEN, PAIRED = 1, 5, 8       # as cluster/bus/results.pxd has them
@@ -253,6 +253,11 @@ class OfElements(Honest):
         return KEYSPACES[self.world.options.canary](keyspace.view, keyspace.local)
 
 
+class Shallow(Honest):
+    def handler(self, row, handler):
+        return partial(delete_if_small, handler) if row.name == "del" else handler
+
+
 class Selfish(Offhand):
     def handler(self, row, handler):
         return incr_by_setting if row.name == "incr" else handler
@@ -271,6 +276,7 @@ class WholesaleKeyspace(KeyspaceView):
 
     def keep(self, key, value):
         self.replace(key, value)
+        return 0
 
 
 class Wholesale(Honest):
@@ -374,7 +380,7 @@ CANARIES = {"": Honest, "forgetful": Forgetful, "lenient": Lenient, "hasty": Has
             "impatient": Impatient, "squeamish": Squeamish, "placid": Placid, "amnesiac": Amnesiac,
             "boastful": Boastful, "deaf": Deaf, "generous": Generous, "credulous": Credulous,
             "rewriting": Rewriting, "restless": Restless, "stubborn": Stubborn, "selfish": Selfish,
-            "wholesale": Wholesale, **dict.fromkeys(KEYSPACES, OfElements),
+            "wholesale": Wholesale, "shallow": Shallow, **dict.fromkeys(KEYSPACES, OfElements),
             "rash": Rash, "repeating": Repeating,
             "fickle": Fickle, "unbarred": Unbarred, "greedy": Greedy,
             "nostalgic": Nostalgic, "open": Open, "single": Single}

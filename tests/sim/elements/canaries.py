@@ -1,6 +1,7 @@
-"""Bugs of collections, made on purpose: each is a keyspace that breaks one rule."""
+"""Bugs of collections, made on purpose: each is a keyspace or a handler that breaks one rule."""
 
 from cluster.atomic.keyspace_view import KeyspaceView
+from cluster.collections.list import MIDDLE
 from cluster.collections.stream import READ
 
 
@@ -11,6 +12,7 @@ class Thorough(KeyspaceView):
         super().keep(key, value)
         if not len(value):
             self.put_blind(key, b"", tombstone=True)
+        return 0
 
 
 class Peeking(KeyspaceView):
@@ -18,18 +20,16 @@ class Peeking(KeyspaceView):
 
     def keep(self, key, value):
         value.changed = {subkey: text for subkey, text in value.changed.items() if text is not None}
-        super().keep(key, value)
+        return super().keep(key, value)
 
 
 class Counting(KeyspaceView):
     """Positions in a list do not name their writer, and come from what it has read."""
 
-    def collection(self, key, *more):
-        self.last = (self.dot(key) or (1,))[0]
-        return super().collection(key, *more)
-
-    def stamp(self):
-        return self.last, 0
+    def keep(self, key, value):
+        position = (MIDDLE + (self.dot(key) or (1,))[0]).to_bytes(8, "big") + bytes(8)
+        value.changed = {subkey if text is None else position: text for subkey, text in value.changed.items()}
+        return super().keep(key, value)
 
 
 class Uniform(KeyspaceView):
@@ -45,15 +45,7 @@ class Skipping(KeyspaceView):
     def keep(self, key, value):
         value.changed = {subkey: text[:READ.size] if subkey[:1] == b"g" else text
                          for subkey, text in value.changed.items()}
-        super().keep(key, value)
-
-
-class Shallow(KeyspaceView):
-    """DEL of a large collection writes nothing."""
-
-    def delete(self, key):
-        if not self.record(key).head.spread:
-            super().delete(key)
+        return super().keep(key, value)
 
 
 class Sticky(KeyspaceView):
@@ -64,5 +56,11 @@ class Sticky(KeyspaceView):
             super().annotate(key, record, deadline_ms)
 
 
+def delete_if_small(delete, client, args):
+    """DEL of a large collection writes nothing."""
+    record = client.keyspace.record(args[1])
+    return 1 if record is not None and record.head.spread else delete(client, args)
+
+
 KEYSPACES = {"thorough": Thorough, "peeking": Peeking, "counting": Counting, "uniform": Uniform,
-             "skipping": Skipping, "shallow": Shallow, "sticky": Sticky}
+             "skipping": Skipping, "sticky": Sticky}

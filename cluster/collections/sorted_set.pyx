@@ -89,6 +89,7 @@ cdef class SortedSet(Named):
 
     cdef int discard(self, bytes member, double old) except -1:
         """`remove` for a caller that knows the member's score."""
+        self.fields.get(member)            # may raise NeedsDisk, which must come before the first change
         if self.order is not None:
             self.order.remove(number_of(old), member)
         self.fields.remove(member)

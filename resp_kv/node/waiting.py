@@ -6,19 +6,17 @@ any other runs, the clients in the queue run their command again, the one that h
 they pop as any other command does: keys in the order of the command, types checked, nothing popped for a
 client that is gone.
 
-Idle workers repeat one command with many keys, so clients with the same Demand share one entry in each queue.
-A write wakes them only until one finds nothing, so its cost does not grow with the number of workers.
+The queues are in wait_queues.py.
 
-On a cluster the coordinators of the keys have the queues, and a BlockedClient (routing/blocking/waiter.py)
-runs the command. Only its time-out and its end are handled here.
+On a cluster another object runs the command, at the leader of its keys or with notifications from there
+(routing/blocking/waiters.py). Only the client's time-out and its end are handled here.
 """
 
 from functools import partial
-from heapq import merge
-from typing import NamedTuple
 
 from resp_kv.errors import CommandError
 from resp_kv.messages.observers import places_of
+from resp_kv.node.wait_queues import Attempt, Demand, WaitQueues, kind_of, turns_of
 from resp_kv.resp.values import NULL_ARRAY
 
 WAITERS_MAX = 10_000
@@ -27,18 +25,9 @@ TOO_MANY = f"ERR too many clients wait for keys: at most {WAITERS_MAX} may"
 UNBLOCKED = "UNBLOCKED client unblocked via CLIENT UNBLOCK"
 
 
-class Demand(NamedTuple):
-    """What a command waits for. `positions`: (key, id or group) for each stream that it reads."""
-
-    db: int
-    keys: frozenset
-    command: str
-    positions: frozenset
-
-
 class Waiter:
-    """What a client waits for. `answer`: None while it does, then what it gets: nothing, an error, or what a
-    BlockedClient has found. `blocked`: that BlockedClient, on a cluster. `demand`: on a single node."""
+    """What a client waits for. `answer`: None while it does, then what it gets: nothing, an error, or what
+    `blocked` has found, the object that runs its command on a cluster. `demand`: on a single node."""
 
     __slots__ = ("demand", "memo", "timer", "answer", "filled", "has_found_nothing", "blocked")
 
@@ -53,8 +42,8 @@ class Waiting:
 
     def __init__(self, traffic, call_later):
         self.traffic, self.call_later = traffic, call_later
-        self.queues = {}             # (db, key) -> {Demand: None}
-        self.demands = {}            # Demand -> {client: its number in order of arrival}
+        self.wait_queues = WaitQueues()
+        self.queues = self.wait_queues.places        # by (db, key)
         self.arrivals = self.timeouts = 0
         self.waiters = {}            # client -> Waiter
         self.filled = {}             # (db, key): written since the queues were last looked at
@@ -69,12 +58,15 @@ class Waiting:
         if waiter.demand is not None:
             return
         self.remember(client, timeout_ms, memo)
-        demand = waiter.demand = Demand(
-            client.db, frozenset(keys), client.last_command, frozenset(zip(keys, memo or ())))
-        clients = self.demands.setdefault(demand, {})
-        for key in () if clients else keys:
-            self.queues.setdefault((client.db, key), {})[demand] = None
-        clients[client] = self.arrivals = self.arrivals + 1
+        db, kind = client.db, kind_of(client.last_command)
+        signature = db, kind, frozenset(keys if memo is None else zip(keys, memo))
+        demand = self.wait_queues.demands.get(signature)
+        if demand is None:
+            demand = Demand(signature, kind, turns_of(kind, [(db, key) for key in keys], memo))
+            self.wait_queues.open(demand)
+        self.arrivals += 1
+        demand.add(client, self.arrivals)
+        waiter.demand = demand
         self.traffic.awaited = True
 
     def enter(self, client):
@@ -111,17 +103,16 @@ class Waiting:
             blocked.leave()
         if demand is None:
             return
-        clients = self.demands[demand]
-        del clients[client]
-        if clients:
-            return
-        del self.demands[demand]
-        db = demand.db
-        for key in demand.keys:
-            del self.queues[db, key][demand]
-            if not self.queues[db, key]:
-                del self.queues[db, key]
-        self.traffic.awaited = bool(self.queues)
+        demand.remove(client)
+        if demand.is_empty:
+            self.wait_queues.close(demand)
+            self.traffic.awaited = bool(self.queues)
+
+    def rights_changed(self, client):
+        """The rules of a client's user have changed."""
+        waiter = self.waiters.get(client)
+        if waiter is not None and waiter.blocked is not None:
+            waiter.blocked.rights_changed()
 
     def begin_anew(self):
         """Keys belong to this node alone now, or no longer: all run their commands again, and have the time
@@ -146,7 +137,7 @@ class Waiting:
         return True
 
     def serve_with(self, client, answer):
-        """A BlockedClient has found something, or its end: that counts, though the time may be over."""
+        """The cluster has found something for it, or an error: that counts, though the time may be over."""
         self.waiters[client].answer = answer
         client.wake()
 
@@ -186,10 +177,9 @@ class Waiting:
     def count_keys(self, command=None):
         """That anybody waits for; or anybody in this command."""
         waiters = [one for client, one in self.waiters.items() if command in (None, client.last_command)]
-        groups = {waiter.blocked.group for waiter in waiters if waiter.blocked is not None} - {None}
         demands = {waiter.demand for waiter in waiters} - {None}
-        return len({(demand.db, key) for demand in demands for key in demand.keys}
-                   | {key for group in groups for key in group.keys})
+        return len({place for demand in demands for place, _ in demand.turns}
+                   | {key for waiter in waiters if waiter.blocked is not None for key in waiter.blocked.keys})
 
     def serve(self, node):
         """Let clients go on for whom there may be something, until there is nothing left."""
@@ -198,33 +188,17 @@ class Waiting:
             while self.filled:
                 db, key = place = next(iter(self.filled))
                 del self.filled[place]
-                self.serve_key(node.keyspaces[db], key, list(self.queues.get(place, ())))
+                keyspace = node.keyspaces[db]
+                self.wait_queues.serve(place, partial(keyspace.shared.on_the_spot, keyspace.type, key),
+                                       partial(self.attempt, key))
         finally:
             self.serving = False
 
-    def serve_key(self, keyspace, key, demands):
-        """Wake the clients with these demands, the longest waiting first. Once one has found nothing, the
-        others with the same demand would not either."""
-        exists = partial(keyspace.shared.on_the_spot, keyspace.exists, key)
-        is_there, unmet = exists(), set()
-        if not is_there:                   # only readers have to hear of it: their group is gone
-            demands = [demand for demand in demands if demand.command == "xreadgroup"]
-        for _, client, demand in merge(*[self.in_order(demand, unmet) for demand in demands]):
-            waiter = self.waiters.get(client)
-            if waiter is None:
-                continue
-            waiter.filled, waiter.has_found_nothing = key, False
-            client.wake()
-            if waiter.has_found_nothing:
-                unmet.add(demand)
-            if is_there and client in self.waiters and not exists():
-                break
-
-    def in_order(self, demand, unmet):
-        """Yield (number in order of arrival, client, demand), until the demand is among the unmet ones."""
-        clients = self.demands[demand]
-        for client in list(clients):
-            if demand in unmet:
-                return
-            if client in clients:
-                yield clients[client], client, demand
+    def attempt(self, key, client):
+        """Let a client run its command again, because a key has been written."""
+        waiter = self.waiters[client]
+        waiter.filled, waiter.has_found_nothing = key, False
+        client.wake()
+        if waiter.demand is None:
+            return Attempt.ENDED
+        return Attempt.FOUND_NOTHING if waiter.has_found_nothing else Attempt.SKIPPED

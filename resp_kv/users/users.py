@@ -146,6 +146,7 @@ class Users:
         user.take(wanted)
         for client in self.clients_of(user):
             client.user = user
+            client.node.waiting.rights_changed(client)
             if user is self.default and user.is_open:
                 client.authenticated = True
 

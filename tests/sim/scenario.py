@@ -63,6 +63,7 @@ class Options:
     write_ms: int = 1000                   # for so long a write may be under way: no client waits longer
     hint_window_ms: int = 3 * 3_600_000
     sloppy: bool = False                   # hints count for W, and reads ask those who keep them
+    whole_database: bool = False           # for the keys of waiting/
     lease_reads: bool = True
     sharing: bool = False                  # whoever reads a partition shares its lease
     gossip: bool = False                   # says who is alive; otherwise the network knows

@@ -8,6 +8,7 @@ from hashlib import blake2b
 from typing import Any
 
 from resp_kv.commands.lists.moving import is_left, several
+from resp_kv.commands.permission import check
 from resp_kv.commands.streams.reading import ReadOptions
 from resp_kv.commands.waiting.popping import timeout_ms
 from resp_kv.errors import CommandError
@@ -69,6 +70,23 @@ def with_keys(command: Any, args: list[bytes], keys: list[bytes]) -> list[bytes]
     if command.movable_keys:
         return [*args[:2], b"%d" % len(keys), *keys, *args[3 + int(args[2]):]]
     return [args[0], *keys, args[-1]]
+
+
+def with_ids(args: list[bytes], last_ids: list[bytes]) -> list[bytes]:
+    """Return the arguments of an XREAD with these ids, one for each stream, in the place of each `$`."""
+    at = len(args) - len(last_ids)
+    pairs = zip(args[at:], last_ids, strict=True)
+    return [*args[:at], *[last if word == b"$" else word for word, last in pairs]]
+
+
+def denial_of(client: Any, command: Any, args: list[bytes]) -> CommandError | None:
+    """Return NOPERM if a client may not run its command any more."""
+    try:
+        if client.restricted:
+            check(client, command, args)
+    except CommandError as error:
+        return error
+    return None
 
 
 def undo_of(command: Any, args: list[bytes], reply: Any) -> list[bytes] | None:

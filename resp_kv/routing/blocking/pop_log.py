@@ -1,6 +1,7 @@
 """The undelivered pops (pending_pops.py) that this node has run, kept in its store to outlive a crash.
 
-    0x4004 | index u32  ->  the HELD frame; empty if the entry is free
+    0x4004 | index u32        ->  the HELD frame; empty if the entry is free
+    0x4004 | "w" | index u32  ->  the same for clients that wait at a leader (at_leader/held_pops.py)
 
 An entry is written before its pop, to the same log, so no crash leaves the pop without it. Free entries are
 reused, so there are as many as pops were ever in flight at once, with no gaps.
@@ -15,15 +16,15 @@ PREFIX = b"\x40\x04"
 
 
 class PopLog:
-    def __init__(self, store: Any, clock: Any) -> None:
-        self.store, self.clock = store, clock
+    def __init__(self, store: Any, clock: Any, prefix: bytes = PREFIX) -> None:
+        self.store, self.clock, self.prefix = store, clock, prefix
         self.stamps: list[int] = []      # the timestamp of each entry
         self.free: list[int] = []
         self.removed: list[int] = []     # entries that the store has yet to be told are free
         self.recovered: dict[int, bytes] = {}          # the entries of the last run
         while True:
             index = len(self.stamps)
-            hlc, frame = store.fetch_stamped(key_of(index))
+            hlc, frame = store.fetch_stamped(self.key_of(index))
             if frame is None:
                 break
             self.stamps.append(hlc)
@@ -54,8 +55,7 @@ class PopLog:
 
     def write(self, index: int, frame: bytes) -> None:
         self.stamps[index] = max(self.stamps[index] + 1, self.clock.now_ms << 16)
-        self.store.keep(key_of(index), self.stamps[index], frame)
+        self.store.keep(self.key_of(index), self.stamps[index], frame)
 
-
-def key_of(index: int) -> bytes:
-    return PREFIX + index.to_bytes(4, "big")
+    def key_of(self, index: int) -> bytes:
+        return self.prefix + index.to_bytes(4, "big")

@@ -1,4 +1,4 @@
-"""One blocking command on a cluster, carried out by the node that its client is connected to.
+"""One blocking command of a spread database or at a lower level, carried out by the node of its client.
 
     peek    run the command on a quorum read and discard its writes. That shows which key has something, at
             the cost of a read. XREAD needs nothing more, unless several of its keys lie together
@@ -24,7 +24,6 @@ from typing import Any
 
 from cluster.atomic.task import Levels
 from cluster.placement.keys import PREFIX_BYTES, stored_key, unit_of
-from resp_kv.commands.permission import check
 from resp_kv.commands.streams import ids
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
@@ -33,11 +32,13 @@ from resp_kv.resp.values import BLOCKED, OK, Encoded
 from resp_kv.routing.blocking.arguments import (
     MOVING,
     READING,
+    denial_of,
     last_id_in,
     leaves_pending,
     pops,
     source_keys,
     turn_of,
+    with_ids,
     with_keys,
 )
 from resp_kv.routing.blocking.pending_pops import DELIVERED, RETURNED, PopId
@@ -170,9 +171,7 @@ class BlockedClient:
             self.failed(error, error.is_transient)
 
     def read_after(self, last_ids: list[bytes]) -> None:
-        at = len(self.args) - len(last_ids)
-        self.args = [*self.args[:at], *[
-            last if word == b"$" else word for word, last in zip(self.args[at:], last_ids, strict=True)]]
+        self.args = with_ids(self.args, last_ids)
         self.pop(self.keys)
 
     def query(self, groups: list[list[list[bytes]]], then: Callable[[list[bytes], Any], None]) -> None:
@@ -237,13 +236,10 @@ class BlockedClient:
     # -- errors -------------------------------------------------------------------------------
 
     def denial(self) -> CommandError | None:
-        """Return NOPERM if the client may not run its command any more."""
-        try:
-            if self.client.restricted:
-                check(self.client, self.command, self.args)
-        except CommandError as error:
-            return error
-        return None
+        return denial_of(self.client, self.command, self.args)
+
+    def rights_changed(self) -> None:
+        """They are checked when something can be taken."""
 
     def failed(self, error: Any, is_transient: bool) -> None:
         """End a new command with the error, unless it merely came too early for a leader. One that waits
@@ -287,6 +283,11 @@ class BlockedClient:
     def is_popping(self) -> bool:
         """Whether a reply may be on its way, which the client gets even if it times out meanwhile."""
         return self.is_new or (self.is_pop_sent and self.command.is_write)
+
+    @property
+    def is_attempting(self) -> bool:
+        """Whether it waits for an attempt of its own, and not for a key."""
+        return self.is_busy or self.group is None
 
     def time_out(self) -> None:
         """The client has timed out while `is_popping`. A late pop can be put back, so it is not awaited."""

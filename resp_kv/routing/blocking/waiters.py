@@ -1,12 +1,16 @@
-"""The blocking commands of one cluster node: its clients (waiter.py) and their groups (wait_group.py), the
-queues of the keys that it coordinates (key_queues.py), and its undelivered pops (pending_pops.py).
+"""The blocking commands of one cluster node.
+
+Where all commands of its keys go through one commit log, a client waits at the leader (at_leader/origin.py).
+Any other is notified of changes, and pops by itself. For those there are the node's clients (waiter.py) and
+their groups (wait_group.py), the queues of the keys that it coordinates (key_queues.py), and its undelivered
+pops (pending_pops.py).
 
 Each group renews its registrations every RENEW_MS, and soon after the live, responsive or favoured members
 have changed, since a key may then have another coordinator, or one that has forgotten the group. Renewals are
 spread over ticks, so that very many blocked clients take little time from the others.
 
 A blocked client sends nothing that its coordinator has to answer, so it would not notice if that node froze.
-The members that groups have registered with are therefore probed every PROBE_MS.
+The members that groups and tickets have registered with are therefore probed every PROBE_MS.
 """
 
 from collections import OrderedDict, deque
@@ -18,6 +22,9 @@ from cluster.placement.keys import is_sound
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.blocking.arguments import MOVING, READING, source_keys, timeout_ms_of
+from resp_kv.routing.blocking.at_leader.leader_wait import GRACE_MS
+from resp_kv.routing.blocking.at_leader.messages import Message
+from resp_kv.routing.blocking.at_leader.origin import Origin
 from resp_kv.routing.blocking.key_queues import LEAVE, KeyQueues
 from resp_kv.routing.blocking.pending_pops import PendingPops, PopId
 from resp_kv.routing.blocking.wait_group import WaitGroup
@@ -45,6 +52,7 @@ class BlockedClients:
         self.membership: Any = None      # plans, favoured, live and responsive members, as of the last tick
         self.renewals_due = self.probe_ms = 0
         self.sent_ms: dict[int, int] = {}                          # member -> when it last got a `Q` frame
+        self.origin = Origin(self)
 
     # -- commands -----------------------------------------------------------------------------
 
@@ -61,6 +69,27 @@ class BlockedClients:
         waiter = self.waiting.enter(client)
         if waiter.blocked is not None:
             return BLOCKED
+        try:
+            self.begin(client, waiter, command, args, stored, timeout_ms)
+        except Exception:
+            self.waiting.remove(client)            # or its next blocking command would wait for this one
+            raise
+        answer = waiter.blocked and waiter.blocked.answer
+        if answer is None:
+            return BLOCKED
+        self.waiting.remove(client)
+        if isinstance(answer, CommandError):
+            raise answer
+        return answer
+
+    def begin(self, client: Any, waiter: Any, command: Any, args: list[bytes], stored: list[bytes],
+              timeout_ms: int) -> None:
+        """A leader keeps the time-out itself. This node's own timer is then only for a leader that fails."""
+        wait = waiter.blocked = self.origin.new_wait(client, command, args, stored)
+        if wait is not None:
+            self.waiting.remember(client, timeout_ms and timeout_ms + 2 * GRACE_MS)
+            wait.begin(timeout_ms)
+            return
         self.waiting.remember(client, timeout_ms)
         blocked = waiter.blocked = BlockedClient(self, client, command, args)
         group = self.by_signature.get(signature_of(blocked))
@@ -68,17 +97,22 @@ class BlockedClients:
             blocked.skipped_pop, blocked.is_new = True, False
             group.add(blocked, {})
         else:
-            try:
-                blocked.begin()
-            except Exception:
-                self.waiting.remove(client)        # or its next blocking command would wait for this one
-                raise
-        if blocked.answer is None:
-            return BLOCKED
-        self.waiting.remove(client)
-        if isinstance(blocked.answer, CommandError):
-            raise blocked.answer
-        return blocked.answer
+            blocked.begin()
+
+    def fall_back(self, client: Any, command: Any, args: list[bytes], is_new: bool) -> None:
+        """Let a client that waits at a leader wait for notifications instead."""
+        waiter = self.waiting.waiters[client]
+        self.waiting.leave_queues(client, waiter)
+        blocked = waiter.blocked = BlockedClient(self, client, command, args)
+        if is_new:
+            blocked.begin()
+        else:
+            blocked.wait({})
+
+    def start_again(self, client: Any) -> None:
+        """Let a waiting client run its command anew, with the time that is left to it."""
+        self.waiting.leave_queues(client, self.waiting.waiters[client])
+        client.wake()
 
     def check_slots(self, client: Any, command: Any, stored: list[bytes]) -> None:
         """Raises CommandError CROSSSLOT."""
@@ -91,8 +125,7 @@ class BlockedClients:
         """Wake a client that has timed out, or whose keys are no longer replicated. Return whether it was."""
         if self.waiting.answer(client) is None and self.node.traffic.replicated:
             return False
-        self.waiting.leave_queues(client, self.waiting.waiters[client])
-        client.wake()
+        self.start_again(client)
         return True
 
     def new_pop_id(self) -> PopId:
@@ -159,7 +192,9 @@ class BlockedClients:
         if not is_sound(key):
             raise BadFrame("a frame's key is no stored key")
         number = header["request"]
-        if kind == "Q":
+        if kind == "Q" and header["status"] >= Message.JOIN:
+            self.origin.messenger.receive(member, header, key, body)
+        elif kind == "Q":
             self.queues.receive((member, number), header["status"], key, body, header["hlc"],
                                 header["annotation"])
         elif kind == "P":
@@ -173,11 +208,15 @@ class BlockedClients:
         """A member has no connection to this node any more."""
         self.queues.forget(member)
         self.pending_pops.member_lost(member)
+        self.origin.member_lost(member)
 
     def notify_changed(self) -> None:
-        """Notify the groups that wait for keys which this node's replica has just stored."""
+        """Act for those who wait for keys which this node's replica has just stored."""
         for key, (newest_hlc, is_empty) in self.coordinator.replica.take_changed().items():
-            self.queues.changed(key, newest_hlc, is_empty)
+            if key in self.queues.keys:
+                self.queues.changed(key, newest_hlc, is_empty)
+            if key in self.origin.queues.awaited:
+                self.origin.queues.changed(key, newest_hlc, is_empty)
 
     # -- time ---------------------------------------------------------------------------------
 
@@ -186,13 +225,14 @@ class BlockedClients:
         self.queues.tick()
         self.pending_pops.tick()
         roster, now_ms = self.coordinator.roster, self.env.monotonic_ms
-        if self.groups and now_ms >= self.probe_ms:
+        if (self.groups or self.origin.waits) and now_ms >= self.probe_ms:
             self.probe(now_ms)
         membership = roster.plans, roster.favoured, [(roster.is_alive(member), roster.is_responsive(member))
                                                      for member in range(len(roster.members))]
         if self.membership != membership:
             self.membership = membership
             self.renew_soon()
+        self.origin.tick()
         for group in [group for group, at_ms in self.lingering.items() if at_ms + LINGER_MS <= now_ms]:
             if self.lingering.pop(group, None) is not None and not group.clients:
                 group.close([])
@@ -215,6 +255,7 @@ class BlockedClients:
     def renew_soon(self) -> None:
         """Renew every group, because the live members have changed or a connection is new."""
         self.renewals_due = len(self.groups)
+        self.origin.renew_soon()
         for group in self.groups.values():
             group.empty_pops = 0
 

@@ -30,6 +30,7 @@ from cluster.errors import StoreError
 from cluster.quorum.failure import Cause, Failure, refusal
 from resp_kv.errors import CommandError
 from resp_kv.routing.blocking.arguments import pops
+from resp_kv.routing.blocking.at_leader.jobs import WAIT_REQUEST, WaitJob
 from resp_kv.routing.execute.recovery import ReceiptQuery
 
 log = logging.getLogger(__name__)
@@ -50,6 +51,8 @@ cdef int execute_incoming(router, IncomingCommand command) except -1:
         incoming.prepare(router, None, None)
         if <unsigned char>command.key[DATABASE_AT] == RECEIPTS:
             job = ReceiptQuery.decoded(command)
+        elif command.body.startswith(WAIT_REQUEST):
+            job = WaitJob.decoded(router, command)
         else:
             job = decoded_job(incoming.node, command.key, command.body, command.flags, command.level,
                               command.timeout_ms)

@@ -58,7 +58,7 @@ class Watchdog:
         """Return the BlockedClients that wait for an attempt of their own, and not for a key."""
         waiters = [waiter.blocked for waiter in self.node.waiting.waiters.values()]
         return {blocked for blocked in waiters if blocked is not None and blocked.answer is None
-                and (blocked.is_busy or blocked.group is None)}
+                and blocked.is_attempting}
 
     def fail_overdue(self, owed: dict[Any, list[Any]], waiters: set[Any], executions: list[Any]) -> None:
         self.is_watching = False

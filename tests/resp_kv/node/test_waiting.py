@@ -23,6 +23,9 @@ class Lists:
     def __init__(self):
         self.keyspaces, self.shared, self.values = [self], Shared(), {}
 
+    def type(self, key):
+        return "list" if self.exists(key) else None
+
     def exists(self, key):
         return self.values.get(key, 0) > 0
 
@@ -63,7 +66,7 @@ def parts():
 def test_clients_with_other_keys_are_served_in_order_of_arrival(parts):
     waiting, node, _ = parts
     clients = [Client(waiting, node, keys) for keys in ([b"a", b"b"], [b"b"], [b"b", b"a"], [b"b"])]
-    assert len(waiting.queues[0, b"b"]) == 2
+    assert len(waiting.wait_queues.demands) == 2
     waiting.wrote(None, SimpleNamespace(name="brpop", blocks=True), [b"BRPOP", b"a", b"b", b"1"])
     assert not waiting.filled              # a pop gives nobody anything
     for client in clients:

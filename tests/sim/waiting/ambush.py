@@ -8,6 +8,7 @@ from tests.sim.faults import Fault
 
 class Ambush:
     """Lets `options.ambushes` happen, spread over the run, each to the pop of an acknowledged element.
+    In a whole database the push is acknowledged together with the pop.
 
     One is (kind, whom: "coordinator", "taker" or "all", so many ms after the pop). Beside the kinds of faults
     there are "hang up", of clients, and "last kill", after which no client asks again."""
@@ -18,8 +19,9 @@ class Ambush:
 
     def popped(self, node, taker, elements):
         options, loop = self.world.options, self.world.loop
-        if self.left and loop.now_ms >= self.due_ms and any(
-                call.succeeded and elements[0] in call.given for call in self.world.calls):
+        if self.left and loop.now_ms >= self.due_ms and elements and any(
+                elements[0] in call.given and (call.succeeded or options.whole_database)
+                for call in self.world.calls):
             kind, whom, delay_ms = self.left.pop(0)
             victims = {"coordinator": [node.number], "taker": taker[:1], "all": node.members}[whom]
             loop.call_later(delay_ms, self.strike, kind, tuple(victims))

@@ -7,11 +7,15 @@
                    command ends in an error; though clients hang up, or their time is over, in any instant
     awake          in the end nobody waits beside a key that has something, nor for longer than it asked to.
                    While no node fails that takes no renewal
+    in order       in a whole database, while no node fails and none hands over, nobody gets an element while
+                   a client that came earlier goes on waiting for its key
 """
 
 from collections import Counter
 
 from tests.sim.checkers import Violation
+
+MARGIN_US = 100_000                  # longer than a command or a reply is on its way
 
 
 def check_awake(sleepers, fresh):
@@ -45,3 +49,15 @@ def check_once(calls):
                 both = [one for one in calls if element in one.taken]
                 raise Violation(f"nothing fails, and {element.decode()} is delivered twice", call.keys[0],
                                 both, both[-1].end_us)
+
+
+def check_order(calls):
+    pushes = {element: call for call in calls for element in call.given}
+    waits = [call for call in calls if call.may_wait]
+    for later in [call for call in waits if call.taken]:
+        key = pushes[later.taken[0]].keys[0]
+        for earlier in waits:
+            was_served_after = earlier.taken and pushes[earlier.taken[0]].start_us > later.end_us
+            if key in earlier.keys and earlier.start_us + MARGIN_US < later.start_us and (
+                    was_served_after or earlier.end_us > later.end_us + MARGIN_US):
+                raise Violation("a client is overtaken", key, [earlier, later], later.end_us)

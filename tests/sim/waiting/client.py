@@ -29,6 +29,7 @@ class Call:
     """One command. `reply`: the bytes that have left its node, whether or not the client still listens;
     empty if the connection has ended without any, None while it stands."""
 
+    may_wait = False
     has_end = True                         # it does not wait for ever
 
     def __init__(self, world, line, keys, then=None):
@@ -117,5 +118,5 @@ class Client:
         line = random.choice(WAITS[mode]).format(keys=" ".join(key.name for key in keys), count=count,
                                                  ids="> " * count, ms=ms, s=ms / 1000)
         call = Call(self.world, line, keys, self.think)
-        call.has_end = ms > 0
+        call.may_wait, call.has_end = True, ms > 0
         return call

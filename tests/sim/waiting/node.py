@@ -1,17 +1,29 @@
 """A serving node with clients that wait for keys, and with the shell's work for them."""
 
 from cluster.bus.wire import split_frame
+from cluster.placement.databases import numbers_of
+from cluster.storage.keyspace import Keyspace
+from tests.sim.scenario import PARTITIONS
 from tests.sim.serving import ServingNode
 
 BLOCKED_TICK_MS = 100
+WHOLE = numbers_of((1,), PARTITIONS)[1]
 
 
 class BlockingNode(ServingNode):
     def build(self):
         super().build()
         self.blocked, self.callers = self.router.blocked, {}
-        self.pops = self.blocked.pending_pops.pops
+        self.pending_pops, self.held_pops = self.blocked.pending_pops.pops, self.blocked.origin.held.pops
         self.call_later(BLOCKED_TICK_MS, self.tick_blocked)
+
+    def keyspaces(self, shared):
+        return [Keyspace(shared, WHOLE if self.world.options.whole_database else 0)]
+
+    @property
+    def pops(self):
+        """The undelivered pops that it knows, by names that begin with the member of their client."""
+        return self.pending_pops | self.held_pops
 
     def stop(self):
         super().stop()

@@ -17,8 +17,10 @@ def waiting(seed, **changes):
         "replicas": 3, "key_count": random.choice((1, 1, 2)), "elements_max": random.choice((1, 1, 3, 9)),
         "think_ms": random.choice((60, 200, 600)), "heal_ms": 4000, "sloppy": False,
         "resent": random.choice((0.5, 1, 1)), "repair_interval_ms": 20_000, "idle_tick_ms": (50, 100),
-        **changes})
+        "whole_database": seed // len(TURNS) % 3 != 1, **changes})
     options.schedule = [fault for fault in options.schedule if fault.at_ms > QUIET_MS]
+    if options.whole_database and "handovers" not in changes:
+        options.handovers = stream(seed, "waiting handovers").choice((0, 0, 3))
     if options.weather == "calm":          # slow disks, or frames out of order, may make a command fail
         options.slow_syncs, options.ordered = 0, True
     if "ambushes" not in changes:

@@ -2,6 +2,8 @@
 
 import pytest
 
+from resp_kv.routing.blocking.at_leader import receipts
+from resp_kv.routing.blocking.at_leader.leader_queues import LeaderQueues
 from resp_kv.routing.blocking.pending_pops import PendingPops
 from resp_kv.routing.blocking.pop_log import PopLog
 from resp_kv.routing.blocking.waiters import BlockedClients
@@ -11,21 +13,22 @@ from tests.sim.waiting.scenario import TURNS, waiting
 HANG_UPS, KILLS = (("hang up", "taker", 0),) * 4, (("last kill", "all", 0),)
 
 
-def staged(mode, ambushes, seed=1):
+def staged(mode, ambushes, seed=1, whole=False):
     """Nothing goes wrong but the ambushes, and these strike whatever the seed is."""
     return waiting(seed, modes=(mode,), ambushes=ambushes, weather="calm", schedule=[], loss=0.0, doubles=0.0,
                    stragglers=0.0, nodes=3, clients=3, key_count=1, elements_max=3, think_ms=40, heal_ms=1500,
-                   gossip=False)
+                   gossip=False, whole_database=whole, handovers=0)
 
 
 @pytest.mark.parametrize("mode, ambushes", [*[(mode, HANG_UPS) for mode in dict.fromkeys(TURNS)],
                                             ("queue", KILLS), ("ranking", KILLS)])
-def test_nothing_is_lost_in_an_ambush(mode, ambushes):
-    assert failure_of(staged(mode, ambushes)) is None
+@pytest.mark.parametrize("whole", [False, True])
+def test_nothing_is_lost_in_an_ambush(mode, ambushes, whole):
+    assert failure_of(staged(mode, ambushes, whole=whole)) is None
 
 
 def test_a_pop_is_put_back_once_though_that_takes_seconds():
-    assert failure_of(waiting(6052)) is None
+    assert failure_of(waiting(6052, whole_database=False)) is None
 
 
 CANARIES = [(PopLog, "write", KILLS, "is lost"),
@@ -37,6 +40,24 @@ CANARIES = [(PopLog, "write", KILLS, "is lost"),
 def test_a_canary_is_caught(monkeypatch, owner, skipped, ambushes, what):
     monkeypatch.setattr(owner, skipped, lambda *_: 0)
     assert any(what in (failure_of(staged("queue", ambushes, seed)) or "") for seed in range(1, 9))
+
+
+def last_first(self, waiter, demand, rank, timeout_ms, enqueue=LeaderQueues.enqueue):
+    enqueue(self, waiter, demand, (1 << 70) - self.env.monotonic_ms, timeout_ms)
+
+
+@pytest.mark.parametrize("owner, name, broken, ambushes, what", [
+    (LeaderQueues, "enqueue", last_first, (), "is overtaken"),
+    (receipts, "undo_of", lambda _: [b"EXISTS", b"q"], HANG_UPS, "is lost"),
+    (PopLog, "write", lambda *_: 0, (("kill", "all", 2),) * 3, "is lost")])
+def test_a_canary_at_the_leader_is_caught(monkeypatch, owner, name, broken, ambushes, what):
+    monkeypatch.setattr(owner, name, broken)
+    runs = (staged("queue", ambushes, seed, whole=True) for seed in range(1, 9))
+    for options in runs:
+        options.clients, options.think_ms = (6, 200) if owner is LeaderQueues else (3, 40)
+        if what in (failure_of(options) or ""):
+            return
+    pytest.fail("no seed shows it")
 
 
 def test_a_seed_is_a_history():

@@ -1,13 +1,14 @@
 """One run with clients that wait. After the healing none sends anything new, and who waits goes on."""
 
+from cluster.placement.keys import stored_key
 from resp_kv.routing.blocking.pending_pops import HELD_MS
 from resp_kv.routing.blocking.waiters import RENEW_MS
 from tests.sim.checkers import Violation
 from tests.sim.waiting.ambush import Ambush
-from tests.sim.waiting.checkers import check_awake, check_delivered, check_once
+from tests.sim.waiting.checkers import check_awake, check_delivered, check_once, check_order
 from tests.sim.waiting.client import BEGUN, FRESH, Call, Client
 from tests.sim.waiting.holders import Holders
-from tests.sim.waiting.node import BlockingNode
+from tests.sim.waiting.node import WHOLE, BlockingNode
 from tests.sim.world import REPAIR_ROUNDS, SETTLE_MS, World
 
 FOUNDED_MS = 250
@@ -22,6 +23,12 @@ class WaitingWorld(World):
         super().__init__(options, keep_trace)
         self.calls, self.ambush, self.holders = [], Ambush(self), Holders(self)
         self.is_calm = options.weather == "calm" and all(kind == "hang up" for kind, *_ in options.ambushes)
+
+    def draw_key(self, number):
+        key = super().draw_key(number)
+        if self.options.whole_database:
+            key.stored = stored_key(WHOLE, key.name.encode())
+        return key
 
     def new_client(self, number):
         return Client(self, number)
@@ -87,6 +94,8 @@ class WaitingWorld(World):
                 self.read(BEGUN, key)
         check_delivered(self.calls, self.holders.excused())
         check_awake(sleepers, fresh)
+        if self.is_calm and self.options.whole_database and not self.options.handovers:
+            check_order(self.calls)
 
     def read(self, lines, key):
         call = self.ask(lines[key.mode], key)

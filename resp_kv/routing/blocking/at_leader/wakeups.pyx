@@ -15,6 +15,7 @@ from cpython.dict cimport PyDict_Next
 from cpython.ref cimport PyObject
 from resp_kv.commands.row cimport Command
 from resp_kv.routing.execute.context cimport CommandContext
+from resp_kv.routing.route cimport has_one_order
 
 
 cdef Wakeups begin_run(Wakeups wakeups, node, View view):
@@ -98,6 +99,13 @@ def send_soon(Environment env, int member, bytes frame):
     env.send_soon(member, frame)
 
 
-def is_ordered(Roster roster, bytes key, int level):
-    """Return whether all commands at a level go through one commit log for this stored key."""
-    return roster.orders_plain_writes(key, level)
+def is_ordered(Roster roster, int database, int read_level, int write_level):
+    """Return whether all commands of a physical database go through its leader at these levels."""
+    return has_one_order(roster, database, read_level, write_level)
+
+
+def mark_changed(Wakeups wakeups, bytes key):
+    """Have a stored key served after the current command, as if that had written it."""
+    if wakeups.marks is None:
+        wakeups.marks = {}
+    wakeups.marks[key] = None

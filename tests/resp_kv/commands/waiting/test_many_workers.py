@@ -2,6 +2,7 @@
 
 import pytest
 
+from resp_kv.node.wait_queues import Ranking
 from resp_kv.node.waiting import Waiting
 
 WORKERS = 100
@@ -55,3 +56,13 @@ def test_a_pop_of_another_type_does_not_hold_up_the_others(rig):
     clients = waiting(rig, ["BZPOPMIN q 0", "BLPOP q 0", "BRPOP q 0", "BLPOP q 0"])
     rig.run("RPUSH", "q", "a", "b")
     assert served(clients) == [1, 2]
+
+
+def test_workers_with_keys_of_their_own_are_not_all_looked_at(rig, monkeypatch):
+    workers = waiting(rig, [f"BLPOP own{number} q 0" for number in range(WORKERS)])
+    looks, first = [], Ranking.first
+    monkeypatch.setattr(Ranking, "first", lambda self: looks.append(self) or first(self))
+    for number in range(3):
+        rig.run("RPUSH", "q", "job")
+        assert served(workers) == [number]
+    assert len(looks) < 15

@@ -1,0 +1,108 @@
+"""Elements that the leader has popped for a blocked client, remembered until the client has them.
+
+The leader stores HELD before the entry of the pop (pop_log.py), and sends it to the other replicas ahead of
+that entry. The client's node, the *origin*, answers DELIVERED when it has written the reply. A replica that
+misses that asks the origin. If the origin is down, the replica has the leader put the elements back, which
+the receipt makes safe to repeat (receipts.py). So they are delivered twice only if the origin died, or was
+cut off, between the reply and DELIVERED.
+"""
+
+from dataclasses import dataclass
+from functools import partial
+from typing import Any
+
+from cluster.atomic.receipts import CANCELLED
+from cluster.bus.wire import split_frame
+from resp_kv.routing.blocking.at_leader.jobs import Operation, WaitJob, outcome_in
+from resp_kv.routing.blocking.at_leader.messages import (
+    LaneNumbers,
+    Message,
+    Messenger,
+    Ticket,
+    frame_for,
+    ticket_in,
+)
+from resp_kv.routing.blocking.pending_pops import HELD_MS
+from resp_kv.routing.blocking.pop_log import PopLog
+
+LOG_PREFIX = b"\x40\x04w"
+ASK_MS = 1000
+
+
+@dataclass(slots=True)
+class HeldPop:
+    key: bytes
+    held_ms: int
+    due_ms: int                      # when the origin is asked next
+    log_index: int | None            # in the PopLog; None if another node has run the pop
+    is_reclaiming: bool = False
+
+
+class HeldPops:
+    def __init__(self, router: Any, messenger: Messenger) -> None:
+        self.router, self.messenger = router, messenger
+        self.env, self.roster = messenger.env, messenger.roster
+        self.pops: dict[Ticket, HeldPop] = {}
+        self.delivered = LaneNumbers()   # DELIVERED may overtake HELD
+        self.log = PopLog(self.env.store, self.env.clock, LOG_PREFIX)
+        messenger.handlers[Message.HELD] = self.receive_held
+        messenger.handlers[Message.DELIVERED] = self.receive_delivered
+
+    def record(self, ticket: Ticket, key: bytes) -> None:
+        """Announce a pop before its entry is proposed. Raises StoreError."""
+        frame = frame_for(Message.HELD, ticket, key)
+        self.hold(ticket, key, self.log.add(frame))
+        self.messenger.tell_replicas(key, frame, ticket.origin)
+
+    def settle(self, ticket: Ticket, key: bytes) -> None:
+        """Tell all replicas that a ticket's elements have reached their client or are back."""
+        self.messenger.tell_replicas(key, frame_for(Message.DELIVERED, ticket, key))
+        self.delivered.advance(ticket)
+        self.forget(ticket)
+
+    def receive_held(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
+        if not self.delivered.covers(ticket):
+            self.hold(ticket, key, None)
+
+    def receive_delivered(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
+        self.delivered.advance(ticket)
+        self.forget(ticket)
+
+    def hold(self, ticket: Ticket, key: bytes, log_index: int | None) -> None:
+        if log_index is None and ticket in self.pops:
+            log_index = self.pops.pop(ticket).log_index
+        self.forget(ticket)
+        now_ms = self.env.monotonic_ms
+        self.pops[ticket] = HeldPop(key, now_ms, now_ms + ASK_MS, log_index)
+
+    def forget(self, ticket: Ticket) -> None:
+        pop = self.pops.pop(ticket, None)
+        if pop is not None and pop.log_index is not None:
+            self.log.remove(pop.log_index)
+
+    def member_lost(self, member: int) -> None:
+        for ticket, pop in self.pops.items():
+            if ticket.origin == member:
+                pop.due_ms = 0
+
+    def tick(self) -> None:
+        while self.log.recovered and self.roster.plans:
+            log_index, frame = self.log.recovered.popitem()
+            _, _, header, key, _ = split_frame(frame)
+            self.hold(ticket_in(header), key, log_index)
+        self.log.flush()
+        now_ms = self.env.monotonic_ms
+        for ticket, pop in [pair for pair in self.pops.items() if pair[1].due_ms <= now_ms]:
+            pop.due_ms = now_ms + ASK_MS
+            self.messenger.send(ticket.origin, Message.ASK, ticket, pop.key)
+            is_silent = not self.roster.is_alive(ticket.origin) or pop.held_ms + HELD_MS <= now_ms
+            if is_silent and not pop.is_reclaiming and ticket in self.pops:
+                pop.is_reclaiming = True
+                self.router.run(WaitJob.about(self.router, Operation.RECLAIM, ticket, pop.key),
+                                partial(self.reclaimed, ticket, pop))
+
+    def reclaimed(self, ticket: Ticket, pop: HeldPop, reply: bytes | None, error: Any) -> None:
+        """A later run may have popped for the same ticket meanwhile, and is then held anew."""
+        pop.is_reclaiming = False
+        if outcome_in(reply) == CANCELLED and self.pops.get(ticket) is pop:
+            self.forget(ticket)

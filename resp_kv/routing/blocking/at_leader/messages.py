@@ -1,0 +1,129 @@
+"""What the node of a blocked client, the leader and the other replicas tell each other, in `Q` frames.
+
+All of them may be lost. A frame names a Ticket, and its key is any stored key of the ticket's database.
+
+    JOIN       to the leader   wait in a demand whose keys the leader knows to be empty
+    WITHDRAW   to the leader   the client does not wait any more
+    RENEW      to the leader   these tickets still wait
+    REFUSED    to the origin   that demand is gone; the ticket has not been in a queue
+    DISMISSED  to the origin   the ticket is in no queue here. It may have been served: its receipt tells
+    ENDED      to the origin   the ticket has left its queue without being served
+    SERVED     to the origin   the reply, whose entry is complete
+    HELD       to the replicas elements are about to be popped for the ticket
+    ASK        to the origin   has the client got them?
+    DELIVERED  to the replicas it has, or they are back in their key
+"""
+
+from collections.abc import Callable
+from enum import IntEnum
+from typing import Any, NamedTuple
+
+from cluster.bus.wire import BadFrame, frame_of
+from resp_kv.resp.encoding import elements_of
+from resp_kv.routing.blocking.at_leader.wakeups import send_soon
+
+LANE_BITS = 16
+LANE_MASK = (1 << LANE_BITS) - 1
+SESSIONS_KEPT = 2                    # of one member
+RENEW_MS = 5000
+
+
+class Message(IntEnum):
+    """The status of the frame. Lower ones are those of key_queues.py."""
+
+    JOIN = 16
+    WITHDRAW = 17
+    RENEW = 18
+    REFUSED = 19
+    DISMISSED = 20
+    ENDED = 21
+    SERVED = 22
+    HELD = 23
+    ASK = 24
+    DELIVERED = 25
+
+
+class Ticket(NamedTuple):
+    """The name of one blocking command. The lowest bits of `number` are a lane, which the origin uses for no
+    other command until this one has ended for certain. Numbers grow."""
+
+    origin: int                      # the member that the client is connected to
+    session: int                     # of that member's process
+    number: int
+
+
+Handler = Callable[[int, Ticket, bytes, bytes, dict[str, int]], None]      # sender, ticket, key, body, fields
+
+
+class Messenger:
+    """Sends messages, and passes those that arrive to `handlers`. One to this node is handled at once."""
+
+    def __init__(self, coordinator: Any) -> None:
+        self.env, self.roster = coordinator.env, coordinator.roster
+        self.handlers: dict[int, Handler] = {}
+
+    def send(self, member: int, message: Message, ticket: Ticket, key: bytes, body: bytes = b"",
+             **fields: int) -> None:
+        if member == self.roster.me:
+            self.handlers[message](member, ticket, key, body, fields)
+        else:
+            self.env.send_to(member, frame_for(message, ticket, key, body, **fields))
+
+    def tell_replicas(self, key: bytes, frame: bytes, skipped: int = -1) -> None:
+        """Send a frame to the other replicas of a stored key, together with the next one that goes there."""
+        for member in self.roster.plan_for(key).replicas:
+            if member != skipped and member != self.roster.me:
+                send_soon(self.env, member, frame)
+
+    def receive(self, member: int, header: dict[str, int], key: bytes, body: bytes) -> None:
+        """Raises BadFrame."""
+        handler = self.handlers.get(header["status"])
+        if handler is None or header["member"] >= len(self.roster.members):
+            raise BadFrame("a damaged message about a blocked client")
+        handler(member, ticket_in(header), key, body, header)
+
+
+class LaneNumbers:
+    """The greatest number that was noted in each lane of the members' last sessions."""
+
+    def __init__(self) -> None:
+        self.members: dict[int, dict[int, dict[int, int]]] = {}
+
+    def advance(self, ticket: Ticket) -> bool:
+        """Note a ticket, and return whether it is newer than all of its lane."""
+        origin, session, number = ticket
+        sessions = self.members.setdefault(origin, {})
+        if session not in sessions:
+            sessions[session] = {}
+            if len(sessions) > SESSIONS_KEPT:
+                del sessions[next(iter(sessions))]
+        lanes = sessions[session]
+        if lanes.get(number & LANE_MASK, 0) >= number:
+            return False
+        lanes[number & LANE_MASK] = number
+        return True
+
+    def covers(self, ticket: Ticket) -> bool:
+        origin, session, number = ticket
+        return self.members.get(origin, {}).get(session, {}).get(number & LANE_MASK, 0) >= number
+
+
+def frame_for(message: Message, ticket: Ticket, key: bytes, body: bytes = b"", **fields: int) -> bytes:
+    frame: bytes = frame_of("Q", key, body, status=message, member=ticket[0], actor=ticket[1],
+                            request=ticket[2], **fields)
+    return frame
+
+
+def ticket_in(header: dict[str, int]) -> Ticket:
+    return Ticket(header["member"], header["actor"], header["request"])
+
+
+def words_in(reply: bytes) -> list[bytes]:
+    """Return the strings and numbers of an encoded array, those of nested arrays too. Raises ValueError."""
+    words = []
+    for element in elements_of(reply):
+        if element.startswith(b"*"):
+            words += words_in(element)
+        else:
+            words.append(element.partition(b"\r\n")[2][:-2] if element.startswith(b"$") else element[1:-2])
+    return words

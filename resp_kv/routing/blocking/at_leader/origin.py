@@ -1,0 +1,178 @@
+"""The tickets of this node's blocked clients: handing them out, keeping them at the right leader, and ending
+those whose client has gone.
+
+Each leader is sent the list of its tickets every RENEW_MS, and soon after the members have changed, and
+dismisses those that it does not know. A ticket at another node than the one that commands go to now is
+attempted again, at most RETRIES_A_TICK in one tick.
+"""
+
+from collections.abc import Hashable
+from itertools import islice
+from typing import Any
+
+from cluster.atomic.receipts import CANCELLED
+from cluster.quorum.levels import LOCAL_QUORUM, QUORUM, SERIAL
+from resp_kv.routing.blocking.arguments import READING
+from resp_kv.routing.blocking.at_leader.held_pops import HeldPops
+from resp_kv.routing.blocking.at_leader.jobs import Operation, WaitJob, outcome_in
+from resp_kv.routing.blocking.at_leader.leader_queues import RANK_BITS, LeaderQueues
+from resp_kv.routing.blocking.at_leader.leader_wait import Hint, LeaderWait
+from resp_kv.routing.blocking.at_leader.messages import (
+    LANE_BITS,
+    LANE_MASK,
+    RENEW_MS,
+    Message,
+    Messenger,
+    Ticket,
+)
+from resp_kv.routing.blocking.at_leader.receipts import DATABASE_AT, database_key
+from resp_kv.routing.blocking.at_leader.wakeups import is_ordered
+
+MAJORITY_LEVELS = frozenset((QUORUM, LOCAL_QUORUM, SERIAL))
+RETRIES_A_TICK = 500
+STALE_MS = 500                       # a reply that has taken longer may have been put back meanwhile
+
+
+class Origin:
+    """`blocked` is the node's BlockedClients."""
+
+    def __init__(self, blocked: Any) -> None:
+        self.blocked, self.router, self.node = blocked, blocked.router, blocked.node
+        self.messenger = Messenger(blocked.coordinator)
+        self.env, self.roster = self.messenger.env, self.messenger.roster
+        self.held = HeldPops(self.router, self.messenger)
+        self.queues = self.node.waiting.at_leader = LeaderQueues(self.router, self.messenger, self.held)
+        self.session = self.env.random.getrandbits(62) + self.node.now_ms
+        self.waits: dict[int, LeaderWait] = {}         # by the number of their tickets
+        self.free_lanes: list[int] = []
+        self.sequence = self.rank = self.renew_ms = 0
+        self.hints: dict[Hashable, Hint] = {}          # by signature_of
+        self.due: dict[LeaderWait, None] = {}          # to go on at the next tick
+        self.inherited: set[Ticket] = set()            # of earlier sessions, whose pops are being put back
+        self.messenger.handlers.update({
+            Message.REFUSED: self.receive_refused, Message.DISMISSED: self.receive_dismissed,
+            Message.ENDED: self.receive_ended, Message.SERVED: self.receive_served,
+            Message.ASK: self.receive_ask})
+
+    # -- commands -----------------------------------------------------------------------------
+
+    def new_wait(self, client: Any, command: Any, args: list[bytes],
+                 stored: list[bytes]) -> LeaderWait | None:
+        """Return the wait of a command, or None unless all commands of its keys are in one order."""
+        levels = self.router.job_of(client, command, args).levels
+        if not is_ordered(self.roster, stored[0][DATABASE_AT], levels.read, levels.write) or (
+                levels.write not in MAJORITY_LEVELS or levels.read not in MAJORITY_LEVELS
+                or len(self.waits) > LANE_MASK):
+            return None
+        lane = self.free_lanes.pop() if self.free_lanes else len(self.waits)
+        self.sequence += 1
+        self.rank = max(self.rank + 1, self.node.now_ms << RANK_BITS)
+        ticket = Ticket(self.roster.me, self.session, self.sequence << LANE_BITS | lane)
+        wait = self.waits[ticket.number] = LeaderWait(self, ticket, client, command, args, stored, levels)
+        wait.rank, wait.signature = self.rank, signature_of(client, command, args, levels)
+        return wait
+
+    def forget(self, wait: LeaderWait) -> None:
+        """Free the lane of a ticket that can never be served any more."""
+        del self.waits[wait.ticket.number]
+        self.due.pop(wait, None)
+        self.free_lanes.append(wait.ticket.number & LANE_MASK)
+
+    def watch(self, leader: int) -> None:
+        """Have a member probed, so that this node notices when it freezes."""
+        if leader != self.roster.me:
+            self.blocked.sent_ms[leader] = self.env.monotonic_ms
+
+    # -- from the leader ----------------------------------------------------------------------
+
+    def wait_of(self, ticket: Ticket) -> LeaderWait | None:
+        return self.waits.get(ticket.number) if ticket.session == self.session else None
+
+    def receive_refused(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
+        if wait := self.wait_of(ticket):
+            wait.refused(member)
+
+    def receive_dismissed(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
+        if wait := self.wait_of(ticket):
+            wait.dismissed()
+
+    def receive_ended(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
+        if wait := self.wait_of(ticket):
+            wait.ended(member)
+
+    def receive_served(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
+        if wait := self.wait_of(ticket):
+            if fields["deadline_ms"] + STALE_MS < self.node.now_ms:
+                wait.dismissed()
+            else:
+                wait.served(body)
+
+    def receive_ask(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
+        """Nobody knows whether a client of an earlier session has got its elements, so they are put back."""
+        def returned(reply: bytes | None, error: Any) -> None:
+            self.inherited.remove(ticket)
+            if outcome_in(reply) == CANCELLED:
+                self.held.settle(ticket, key)
+                self.messenger.send(member, Message.DELIVERED, ticket, key)
+
+        if ticket.session == self.session:
+            if ticket.number in self.waits:
+                self.waits[ticket.number].dismissed()
+            else:
+                self.messenger.send(member, Message.DELIVERED, ticket, key)
+        elif ticket not in self.inherited:
+            self.inherited.add(ticket)
+            self.router.run(WaitJob.about(self.router, Operation.RETURN, ticket, key), returned)
+
+    # -- time ---------------------------------------------------------------------------------
+
+    def member_lost(self, member: int) -> None:
+        self.queues.member_lost(member)
+        self.held.member_lost(member)
+
+    def renew_soon(self) -> None:
+        """The live members have changed, or a connection is new."""
+        self.renew_ms = 0
+        self.hints.clear()
+
+    def tick(self) -> None:
+        self.queues.tick()
+        self.held.tick()
+        if self.env.monotonic_ms >= self.renew_ms:
+            self.renew_ms = self.env.monotonic_ms + RENEW_MS
+            self.hints = {signature: hint for signature, hint in self.hints.items() if hint.is_used}
+            for hint in self.hints.values():
+                hint.is_used = False
+            self.renew()
+        for wait in list(islice(self.due, RETRIES_A_TICK)):
+            if wait in self.due:
+                del self.due[wait]
+                wait.go_on()
+
+    def renew(self) -> None:
+        places: dict[tuple[int, int, int], list[LeaderWait]] = {}
+        for wait in self.waits.values():
+            places.setdefault((wait.leader, wait.key[DATABASE_AT], wait.levels.write), []).append(wait)
+        for (leader, database, level), waits in places.items():
+            key = database_key(database)
+            plan = self.roster.plan_for(key)
+            is_unordered = not is_ordered(self.roster, database, level, level)
+            if not self.node.traffic.replicated or (is_unordered and self.roster.can_meet(plan, level, True)):
+                for wait in waits:
+                    wait.fall_back()
+            elif leader == self.roster.responsive(plan, level) and self.queues.is_reachable(leader):
+                self.watch(leader)
+                self.messenger.send(leader, Message.RENEW, Ticket(self.roster.me, self.session, 0), key,
+                                    b"".join([wait.ticket.number.to_bytes(8, "big") for wait in waits]))
+            else:
+                self.due.update(dict.fromkeys(waits))
+
+
+def signature_of(client: Any, command: Any, args: list[bytes], levels: Any) -> Hashable:
+    """Return what commands have in common that may go by one Hint, or None for stream readers. Sidekiq
+    shuffles the order of its keys."""
+    if command.name in READING:
+        return None
+    words = tuple(args[2:]) if command.movable_keys else (
+        frozenset(args[1:-1]) if command.last_key < 0 else tuple(args[1:-1]))
+    return client.db, command.name, levels.write, words

@@ -16,25 +16,31 @@ After a stall, dozens of operations are concurrent, and a wrong step may show on
 search is *guided*: it takes a step only if the rest of the history still has an order for each family of
 keys by itself. These searches are far smaller, and each step concerns few of them.
 
-The last operations of a broken connection could take effect until the end, and would double the search for
-that long. So all attempts but the last assume that they are *settled* once a later write has succeeded.
+All attempts but the last also narrow the time of each operation to what is usual, which can only rule orders
+out. An operation follows the earlier replies of its connection, and the last ones of a broken connection are
+settled once a later operation has succeeded.
 
 Sources: Wing and Gong, "Testing and Verifying Concurrent Objects", 1993; Lowe, "Testing for Linearizability",
 2017; Godefroid, "Partial-Order Methods for the Verification of Concurrent Systems", 1996.
 """
 
+import re
 from collections import defaultdict
 from contextlib import suppress
-from itertools import accumulate
+from copy import copy
+from functools import cache
+from itertools import accumulate, pairwise
 from math import inf
+from operator import or_
 
 from tests.sim.history import NO, OK
 from tests.sim.transactions.checker import Anomaly
 from tests.sim.whole.model import Database
-from tests.sim.whole.operation import FAMILY_BITS
+from tests.sim.whole.operation import FAMILY_BITS, Form
 
 STATES_MAX = 200_000            # of one Search
 UNGUIDED_STATES = 2             # for each operation
+VALUE = re.compile(r"v(\d+)")   # as workload.py makes them
 SHOWN_BEFORE = 8                # operations of the same keys that an anomaly names
 
 
@@ -49,13 +55,11 @@ def check_linearizable(operations):
         if operation.result == OK or (operation.result != NO and (operation.writes or operation.is_watch)):
             by_connection[operation.connection].append(operation)
     chains = list(by_connection.values())
-    settled = due_times(chains, lambda last: settled_us(last, operations))
-    with suppress(GivenUp):
-        if Search(chains, settled, min(STATES_MAX, UNGUIDED_STATES * len(operations))).succeeds():
-            return
-    with suppress(GivenUp):
-        if GuidedSearch(chains, settled, STATES_MAX).succeeds():
-            return
+    usual = list(map(narrowed, chains)), due_times(chains, lambda last: settled_us(last, operations))
+    for search_class, states_max in (Search, UNGUIDED_STATES * len(operations)), (GuidedSearch, STATES_MAX):
+        with suppress(GivenUp):
+            if search_class(*usual, min(states_max, STATES_MAX)).succeeds():
+                return
     search = GuidedSearch(chains, due_times(chains, lambda last: inf), STATES_MAX)
     try:
         for part in (*[guide.search for guide in search.guides], search):
@@ -65,6 +69,16 @@ def check_linearizable(operations):
         raise error.args[0].anomaly("the search finds no order for") from None
 
 
+def narrowed(chain):
+    """Return copies of a connection's operations that begin with the last reply before their own."""
+    copies, answered_us = list(map(copy, chain)), 0
+    for earlier, later in pairwise(copies):
+        if earlier.end_us < later.end_us:
+            answered_us = earlier.end_us
+        later.start_us = max(later.start_us, answered_us)
+    return copies
+
+
 def due_times(chains, due_of_last):
     """Return for each operation the time after which all that begin follow it, in the shape of `chains`."""
     return [list(accumulate([one.done_us for one in reversed(chain)], min,
@@ -72,10 +86,11 @@ def due_times(chains, due_of_last):
 
 
 def settled_us(last, operations):
-    """Return when the first write succeeded that began after the last operation of a connection had ended."""
+    """Return when the first operation succeeded that began after the last one of a connection had ended."""
     if last.result == OK:
         return last.end_us
-    return min([one.done_us for one in operations if one.writes and one.start_us > last.end_us], default=inf)
+    later = [one for one in operations if one.start_us > last.end_us and one.form is not Form.TIME]
+    return min([one.done_us for one in later], default=inf)
 
 
 class Search:
@@ -182,6 +197,36 @@ class GuidedSearch(Search):
                    if operation.reads & FAMILY_BITS[guide.family])
 
 
+class PartSearch(Search):
+    """It takes no step that loses a value which a later reply shows. Each value is written only once."""
+
+    def __init__(self, chains, due_us, states_max):
+        super().__init__(chains, due_us, states_max)
+        self.shown = [values_from(chain, lambda one: one.result == OK and one.reply) for chain in chains]
+        self.written = [values_from(chain, lambda one: one.commands) for chain in chains]
+        self.values_in = cache(values_in)
+
+    def is_promising(self, operation, database, positions):
+        if not operation.writes:
+            return True
+        needed = available = 0
+        for shown, written, position in zip(self.shown, self.written, positions):
+            needed |= shown[position]
+            available |= written[position]
+        for entry in database.entries.values():
+            available |= self.values_in(entry)
+        return not needed & ~available
+
+
+def values_from(chain, part_of):
+    """Return the values in one part of the operations from each position of a chain on, as bits."""
+    return list(accumulate([values_in(part_of(one)) for one in reversed(chain)], or_, initial=0))[::-1]
+
+
+def values_in(anything):
+    return sum({1 << int(number) for number in VALUE.findall(repr(anything))})
+
+
 class Guide:
     """The search among the parts of a history's operations that concern one family of keys."""
 
@@ -190,7 +235,7 @@ class Guide:
         self.family = family
         self.numbers = [number for number, chain in enumerate(parts) if any(chain)]
         self.positions = [list(accumulate(map(bool, chain), initial=0)) for chain in parts]
-        self.search = Search(
+        self.search = PartSearch(
             [list(filter(None, parts[number])) for number in self.numbers],
             [[due_us for due_us, part in zip(whole.due_us[number], parts[number]) if part]
              for number in self.numbers], whole.states_max)

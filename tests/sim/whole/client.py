@@ -20,12 +20,14 @@ HURRIED_STEPS, HURRIED_MS = 2, 12
 class Call:
     """One connection. `node` is None once it is closed.
 
-    After an unknown outcome it is closed, unless it has chosen its level. Then it gets an error."""
+    After an unknown outcome it is closed, unless it has chosen its read and write `levels`."""
 
-    def __init__(self, world, machine, has_chosen_level):
+    def __init__(self, world, machine, levels=None):
         self.world, self.machine, self.node, self.number = world, machine, machine.node, len(world.calls) + 1
         greetings = [("SELECT", DATABASE)]
-        greetings += [("KV.CONSISTENCY", "READ", "QUORUM", "WRITE", "QUORUM")] * has_chosen_level
+        if levels:
+            greetings.append(("KV.CONSISTENCY", "READ", levels[0], "WRITE", levels[1]))
+        self.connection = self.number      # as the history knows it
         self.request, self.greetings = b"".join(encode(*words) for words in greetings), len(greetings)
         self.reader, self.replies = hiredis.Reader(replyError=ReplyError), []
         self.awaited = deque()             # (operation, the number of its replies)
@@ -34,7 +36,7 @@ class Call:
         world.calls.append(self)
 
     def add(self, operation):
-        operation.connection, operation.node = self.number, self.machine.number
+        operation.connection, operation.node = self.connection, self.machine.number
         operation.start_us = self.world.loop.now_us
         if operation.is_watch or operation.form is Form.TRANSACTION:
             self.watch = operation if operation.is_watch else None
@@ -107,8 +109,9 @@ class Client:
 
     def step(self):
         if not self.world.faults.healed and self.connect() and len(self.call.awaited) < UNANSWERED_MAX:
-            self.fill(self.call)
-            self.call.send()
+            call = self.world.canary.carrier(self.call)
+            self.fill(call)
+            call.send()
 
     def fill(self, call):
         for _ in range(self.random.choice(PIPELINES)):
@@ -126,7 +129,7 @@ class Client:
             self.stalled.append(call)
         machine = world.machines[world.draw_node(self.random) if call else self.number % len(world.machines)]
         if machine.node is not None:
-            self.call = Call(world, machine, self.random.random() < 0.5)
+            self.call = world.canary.connect(self, machine, self.random.choice((None, ("QUORUM", "QUORUM"))))
         return machine.node is not None
 
 

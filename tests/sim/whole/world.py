@@ -38,12 +38,18 @@ class WholeNode(BusyNode):
                 connection.resume()
                 self.deliver(self.nothing)
 
+    def steady_ms(self):
+        return self.world.canary.steady_ms(self, super().steady_ms())
+
     def request_arrives(self, call):
         if call.node is not None and call.request:
             super().request_arrives(call)
 
 
 class WholeLeaders(BusyLeaders):
+    def check_lease(self, node, leader):
+        """The history shows what clients notice of two leaders. The other scenarios look at the leases."""
+
     def spring(self, node, plan):
         self.world.hurry()
         self.world.loop.call_later(self.ambushes[0].duration_ms, self.world.hurry)
@@ -126,7 +132,7 @@ class WholeWorld(World):
     def audit(self, machine):
         """A node that has just been started may refuse at first."""
         for _ in range(AUDITS_MAX):
-            call, operations = Call(self, machine, False), self.workload.audit()
+            call, operations = Call(self, machine), self.workload.audit()
             for operation in operations:
                 call.add(operation)
             call.send()

@@ -418,7 +418,7 @@ cdef class KeyspaceView(Database):
         limits.check_pair(key_bytes, min(value_bytes, LENGTH_MAX), self.view.pair_bytes_max)
 
     def flush(self):
-        raise StoreError("ERR a whole database is not deleted inside a transaction on a cluster")
+        self.view.flush(self.stored(b""))
 
     # -- with versions: the KV commands -------------------------------------------------------
 
@@ -454,6 +454,8 @@ cdef class KeyspaceView(Database):
     def page(self, cursor, count=10):
         """Only transactions and scripts come by here, and these do not stop half-way. Keys that they have
         created stand on the last page."""
+        if self.view.has_flushed(self.stored(b"")):
+            return 0, self._keys_since_flush()
         self._check_complete()
         cursor, names = self.local.shared.on_the_spot(self.local.page, cursor, count)
         own = self._own_keys()
@@ -464,6 +466,8 @@ cdef class KeyspaceView(Database):
         return cursor, names
 
     def size(self, at_ms=0):
+        if self.view.has_flushed(self.stored(b"")):
+            return len(self._keys_since_flush())
         self._check_complete()
         return self.local.shared.on_the_spot(self.local.size, at_ms) + sum(
             [lives - self._was_there(name) for name, lives in self._own_keys().items()])
@@ -488,6 +492,11 @@ cdef class KeyspaceView(Database):
                   for key in (() if view.leader is None else view.leader.staged) if key[3] == self.database}
         states |= {key: view.written_state(key) for key in list(view.written) if key[3] == self.database}
         return {named_in(key): live(state, view.clock.now_ms) is not None for key, state in states.items()}
+
+    def _keys_since_flush(self):
+        cdef View view = self.view
+        return [named_in(key) for key in list(view.written)
+                if key[3] == self.database and live(view.written_state(key), view.clock.now_ms) is not None]
 
     def _was_there(self, name):
         return self.local.shared.on_the_spot(self.local.exists, name)

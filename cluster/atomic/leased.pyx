@@ -37,7 +37,8 @@ cdef class LeasedKeyspace(Keyspace):
         cdef CommitLogs logs = <CommitLogs>self.coordinator.logs
         cdef int partition = self.coordinator.roster.plan_of(key).partition
         cdef Leader leader = <Leader>logs.by_group[group_of(partition, False)]
-        if leader is None or leader.is_recovering or self.steady_ms >= leader.lease_ms:
+        if leader is None or leader.is_recovering or leader.flush is not None or (
+                self.steady_ms >= leader.lease_ms):
             return False
         self.leader = leader
         return True

@@ -45,6 +45,7 @@ cdef class View:
     cdef uint64_t run_ms                   # by the steady clock, when the run began
     cdef Shared shared                     # says whether a script is running, or None
     cdef bint has_run_script               # then nothing that follows may make it run again
+    cdef Version flush_record              # of the run's last flush, or None
     cdef Plan stamped_plan                 # in whose partition the clock is known to be past all writes
 
     cdef int find(self, bytes key, Row* row) except -1
@@ -53,6 +54,8 @@ cdef class View:
     cdef bint is_synchronous(self) noexcept
     cdef bint has_read(self, bytes key) except -1
     cdef int write_record(self, Version version) except -1
+    cdef int flush(self, bytes key) except -1
+    cdef bint has_flushed(self, const char* key) noexcept
     cdef uint64_t stamp(self) except 0
     cdef uint64_t stamp_blind(self, bytes key) except 0
     cpdef State written_state(self, key)

@@ -28,7 +28,9 @@ from contextlib import suppress
 
 from cluster.commits.leader cimport Entry
 from cluster.errors import NeedsDisk, StoreError
+from cluster.placement.keys cimport DATABASE_AT, WHOLE, owner_of, unit_of
 from cluster.quorum.levels import ALL, BadLevel
+from cluster.storage.flush_records cimport flush_key, flushed_database
 from cluster.storage.missed_writes cimport missed_in, with_write_kept
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, Store
 from cluster.versions.causal import observe, observe_annotations, observe_state
@@ -43,10 +45,12 @@ from cluster.versions.state cimport (
     annotate as annotated, blind, count_on, merge, put, record_of, state_of, state_of_head, supersedes,
     unwritten, winner)
 from cluster.versions.successor cimport succeeds
-from libc.stdint cimport uint32_t
+from libc.stdint cimport uint8_t, uint32_t
 
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
 LATELY_MS = 60_000
+FLUSH_NOT_LOGGED = ("ERR on a cluster a script can flush only the whole database that it runs in, in one "
+                    "data centre, at write level QUORUM or above")
 cdef Py_ssize_t CLOCK_ENTRIES_MAX = 1 << 16            # replicas prune the clocks, and a View does not
 
 
@@ -89,7 +93,7 @@ cdef class View:
         if self.written or self.valued:
             self.written, self.valued, self.late, self.overruled = {}, {}, None, None
         self.builds_on_value = self.has_run_script = False
-        self.stamped_plan = None
+        self.stamped_plan = self.flush_record = None
         if self.coordinator is not None:
             self.run_ms = self.coordinator.env.steady_ms()
         if self.used is not None:
@@ -134,11 +138,13 @@ cdef class View:
         return 0
 
     cdef bint must_wait(self) except -1:
-        """Return whether another log has staged one of the locked keys, or a sweep holds its database."""
+        """Return whether another log has staged one of the locked keys, or a flush is under way."""
         cdef bint is_any_staged = self.coordinator.replica.staged_entries != 0
         cdef bytes key
         if self.locked is None:
             return False
+        if self.leader is not None and self.leader.flush is not None:
+            return True
         for key in self.locked:
             if (is_any_staged and self.is_foreign(key)) or (
                     self.leader is not None and self.coordinator.sweeps.holds.is_held(key)):
@@ -146,9 +152,10 @@ cdef class View:
         return False
 
     cdef bint is_outdated(self) except -1:
-        """Return whether the command has to read anew, because of another log or a sweep."""
+        """Return whether the command has to read anew, because of another log or a flush."""
         return self.has_read_foreign or (self.leader is not None and (
-            self.coordinator.sweeps.holds.is_any_swept(self.states, self.sweep_rounds)))
+            self.leader.flush is not None
+            or self.coordinator.sweeps.holds.is_any_swept(self.states, self.sweep_rounds)))
 
     cdef int find(self, bytes key, Row* row) except -1:
         """Return FOUND and the record of a stored key, own writes included, or ABSENT; PENDING until
@@ -158,7 +165,8 @@ cdef class View:
         if type(written) is Version:
             (<Version>written).lend(row)
             answer = FOUND
-        elif written is None and self.leader is not None and key not in self.states:
+        elif written is None and self.leader is not None and not (
+                key in self.states or self.has_flushed(key)):
             answer = self.find_own(key, row)
         if answer == PENDING:
             try:
@@ -225,6 +233,27 @@ cdef class View:
         """Put a record into the overlay. It has to replace or contain what `find` gives for its key."""
         self.written[version.key] = version
         return 0
+
+    cdef int flush(self, bytes key) except -1:
+        """Delete all keys of the whole database whose empty key this is. From here on the run sees each of
+        them as a replica will after its sweep: deleted with the dot of the flush. Raises StoreError."""
+        cdef int database = <uint8_t>key[DATABASE_AT]
+        if self.leader is None or self.leader.plan.near != self.leader.plan.everywhere or (
+                database < WHOLE or not self.locked or unit_of(key) != unit_of(next(iter(self.locked)))):
+            raise StoreError(FLUSH_NOT_LOGGED)
+        self.clock.follow(self.coordinator.env.store.greatest_hlc())
+        cdef uint64_t hlc = self.stamp_blind(key)
+        self.written = {stored: written for stored, written in self.written.items()
+                        if stored[DATABASE_AT] != database}
+        if self.used is not None:
+            self.used.begin()
+        self.flush_record = Version(flush_key(key), hlc, self.actor, tombstone=True)
+        return self.write_record(self.flush_record.under(key))     # a run with an effect has written a key
+
+    cdef bint has_flushed(self, const char* key) noexcept:
+        """Return whether the run has flushed the database of a stored key."""
+        return self.flush_record is not None and (
+            owner_of(<uint8_t>key[DATABASE_AT]) == flushed_database(self.flush_record.key))
 
     cdef uint64_t stamp(self) except 0:
         """Return a new timestamp. Raises StoreError until the nodes agree on the time."""
@@ -330,6 +359,8 @@ cdef class View:
     cpdef State state(self, key):
         """The State of a stored key, own writes included. Raises NeedsDisk until it is read."""
         cdef State state = self.written_state(key)
+        if state is None and self.flush_record is not None and self.has_flushed(<bytes>key):
+            state = blind(self.flush_record.hlc, self.flush_record.actor, b"", True)
         if state is None:
             state = self.states.get(key)
         if state is None:
@@ -454,7 +485,7 @@ cdef class View:
         """An entry of a log is never stamped again, so it has to be later than all that the key has. The key
         is read only where the clock alone does not prove that."""
         cdef State state
-        if self.leader is not None and (key in self.states or not (
+        if self.leader is not None and not self.has_flushed(key) and (key in self.states or not (
                 is_clock_past(self, key) or key in self.valued)) and key not in self.written:
             state = self.states.get(key) or self.look(key)
             if state is None:
@@ -511,7 +542,7 @@ cdef class View:
 
     cpdef list changes(self):
         """What there is to write, as Versions."""
-        cdef list versions = []
+        cdef list versions = [] if self.flush_record is None else [self.flush_record]
         cdef bytes key
         for key, written in self.written.items():
             versions.append(written if type(written) is Version else version_of(key, written))

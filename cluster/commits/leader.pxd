@@ -24,7 +24,7 @@ cdef enum Phase:           # of an entry, in this order
 
 cpdef enum:
     LEADER_LEASE_MS = 400
-    ENTRY_BYTES_MAX = 60 << 20
+    ENTRY_BYTES_MAX = 256 << 20
     VERSION_BYTES = 100    # that a version counts beside its key and value: it may have to travel as a frame
 
 
@@ -48,6 +48,7 @@ cdef class Leader:
     cdef readonly list queue               # the entries in flight, oldest first
     cdef Py_ssize_t queued_bytes
     cdef readonly dict staged              # stored key -> its last Version among them
+    cdef Entry flush                       # the one among them that flushes a database, or None
     cdef dict resent                       # position -> the last index that was sent to it again
     cdef bint is_draining, is_recovering
     cdef public object election
@@ -65,6 +66,7 @@ cdef class Leader:
     cdef int confirm(self, Proposer proposer, bint has_read_staged) except -1
     cdef int make_request(self, Entry entry, uint32_t timeout_ms) except -1
     cdef int stage(self, Entry entry) except -1
+    cdef int end_flush(self, Entry entry) except -1
     cdef int advance(self) except -1
     cdef int unstage(self, Entry entry) except -1
     cdef int fail(self) except -1

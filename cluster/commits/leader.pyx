@@ -12,6 +12,9 @@ Many entries are in flight. A follower logs them without gaps, so an entry is ch
 it, and proposers are answered in order. The entries that one batch of commands makes in the logs of several
 partitions share a frame and a record of the store (entries.pyx).
 
+An entry may flush a whole database (storage/flush_records.pxd). No command runs while that is in flight, so
+the next one finds the database empty in the store, with its scans and large collections.
+
 If an entry fails, the leader steps down, and the next election decides what becomes of the entries in flight.
 If every follower has refused the entry, the leader erases it instead, and its command can run again.
 
@@ -29,7 +32,9 @@ from cluster.bus.wire cimport (
 )
 from cluster.commits.entries cimport BodyWriter
 from cluster.quorum.tally cimport Tally
+from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.request cimport Sink
+from cluster.storage.flush_records cimport flushed_database, is_flush_key
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport state_of
 from cluster.versions.version cimport Version
@@ -129,7 +134,7 @@ cdef class Leader:
 
     cpdef bint is_ready(self) noexcept:
         """Return whether a command may begin."""
-        return (self.leads() and not self.is_draining and not self.is_recovering
+        return (self.leads() and not self.is_draining and not self.is_recovering and self.flush is None
                 and self.queued_bytes <= WINDOW_BYTES)
 
     cdef bint may_share(self) noexcept:
@@ -211,6 +216,8 @@ cdef class Leader:
                 break
             self.staged[change.key] = change
             entry.staged_count += 1
+        if flush_records_in(entry, self.is_recovering):
+            self.flush = entry
         self.writes.replica.staged_entries += 1
         self.writes.count(entry.request, 1)
         self.writes.begun += entry.size != 0
@@ -250,6 +257,19 @@ cdef class Leader:
             if later is not change:
                 self.staged[change.key] = later
         entry.companions = None
+        return self.end_flush(entry) if entry is self.flush else 0
+
+    cdef int end_flush(self, Entry entry) except -1:
+        """Let commands run again. Those that have read keys of the database read them anew. The members
+        without a replica hear of the flush, too, because nodes compare all their sweeps (leases/gaps.pyx)."""
+        cdef Version record
+        cdef Coordinator coordinator = self.election.coordinator
+        self.flush = None
+        for record in flush_records_in(entry, True):
+            database = flushed_database(record.key)
+            coordinator.sweeps.holds.note_flush(database)
+            if entry.phase >= CHOSEN:
+                coordinator.sweeps.announce(database, record.hlc, record.actor, entry.plan)
         return 0
 
     cdef int fail(self) except -1:
@@ -557,6 +577,19 @@ cdef int urgent_follower(list entries, uint32_t followers) except -2:
                     first.plan.members[position], writes.env.monotonic_ms):
             found = position
     return found
+
+
+cdef list flush_records_in(Entry entry, bint looks_at_all):
+    """Return the flush records of an entry, or None. A command puts its own first, but the tail that a new
+    leader has recovered may have them anywhere."""
+    cdef Version change
+    cdef list records = None
+    for change in entry.changes:
+        if is_flush_key(change.key, len(change.key)):
+            records = [*(records or ()), change]
+        if not looks_at_all:
+            break
+    return records
 
 
 cdef bytes body_of(list entries):

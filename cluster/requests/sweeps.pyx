@@ -1,4 +1,7 @@
-"""Deleting a whole database (FLUSHDB, FLUSHALL): everything in it that is older than now, wherever it is.
+"""Deleting a database (FLUSHDB, FLUSHALL): everything in it that is older than now, wherever it is.
+
+This is the way of spread databases and of the lower levels. Otherwise the leader of a whole database logs the
+flush (storage/flush_records.pxd).
 
 All who hold something are asked as if they were the replicas of one key. It takes so many of them that each
 key has a majority of its replicas there; who misses it hears of it as of any other write.
@@ -30,6 +33,7 @@ from cluster.requests.writes cimport may_restamp
 from cpython.bytes cimport PyBytes_AS_STRING
 from libc.stdint cimport uint8_t, uint32_t
 
+from cluster.bus.wire import frame_of
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import refusal
 
@@ -73,6 +77,10 @@ cdef class SweepHolds:
         self.emptied_hlc[database] = hlc
         return True
 
+    def note_flush(self, int database):
+        """A commit log has flushed a database, so what commands have read of it is outdated."""
+        self.last_round[database] = self.rounds = self.rounds + 1
+
     cdef void release(self, int database, uint64_t hlc) noexcept:
         """The sweep with this stamp is over. A later one may still be under way."""
         if hlc >= self.held_hlc[database]:
@@ -94,6 +102,14 @@ cdef class Sweeps(Course):
             self.begin(request)
         else:
             self.requests.finish(request, NO_QUORUM, outcome.NO_AGREED_TIME)
+
+    def announce(self, int database, uint64_t hlc, uint64_t actor, Plan plan):
+        """Tell the members outside a plan of a flush that its commit log has chosen. Nobody waits for them,
+        since they hold no key of the database."""
+        frame = frame_of(chr(SWEEP), bytes([database]), hlc=hlc, actor=actor, sent_hlc=self.clock.last)
+        for member in range(len(self.roster.members)):
+            if plan.position(member) < 0 and member != self.roster.me and self.roster.is_alive(member):
+                self.env.send(member, frame)
 
     cdef int begin(self, Request request) except -1:
         request.tally.need = self.need_of_all(request.plan)

@@ -32,7 +32,8 @@ in the proof, may bring such a version: then it was lost here.
 **A sweep is a version** (FLUSHALL, FLUSHDB): the replica remembers its dot for each database, and answers
 for a key that it does not know that it was deleted then. Else nothing at all would be its answer, and lose
 against a value elsewhere that was overwritten long before. Whoever missed a sweep hears of it when replicas
-are compared (repair/exchange.py). Under 0x4003 | database u8 lies the actor, stamped with the hlc.
+are compared (repair/exchange.py). Under 0x4003 | database u8 lies the actor, stamped with the hlc. The
+flush of a whole database arrives as a record among other versions (flush_records.pxd).
 
 **Nothing from the future** is stored, whoever brings it (Clock.believes): it would win over all that is
 written until its time has come. What lies there since a clock was wrong stays as it is; it can be read, and
@@ -41,6 +42,7 @@ whoever writes the key is told (OLDER) how far ahead it is.
 Every write sets the bit of its Merkle leaf, which is all that anti-entropy costs a write.
 """
 
+from cluster.storage.flush_records cimport flushed_database, is_flush_key
 from cluster.storage.missed_writes cimport has_kept, has_missed
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.digest cimport Digested, digest_row
@@ -138,6 +140,10 @@ cdef class Replica(ChangedKeys):
         cdef int answer
         if not self.clock.believes(newest_in(row)):
             raise FromTheFuture(self.clock.doubt(newest_in(row)))
+        if is_flush_key(key, key_bytes):
+            self.clock.follow(row.hlc)
+            self.sweep(flushed_database(key), row.hlc, row.actor)
+            return TAKEN
         self.note_arrival(row)
         cdef uint64_t line_hlc = self.lines[slot_of(key) >> self.slot_shift]
         if row.hlc <= self.last_swept_hlc and self.is_swept(key, row.hlc, row.actor):

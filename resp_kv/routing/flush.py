@@ -1,19 +1,23 @@
 """FLUSHDB and FLUSHALL on a cluster. Each database is flushed by itself, in one of two ways:
 
-    whole, in one data centre, at QUORUM or above   its leader logs the flush (cluster/commits/flushes.pyx)
+    whole, in one data centre, at QUORUM or above   its leader logs the flush (cluster/commits/leader.pyx)
     otherwise                                       all nodes are swept (cluster/requests/sweeps.pyx)
 """
 
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from cluster.errors import StoreError
-from cluster.placement.keys import stored_key
+from cluster.placement.databases import is_whole
+from cluster.placement.keys import DATABASE_AT, stored_key
+from cluster.quorum.failure import Failure, partly_done
+from cluster.quorum.levels import LOCAL_QUORUM, BadLevel, is_majority
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.resp.values import OK
 from resp_kv.routing.execute.forwarding import ReplySink
 from resp_kv.routing.pipeline.reply_queue import LOCAL, STARTED, WAIT
-from resp_kv.routing.scatter import ScatterGather
+from resp_kv.routing.scatter import ScatterGather, failure_in
 
 Then = Callable[[bytes | None, Any], None]     # takes an encoded reply or a Failure, and None
 
@@ -36,22 +40,42 @@ def has_valid_options(args: list[bytes]) -> bool:
 
 
 def flush_databases(router: Any, client: Any, databases: list[int], then: Then) -> None:
-    """Flush logical databases for a client."""
-    def ended(replies: list[bytes | None], error: Any) -> None:
-        then(encoded_reply(OK, False) if error is None else None, error)
-        if error is None and databases:
-            router.node.observers.flush_ended(databases)
+    """Flush logical databases for a client, all at once."""
+    flushed = []
+
+    def one_ended(number: int, reply: bytes | None, error: Any) -> None:
+        if error is None and failure_in(reply or b"") is None:
+            flushed.append(databases[number])
+        gathered.slot(number)(reply, error)
+
+    def all_ended(replies: list[bytes | None], error: Any) -> None:
+        if error is None:
+            then(encoded_reply(OK, False), None)
+        else:
+            then(None, partly_done(error, "other databases were flushed") if flushed else error)
+        if flushed:
+            router.node.observers.flush_ended(sorted(flushed))
 
     if not databases:
-        ended([], None)
-    gathered = ScatterGather(len(databases), ended)
+        all_ended([], None)
+    gathered = ScatterGather(len(databases), all_ended)
     for number, db in enumerate(databases):
-        done = gathered.slot(number)
-        try:
-            router.coordinator.sweep(router.node.keyspaces[db].database, ReplySink(done),
-                                     client.pipeline.write_timeout_ms)
-        except StoreError as error:
-            done(None, error.text)
+        flush_database(router, client, db, partial(one_ended, number))
+
+
+def flush_database(router: Any, client: Any, db: int, then: Then) -> None:
+    key = key_of_database(router, db)
+    job = router.job_of(client, router.node.commands[b"flushdb"], [b"flushdb"])
+    job.db, job.is_transaction = db, True      # as for a transaction, fallbacks may not serve it
+    try:
+        if is_logged(router, key, job.levels):
+            router.run(job, then)
+        else:
+            router.coordinator.sweep(key[DATABASE_AT], ReplySink(then), client.pipeline.write_timeout_ms)
+    except StoreError as error:
+        then(None, error.text)
+    except BadLevel as error:
+        then(None, Failure(f"ERR {error}", definite=True))
 
 
 def key_of_database(router: Any, db: int) -> bytes:
@@ -62,4 +86,6 @@ def key_of_database(router: Any, db: int) -> bytes:
 
 def is_logged(router: Any, key: bytes, levels: Any) -> bool:
     """Return whether a flush of a stored key's database can be an entry of the log of all its replicas."""
-    return False
+    plan = router.coordinator.roster.plan_for(key)
+    return bool(is_whole(key[DATABASE_AT]) and plan.near == plan.everywhere and (
+        levels.write == LOCAL_QUORUM or is_majority(levels.write, max(plan.set_sizes()))))

@@ -271,7 +271,7 @@ cdef object route(router, client, Pipeline pipeline, Command row, list args):
         return LOCAL                       # the handlers of WATCH and MULTI refuse it
     if stored is None:
         stored = stored_keys(router, client, row, args)
-    if stored:
+    if stored and row.route != FLUSH:
         return router.start_with_keys(client, row, args, stored)
     return router.start_without_keys(client, row, args)
 

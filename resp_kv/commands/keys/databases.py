@@ -40,6 +40,8 @@ def flushdb(client, args):
 @database_command("flushall", summary="Deletes every key of every database.", **FLUSHING)
 def flushall(client, args):
     _check_flush_type(args)
+    if client.node.traffic.replicated:     # only a script comes here then: see routing/flush.py
+        raise CommandError("ERR 'flushall' is not possible in a script on a cluster: use FLUSHDB")
     for keyspace in client.node.keyspaces:
         keyspace.flush()
     client.node.host.forget_key_counts()

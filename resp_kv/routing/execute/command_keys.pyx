@@ -1,7 +1,7 @@
 """Where a command has its place: with the keys that it names.
 
     names keys                          these, each in its database; COPY and MOVE may name another one
-    names none, in a whole database     the empty key there, if it may touch any: scripts, SCAN, KEYS, ...
+    names none, in a whole database     the empty key there, if it may touch any: scripts, SCAN, FLUSHDB, ...
     names none                          nowhere: it runs where its client is
 
 What changes as one is a slot, or a whole database (cluster/placement/keys.pyx).
@@ -35,7 +35,8 @@ cpdef list named_by(keyspaces, db, Command row, list args):
         database = keyspaces[db].database
         return [stored_key(database, key) for key in row.keys_of(args)]
     places = places_in(db, row, args, len(keyspaces))
-    if not places and is_whole(keyspaces[db].database) and (row.route == SCRIPT or row.route == SCAN):
+    if not places and is_whole(keyspaces[db].database) and (
+            row.route == SCRIPT or row.route == SCAN or row.name == "flushdb"):
         places = [(db, b"")]
     return [stored_key(keyspaces[index].database, key) for index, key in places]
 

@@ -6,12 +6,12 @@ member. Hence what is looked at before anything runs:
 
     keys        every command has one at least; all are in the slot of the frame's key, or, those of a
                 batch, in the slot of their command's first key
-    without     in a whole database, scripts; inside a transaction, KEYLESS commands, which read
-                no more than keys and clocks, or publish what any member may, and those that name no key by
-                mistake; and FUNCTION commands, which change only a draft that ends with the transaction
+    without     in a whole database, scripts and FLUSHDB; inside a transaction, KEYLESS commands, which
+                read no more than keys and clocks, or publish what any member may, and those that name no
+                key by mistake; and FUNCTION commands, which change only a draft of the libraries
     levels      known ones; handlers find as many words as their row promises
 
-Configuration, SHUTDOWN and the like are only for clients of the node itself. FLUSHALL, FLUSHDB and the
+Configuration, SHUTDOWN and the like are only for clients of the node itself. Other flushes and the
 commands in shell/cluster/peer_calls.py reach all nodes as frames of their own.
 """
 

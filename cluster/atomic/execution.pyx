@@ -27,13 +27,13 @@ time of a turn stands still while a script runs; a run that outlasts it asks for
 
 from functools import partial
 
+from cluster.atomic import write_limit
 from cluster.atomic.large import LargeCollections, MustLock
 from cluster.atomic.renewal import Renewal
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.roster cimport CONFINED, NO_WORK
 from cluster.bus.wire cimport SOLE, STRICT
-from cluster.commits.leader cimport (
-    COMMITTED, DEPOSED, ENTRY_BYTES_MAX, VERSION_BYTES, Entry, Outcome, propose)
+from cluster.commits.leader cimport COMMITTED, DEPOSED, VERSION_BYTES, Entry, Outcome, propose
 from cluster.errors import NeedsDisk, StoreError, WriteRefused
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, unit_of
 from cluster.quorum import outcome
@@ -65,9 +65,7 @@ TOO_MANY_RUNS = refusal("ERR on a cluster this command, script or transaction ne
                         "reading: let it use fewer keys")
 FOREIGN_LOOK_MS = 1
 LEASE_ROUND_TRIPS = 2                # one for the promises, and one for what the replicas have missed
-BUNDLE_BYTES_MAX = ENTRY_BYTES_MAX   # of what is written at once; frames between nodes have an end
-TOO_LARGE = refusal(
-    f"ERR on a cluster one command, or a transaction, writes at most {BUNDLE_BYTES_MAX >> 20} MB")
+cdef Py_ssize_t RECORD_BYTES_MAX = write_limit.RECORD_BYTES_MAX
 
 
 cdef class WriteSink(Sink):
@@ -297,9 +295,7 @@ cdef class Execution(Proposer):
         cdef Need need
         try:
             need = self.plan.need(self.levels.write, True)
-            if size > ENTRY_BYTES_MAX:
-                self.end(TOO_LARGE)
-            elif not self.still_leads(size):
+            if not self.still_leads(size):
                 self.restart()
             elif not need.possible(0, living):
                 self.refuse(outcome.refused_at_once(need.total, need.counted(living)), False)
@@ -412,8 +408,8 @@ cdef class Execution(Proposer):
             return
         if self.keys and not self.may_change(view.written):
             return
-        if bytes_in(changes) > <Py_ssize_t>BUNDLE_BYTES_MAX:
-            self.end(TOO_LARGE)
+        if is_too_large(changes):
+            self.end(write_limit.TOO_LARGE)
             return
         took_ms = self.coordinator.env.steady_ms() - self.began_ms
         if self.leader is None and read_ms <= LEASE_MS < took_ms:
@@ -669,6 +665,13 @@ cdef object refusal_for(error):
     """Return the Failure for a StoreError or ValueError that came before anything was written."""
     text = error.text if isinstance(error, StoreError) else f"ERR {error}"
     return text if isinstance(text, Failure) else Failure(text, True)
+
+
+cdef bint is_too_large(list changes) except -1:
+    cdef Py_ssize_t size = bytes_in(changes)
+    if size + VERSION_BYTES * len(changes) > <Py_ssize_t>write_limit.BYTES_MAX:
+        return True
+    return size > RECORD_BYTES_MAX and any([change.size > RECORD_BYTES_MAX for change in changes])
 
 
 cdef Py_ssize_t bytes_in(list changes) except -1:

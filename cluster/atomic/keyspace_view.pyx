@@ -12,6 +12,7 @@ from cluster.collections.collection cimport Collection
 from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
 from cluster.collections.hash import Hash
 from cluster.collections.list cimport end_position
+from cluster.commits.leader cimport VERSION_BYTES
 from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
@@ -410,9 +411,12 @@ cdef class KeyspaceView(Database):
 
     cpdef check_items(self, bytes key, dict changes):
         cdef bytes subkey, value
+        cdef Py_ssize_t size = 0
         for subkey, value in changes.items():
             if value is not None:
                 limits.check_pair(len(key), len(subkey) + len(value), self.view.pair_bytes_max)
+                size += len(key) + len(subkey) + len(value) + VERSION_BYTES
+        self.view.count_written(size)
 
     cpdef check_size(self, Py_ssize_t key_bytes, value_bytes):
         limits.check_pair(key_bytes, min(value_bytes, LENGTH_MAX), self.view.pair_bytes_max)

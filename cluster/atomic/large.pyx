@@ -30,18 +30,17 @@ from cluster.versions.state cimport state_of_head
 from cpython.dict cimport PyDict_Update
 from libc.stdint cimport uint32_t
 
+from cluster.atomic import write_limit
 from cluster.atomic.claiming import Claiming, is_claimed
 from cluster.atomic.copying import Copies
 from cluster.storage.residents import KINDS
 from cluster.versions.head import EVERYBODY, create_alone
 from cluster.versions.joining import over_text, relocated, under
 
-COMMAND_BYTES_MAX = 32 << 20       # that one command writes: frames have an end
-TOO_MUCH = (f"ERR on a cluster one command writes at most {COMMAND_BYTES_MAX >> 20} MB of a hash, set, "
-            "sorted set, list or stream; nothing was stored")
+COMMAND_BYTES_MAX = write_limit.BYTES_MAX      # of the items of one collection, before they become Versions
 COPIED_BYTES_MAX, COPIED_ITEMS_MAX = 1 << 20, 2000     # of a copy that is one entry of the log
 REMOVED_ITEMS_MAX = 10_000         # that always get tombstones
-REMOVED_BYTES_MAX = 48 << 20       # of the tombstones in one entry of the log
+REMOVED_BYTES_MAX = 160 << 20      # of the tombstones in one entry of the log
 REST_BYTES_MAX = 16 << 20          # of the items that one entry writes anew in their place
 cdef enum:
     WAITS_MAX = 2                  # of a command for the disk; then it reads by itself
@@ -143,6 +142,10 @@ cdef class LargeCollections:
     def versions(self):
         """Return the Versions of items that `finish` has made."""
         return [version for draft in self.drafts.values() for version in (<Draft>draft).versions or ()]
+
+    def bytes_written(self):
+        """Return at most the size of the items that the run has set."""
+        return sum([added_bytes(stored, draft) for stored, draft in self.drafts.items()])
 
     def end(self, bint is_proposed):
         """The command has ended, and its writes are on their way or not."""
@@ -364,7 +367,7 @@ cdef class LargeCollections:
         copying = self.copies.finished(stored, draft.copy, stored, frozenset(
             [subkey for subkey, value in draft.changes.items() if value is None]))
         if not copying.left_out <= draft.changes.keys():
-            raise StoreError(TOO_MUCH)
+            raise StoreError(write_limit.TOO_LARGE)
         # This run may have covered the time of the copy. With an origin the items count as written last.
         origin = Origin(stored, head.adds[self.view.actor >> 32], self.view.actor | 1, {})
         self.write_head(stored, relocated(head, copying.generation, origin))
@@ -410,7 +413,7 @@ cdef class LargeCollections:
         if draft.is_new and not draft.changes:
             return self.write_head(stored, with_checksum(head, 0, 0))
         if bytes_in(draft.changes) > COMMAND_BYTES_MAX:
-            raise StoreError(TOO_MUCH)
+            raise StoreError(write_limit.TOO_LARGE)
         if draft.is_new:
             copy.index = (<IndexedReplica>self.view.coordinator.replica).indexes.of(prefix_of(stored, head))
             self.opening.note_new(stored, copy)
@@ -442,6 +445,15 @@ cdef bint is_rest_short(WorkingCopy copy) except -1:
     """Return whether the items of its value fit one entry of the log, going by their average size."""
     return copy.unborn_hlc or len(copy.value) * (
         VERSION_BYTES + len(copy.index.items) + copy.index.bytes // max(copy.index.size, 1)) <= REST_BYTES_MAX
+
+
+cdef Py_ssize_t added_bytes(bytes stored, Draft draft) except -1:
+    cdef bytes subkey, value
+    cdef Py_ssize_t total = 0
+    for subkey, value in draft.changes.items():
+        if value is not None:
+            total += VERSION_BYTES + len(stored) + len(subkey) + len(value)
+    return total
 
 
 cdef Py_ssize_t removed_bytes(Draft draft) except -1:

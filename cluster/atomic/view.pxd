@@ -46,6 +46,8 @@ cdef class View:
     cdef Shared shared                     # says whether a script is running, or None
     cdef bint has_run_script               # then nothing that follows may make it run again
     cdef Version flush_record              # of the run's last flush, or None
+    cdef Py_ssize_t unchecked_bytes        # that the run has written since its size was last added up
+    cdef bint is_too_large                 # it has passed the limit of write_limit.py
     cdef Plan stamped_plan                 # in whose partition the clock is known to be past all writes
 
     cdef int find(self, bytes key, Row* row) except -1
@@ -54,6 +56,7 @@ cdef class View:
     cdef bint is_synchronous(self) noexcept
     cdef bint has_read(self, bytes key) except -1
     cdef int write_record(self, Version version) except -1
+    cdef int count_written(self, Py_ssize_t size) except -1
     cdef int flush(self, bytes key) except -1
     cdef bint has_flushed(self, const char* key) noexcept
     cdef uint64_t stamp(self) except 0

@@ -26,7 +26,8 @@ that has seen everything that was read, so later commands of a transaction see t
 
 from contextlib import suppress
 
-from cluster.commits.leader cimport Entry
+from cluster.atomic import write_limit
+from cluster.commits.leader cimport VERSION_BYTES, Entry
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport DATABASE_AT, WHOLE, owner_of, unit_of
 from cluster.quorum.levels import ALL, BadLevel
@@ -49,6 +50,7 @@ from libc.stdint cimport uint8_t, uint32_t
 
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
 LATELY_MS = 60_000
+cdef Py_ssize_t UNCHECKED_BYTES_MAX = write_limit.BYTES_MAX // 4
 FLUSH_NOT_LOGGED = ("ERR on a cluster a script can flush only the whole database that it runs in, in one "
                     "data centre, at write level QUORUM or above")
 cdef Py_ssize_t CLOCK_ENTRIES_MAX = 1 << 16            # replicas prune the clocks, and a View does not
@@ -92,7 +94,8 @@ cdef class View:
         """Before each run: what an earlier one wrote is forgotten."""
         if self.written or self.valued:
             self.written, self.valued, self.late, self.overruled = {}, {}, None, None
-        self.builds_on_value = self.has_run_script = False
+        self.builds_on_value = self.has_run_script = self.is_too_large = False
+        self.unchecked_bytes = 0
         self.stamped_plan = self.flush_record = None
         if self.coordinator is not None:
             self.run_ms = self.coordinator.env.steady_ms()
@@ -231,7 +234,19 @@ cdef class View:
 
     cdef int write_record(self, Version version) except -1:
         """Put a record into the overlay. It has to replace or contain what `find` gives for its key."""
+        self.count_written(len(version.key) + len(version.value) + VERSION_BYTES)
         self.written[version.key] = version
+        return 0
+
+    cdef int count_written(self, Py_ssize_t size) except -1:
+        """Count bytes that the run is about to write, and raise StoreError once it is past the limit, so that
+        it neither goes on for long nor fills the memory. A write may replace an earlier one, so the overlay
+        is added up now and then."""
+        self.unchecked_bytes += size
+        if self.unchecked_bytes > UNCHECKED_BYTES_MAX and not self.is_too_large:
+            self.unchecked_bytes, self.is_too_large = 0, size + bytes_written(self) > write_limit.BYTES_MAX
+        if self.is_too_large:
+            raise StoreError(write_limit.TOO_LARGE)
         return 0
 
     cdef int flush(self, bytes key) except -1:
@@ -402,6 +417,7 @@ cdef class View:
 
     cdef State put_over(self, key, State state, Context context, bytes value, bint tombstone,
                         uint64_t deadline_ms, bytes count):
+        self.count_written(len(<bytes>key) + len(value) + VERSION_BYTES)
         if context is not state.seen:
             observe_state(self.clock, state)
             observe(self.clock, context)
@@ -566,6 +582,21 @@ cdef State guess(View view, bytes key):
         with suppress(StoreError):
             view.guessing.store.fetch_version(key)
     return view.guessing.known(key)
+
+
+cdef Py_ssize_t bytes_written(View view) except -1:
+    """Return at most the size of the entry that the overlay would become."""
+    cdef Py_ssize_t size = 0 if view.used is None else view.used.bytes_written()
+    cdef bytes key
+    for key, written in view.written.items():
+        size += len(key) + VERSION_BYTES
+        if type(written) is Version:
+            size += len((<Version>written).value)
+        elif (<State>written).head is not None:
+            size += packed_bytes((<State>written).head)
+        else:
+            size += sum([len((<Sibling>sibling).value) for sibling in (<State>written).siblings])
+    return size
 
 
 cdef int lend_state(View view, bytes key, State state, Row* row) except -1:

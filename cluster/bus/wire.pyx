@@ -29,8 +29,10 @@ from cluster.versions.state import DamagedState
 COMPLAINT_BYTES_MAX = 500
 cdef uint64_t TERMS_END = <uint64_t>1 << 62
 cdef Py_ssize_t NOTICE_BYTES = 21
-cdef Py_ssize_t REPLY_BODY_BYTES_MAX = 256 << 20       # a reply is not stored, and may hold many large values
-REPLY_BYTES_MAX = REPLY_BODY_BYTES_MAX
+REPLY_BYTES_MAX = 256 << 20        # a reply is not stored, and may hold many large values
+# Of the frames that may hold a whole command or entry. Links carry them in parts (shell/sockets/link.pyx).
+cdef Py_ssize_t LONG_BODY_BYTES_MAX = 288 << 20
+LONG_FRAME_BYTES_MAX = LONG_BODY_BYTES_MAX + (1 << 20)
 
 
 class BadFrame(ValueError):
@@ -117,7 +119,7 @@ cdef Py_ssize_t take_frame(const char* text, Py_ssize_t size, Frame* out) except
         return 0
     check(text + length - 2, b"\r\n", 2)
     at = bulk(text, size, length, &out.body_bytes,
-              REPLY_BODY_BYTES_MAX if out.kind == REPLY else <Py_ssize_t>FRAME_BYTES_MAX)
+              LONG_BODY_BYTES_MAX if may_be_long(out.kind) else <Py_ssize_t>FRAME_BYTES_MAX)
     if at == 0:
         return 0
     out.body = text + at
@@ -126,6 +128,11 @@ cdef Py_ssize_t take_frame(const char* text, Py_ssize_t size, Frame* out) except
         return 0
     check(text + length - 2, b"\r\n", 2)
     return length
+
+
+cpdef bint may_be_long(char kind) noexcept:
+    """Return whether a frame of this kind may have more than FRAME_BYTES_MAX."""
+    return kind in (APPEND, BUNDLE, EXECUTE, HINT, REPLY, VOTED)
 
 
 cdef inline int check(const char* text, const char* wanted, int count) except -1:

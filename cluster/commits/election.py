@@ -72,6 +72,7 @@ class Election:
         self.hidden_until_ms = 0                               # only other replicas reach the leader
         self.turned_away_ms = 0                                # since when a demoted candidate gets no vote
         self.establish_until_ms = self.recovery_ms = 0
+        self.long_vote: tuple[int, Any] | None = None          # the term and link of the last one sent
         self.is_proceeding = self.has_changed = False
 
     @property
@@ -295,7 +296,7 @@ class Election:
     def ask(self, member: int) -> bool:
         return bool(self.roster.ask(member, vote_frame(
             "v", self.log, len(self.roster.plans), actor=self.term, since=self.since,
-            sent_hlc=self.env.clock.last)))
+            annotation=self.log.accepted, deadline_ms=self.log.last, sent_hlc=self.env.clock.last)))
 
     def has_won(self, plan: Any, need: Any, voters: list[int]) -> bool:
         """The candidate's replica is bound by its leases like any other, unless their holder has voted."""

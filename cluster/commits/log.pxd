@@ -8,6 +8,8 @@ cdef struct Slot:
     uint64_t stamp
     int uses                               # entries in it that a log still holds
     int next                               # the next free slot, or -1
+    int parts                              # the records that hold a long body, or 0
+    int generation                         # 0 or 1: which records these are
     bint is_stale                          # it is free, and its record still holds entries
 
 cdef struct Logged:
@@ -24,8 +26,10 @@ cdef class Slots:
     cdef dict found                        # group -> [(slot, head), ...]: the entries of the last process
     cdef bint has_full_peers               # another member's disk is full (full_disks.py)
     cdef int add(self, uint64_t stamp, bytes body) except -1
+    cdef bytes read_parts(self, int slot, bytes record)
     cdef int fill(self, bytes body, Py_ssize_t versions) except -1
     cdef void release(self, int slot) noexcept
+    cdef int write_parts(self, int slot, bytes body) except -1
     cdef int write(self, int slot, bytes body) except -1
 
 

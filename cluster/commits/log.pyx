@@ -5,16 +5,21 @@ applied it. A complete entry is ordinary data, which hints and anti-entropy brin
 leaves the log. The log is therefore only the tail that a new leader may have to finish, and it needs neither
 snapshots nor a catch-up protocol.
 
-Both kinds of record lie in the node's store, so they reach the disk in order with the data:
+All its records lie in the node's store, so they reach the disk in order with the data:
 
     0x4005 | group u32  ->  promised u64 | accepted u64 | may vote u8     (little-endian)
-    0x4006 | slot u32   ->  entries that were logged together (entries.pyx); empty if the slot is free
+    0x4006 | slot u32   ->  entries that were logged together (entries.pyx); empty if the slot is free; for
+                            a long body:  0x02 | generation u8 | parts u16
+    0x4006 | slot u32 | generation u8 | part u16   ->  a part of that body, with the stamp of the slot
 
     group := 2 * partition + (1 for the log of this data centre, else 0)
     term  := counter (46 bits) | the candidate's member number (16 bits)
 
 A slot is free when no log holds an entry of it, and the next entries reuse it, so a trimmed entry usually
 costs no second write. A crash may bring back entries that were complete; applying them again changes nothing.
+
+The engine limits the size of a record, so a long body is stored in parts. They alternate between two
+generations, and the slot's own record is written after them, so a crash leaves the old body or the new one.
 
 A replica that has lost its disk has forgotten its promises. It logs entries but is not counted until one of
 them is complete without it, which proves that no higher term had been elected before.
@@ -40,6 +45,10 @@ cdef bytes SLOT_PREFIX = b"\x40\x06"
 cdef uint64_t ALL_ENTRIES = ~<uint64_t>0
 TERMS = Struct("<QQB")
 cdef Py_ssize_t SMALL_BYTES_MAX = 4096         # Store.room promises space for this
+PART_BYTES = 16 << 20
+PARTS, IN_PARTS = Struct("<BBH"), 2
+cdef enum:
+    APPLIED_BYTES = 260        # the room that a version may need in the store beyond its record
 
 
 cdef class Slots:
@@ -54,7 +63,9 @@ cdef class Slots:
             if record is None:
                 break
             slot = self.add(stamp, upgraded(record, slot_shift))
-            for head, _ in split_entries(self.bodies[slot]) if record else ():
+            if record and record[0] == IN_PARTS:
+                self.bodies[slot] = self.read_parts(slot, record)
+            for head, _ in split_entries(self.bodies[slot]) if self.bodies[slot] else ():
                 self.found.setdefault(head["group"], []).append((slot, head))
                 self.table[slot].uses += 1
             self.release(slot)
@@ -68,14 +79,24 @@ cdef class Slots:
         if slot == self.capacity:
             self.table = <Slot*>grown(self.table, &self.capacity, sizeof(Slot))
         self.bodies.append(body)
-        self.table[slot] = Slot(stamp, 1, -1, False)
+        self.table[slot] = Slot(stamp, 1, -1, 0, 0, False)
         return slot
+
+    cdef bytes read_parts(self, int slot, bytes record):
+        """Return the long body that a slot's record names. A restore to a point in time may have left that
+        record without its parts. They were replaced, so no log needed them any more."""
+        _, self.table[slot].generation, self.table[slot].parts = PARTS.unpack(record)
+        parts = [self.store.fetch_stamped(part_key(slot, self.table[slot].generation, number))
+                 for number in range(self.table[slot].parts)]
+        if any([stamp != self.table[slot].stamp for stamp, _ in parts]):
+            return b""
+        return b"".join([part for _, part in parts])
 
     cdef int fill(self, bytes body, Py_ssize_t versions) except -1:
         """Store entries and return their slot, which the caller releases when the logs have linked it. They
         are refused unless there is room to apply their `versions`, too. Raises StoreError."""
         if len(body) > SMALL_BYTES_MAX or self.store.is_full:
-            self.store.set_aside(1 + versions, 2 * len(body))
+            self.store.set_aside(1 + versions, 2 * len(body) + APPLIED_BYTES * versions)
         else:
             self.store.room()
         if self.first_free < 0:
@@ -101,12 +122,32 @@ cdef class Slots:
                     self.write(slot, b"")
                 slot = self.table[slot].next
 
+    cdef int write_parts(self, int slot, bytes body) except -1:
+        """`write` where this body or the last one is long."""
+        cdef Slot before = self.table[slot]
+        cdef uint64_t stamp = max(before.stamp + 1, self.clock.tick())
+        cdef int generation = 1 - before.generation
+        starts = range(0, len(body), PART_BYTES) if len(body) > PART_BYTES else ()
+        for number, start in enumerate(starts):
+            self.store.keep(part_key(slot, generation, number), stamp, body[start:start + PART_BYTES])
+        self.store.keep(SLOT_PREFIX + (<object>slot).to_bytes(4, "big"), stamp,
+                        PARTS.pack(IN_PARTS, generation, len(starts)) if starts else body)
+        self.stale_count -= before.is_stale
+        self.table[slot] = Slot(stamp, before.uses, before.next, len(starts), generation, False)
+        self.bodies[slot] = body
+        with suppress(StoreError):         # the slot is written, and the old parts only take up space
+            for number in range(before.parts):
+                self.store.keep(part_key(slot, before.generation, number), stamp, b"")
+        return 0
+
     cdef int write(self, int slot, bytes body) except -1:
         """The stamp always grows, so a wrong clock cannot hide a later record. It is also later than the
         entries' versions, so a restore to an earlier point in time leaves the entries out."""
         cdef uint8_t[6] key = [SLOT_PREFIX[0], SLOT_PREFIX[1],
                                slot >> 24 & 255, slot >> 16 & 255, slot >> 8 & 255, slot & 255]
         cdef Row row
+        if self.table[slot].parts or len(body) > <Py_ssize_t>PART_BYTES:
+            return self.write_parts(slot, body)
         row.value, row.value_bytes = PyBytes_AS_STRING(body), <uint32_t>PyBytes_GET_SIZE(body)
         row.hlc, row.actor, row.tombstone = max(self.table[slot].stamp + 1, self.clock.last), 0, False
         row.deadline_ms = row.annotation = 0
@@ -235,6 +276,10 @@ cdef class ReplicaLog:
         """Return the records of the entries in order, as one parcel."""
         return b"".join([self.records_of(at) for at in range(self.count)])
 
+    def tail_bytes(self):
+        """Return at least the length of `tail()`."""
+        return sum([len(self.slots.bodies[self.held[at].slot]) for at in range(self.count)])
+
     def oldest_hlc(self):
         """Return the oldest timestamp that the entries may still bring to the data, or 0."""
         return min([earliest_hlc(version, self.slots.clock) for version in tail_versions(self.tail())],
@@ -259,6 +304,10 @@ cdef class ReplicaLog:
         self.promised, self.accepted, self.may_vote = promised, accepted, may_vote
         self.publish()
         return 0
+
+
+def part_key(slot, generation, number):
+    return SLOT_PREFIX + slot.to_bytes(4, "big") + bytes([generation]) + number.to_bytes(2, "big")
 
 
 cdef void* grown(void* array, int* capacity, size_t item_bytes) except NULL:

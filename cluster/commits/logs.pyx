@@ -15,6 +15,7 @@ cases:
 
 from struct import Struct
 
+from cluster.bus.transfer cimport transfer_ms
 from cluster.bus.wire cimport APPEND, APPENDED, COMPLETED, DISK_FULL, LOCAL_LOG, VOTE
 from cluster.commits.follower cimport receive_entries
 from cluster.commits.log cimport group_of, member_in
@@ -211,9 +212,13 @@ cdef class CommitLogs(FrameHandler):
             elif seen is None or seen[0] != (log.accepted, log.last):
                 due_ms = now_ms + ABANDONED_MS * (1 + self.coordinator.env.random.random()) * log.may_vote
                 self.watched[group] = (log.accepted, log.last), due_ms
-            elif now_ms >= seen[1]:
+            elif now_ms >= seen[1] and not self.may_be_in_flight(leader.log, now_ms - int(seen[1])):
                 self.watched[group] = None
                 leader.election.establish()
+
+    def may_be_in_flight(self, ReplicaLog log, uint64_t overdue_ms):
+        """Return whether a log's leader lives, and may still be sending or applying entries so long."""
+        return self.roster.is_alive(member_in(log.accepted)) and overdue_ms < transfer_ms(log.tail_bytes())
 
     def stats(self):
         """Return counters by name."""
@@ -245,7 +250,8 @@ cdef class CommitLogs(FrameHandler):
             return self.coordinator.answers.refuse_plan(member, link, frame)
         leader = self.leader_of(group_of(plan.partition, frame.header.flags & LOCAL_LOG != 0))
         if frame.kind == VOTE:
-            Voter(leader.election, member, link, frame.header.actor, frame.header.since).answer()
+            Voter(leader.election, member, link, frame.header.actor, frame.header.since,
+                  (frame.header.annotation, frame.header.deadline_ms)).answer()
         else:
             leader.election.receive(member, dict(frame.header), frame.body[:frame.body_bytes])
         return 0

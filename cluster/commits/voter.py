@@ -16,15 +16,19 @@ from cluster.commits.votes import NO_ROOM, Role, Vote, member_in, vote_frame
 from cluster.errors import StoreError
 
 TURN_AWAY_MS, TURN_AWAY_AGAIN_MS = 250, 1000
+LONG_TAIL_BYTES = 4 << 20
 
 
 class Voter:
-    """Answers the request of `member` for a vote in `term`, made under the epoch `since`."""
+    """Answers the request of `member` for a vote in `term`, made under the epoch `since`. `position` is the
+    term that the candidate has accepted last, and its last index."""
 
-    def __init__(self, election: Election, member: int, link: Any, term: int, since: int) -> None:
+    def __init__(self, election: Election, member: int, link: Any, term: int, since: int,
+                 position: tuple[int, int]) -> None:
         self.election, self.leader, self.log = election, election.leader, election.leader.log
         self.coordinator, self.roster = election.coordinator, election.roster
         self.member, self.link, self.term, self.since = member, link, term, since
+        self.position = position
 
     def answer(self) -> None:
         plan, now_ms = self.election.plan, self.coordinator.env.steady_ms()
@@ -73,8 +77,9 @@ class Voter:
         except StoreError as error:
             self.send(Vote.UNABLE, error.text.encode())
             return
-        self.send(Vote.GRANTED if self.log.may_vote else Vote.ABSTAINED, self.log.tail(),
-                  annotation=self.log.accepted, deadline_ms=self.log.last, flags=NO_ROOM * self.is_full())
+        if (tail := self.tail_to_send()) is not None:
+            self.send(Vote.GRANTED if self.log.may_vote else Vote.ABSTAINED, tail,
+                      annotation=self.log.accepted, deadline_ms=self.log.last, flags=NO_ROOM * self.is_full())
         self.log.leader = self.member
         self.log.lease_ms = max(self.log.lease_ms, self.coordinator.env.steady_ms() + HEAD_START_MS)
         self.election.logs.tell_deposed(self.log, self.member)
@@ -82,6 +87,17 @@ class Voter:
             self.election.redirect(self.member)
         else:
             self.election.withdraw()
+
+    def tail_to_send(self) -> bytes | None:
+        """Return the records for the vote, or None if this vote is on its way already: a candidate asks again
+        sooner than a long one arrives, and a link loses nothing while it stands."""
+        if self.log.tail_bytes() > LONG_TAIL_BYTES:
+            if (self.log.accepted, self.log.last) <= self.position:
+                return b""
+            if self.election.long_vote == (self.term, self.link):
+                return None
+            self.election.long_vote = self.term, self.link
+        return bytes(self.log.tail())
 
     def is_full(self) -> bool:
         try:

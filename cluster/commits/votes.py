@@ -1,7 +1,8 @@
 """The roles in an election, and its frames.
 
-    VOTE    key: the partition's first slot; actor: the term; since; flags: LOCAL_LOG
-    VOTED   the same, and a status that says what the other fields mean
+    VOTE    key: the partition's first slot; actor: the term; since; flags: LOCAL_LOG; annotation and
+            deadline: the term that the candidate accepted last, and its last index
+    VOTED   the same key, actor, since and flags, and a status that says what the other fields mean
 
     GRANTED     annotation: the term that the voter accepted last; deadline: its last index; body: its records
     ABSTAINED   the same from a replica that has lost its disk
@@ -10,6 +11,7 @@
     OTHER_PLAN  the voter knows a later topology
     UNABLE      body: why the voter's store takes no promise
 
+Long records are left out unless the voter's log is more advanced than the candidate's.
 GRANTED and ABSTAINED have the flag NO_ROOM if the store has taken the promise, but would take no records.
 """
 

@@ -71,7 +71,8 @@ CLOCK_ENTRIES_MAX = 10
 DATABASES = 256
 SWEPT = b"\x40\x03"
 cdef enum:
-    RECORD_BYTES = 100         # in the log, beside key and value
+    RECORD_BYTES = 80          # that a merge may add to the value of a version
+    INDEX_BYTES = 20           # that a record of an index has beside the key of its item
 cdef uint64_t NEVER = ~<uint64_t>0     # below it is every timestamp
 
 
@@ -285,7 +286,7 @@ cdef class Replica(ChangedKeys):
         self.prefetch_changes(changes, count)
         for at in range(count):
             change = &changes[at]
-            size += records * (change.key_bytes + RECORD_BYTES) + change.row.value_bytes
+            size += records * (change.key_bytes + INDEX_BYTES) + RECORD_BYTES + change.row.value_bytes
             if self.look(change.key, change.key_bytes, change.row.hlc, change.row.actor, &there) == PENDING:
                 answer = COLD
         if answer == COLD:

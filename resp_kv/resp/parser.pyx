@@ -7,7 +7,7 @@ command start, wherever the buffer lies by then. No byte is looked at twice, how
 pieces, so a large value in pieces is linear work.
 
 Words are held as offsets until the command is complete. Limits are Redis's: 64 KB for an inline
-line, `bulk_bytes_max` (proto-max-bulk-len) for a word, 1,048,576 words, and while the client is not
+line, `bulk_bytes_max` (proto-max-bulk-len) for a word, 2,097,152 words, and while the client is not
 `trusted` (not yet authenticated) 10 words of 16 KB.
 
 No limit of a word is above BULK_BYTES_MAX, whatever was configured: so a length can be read digit by
@@ -24,7 +24,7 @@ from resp_kv.resp.inline import split_line
 
 cdef enum:
     LINE_BYTES_MAX = 64 * 1024
-    WORDS_MAX = 1024 * 1024
+    WORDS_MAX = 2 * 1024 * 1024    # HSET and ZADD take a million items
     UNTRUSTED_WORDS_MAX = 10
     UNTRUSTED_BULK_MAX = 16384
     KEPT_WORDS = 1024

@@ -47,6 +47,7 @@ from resp_kv.routing.flush import (
     is_logged,
     key_of_database,
 )
+from resp_kv.routing.pipeline.failures import count_in_transaction
 
 # Their effect shows in later commands with keys, or their reply would show the effect of those.
 OBSERVED = frozenset(("client|caching", "client|tracking", "config|resetstat", "config|set", "hello", "info",
@@ -192,6 +193,7 @@ class SplitTransaction:
             if reply is None or not reply.startswith(b"*") or reply.startswith(b"*-1"):
                 return self.abort(reply, error)
             elements = elements_of(reply)
+            count_in_transaction(self.router.node, [row for row, _ in job.commands()], reply)
         for step in steps:
             replies.append((yield from self.finish(step, elements)))
         if self.router.node.shared_users is None or client.closed:

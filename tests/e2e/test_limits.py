@@ -168,7 +168,7 @@ def test_the_limits_widen_within_one_pipeline(locked_node):
 @pytest.mark.parametrize(("request_bytes", "error"), [
     (b"*1\r\nPING\r\n", b"expected '$', got 'P'"),
     (b"*x\r\n", b"invalid multibulk length"),
-    (b"*1048577\r\n", b"invalid multibulk length"),
+    (b"*2097153\r\n", b"invalid multibulk length"),
     (b"*1\r\n$-5\r\n", b"invalid bulk length"),
     (b"*1\r\n$536870913\r\n", b"invalid bulk length"),
     (b"a" * 65537, b"too big inline request"),

@@ -23,7 +23,7 @@ DOCUMENTED = re.compile(
     r"unbalanced quotes in request|too big inline request|"
     r"unauthenticated multibulk length|unauthenticated bulk length)", re.DOTALL)
 FRAGMENTS = [b"\r\n", b"\r", b"\n", b"$", b"*", b"$-1\r\n", b"*-1\r\n", b"*0\r\n", b"$0\r\n\r\n", b"\"", b"'",
-             b"\\", b"*1\r\n", b"$1048577\r\n", b"*1048577\r\n", b"0", b"9" * 30, b"\x00", b"\xff" * 5,
+             b"\\", b"*1\r\n", b"$1048577\r\n", b"*2097153\r\n", b"0", b"9" * 30, b"\x00", b"\xff" * 5,
              b"$1099511627776\r\n", b"$1152921504606846976\r\n", b"$9223372036854775807\r\n",
              b"*9223372036854775807\r\n", b"$18446744073709551615\r\n",
              b"PING\r\n", b"GET 'a b\r\n", b"*2\r\n$3\r\nGET\r\n$1\r\na\r\n", b"\r\n\r\n", b"-1", b" "]

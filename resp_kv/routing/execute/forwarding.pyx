@@ -32,7 +32,7 @@ from resp_kv.resp.values import Encoded
 from resp_kv.routing.execute.job import NOBODY
 from resp_kv.routing.execute.recovery import ATTEMPTS_MAX, ReceiptQuery, Recovery
 
-JOB_BYTES_MAX = 60 << 20           # between nodes, whose frames have an end
+JOB_BYTES_MAX = 256 << 20          # between nodes, whose frames have an end
 JOB_TOO_LONG = refusal(
     f"ERR on a cluster one command, or a transaction, has at most {JOB_BYTES_MAX >> 20} MB")
 RETRIED_MS_MIN = 2000              # however short the time-out is

@@ -35,7 +35,7 @@ from typing import NamedTuple
 
 from cluster.placement.document import is_id
 
-PROTOCOL, PROTOCOL_MIN = 13, 13
+PROTOCOL, PROTOCOL_MIN = 14, 14
 NONCE = re.compile(rb"[0-9a-f]{32}")
 PROOF_BYTES = 64
 OPENER, ACCEPTOR = b"opener", b"acceptor"

@@ -29,6 +29,7 @@ cdef class Link:
     cdef ReplyBuffer out
     cdef char* stash
     cdef Py_ssize_t stashed, stash_capacity
+    cdef bytearray parts               # of a long frame, as far as they have come; or None
     cdef object peers
     cdef bint listed                   # driver: in the list of links with output
     cdef bint wrote                    # a version was stored since the driver last looked
@@ -42,7 +43,9 @@ cdef class Link:
     cdef int handle(self, const Frame* frame, Coordinator coordinator) except -1
     cdef Py_ssize_t take(self, const char* text, Py_ssize_t count, Coordinator coordinator) except -1
     cdef int keep(self, const char* text, Py_ssize_t count) except -1
+    cdef int join_part(self, const Frame* part, Coordinator coordinator) except -1
     cdef bint add(self, bytes frame) except -1
+    cdef bint add_in_parts(self, bytes frame) except -1
     cdef bint reads(self) noexcept
     cdef bint lags(self) noexcept
     cdef int look(self) noexcept

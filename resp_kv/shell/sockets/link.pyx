@@ -5,20 +5,30 @@ there are two between any two nodes, and nothing that waits for a sync of the lo
 stands in the way of a request.
 
 Until the handshake (peers.py) is done only its frames are taken, and few bytes of them.
+
+A long frame, such as an entry with a million items, travels in parts: frames of the kind `+`, whose bodies
+are its bytes in order. Each has the whole length as its annotation.
 """
 
 from cluster.bus.wire cimport (
-    COMPARE, CONSULT, CONSULTED, EXECUTE, FRAME_BYTES_MAX, GOSSIP, READ, VERSION, take_frame,
+    COMPARE, CONSULT, CONSULTED, EXECUTE, FRAME_BYTES_MAX, GOSSIP, READ, VERSION, Header, make_frame,
+    take_frame, zero,
 )
 from cluster.storage.store cimport PREFETCH_MAX
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
 
-from cluster.bus.wire import REPLY_BYTES_MAX, BadFrame
+from cluster.bus.wire import LONG_FRAME_BYTES_MAX, BadFrame, may_be_long
 from cluster.quorum.failure import Cause, refusal
 
-cdef Py_ssize_t STASH_BYTES_MAX = REPLY_BYTES_MAX + FRAME_BYTES_MAX
+cdef enum:
+    PART = 43                      # +
+    KIND_AT = 8                    # in the bytes of a frame
+    SHORT_BYTES = 4096             # such a frame is never split
+    STASH_BYTES_MAX = 2 * FRAME_BYTES_MAX
+
+UNSPLIT_BYTES_MAX, PART_BYTES = FRAME_BYTES_MAX, 1 << 20
 NOT_READY = refusal("CLUSTERDOWN the coordinator of this key is still starting", Cause.STARTING)
 WITHDRAWN = refusal("BUSY the coordinator of this key was running a script")
 
@@ -71,6 +81,8 @@ cdef class Link:
             self.peers.greeted(self, chr(frame.kind), frame.body[:frame.body_bytes])
         elif not self.ready:
             raise BadFrame("a frame before the handshake")
+        elif frame.kind == PART:
+            self.join_part(frame, coordinator)
         elif frame.kind == GOSSIP:
             self.peers.gossiped(self, frame.header.sent_hlc >> 16, frame.body[:frame.body_bytes])
         elif is_about_clients(frame.kind):
@@ -93,13 +105,30 @@ cdef class Link:
             coordinator.repairer.answers.decline(self, frame.header.request, frame.body[:frame.body_bytes])
         return 0
 
+    cdef int join_part(self, const Frame* part, Coordinator coordinator) except -1:
+        """Take a part of a long frame, and handle the frame after its last one. A member whose part has come
+        is not silent, although its answers may wait behind the frame. Raises BadFrame."""
+        cdef Frame whole
+        cdef bytearray text = bytearray() if self.parts is None else self.parts
+        if not len(text) + part.body_bytes <= <object>part.header.annotation <= LONG_FRAME_BYTES_MAX:
+            raise BadFrame("the parts of a frame are too long")
+        text += part.body[:part.body_bytes]
+        if coordinator is not None and self.member >= 0:
+            coordinator.roster.silence.answered(self.member)
+        self.parts = text if <uint64_t>len(text) < part.header.annotation else None
+        if self.parts is not None:
+            return 0
+        if not text or take_frame(text, len(text), &whole) != len(text) or not may_be_long(whole.kind):
+            raise BadFrame("the parts of a frame make no long frame")
+        return self.handle(&whole, coordinator)
+
     cdef int keep(self, const char* text, Py_ssize_t count) except -1:
         """Bytes of a frame that is not complete yet."""
         cdef Py_ssize_t wanted = self.stashed + count, capacity = max(self.stash_capacity, 4096)
         cdef char* grown
         if count == 0 or self.closed:
             return 0
-        if wanted > (STASH_BYTES_MAX if self.ready else <Py_ssize_t>STRANGER_BYTES_MAX):
+        if wanted > (<Py_ssize_t>STASH_BYTES_MAX if self.ready else <Py_ssize_t>STRANGER_BYTES_MAX):
             raise BadFrame("a frame is too long")
         if wanted > self.stash_capacity:
             while capacity < wanted:
@@ -117,12 +146,32 @@ cdef class Link:
         self.receive(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text), coordinator)
 
     cdef bint add(self, bytes frame) except -1:
-        """False: it cannot take more, or the request is so long that the other side would hang up."""
-        if self.closed or self.is_full() or (self.outgoing and PyBytes_GET_SIZE(frame) > FRAME_BYTES_MAX):
+        """False: it cannot take more, or the frame is so long that the other side would hang up."""
+        if self.closed or self.is_full():
             return False
+        if PyBytes_GET_SIZE(frame) > SHORT_BYTES and len(frame) > UNSPLIT_BYTES_MAX:
+            return self.add_in_parts(frame)
         self.out.raw(PyBytes_AS_STRING(frame), PyBytes_GET_SIZE(frame))
         self.frames_out += 1
         return True
+
+    cdef bint add_in_parts(self, bytes frame) except -1:
+        cdef Header header
+        cdef bytes part
+        cdef Py_ssize_t start, size = len(frame), part_bytes = PART_BYTES
+        if size > LONG_FRAME_BYTES_MAX or not may_be_long(frame[KIND_AT]):
+            return False
+        zero(&header)
+        header.annotation = size
+        for start in range(0, size, part_bytes):
+            part = make_frame(PART, &header, b"", 0, <char*>frame + start, min(part_bytes, size - start))
+            self.out.raw(part, len(part))
+            self.frames_out += 1
+        return True
+
+    def carry(self, bytes frame):
+        """Return the bytes that would leave for a frame, or None if the link refuses it (tests)."""
+        return self.out.take() if self.add(frame) else None
 
     cpdef bint is_full(self) noexcept:
         """Whether it takes no more: the other side does not read, or it is far and nobody waits for it."""

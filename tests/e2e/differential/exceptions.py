@@ -27,8 +27,8 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         lambda it: b" has at most 65" in it.reply[:50] and max(map(len, it.words)) > 65_000,
     "A hash with field deadlines cannot have a field that has the very form of a stored deadline.":
         lambda it: it.reply.startswith(b"-ERR a hash cannot have both field deadlines and "),
-    "On a cluster one command writes at most 32 MB of a collection.":
-        lambda it: it.reply.startswith(b"-ERR on a cluster one command writes at most 32 MB "),
+    "On a cluster one command writes at most 256 MB.":
+        lambda it: it.reply.startswith(b"-ERR on a cluster one command, transaction or script writes at "),
     "A cluster refuses SWAPDB.":
         lambda it: it.name == "swapdb" and len(it.server.ports) > 1,
     "As in Redis Cluster, the patterns of SORT may not read other keys in a spread database.":

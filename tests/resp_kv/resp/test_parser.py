@@ -59,7 +59,7 @@ def test_an_unfinished_command_stays_unread(text):
     (b"*-\r\n", "invalid multibulk length"),
     (b"*1x\r\n", "invalid multibulk length"),
     (b"*01\r\n", "invalid multibulk length"),
-    (b"*1048577\r\n", "invalid multibulk length"),
+    (b"*2097153\r\n", "invalid multibulk length"),
     (b"*99999999999999999999999999\r\n", "invalid multibulk length"),
     (b"*1\r\nPING\r\n", "expected '$', got 'P'"),
     (b"*1\r\n:4\r\n", "expected '$', got ':'"),

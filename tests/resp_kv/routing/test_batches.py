@@ -5,7 +5,7 @@ import random
 
 import pytest
 
-from cluster.atomic import execution, large, view
+from cluster.atomic import large, view, write_limit
 from cluster.quorum import levels
 from resp_kv.routing.pipeline import batches
 from tests.resp_kv.replicated import nodes, parsed
@@ -248,7 +248,7 @@ def test_nobody_waits_for_keys_of_other_clients(whole):
 
 
 def test_writes_that_are_too_much_together_go_one_by_one(whole, monkeypatch):
-    monkeypatch.setattr(execution, "BUNDLE_BYTES_MAX", 1000)
+    monkeypatch.setattr(write_limit, "BYTES_MAX", 1000)
     texts = [encode("SET", f"k{at}", "x" * 600) + encode("APPEND", f"k{at}", "y") * 2 for at in range(3)]
     replies, _ = at_once(whole, 0, texts, monkeypatch)
     assert replies == [[b"OK", 601, 602]] * 3

@@ -2,6 +2,8 @@
 
 import pytest
 
+from cluster.atomic import write_limit
+from resp_kv.routing.execute import forwarding
 from tests.resp_kv.replicated import WAIT_SHARE, Client, Node, Replicated, parsed
 from tests.resp_kv.rig import encode
 
@@ -70,9 +72,11 @@ def test_a_reply_may_be_longer_than_other_frames(nodes):
 
 
 @pytest.mark.parametrize("number", [0, 1])
-def test_a_command_that_fits_no_frame_is_refused(nodes, number):
-    words = [word for key in range(5) for word in (f"{{a}}{key}", bytes(14 * MB))]
-    assert "at most 60 MB" in str(nodes.clients[number].run("MSET", *words))
+def test_a_command_that_fits_no_frame_is_refused(nodes, number, monkeypatch):
+    monkeypatch.setattr(write_limit, "BYTES_MAX", 4 * MB)
+    monkeypatch.setattr(forwarding, "JOB_BYTES_MAX", 4 * MB)
+    words = [word for key in range(5) for word in (f"{{a}}{key}", bytes(MB))]
+    assert "at most 256 MB" in str(nodes.clients[number].run("MSET", *words))
     assert nodes.clients[number].run("EXISTS", *words[::2]) == 0
 
 

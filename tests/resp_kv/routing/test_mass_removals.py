@@ -2,7 +2,7 @@
 
 import pytest
 
-from cluster.atomic import execution, large
+from cluster.atomic import large, write_limit
 from tests.resp_kv.large import forget, items_there, purge, repair
 from tests.resp_kv.replicated import nodes
 from tests.resp_kv.rig import Rig
@@ -66,7 +66,7 @@ def test_more_removals_than_an_entry_holds(nodes, tmp_path, monkeypatch, kind, i
     compare(*fill, "EXPIRE k 1000")
     monkeypatch.setattr(large, "REMOVED_ITEMS_MAX", 100)
     monkeypatch.setattr(large, "REMOVED_BYTES_MAX", 10_000)
-    monkeypatch.setattr(execution, "BUNDLE_BYTES_MAX", 10_000)     # the receipt has the reply
+    monkeypatch.setattr(write_limit, "BYTES_MAX", 10_000)     # the receipt has the reply
     compare(*(["MULTI", addition, removal, addition.replace("700", "701"), "EXEC"] if is_transaction
               else [removal, addition]))
     compare(*reads, "TTL k")

@@ -120,7 +120,7 @@ def test_a_script_stays_in_its_database(nodes):
     client = nodes.clients[0]
     stray = "redis.call('set', 'a', 1) redis.call('select', 2) return redis.call('set', 'a', 1)"
     assert str(client.run("EVAL", stray, "0")).startswith("CROSSSLOT ")
-    assert "whole database is not deleted" in str(client.run("EVAL", "return redis.call('flushdb')", "0"))
+    assert "'flushall' is not possible" in str(client.run("EVAL", "return redis.call('flushall')", "0"))
     assert client.run("EXISTS", "a") == 0 and "SWAPDB is not allowed" in str(client.run("SWAPDB", "1", "2"))
 
 

@@ -23,7 +23,6 @@ from benchmarks.server.servers import Server, free_port, resp_kv
 from resp_kv import commands
 from resp_kv.commands.index import CommandIndex
 from resp_kv.config.config import read
-from resp_kv.dispatch import hot
 from resp_kv.dispatch.connection import Connection
 from resp_kv.shell.server import Server as Node
 
@@ -35,7 +34,7 @@ class Batch:
 
     def __init__(self, node, loop):
         self.node, self.loop, self.talking = node, loop, []
-        self.index = CommandIndex(hot.install(commands.load()))
+        self.index = CommandIndex(commands.load())
 
     def add(self, client):
         if not self.talking:

@@ -37,7 +37,6 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes
 from resp_kv.commands.call cimport DONE, MUST_WAIT, check_written
 from resp_kv.commands.row cimport SCRIPT
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
-from resp_kv.dispatch.partial cimport body_of
 from resp_kv.dispatch.replicated cimport start_at_replicas
 from resp_kv.dispatch.session cimport (
     NOT_WAITING, WAIT_DISK, WAIT_KEYS, WAIT_OUTPUT, WAIT_PAUSE, WAIT_REPLICAS, WAIT_ROOM, WAIT_SHARE,
@@ -203,7 +202,7 @@ cdef class Connection(Session):
             if not (self.may_follow(row) or type(self.replies.last) is Barrier):
                 return self.wait_for_replies()
             self.reply = self.replies.end()
-        if (row is None or (not self.traffic.replicated and body_of(row) == NULL)
+        if (row is None or (not self.traffic.replicated and row.body == NULL)
                 or (self.gated and not self.may_pass(row)) or self.traffic.paused != RUNNING
                 or self.traffic.observed > (0 if row.is_write else <int>WRITES_OBSERVED)
                 or not (self.argc == row.arity or (row.arity < 0 and self.argc >= -row.arity))):
@@ -246,7 +245,7 @@ cdef class Connection(Session):
         cdef Py_ssize_t before = self.reply.size
         cdef int outcome
         try:
-            outcome = body_of(row)(self)
+            outcome = row.body(self)
             if outcome != DONE:
                 self.reply.truncate(before)
             elif not row.is_write and row.route != SCRIPT:

@@ -32,8 +32,7 @@ from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.commands.reply_limit import SHORT_REPLY_BYTES, ReplyBudget, ReplyTooLarge
 from resp_kv.commands.routes import Route
 from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS, DraftScripts
-from resp_kv.commands.scripts.eval import scripts_of
-from resp_kv.commands.scripts.scripts import NO_SCRIPT
+from resp_kv.commands.scripts.scripts import NO_SCRIPT, scripts_of
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_reply

@@ -25,8 +25,8 @@ def sha1(text):
 
 
 class Lua:
-    def __init__(self, shortcut):
-        self.state = State(MEMORY_BYTES_MAX, ALL_MEMORY_BYTES_MAX, NO_MEMORY.encode(), shortcut)
+    def __init__(self):
+        self.state = State(MEMORY_BYTES_MAX, ALL_MEMORY_BYTES_MAX, NO_MEMORY.encode())
         host = self.functions()
         libraries, = self.ran("libraries.lua", host)
         bounded, = self.ran("patterns.lua", host)

@@ -16,10 +16,10 @@ Source: Lua 5.1 reference manual, section 3.
 import logging
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from cpython.mem cimport PyMem_Free, PyMem_Realloc
-from libc.stdlib cimport srand, strtoll
-from libc.string cimport strchr
+from cpython.mem cimport PyMem_Free, PyMem_Malloc, PyMem_Realloc
+from libc.stdlib cimport srand
 from resp_kv.resp.parser cimport Arg
+from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.scripting.building cimport joined, replace_builders
 from resp_kv.scripting.cjson cimport json_decoded, json_encoded
 from resp_kv.scripting.cmsgpack cimport msgpack_packed, msgpack_unpacked
@@ -33,20 +33,19 @@ from resp_kv.scripting.lua51 cimport (
     lua_State, lua_toboolean, lua_tocfunction, lua_tolstring, lua_tonumber, lua_touserdata, lua_type,
     luaL_openlibs, luaL_ref, luaL_unref)
 from resp_kv.scripting.memory cimport Memory
-from resp_kv.scripting.replies cimport converted
+from resp_kv.scripting.replies cimport ITEM_BYTES, Reading, push_reply
 from resp_kv.scripting.results cimport plain_reply
-from resp_kv.scripting.shortcut cimport Shortcut
-from resp_kv.scripting.words cimport NUMBER_BYTES_MAX, WordCache, bytes_on, word_at
+from resp_kv.scripting.words cimport NUMBER_BYTES_MAX, Caller, bytes_on, word_at
 
 cdef enum:
     COLLECT = 2
     ERROR = -2                     # one is on top of the stack
-    WORDS_MAX = 16                 # of a command that may have a compiled handler
+    WORDS_ON_STACK = 32
     STEPS = 300                    # instructions of a script before it first looks at the clock
-    ITEM_BYTES = 40                # that a value takes beside its text
 
 FIRST_STEPS = STEPS
 INTERNAL_ERROR = b"ERR internal error, see the server's log"
+BAD_ARGUMENT = b"ERR Lua redis lib command arguments must be strings or integers"
 log = logging.getLogger("resp_kv.scripts")
 
 
@@ -109,8 +108,8 @@ cdef Native native(Function function):
 
 
 cdef class State:
-    """`run` runs the commands of a script, `shortcut` plain ones. Lua is refused more than `all_bytes_max`,
-    and has `bytes_max` where it is given something."""
+    """`run` is the Caller of the script under way. Lua is refused more than `all_bytes_max`, and has
+    `bytes_max` where it is given something."""
 
     cdef lua_State* lua
     cdef Memory memory
@@ -118,7 +117,6 @@ cdef class State:
     cdef size_t given              # bytes, since a command or a function has begun to answer
     cdef public size_t given_max   # at once
     cdef public object run
-    cdef public Shortcut shortcut
     cdef bytes no_memory
     cdef list functions            # that Lua may call, by number
     cdef readonly dict natives
@@ -126,20 +124,19 @@ cdef class State:
     cdef Value globals, hook, error_handler, encoder       # of sandbox.lua
     cdef Function random, randomseed                       # Lua's own
     cdef readonly Interner interner
-    cdef WordCache word_cache
+    cdef ReplyBuffer reply         # of the command that a script has just called
     cdef bint seeded               # the random numbers of the script under way
 
-    def __cinit__(self, size_t bytes_max, size_t all_bytes_max, bytes no_memory,
-                  Shortcut shortcut not None):
+    def __cinit__(self, size_t bytes_max, size_t all_bytes_max, bytes no_memory):
         self.bytes_max, self.no_memory, self.functions = bytes_max, no_memory, []
-        self.given_max, self.shortcut = bytes_max, shortcut
+        self.given_max = bytes_max
         self.memory.bytes_max, self.memory.unlimited = all_bytes_max, True
         self.memory.state = <void*>self
         self.lua = lua_newstate(allocate, &self.memory)
         if self.lua == NULL:
             raise MemoryError
         luaL_openlibs(self.lua)
-        self.interner, self.word_cache = Interner(), WordCache()
+        self.interner, self.reply = Interner(), ReplyBuffer()
         self.interner.attach(self.lua, self.memory.used)
         self.memory.interner = <void*>self.interner
         replace_builders(self.lua)
@@ -332,11 +329,6 @@ cdef class State:
                 self.push(lua, item)
                 lua_rawseti(lua, -2, i)
                 i += 1
-        elif kind is dict and len(value) == 1 and b"ok" in <dict>value:        # the reply of most writes
-            self.push_table(lua, 0)
-            lua_pushlstring(lua, b"ok", 2)
-            self.push(lua, (<dict>value)[b"ok"])
-            lua_rawset(lua, -3)
         elif kind is dict or kind is tuple:
             self.push_table(lua, len(value))
             for name, item in value.items() if kind is dict else value:
@@ -382,51 +374,41 @@ cdef class State:
 
     cdef int run_command(self, lua_State* lua) except -1:
         """Leave its reply on the stack, or an ERROR."""
-        cdef list words
-        cdef int top = lua_gettop(lua), outcome
-        cdef Py_ssize_t room = self.given_max
-        if 0 < top <= WORDS_MAX and self.shortcut.is_ready() and not self.is_full():
-            outcome = self.run_plain_command(lua, top)
-            if outcome:
-                return outcome
-        words = self.word_cache.words_on(lua, &room)
-        if room < 0:                       # it may name one long string thousands of times
-            return self.push_error(lua, self.no_memory)
-        if words is None:
-            return self.push_error(lua, b"ERR Lua redis lib command arguments must be strings or integers")
-        if not words:
-            return self.push_error(lua, b"ERR Please specify at least one argument for this redis lib call")
-        if self.is_full():
-            return self.push_error(lua, self.no_memory)
-        done, value = self.run.call(words)
-        if not done:
-            return self.push_error(lua, value.encode(errors="surrogateescape"))
-        self.given = 0
+        cdef Arg[WORDS_ON_STACK] few_words
+        cdef char[WORDS_ON_STACK * NUMBER_BYTES_MAX] few_digits
+        cdef int count = lua_gettop(lua)
+        if count <= WORDS_ON_STACK:
+            return self.run_words(lua, few_words, few_digits, count)
+        cdef Arg* words = <Arg*>PyMem_Malloc(count * (sizeof(Arg) + NUMBER_BYTES_MAX))
+        if words == NULL:
+            raise MemoryError
         try:
-            self.push(lua, value if type(value) is bytes else converted(value, self.resp3))
-        except TooMuch:
-            lua_settop(lua, top)
-            return self.push_error(lua, self.no_memory)
-        return 1
+            return self.run_words(lua, words, <char*>(words + count), count)
+        finally:
+            PyMem_Free(words)
 
-    cdef int run_plain_command(self, lua_State* lua, int count) except -1:
-        """The same of one that has a compiled handler; 0, any other."""
-        cdef Arg[WORDS_MAX] words
-        cdef char[WORDS_MAX][NUMBER_BYTES_MAX] digits
-        cdef const char* reply
+    cdef int run_words(self, lua_State* lua, Arg* words, char* digits, int count) except -1:
+        cdef size_t text_bytes = 0
         cdef int i
         for i in range(count):
-            if not word_at(lua, i + 1, digits[i], &words[i]):
-                return 0
-        if not self.shortcut.call(words, count):
-            return 0
-        if self.shortcut.reply.size > self.given_max:
+            if not word_at(lua, i + 1, digits + i * NUMBER_BYTES_MAX, &words[i]):
+                return self.push_error(lua, BAD_ARGUMENT)
+            text_bytes += words[i].size
+        if count == 0:
+            return self.push_error(lua, b"ERR Please specify at least one argument for this redis lib call")
+        if text_bytes > self.given_max or self.is_full():      # it may name one string thousands of times
             return self.push_error(lua, self.no_memory)
-        reply = self.shortcut.reply.start
-        if reply[0] == b"-":
-            return self.push_error(lua, reply[1:self.shortcut.reply.size - 2])
-        push_reply(lua, self.interner, &reply)
-        return 1
+        self.reply.size, self.reply.resp3 = 0, self.resp3
+        (<Caller?>self.run).call(words, count, self.reply, self.given_max)
+        cdef Reading reply = Reading(self.reply.start, self.reply.start + self.reply.size, self.given_max)
+        cdef int outcome = ERROR
+        if self.reply.size and push_reply(lua, self.interner, &reply):
+            outcome = ERROR if self.reply.start[0] == c"-" else 1
+        else:
+            lua_settop(lua, count)
+            self.push_error(lua, self.no_memory)
+        self.reply.release()
+        return outcome
 
     cdef int run_function(self, lua_State* lua) except -1:
         """The number of its results, which are on the stack, or ERROR."""
@@ -445,36 +427,6 @@ cdef class State:
 
 def as_text(text):
     return text.decode(errors="replace") if isinstance(text, bytes) else str(text)
-
-
-cdef int push_reply(lua_State* lua, Interner interner, const char** at) except -1:
-    """A reply in RESP2, as scripts see it: see replies.pyx."""
-    cdef char mark = at[0][0]
-    cdef const char* text = at[0] + 1
-    cdef const char* end = strchr(text, 13)
-    cdef long long number
-    cdef int i
-    at[0] = end + 2
-    if mark == b"+":
-        lua_createtable(lua, 0, 1)
-        lua_pushlstring(lua, b"ok", 2)
-        lua_pushlstring(lua, text, end - text)
-        lua_rawset(lua, -3)
-        return 0
-    number = strtoll(text, NULL, 10)
-    if mark == b":":
-        lua_pushnumber(lua, <double>number)
-    elif number < 0:
-        lua_pushboolean(lua, False)
-    elif mark == b"$":
-        interner.push(lua, end + 2, number)
-        at[0] += number + 2
-    else:
-        lua_createtable(lua, <int>number, 0)
-        for i in range(1, <int>number + 1):
-            push_reply(lua, interner, at)
-            lua_rawseti(lua, -2, i)
-    return 0
 
 
 cdef int safely(lua_State* lua, bint command) noexcept:

@@ -28,7 +28,6 @@ from resp_kv import __version__, commands
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.index import CommandIndex
 from resp_kv.config.addresses import cluster_client_port, plain_address
-from resp_kv.dispatch import hot
 from resp_kv.node.cluster_view import GONE
 from resp_kv.node.node import Node
 from resp_kv.node.stats import RATE_SAMPLES
@@ -173,7 +172,7 @@ class Server:
         shared = Shared(store, self.clock, self.identity.actor, self.config.get("max-pair-bytes"))
         keyspaces = [Keyspace(shared, self.identity.databases[i])
                      for i in range(self.config.get("databases"))]
-        table = hot.install(commands.load())
+        table = commands.load()
         self.node = Node(self.config, keyspaces, table, node_id=self.identity.node_id,
                          run_id=secrets.token_hex(20), now_ms=now_ms, host=ServerHost(self),
                          wall_ns=self.wall_ns, monotonic_ms=time.monotonic_ns() // 1_000_000)

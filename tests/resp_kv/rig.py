@@ -18,7 +18,6 @@ from engine import Engine
 from resp_kv import commands
 from resp_kv.commands.index import CommandIndex
 from resp_kv.config.config import Config
-from resp_kv.dispatch import hot
 from resp_kv.dispatch.connection import Connection
 from resp_kv.node.node import Node
 from resp_kv.resp.encoding import encoded_commands
@@ -74,7 +73,7 @@ class Rig:
         self.store = EngineStore(self.engine)
         shared = Shared(self.store, self.clock, 2, self.config.get("max-pair-bytes"))
         keyspaces = [Keyspace(shared, i) for i in range(self.config.get("databases"))]
-        table = hot.install(commands.load())
+        table = commands.load()
         self.node = Node(self.config, keyspaces, table, node_id=NODE_ID, run_id=NODE_ID[::-1],
                          now_ms=START_MS)
         self.index = CommandIndex(table)

@@ -11,7 +11,6 @@ from cluster.storage.shared import Shared
 from resp_kv import commands
 from resp_kv.commands.index import CommandIndex
 from resp_kv.config.config import Config
-from resp_kv.dispatch import hot
 from resp_kv.dispatch.connection import Connection
 from resp_kv.node.node import Node as Front
 from resp_kv.routing.blocking.waiters import BlockedClients
@@ -25,7 +24,7 @@ RESUMED = (WAIT_DISK, WAIT_ROOM, WAIT_SHARE)
 
 @cache
 def command_table():
-    table = hot.install(commands.load())
+    table = commands.load()
     return table, CommandIndex(table)
 
 

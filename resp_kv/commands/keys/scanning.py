@@ -22,8 +22,9 @@ PAGE_KEYS = 2000            # keys between two pauses
 RANDOM_CHOICE_KEYS = 64     # RANDOMKEY picks among so many neighbours
 BUCKETS = 256               # of a slot; positions are counted through all slots
 # On a cluster, a cursor is a position plus POSITIONS times a tag for what it covers (routing/scan/).
+# It has at most 14 digits, which is what Lua prints of a number.
 POSITIONS = SLOTS * BUCKETS
-ALL_NODES_TAG, SHARE_TAGS = 1, range(2, 1 << 28)
+ALL_NODES_TAG, SHARE_TAGS = 1, range(2, 10 ** 14 // POSITIONS)
 
 
 def check_complete(client):

@@ -9,10 +9,9 @@ from contextlib import contextmanager
 from typing import Any
 
 from resp_kv.commands.routes import Route
-from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.commands.scripts.functions import functions_of
 from resp_kv.commands.scripts.libraries import Functions
-from resp_kv.commands.scripts.scripts import SPELLED_OUT, without_shebang
+from resp_kv.commands.scripts.scripts import SPELLED_OUT, scripts_of, without_shebang
 from resp_kv.errors import CommandError
 from resp_kv.scripting.lua import ScriptFailed, sha1
 

@@ -6,29 +6,14 @@ it touches no other slot; in a whole database it may touch any key. What it has 
 
 from functools import partial
 
-from resp_kv.commands.permission import check_in_script
-from resp_kv.commands.portions import run_to_end
-from resp_kv.commands.scripts.scripts import Scripts
-from resp_kv.commands.scripts.shelf import shelf_of
+from resp_kv.commands.scripts.scripts import EVAL, EVAL_RO, EVALSHA, EVALSHA_RO, scripts_of
 from resp_kv.commands.table import COMMANDS, arg, command
-from resp_kv.scripting.shortcut import Shortcut
 
 BASE = "noscript no_mandatory_keys stale movablekeys"
 ARGUMENTS = [arg("numkeys", "integer"), arg("key", "key", key_spec=0, flags=["optional", "multiple"]),
              arg("arg", "string", flags=["optional", "multiple"])]
 script_command = partial(command, group="scripting", acl_categories=("@slow", "@scripting"),
                          complexity="Depends on the script that is executed.")
-
-
-new_shortcut = Shortcut          # that of the compiled handlers once they are installed (dispatch/hot.pyx)
-
-
-def scripts_of(node):
-    """The node's Scripts; Lua is there from the first one on."""
-    node = getattr(node, "real", node)           # (as a command over replicas sees it: context.pyx)
-    if node.scripts is None:
-        node.scripts = Scripts(run_called, new_shortcut(), shelf_of(node))
-    return node.scripts
 
 
 def kill_anywhere(client, killer):
@@ -41,38 +26,17 @@ def kill_anywhere(client, killer):
         scripts.kill(killer)
 
 
-def run_called(row, client, words):
-    """Run a command that a script calls, to its end."""
-    if client.restricted:
-        check_in_script(client, row, words)
-    return run_to_end(row, client, words)
-
-
-@script_command("eval", arity=-3, flags=BASE, since="2.6.0", args=[arg("script", "string"), *ARGUMENTS],
-                summary="Runs a Lua script.")
-def evaluate(client, args):
-    return scripts_of(client.node).answer(client, args, by_sha=False, read_only=False)
-
-
-@script_command("evalsha", arity=-3, flags=BASE, since="2.6.0", args=[arg("sha1", "string"), *ARGUMENTS],
-                summary="Runs a Lua script that was given before, by its SHA-1.")
-def evalsha(client, args):
-    return scripts_of(client.node).answer(client, args, by_sha=True, read_only=False)
-
-
-@script_command("eval_ro", arity=-3, flags=f"readonly {BASE}", since="7.0.0",
-                args=[arg("script", "string"), *ARGUMENTS],
-                summary="Runs a Lua script that may not write.")
-def eval_ro(client, args):
-    return scripts_of(client.node).answer(client, args, by_sha=False, read_only=True)
-
-
-@script_command("evalsha_ro", arity=-3, flags=f"readonly {BASE}", since="7.0.0",
-                args=[arg("sha1", "string"), *ARGUMENTS],
-                summary="Runs a Lua script that was given before and may not write, by its SHA-1.")
-def evalsha_ro(client, args):
-    return scripts_of(client.node).answer(client, args, by_sha=True, read_only=True)
-
+script_command("eval", arity=-3, flags=BASE, since="2.6.0", args=[arg("script", "string"), *ARGUMENTS],
+               summary="Runs a Lua script.", body=EVAL)
+script_command("evalsha", arity=-3, flags=BASE, since="2.6.0", args=[arg("sha1", "string"), *ARGUMENTS],
+               summary="Runs a Lua script that was given before, by its SHA-1.", body=EVALSHA)
+script_command("eval_ro", arity=-3, flags=f"readonly {BASE}", since="7.0.0",
+               args=[arg("script", "string"), *ARGUMENTS],
+               summary="Runs a Lua script that may not write.", body=EVAL_RO)
+script_command("evalsha_ro", arity=-3, flags=f"readonly {BASE}", since="7.0.0",
+               args=[arg("sha1", "string"), *ARGUMENTS],
+               summary="Runs a Lua script that was given before and may not write, by its SHA-1.",
+               body=EVALSHA_RO)
 
 for _name in (b"eval", b"evalsha"):
     COMMANDS[_name].is_write = True          # it may: so there must be room, and keys are locked in a cluster

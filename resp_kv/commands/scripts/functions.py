@@ -5,9 +5,15 @@ from functools import partial
 from resp_kv.commands.help import help_command, wrong_subcommand
 from resp_kv.commands.other_nodes import propagate
 from resp_kv.commands.parsing import integer
-from resp_kv.commands.scripts.eval import ARGUMENTS, BASE, kill_anywhere, script_command, scripts_of
+from resp_kv.commands.scripts.eval import ARGUMENTS, BASE, kill_anywhere, script_command
 from resp_kv.commands.scripts.libraries import Functions
-from resp_kv.commands.scripts.scripts import FLAGS, answered, keys_and_arguments, slots_for
+from resp_kv.commands.scripts.scripts import (
+    FLAGS,
+    answered,
+    keys_and_arguments,
+    scripts_of,
+    slots_for,
+)
 from resp_kv.commands.table import COMMANDS, arg, command, container
 from resp_kv.errors import CommandError
 from resp_kv.pattern import matches

@@ -36,12 +36,10 @@ class Function(NamedTuple):
 class Loading(Run):
     """A library that is being loaded: no commands, only functions to register."""
 
-    def __init__(self, client, run_row, library):
-        super().__init__(client, run_row)
+    def __init__(self, client, library):
+        super().__init__(client)
+        self.refuses_all = "ERR redis.call/pcall can only be called inside a script invocation"
         self.library, self.functions = library, {}
-
-    def call(self, words):
-        return False, "ERR redis.call/pcall can only be called inside a script invocation"
 
     def look(self):
         return TOO_LONG if self.running_ms > LOAD_MS_MAX else super().look()
@@ -149,7 +147,7 @@ class Functions:
             chunk = lua.compile(body, b"@user_function")
         except ScriptFailed as failure:
             raise CommandError(f"ERR Error compiling function: {failure.text}") from None
-        loading = Loading(client, self.scripts.run_row, name)
+        loading = Loading(client, name)
         lua.asked(lua.open_library, True)
         try:
             lua.state.execute(loading, chunk, [], [], 2, True)
@@ -194,8 +192,7 @@ class Functions:
         may_write = "no-writes" not in function.flags
         if read_only and may_write:
             raise CommandError("ERR Can not execute a script with write flag using *_ro command.")
-        run = Run(client, self.scripts.run_row, read_only=not may_write, slots=slots,
-                  name=function.name)
+        run = Run(client, read_only=not may_write, slots=slots, name=function.name)
         run.command = args
         return self.scripts.execute(run, client, function.body, keys, argv, of_library=True)
 

@@ -2,9 +2,8 @@
 
 from typing import Any
 
-from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.commands.scripts.functions import functions_of
-from resp_kv.commands.scripts.scripts import without_shebang
+from resp_kv.commands.scripts.scripts import scripts_of, without_shebang
 from resp_kv.errors import CommandError
 
 REPLICATED = frozenset(("publish", "spublish", "pfcount"))        # Redis passes these on to its replicas

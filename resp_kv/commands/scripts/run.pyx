@@ -19,11 +19,21 @@ from cluster.versions.causal import LateContext
 
 from cpython.object cimport PyObject_TypeCheck, PyTypeObject
 from libc.stdint cimport uint64_t
-from resp_kv.commands.row cimport Command
+from resp_kv.commands.call cimport MUST_WAIT, word, words
+from resp_kv.commands.index cimport CommandIndex
+from resp_kv.commands.row cimport ONE_KEY, Command
 from resp_kv.node.traffic cimport monotonic_ns
+from resp_kv.resp.parser cimport Arg
+from resp_kv.resp.writer cimport ReplyBuffer
+from resp_kv.users.rights cimport allowed
 
+from resp_kv.commands.permission import check_in_script
+from resp_kv.commands.portions import run_to_end
+from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError
 from resp_kv.messages.reports import ERRORS, FAILED, REJECTED
+from resp_kv.resp.sizes import reply_bytes
+from resp_kv.resp.values import NO_REPLY
 
 cdef enum:
     LOOK_NS = 1_000_000             # between two looks at the clock, about
@@ -36,7 +46,7 @@ OTHER_SLOT = ("ERR Script attempted to access a key outside the slot of its KEYS
               "use a database that keeps its keys together (directive cluster-whole-databases)")
 ENDED = "ERR the script has ended"
 INTERNAL_ERROR = failure.refusal("ERR internal error in a script's command, see the log of its coordinator")
-cdef dict rows_by_name = {}            # of the commands that scripts have named, in upper or lower case
+cdef CommandIndex index = None         # from the first script on
 cdef frozenset RANDOM_COMMANDS = frozenset(("spop", "srandmember", "hrandfield", "zrandmember", "randomkey"))
 
 
@@ -59,26 +69,22 @@ cdef class ScriptClient(Call):
         self.db, self.keyspace = index, self.node.keyspaces[index]
 
 
-cdef class Run:
-    """`run_row(row, client, args)` runs a command to its end. `slots`: those whose keys it may touch; None:
-    any."""
+cdef class Run(Caller):
+    """`home` is the Call that runs the script. `slots`: those whose keys it may touch; None: any."""
 
-    def __init__(self, client, run_row, bint read_only=False, slots=None, name=""):
-        self.prepare(client, run_row, read_only, slots, name)
+    def __init__(self, Call home not None, bint read_only=False, slots=None, name=""):
+        self.prepare(home, read_only, slots, name)
 
-    cdef int prepare(self, client, run_row, bint read_only, slots, name) except -1:
-        seen = client.node
-        node = getattr(seen, "real", seen)        # (its clock goes on)
-        self.begin(script_client(client, seen, client.db, client.keyspace, client.restricted),
-                   node, node.traffic, run_row, read_only, name)
-        self.slots, self.instant = slots, getattr(client, "instant", None)
-        self.report = None if self.instant is None else node.observers.report
-        self.run_at_leader = None if self.instant is None else client.run_for_script
-        return 0
-
-    cdef int begin(self, ScriptClient client, node, Traffic traffic, run_row, bint read_only, name) except -1:
-        self.client, self.node, self.traffic, self.run_row = client, node, traffic, run_row
-        self.read_only, self.name = read_only, name
+    cdef int prepare(self, Call home, bint read_only, slots, name) except -1:
+        cdef ScriptClient client = ScriptClient.__new__(ScriptClient)
+        client.home, client.node, client.resp = home, home.node, 2
+        client.db, client.keyspace, client.restricted = home.db, home.keyspace, home.restricted
+        self.client, self.traffic = client, home.node.traffic
+        self.node = getattr(home.node, "real", home.node) if self.traffic.replicated else home.node
+        self.read_only, self.slots, self.name = read_only, slots, name
+        self.instant = home.instant
+        self.report = None if self.instant is None else self.node.observers.report
+        self.rights = home.user.selectors if client.restricted else None
         self.began_ns = self.looked_ns = monotonic_ns()
         self.steps = STEPS_FIRST
         return 0
@@ -89,50 +95,80 @@ cdef class Run:
 
     # -- commands -----------------------------------------------------------------------------
 
-    def call(self, list words):
-        """(True, reply value) or (False, error text)."""
-        cdef Command row
+    cdef int call(self, Arg* argv, Py_ssize_t argc, ReplyBuffer reply, Py_ssize_t room) except -1:
         if monotonic_ns() - self.looked_ns > LOOK_NS:
             self.look()
         if self.killed:
-            return False, KILLED.decode()
-        if self.must_wait:
-            return False, ENDED
-        row = self.row_of(words)
-        problem = self.refusal(row, words)
+            return reply.error(KILLED)
+        if self.refuses_all is not None:
+            return reply.error(self.refuses_all)
+        self.client.argv, self.client.argc, self.client.reply = argv, argc, reply
+        cdef Command row = self.called_row()
+        problem = self.refusal(row)
         if problem is not None:
             self.count_failure(row, problem, False)
-            return False, problem
-        self.wrote = self.wrote or row.is_write
-        if self.instant is not None and not self.commands_seeded and row.name in RANDOM_COMMANDS:
-            self.commands_seeded = True
-            random.seed(self.seed())
+            return reply.error(problem)
         try:
-            if self.client.restricted or self.traffic.observed or self.traffic.awaited or row.is_generator:
-                value = self.run_row(row, self.client, words)
-            elif self.instant is not None:
-                value = self.run_at_leader(self.client, row, words)
-            else:
-                value = row.handler(self.client, words)
+            self.dispatch(row, room)
         except NeedsDisk:
-            self.must_wait = True
-            return False, ENDED
+            self.must_wait, self.refuses_all = True, ENDED
+            reply.truncate(0)
+            return reply.error(ENDED)
         except (CommandError, StoreError) as error:
             self.count_failure(row, error.text, not error.text.startswith("NOPERM"))
             if self.instant is not None:
                 self.instant.note_error(error)
-            return False, error.text
+            reply.truncate(0)
+            return reply.error(error.text)
         except Exception:
             if self.instant is not None:
                 self.instant.note_error(StoreError(INTERNAL_ERROR))
             raise
+        return self.count_call(row)
+
+    cdef int dispatch(self, Command row, Py_ssize_t room) except -1:
+        if self.client.restricted:
+            self.check_rights(row)
+        self.wrote = self.wrote or row.is_write
+        if self.instant is not None and not self.commands_seeded and row.name in RANDOM_COMMANDS:
+            self.commands_seeded = True
+            random.seed(self.seed())
+        if row.body == NULL or self.traffic.observed:
+            return self.run_handler(row, room)
+        if row.body(self.client) == MUST_WAIT:
+            raise NeedsDisk
+        return self.note_write(row) if self.traffic.awaited and row.is_write else 0
+
+    cdef int run_handler(self, Command row, Py_ssize_t room) except -1:
+        """Run a command that is written in Python, or one that observers have to see."""
+        cdef ScriptClient client = self.client
+        cdef list args = words(client, 0, client.argc)
+        if self.traffic.observed or self.traffic.awaited or row.is_generator:
+            value = run_to_end(row, client, args)
+        else:
+            value = row.handler(client, args)
         if type(value) is LateContext:     # a script cannot wait for it; too early a one only makes a sibling
             value = value.context
         if PyObject_TypeCheck(value, <PyTypeObject*>CommandError):     # `isinstance` looks up __class__
-            self.count_failure(row, value.text, True)
-            return False, value.text
-        self.count_call(row)
-        return True, value
+            raise value
+        if type(value) is bytes or type(value) is int or reply_bytes(value, room) <= room:
+            client.reply.encode(None if value is NO_REPLY else value)
+        return 0
+
+    cdef int check_rights(self, Command row) except -1:
+        cdef ScriptClient client = self.client
+        if row.need < 0 or not allowed(self.rights, row.number, row.need, client.argv, client.argc,
+                                       row.first_key, row.last_key, row.key_step):
+            check_in_script(client, row, words(client, 0, client.argc))
+        return 0
+
+    cdef int note_write(self, Command row) except -1:
+        """Clients wait for keys, and a command may have filled one of them."""
+        cdef ScriptClient client = self.client
+        waiting = client.node.waiting
+        if row.route != ONE_KEY or (client.db, word(client, 1)) in waiting.queues:
+            waiting.wrote(client, row, words(client, 0, client.argc))
+        return 0
 
     cdef int count_failure(self, Command row, text, bint has_run) except -1:
         """Count a command that has failed or was refused. `row` is None for an unknown one."""
@@ -163,45 +199,39 @@ cdef class Run:
             self.count_error(-1)
         return 0
 
-    cdef bint is_plain(self) except -1:
-        """Whether its next command needs none of what `call` looks after."""
-        return not (
-            self.client.restricted or self.read_only or self.slots is not None or self.client.resp != 2
-            or self.killed or self.must_wait or self.traffic.observed or self.traffic.awaited
-            or self.traffic.replicated or monotonic_ns() - self.looked_ns > LOOK_NS)
-
-    cdef Command row_of(self, list words):
-        cdef bytes name = words[0]
-        cdef Command row = rows_by_name.get(name)
-        if row is None:
-            row = self.node.commands.get(name.lower())
-            if row is not None and name.isupper() | name.islower():
-                rows_by_name[name] = row
-        if row is not None and row.is_container and len(words) > 1:
-            return row.subcommands.get((<bytes>words[1]).lower())
+    cdef Command called_row(self):
+        global index
+        cdef ScriptClient client = self.client
+        if index is None:
+            index = CommandIndex(self.node.commands)
+        cdef Command row = index.find(client.argv[0].text, client.argv[0].size)
+        if row is not None and row.is_container and client.argc > 1:
+            return row.subcommands.get(word(client, 1).lower())
         return row
 
-    def allows(self, list words):
+    def allows(self, list args):
         """Whether the client may run this command. None: there is none."""
-        cdef Command row = self.row_of(words)
+        row = row_of(args)
         if row is None:
             return None
-        return not self.client.restricted or self.client.user.denial(row, words) is None
+        return not self.client.restricted or self.client.user.denial(row, args) is None
 
-    cdef object refusal(self, Command row, list words):
+    cdef object refusal(self, Command row):
         if row is None or row.handler is None:
             return "ERR Unknown Redis command called from script"
-        if not row.arity_fits(len(words)):
+        if not row.arity_fits(self.client.argc):
             return "ERR Wrong number of args calling Redis command from script"
         if row.no_script:
             return "ERR This Redis command is not allowed from script"
         if self.read_only and (row.is_write or row.name in ("publish", "spublish")):
             return READ_ONLY
-        return None if self.slots is None else self.refusal_on_a_cluster(row, words)
+        return None if self.slots is None else self.refusal_on_a_cluster(row)
 
-    cdef object refusal_on_a_cluster(self, Command row, list words):
+    cdef object refusal_on_a_cluster(self, Command row):
+        cdef ScriptClient client = self.client
         cdef bytes key
-        cdef list keys = row.keys_of(words)
+        cdef list keys = [word(client, 1)] if row.route == ONE_KEY else row.keys_of(
+            words(client, 0, client.argc))
         if row.is_write and not keys and not row.movable_keys:     # else its handler reports bad arguments
             return (f"ERR '{row.name}' is not possible in a script on a cluster: it runs at the "
                     "coordinator of its keys")

@@ -4,7 +4,8 @@ from functools import partial
 
 from resp_kv.commands.help import help_command
 from resp_kv.commands.other_nodes import propagate
-from resp_kv.commands.scripts.eval import kill_anywhere, scripts_of
+from resp_kv.commands.scripts.eval import kill_anywhere
+from resp_kv.commands.scripts.scripts import scripts_of
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK

@@ -1,15 +1,19 @@
-"""The scripts of a node: their texts by SHA-1, compiled once, and the one that runs."""
+"""The scripts of a node: their texts by SHA-1, compiled once; the one that runs; and the body of EVAL."""
 
 cimport cython
 from cluster.placement.keys cimport WHOLE, key_slot
+from cluster.storage.shared cimport Shared
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t
 from libc.string cimport memcmp
+from resp_kv.commands.call cimport DONE, compiled, word, words
+from resp_kv.node.traffic cimport Traffic
 from resp_kv.resp.numbers cimport parse_integer
+from resp_kv.resp.parser cimport Arg
 
 from cluster.errors import NeedsDisk
 from resp_kv.commands.scripts.run import KILLED
-from resp_kv.commands.scripts.shelf import NO_SCRIPTS
+from resp_kv.commands.scripts.shelf import NO_SCRIPTS, shelf_of
 from resp_kv.errors import CommandError, NotAnInteger, ScriptKilled
 from resp_kv.resp.values import Encoded
 from resp_kv.scripting.lua import Lua, ScriptFailed, sha1
@@ -35,35 +39,24 @@ cdef class Script:
 
 @cython.final
 cdef class Scripts:
-    """`run_row(row, client, args)` runs a command to its end, `shortcut` those that need no more than their
-    words; `shelf` has the scripts of other nodes."""
+    """`shelf` has the scripts of other nodes."""
 
-    def __init__(self, run_row, shortcut, shelf):
-        self.run_row, self.shortcut, self.shelf = run_row, shortcut, shelf
-        self.lua = Lua(shortcut)
+    def __init__(self, shelf):
+        self.shelf, self.lua = shelf, Lua()
         self.execute_in_lua = self.lua.state.execute
         self.known = {}             # sha -> Script, the one that was not used for the longest time first
         self.by_text = {}           # the same
         self.running = None         # the Run under way
         self.functions = None       # functions.py, from the first use on
 
-    def answer(self, client, list args, bint by_sha, bint read_only):
-        """Return the reply to EVAL or one of its variants. Raises CommandError, NeedsDisk."""
-        keys, argv = keys_and_arguments(args)
-        script = self.at_hand(args[1], len(args[1]), by_sha) or (
-            self.find(args[1]) if by_sha else self.load(args[1]))
-        if keys and not getattr(client, "is_guest", False):        # a leader has read them already
-            client.keyspace.need(keys)
-        return answered(self.evaluate(client, script, keys, argv, read_only, slots_for(client, keys)))
-
-    cdef Script at_hand(self, const char* word, Py_ssize_t size, bint by_sha):
+    cdef Script at_hand(self, const char* text, Py_ssize_t size, bint by_sha):
         """Return the compiled Script of this SHA-1 or text, or None."""
         cdef bytes latest
         if self.latest is not None:
             latest = self.latest.sha if by_sha else self.latest.text
-            if PyBytes_GET_SIZE(latest) == size and memcmp(PyBytes_AS_STRING(latest), word, size) == 0:
+            if PyBytes_GET_SIZE(latest) == size and memcmp(PyBytes_AS_STRING(latest), text, size) == 0:
                 return self.latest
-        cdef Script script = (self.known if by_sha else self.by_text).get(word[:size])
+        cdef Script script = (self.known if by_sha else self.by_text).get(text[:size])
         return None if script is None else self.find(script.sha)
 
     cpdef Script load(self, bytes text):
@@ -82,17 +75,17 @@ cdef class Scripts:
         self.shelf.share_new(text)
         return script
 
-    def spelled_out(self, words):
+    def spelled_out(self, args):
         """EVALSHA of a script that is known here as an EVAL, for a node that may not know it. The text of an
         EVAL is known from then on, as if it had run here."""
-        name = SPELLED_OUT.get(words[0].lower())
+        name = SPELLED_OUT.get(args[0].lower())
         if name is None:
-            if words[0].lower() in SPELLED_OUT.values() and words[1] not in self.by_text:
-                self.shelf.note(words[1])
-            return words
-        script = self.known.get(words[1].lower())
-        text = self.shelf.scripts.get(words[1].lower()) if script is None else script.text
-        return words if text is None else [name, text, *words[2:]]
+            if args[0].lower() in SPELLED_OUT.values() and args[1] not in self.by_text:
+                self.shelf.note(args[1])
+            return args
+        script = self.known.get(args[1].lower())
+        text = self.shelf.scripts.get(args[1].lower()) if script is None else script.text
+        return args if text is None else [name, text, *args[2:]]
 
     def knows(self, sha):
         return sha.lower() in self.known or sha.lower() in self.shelf.scripts
@@ -107,20 +100,29 @@ cdef class Scripts:
         self.known[script.sha] = self.latest = script
         return script
 
-    cpdef bytes evaluate(self, client, Script script, list keys, list argv, bint read_only, slots):
+    cpdef bytes evaluate(self, Call call, Script script, list keys, list argv, bint read_only, slots):
+        """Return the encoded reply of a script. Its KEYS are fetched first, and whatever else it
+        reads is read on the spot. Raises CommandError, NeedsDisk."""
         cdef Run run = Run.__new__(Run)
-        run.prepare(client, self.run_row, read_only or script.read_only, slots, script.name)
-        return self.execute(run, client, script.function, keys, argv)
+        cdef int resp = 3 if call.reply.resp3 else 2
+        run.prepare(call, read_only or script.read_only, slots, script.name)
+        if keys:
+            call.keyspace.need(keys)
+        cdef Shared shared = call.keyspace.shared
+        cdef bint was_synchronous = shared.synchronous
+        shared.synchronous = True
+        try:
+            return self.execute_now(run, script.function, keys, argv, resp, False)
+        finally:
+            shared.synchronous = was_synchronous
 
     def execute(self, Run run, client, function, list keys, list argv, bint of_library=False):
         """The encoded reply. Raises CommandError, NeedsDisk."""
-        return client.on_the_spot(
-            self.execute_now, run, client, function, keys, argv, client.resp, of_library)
+        return client.on_the_spot(self.execute_now, run, function, keys, argv, client.resp, of_library)
 
-    cpdef bytes execute_now(self, Run run, client, function, list keys, list argv, int resp, bint of_library):
+    cpdef bytes execute_now(self, Run run, function, list keys, list argv, int resp, bint of_library):
         """The same, where the caller has seen to it that reads wait for the disk."""
         before, self.running = self.running, run
-        self.shortcut.begin(run, client)
         try:
             reply = self.execute_in_lua(run, function, keys, argv, resp, of_library)
         except ScriptFailed as failure:
@@ -132,7 +134,6 @@ cdef class Scripts:
             raise CommandError(described(failure, run.name)) from None
         finally:
             self.running = before
-            self.shortcut.begin(None, None)
             if run.looked_ns != run.began_ns and run.node.own_script is not None:
                 run.node.own_script.ended(run)
         if run.killed and run.instant is not None:     # it has caught the error, and returned
@@ -172,29 +173,78 @@ cdef class Scripts:
         self.latest = None
 
 
-cpdef tuple keys_and_arguments(list args):
+def scripts_of(node):
+    """The node's Scripts; Lua is there from the first one on."""
+    node = getattr(node, "real", node)           # (as a command over replicas sees it: context.pyx)
+    if node.scripts is None:
+        node.scripts = Scripts(shelf_of(node))
+    return node.scripts
+
+
+cdef int run_script(Call call, bint by_sha, bint read_only) except -1:
+    cdef Scripts scripts = call.node.scripts
+    cdef Py_ssize_t keys_end = 3 + key_count(call.argv[2], call.argc)
+    if scripts is None:
+        scripts = scripts_of(call.node)
+    cdef Script script = scripts.at_hand(call.argv[1].text, call.argv[1].size, by_sha)
+    if script is None:
+        script = scripts.find(word(call, 1)) if by_sha else scripts.load(word(call, 1))
+    cdef list keys = words(call, 3, keys_end)
+    cdef bytes reply = scripts.evaluate(call, script, keys, words(call, keys_end, call.argc), read_only,
+                                        slots_for(call, keys))
+    raise_if_error(reply)
+    call.reply.raw(reply, len(reply))
+    return DONE
+
+
+cdef int eval_(Call call) except -1:
+    return run_script(call, False, False)
+
+
+cdef int evalsha(Call call) except -1:
+    return run_script(call, True, False)
+
+
+cdef int eval_ro(Call call) except -1:
+    return run_script(call, False, True)
+
+
+cdef int evalsha_ro(Call call) except -1:
+    return run_script(call, True, True)
+
+
+def keys_and_arguments(list args):
     """([key, ...], [argument, ...]) behind their number. Raises CommandError."""
-    cdef bytes text = args[2]
-    cdef int64_t count
-    if not parse_integer(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text), &count):
-        raise NotAnInteger
-    if count > len(args) - 3:
-        raise CommandError("ERR Number of keys can't be greater than number of args")
-    if count < 0:
-        raise CommandError("ERR Number of keys can't be negative")
+    cdef Py_ssize_t count = key_count(Arg(<bytes>args[2], len(args[2])), len(args))
     return args[3:3 + count], args[3 + count:]
 
 
-cpdef answered(bytes reply):
+cdef Py_ssize_t key_count(Arg number, Py_ssize_t argc) except -1:
+    cdef int64_t count
+    if not parse_integer(number.text, number.size, &count):
+        raise NotAnInteger
+    if count > argc - 3:
+        raise CommandError("ERR Number of keys can't be greater than number of args")
+    if count < 0:
+        raise CommandError("ERR Number of keys can't be negative")
+    return count
+
+
+def answered(bytes reply):
     """A reply that a script has encoded. Raises the CommandError that it is."""
-    if reply.startswith(b"-"):
-        raise CommandError(reply[1:-2].decode(errors="surrogateescape"))
+    raise_if_error(reply)
     return Encoded(reply)
 
 
-cpdef slots_for(client, list keys):
+cdef int raise_if_error(bytes reply) except -1:
+    if PyBytes_AS_STRING(reply)[0] == c"-":
+        raise CommandError(reply[1:-2].decode(errors="surrogateescape"))
+    return 0
+
+
+cpdef slots_for(Call call, list keys):
     """The slots whose keys a script may touch; None: any."""
-    if client.node.traffic.replicated and client.keyspace.database < WHOLE:
+    if call.keyspace.database < WHOLE and (<Traffic?>call.node.traffic).replicated:
         return frozenset([key_slot(<bytes>key, len(key)) for key in keys[:1]])
     return None
 
@@ -212,15 +262,21 @@ def without_shebang(text):
     line, end, rest = text.partition(b"\n")
     if not end:
         raise CommandError("ERR Invalid script shebang")
-    words = line.decode(errors="replace").split()
-    if words[0] != "#!lua":
-        raise CommandError(f"ERR Unexpected engine in script shebang: {words[0]}")
+    parts = line.decode(errors="replace").split()
+    if parts[0] != "#!lua":
+        raise CommandError(f"ERR Unexpected engine in script shebang: {parts[0]}")
     flags = set()
-    for word in words[1:]:
-        name, _, value = word.partition("=")
+    for option in parts[1:]:
+        name, _, value = option.partition("=")
         if name != "flags":
-            raise CommandError(f"ERR Unknown lua shebang option: {word}")
+            raise CommandError(f"ERR Unknown lua shebang option: {option}")
         flags.update(flag for flag in value.split(",") if flag)
     for flag in sorted(flags.difference(FLAGS)):
         raise CommandError(f"ERR Unexpected flag in script shebang: {flag}")
     return frozenset(flags), b"\n" + rest
+
+
+EVAL = compiled(eval_, False, True)
+EVALSHA = compiled(evalsha, False, True)
+EVAL_RO = compiled(eval_ro, False, True)
+EVALSHA_RO = compiled(evalsha_ro, False, True)

@@ -9,7 +9,6 @@ import secrets
 
 from cluster.atomic.keyspace_view cimport KeyspaceView, keyspace_view
 from resp_kv.commands.row cimport SCRIPT
-from resp_kv.commands.scripts.run cimport ScriptClient
 
 from cluster.errors import StoreError, StoreFault
 from cluster.quorum.failure import Failure
@@ -182,10 +181,6 @@ cdef class CommandContext(Call):
         if self.traffic.observed or row.is_generator:
             return run_to_end(row, self, args)
         return row.handler(self, args)
-
-    def run_for_script(self, ScriptClient client, Command row, list args):
-        """Return the reply of a command that a script calls, with `client` as the script's own."""
-        return row.handler(client, args)
 
     cpdef object call(self, Command row, list args):
         """The reply of a row in a transaction, or the CommandError that it ended in."""

@@ -5,7 +5,6 @@ from itertools import product
 import pytest
 from lupa.lua51 import LuaRuntime
 
-from resp_kv.scripting.shortcut import Shortcut
 from resp_kv.scripting.state import State
 
 TEXTS = ["''", "'abc'", "'a\\0b'", "('a\\0'):rep(49)", "('a\\0'):rep(50)", "12.5", "nil", "{}"]
@@ -27,7 +26,7 @@ FORMATS = [f"'{around}{directive}{around}'" for directive in DIRECTIVES for arou
     ("table.concat", [LISTS, ["nil", "''", "', '", "1", "{}"], INDEXES, INDEXES]),
 ])
 def test_it_agrees_with_stock_lua(function, choices):
-    stock, ours = LuaRuntime(encoding=None), State(1 << 27, 1 << 27, b"full", Shortcut())
+    stock, ours = LuaRuntime(encoding=None), State(1 << 27, 1 << 27, b"full")
     for count in range(len(choices) + 1):
         for arguments in product(*choices[:count]):
             source = f"return pcall({', '.join([function, *arguments])})".encode()

@@ -4,9 +4,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from resp_kv.commands.scripts.eval import scripts_of
+from resp_kv.commands.keys.scanning import POSITIONS, SHARE_TAGS
 from resp_kv.commands.scripts.run import Run
-from resp_kv.commands.table import COMMANDS
+from resp_kv.commands.scripts.scripts import scripts_of
+from resp_kv.routing.execute.context import CommandContext
 
 VALUES = ["1", "-0", "-0.5", "-3.9", "2^53", "2^63", "-2^63", "2^63 - 1024", "0/0", "1/0", "''", "'a\\r\\n'",
           "true", "false", "nil", "{}", "{1, {2, {'a', false}}, true}", "{1, nil, 3}", "{[2] = 1}",
@@ -28,10 +29,34 @@ def test_a_table_that_contains_itself_is_an_error(rig):
     assert rig.run("EVAL", "return {#KEYS, #ARGV}", 1, "a") == [1, 0]
 
 
-@pytest.mark.parametrize("number", [0.0, -0.0, 1.0, -1.0, 0.5, 1.5, 2.0 ** 53, 1e17 - 16, 1e17, -1e17, 1e300])
+@pytest.mark.parametrize("number", [0.0, -0.0, 1.0, -1.0, 0.5, 1.5, 2.0 ** 53, 1e17 - 16, 5e18, -5e18, 1e300])
 def test_numbers_as_words_of_commands(rig, number):
     script = "return redis.call('echo', tonumber(ARGV[1]))"
     assert rig.run("EVAL", script, 0, repr(number)) == b"%.17g" % number
+
+
+@pytest.mark.parametrize("number", [10 ** 17, -10 ** 17, 17 * 10 ** 17, 2 ** 62])
+def test_a_large_whole_number_is_an_integer_for_commands(rig, number):
+    """As in Redis 7.4. Times in nanoseconds are such numbers."""
+    script = "redis.call('incrby', 'n', tonumber(ARGV[1])) return redis.call('get', 'n')"
+    assert rig.run("EVAL", script, 0, number) == b"%d" % number
+
+
+def test_every_cursor_of_a_scan_survives_being_a_lua_number(rig):
+    greatest = b"%d" % ((SHARE_TAGS[-1] + 1) * POSITIONS - 1)
+    assert rig.run("EVAL", "return tostring(tonumber(ARGV[1]))", 0, greatest) == greatest
+
+
+def test_a_command_may_have_many_words(rig):
+    script = """local words = {}
+        for i = 1, 200 do words[i] = i end
+        redis.call('mset', unpack(words))
+        return redis.call('mget', unpack(words))"""
+    assert rig.run("EVAL", script, 0) == [b"%d" % (i + 1) if i % 2 else None for i in range(1, 201)]
+
+
+class RepeatedContext(CommandContext):
+    instant = None
 
 
 def test_a_run_with_the_same_seed_draws_the_same(rig):
@@ -41,11 +66,9 @@ def test_a_run_with_the_same_seed_draws_the_same(rig):
         b"return {math['ran' .. 'dom'](1e9), redis.call('srandmember', 's', 5)}", b"@user_script")
 
     def reply(seed):
-        instant = SimpleNamespace(seed=lambda: seed)
-        client = SimpleNamespace(node=rig.node, keyspace=connection.keyspace, db=0, restricted=False,
-                                 instant=instant,
-                                 run_for_script=lambda client, row, words: row.handler(client, words))
-        return scripts.execute(Run(client, scripts.run_row), connection, function, [], [])
+        home = RepeatedContext(rig.node, None, 0, 2)
+        home.keyspace, home.instant = connection.keyspace, SimpleNamespace(seed=lambda: seed)
+        return scripts.execute(Run(home), connection, function, [], [])
 
     assert reply(1) == reply(1) != reply(2)
 
@@ -55,16 +78,3 @@ def test_a_seed_of_a_script_holds_for_that_script_alone(rig):
     assert rig.run("EVAL", seeded, 0) == rig.run("EVAL", seeded, 0)
     after = [[rig.run("EVAL", text, 0) for text in (seeded, "return math.random(1e9)")][1] for _ in range(3)]
     assert len(set(after)) > 1
-
-
-@pytest.mark.parametrize("setup", [
-    "PING", "SET {} 1", "SET {} 1 PX 1499", "SET {} 1 PX 1500", "SET {} 1 PX 1", "HSET {} a 1",
-    "KV.SET {} 1"])
-def test_compiled_deadlines_agree_with_their_handlers(rig, setup):
-    for key in ("compiled", "general"):
-        assert not isinstance(rig.run(*setup.format(key).split()), Exception)
-    for name, *words in (["ttl"], ["pttl"], ["pexpire", b"2500"], ["ttl"], ["expire", b"7"], ["pttl"],
-                         ["expire", b"9", b"LT"], ["pttl"], ["pexpire", b"0"], ["ttl"]):
-        expected = COMMANDS[name.encode()].handler(rig.client.connection, [name.encode(), b"general", *words])
-        assert rig.run(name, "compiled", *words) == expected, name
-        rig.advance(1)

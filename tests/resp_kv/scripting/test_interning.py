@@ -2,8 +2,7 @@
 
 import pytest
 
-from resp_kv.commands.scripts.eval import scripts_of
-from resp_kv.scripting.shortcut import Shortcut
+from resp_kv.commands.scripts.scripts import scripts_of
 from resp_kv.scripting.state import LuaFailed, State
 
 HEAD, TAIL = '{"id":"', '","body":"' + "x" * 1000 + '"}'
@@ -98,7 +97,7 @@ def test_built_strings_equal_those_of_the_operator(rig):
 
 
 def test_the_interner_respects_the_limit_on_memory():
-    state = State(1 << 20, 1 << 20, b"full", Shortcut())
+    state = State(1 << 20, 1 << 20, b"full")
     fill = b"local pad, t = ('x'):rep(1000), {} for i = 10001, 20000 do t[i] = table.concat({i, pad}) end"
     with pytest.raises(LuaFailed) as failure:
         state.invoke(state.load(fill, b"=fill"))

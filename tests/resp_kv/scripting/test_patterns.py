@@ -4,7 +4,7 @@ import random
 
 import pytest
 
-from resp_kv.commands.scripts.eval import scripts_of
+from resp_kv.commands.scripts.scripts import scripts_of
 from resp_kv.scripting.lua import source_of
 from resp_kv.scripting.patterns import BadPattern, Interrupted, matches
 

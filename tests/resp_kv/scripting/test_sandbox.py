@@ -4,8 +4,8 @@ import pytest
 
 from cluster.errors import NeedsDisk
 from cluster.placement.keys import slot_of
-from resp_kv.commands.scripts.eval import scripts_of
 from resp_kv.commands.scripts.libraries import Functions
+from resp_kv.commands.scripts.scripts import scripts_of
 from resp_kv.scripting.lua import MEMORY_BYTES_MAX
 
 REACH = """
@@ -143,19 +143,18 @@ def test_one_that_has_written_is_not_killed(rig):
     assert heard and set(heard) == {heard[0]} and heard[0].startswith("UNKILLABLE")
 
 
-def test_pcall_does_not_hide_that_a_read_has_to_wait(rig):
+def test_pcall_does_not_hide_that_a_read_has_to_wait(rig, monkeypatch):
     """The run is thrown away, whatever the script makes of it."""
     rounds = []
 
-    def run_row(row, client, args):
+    def strlen(client, args):
         rounds.append(args)
         if len(rounds) < 3:
             raise NeedsDisk
         return b"value"
 
     scripts = scripts_of(rig.node)
-    scripts.run_row = run_row
-    rig.node.traffic.awaited = True          # then every command passes there
+    monkeypatch.setattr(rig.node.commands[b"strlen"], "handler", strlen)
     script = scripts.load(b"for i = 1, 3 do pcall(redis.call, 'strlen', 'a') end "
                           b"return redis.pcall('strlen', 'a')")
     for _ in range(2):

@@ -35,7 +35,7 @@ from cluster.errors import DiskFull, NeedsDisk, Stalled, StoreError
 from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from resp_kv.commands.call cimport DONE, MUST_WAIT, check_written
-from resp_kv.commands.row cimport SCRIPT
+from resp_kv.commands.row cimport NO_KEYS, SCRIPT
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
 from resp_kv.dispatch.replicated cimport start_at_replicas
 from resp_kv.dispatch.session cimport (
@@ -326,8 +326,7 @@ cdef class Connection(Session):
                         return self.wait(WAIT_ROOM)
                 self.last_row = row        # CLIENT LIST shows itself
                 ran = True
-                value = self.node.router.start(self, row, args) \
-                    if self.traffic.replicated else LOCAL
+                value = self.node.router.start(self, row, args) if needs_router(self, row) else LOCAL
                 if value is STARTED:
                     if mode == "skip":
                         self.reply_mode = "on"
@@ -634,3 +633,9 @@ cdef class Connection(Session):
         """Take in bytes as if they had come from a socket (tests do)."""
         self.traffic.turn_ns = monotonic_ns()
         self.receive(PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text))
+
+
+cdef inline bint needs_router(Connection client, Command row) noexcept:
+    """A command without keys, such as PUBLISH, concerns the router only if it is observed or redirected."""
+    return client.traffic.replicated and (row.route != NO_KEYS or client.traffic.observed or client.tracked
+                                          or client.on_cluster_port or client.pipeline is None)

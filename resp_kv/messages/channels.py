@@ -6,8 +6,7 @@ There are three kinds of subscriptions, each with names of its own:
     pattern    every plain channel whose name fits a pattern    PSUBSCRIBE
     shard      a channel that belongs to a slot, as keys do     SSUBSCRIBE, SPUBLISH
 
-A message is encoded once for each version of the protocol, whatever the number of its listeners. A client is
-anything with `tell_behind(bytes)`, `resp` (2 or 3) and `subscriptions`.
+A client is anything with `tell_behind(bytes)`, `resp` (2 or 3) and `subscriptions`.
 
 A cluster client subscribes to events of keys at every master, so it hears only those of each master's own
 slots there (key_events.py).
@@ -19,6 +18,7 @@ is `held` meanwhile: a list of callbacks, each of which sends one message.
 from functools import partial
 
 from resp_kv.messages.audience import Audience
+from resp_kv.messages.delivery import deliver, tell_all
 
 PLAIN, PATTERN, SHARD = "plain", "pattern", "shard"
 
@@ -95,7 +95,7 @@ class Channels:
     def end_shard_subscription(self, client, name):
         """Unsubscribe a client that has not asked for it, and tell it so."""
         self.unsubscribe(client, SHARD, name)
-        self.tell_all([client], (b"sunsubscribe", name, client.subscriptions.count(SHARD)))
+        tell_all([client], (b"sunsubscribe", name, client.subscriptions.count(SHARD)))
         client.listen()
 
     def leave(self, client):
@@ -110,15 +110,7 @@ class Channels:
         if self.held is not None:
             self.held.append(partial(self.publish, channel, message))
             return self.count(channel)
-        told = 0
-        listeners = self.listeners[PLAIN].get(channel)
-        if listeners:
-            told += self.tell_all(listeners, (b"message", channel, message))
-        for pattern, fits in self.fits.items():
-            if fits(channel):
-                told += self.tell_all(self.listeners[PATTERN][pattern],
-                                      (b"pmessage", pattern, channel, message))
-        return told
+        return deliver(self.listeners[PLAIN], self.listeners[PATTERN], self.fits, channel, message)
 
     def publish_to_some(self, channel, message, hears):
         """Tell those listeners for which `hears(client, kind, name of the subscription)` holds."""
@@ -126,8 +118,8 @@ class Channels:
             (PATTERN, pattern, (b"pmessage", pattern, channel, message))
             for pattern, fits in self.fits.items() if fits(channel)]
         for kind, name, parts in subscribed:
-            self.tell_all([client for client in self.listeners[kind].get(name, ())
-                           if hears(client, kind, name)], parts)
+            tell_all([client for client in self.listeners[kind].get(name, ())
+                      if hears(client, kind, name)], parts)
 
     def note_absent(self, members):
         """These members are down now."""
@@ -139,10 +131,11 @@ class Channels:
 
     def count_elsewhere(self, kind, channel):
         """How many clients of other nodes a message reaches."""
-        if not self.elsewhere.members:
-            return 0
-        return self.elsewhere.count(kind, channel) + (
-            self.elsewhere.count_fitting(PATTERN, channel) if kind == PLAIN else 0)
+        totals = self.elsewhere.totals
+        count = totals[kind].get(channel, 0)
+        if kind == PLAIN and totals[PATTERN]:
+            count += self.elsewhere.count_fitting(PATTERN, channel)
+        return count
 
     def count(self, channel):
         """How many `publish` would tell."""
@@ -154,16 +147,7 @@ class Channels:
         if self.held is not None:
             self.held.append(partial(self.publish_to_shard, channel, message))
             return len(listeners or ())
-        return self.tell_all(listeners, (b"smessage", channel, message)) if listeners else 0
-
-    def tell_all(self, listeners, parts):
-        forms = {}
-        for client in listeners:
-            version = client.resp
-            if version not in forms:
-                forms[version] = pushed(parts, version)
-            client.tell_behind(forms[version])     # it may still be owed the confirmation
-        return len(listeners)
+        return tell_all(listeners, (b"smessage", channel, message)) if listeners else 0
 
     @property
     def kinds_wanted(self):
@@ -174,9 +158,3 @@ class Channels:
     def count_here(self, kind, name):
         """How many clients of this node listen to a channel, or to exactly this pattern."""
         return len(self.listeners[kind].get(name, ()))
-
-
-def pushed(parts, version):
-    """Bulk strings and integers as a push of RESP3, or the array that RESP2 has for it."""
-    return b"%s%d\r\n" % (b">" if version == 3 else b"*", len(parts)) + b"".join(
-        [b":%d\r\n" % part if type(part) is int else b"$%d\r\n%b\r\n" % (len(part), part) for part in parts])

@@ -3,7 +3,8 @@
     1700000000.123456 [0 127.0.0.1:5000] "set" "key" "value"
 
 On a cluster it shows the clients of its own node. A command is shown when it leaves for its leader. A script,
-or a transaction with one, is *postponed* until its report says what it has called (reports.py).
+a transaction with one and a transaction that watches keys are *postponed* until it is known what they have
+run (reports.py).
 """
 
 from itertools import zip_longest
@@ -23,16 +24,18 @@ class Monitors:
         self.unshown = {}                # client -> [(database, row, args), ...] that are postponed
 
     def show_sent(self, client, commands, called=()):
-        """Show [(database, row, args), ...] of a client. `called` has [(database, args), ...] for each."""
+        """Show [(database, row, args), ...] of a client, except where `row` is None. `called` has
+        [(database, args), ...] for each."""
         for (db, row, args), inner in zip_longest(commands, called, fillvalue=()):
-            if is_shown(row):
+            if row is not None and is_shown(row):
                 self.show(db, client.source, args)
             for inner_db, words in inner:
                 self.show(inner_db, "lua", words)
 
-    def show_postponed(self, client, called=()):
-        commands = self.unshown.pop(client, ())
-        self.show_sent(client, commands, called[:len(commands)])
+    def show_postponed(self, client, called, is_aborted=False):
+        """Of an aborted transaction only the EXEC is shown. A script that was not postponed has been shown."""
+        commands = self.unshown.pop(client, None) or [(0, None, None)] * len(called)
+        self.show_sent(client, commands[-1:] if is_aborted else commands, called[:len(commands)])
 
     def show(self, db, source, args):
         """`source`: the client's address, or lua."""
@@ -40,7 +43,7 @@ class Monitors:
         words, usec = b" ".join(map(quoted, redacted(args))), now_ns // 1000 % 10**6
         line = b"+%d.%06d [%d %b] %b\r\n" % (now_ns // 10**9, usec, db, source.encode(), words)
         for client in self.clients:
-            client.tell(line)
+            client.tell_behind(line)
 
 
 def is_shown(row):

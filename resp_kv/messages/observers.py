@@ -251,7 +251,9 @@ class Observers:
     def note_change(self, client, db, key, is_visible):
         report = self.report_of(client)
         if report is not None:
-            report.add(CHANGED if is_visible else REWRITTEN, [b"%d" % self.node.keyspaces[db].database, key])
+            # The context of a blocked client that the job serves has no RunConditions.
+            report.add(CHANGED if is_visible else REWRITTEN, [b"%d" % self.node.keyspaces[db].database, key],
+                       client.instant is not None)
         elif is_visible:
             self.tracking.changed(key, getattr(client, "home", client))
 
@@ -279,7 +281,7 @@ class Observers:
     def must_wait(self, client):
         """Return whether a client's next command would be shown to MONITOR before its postponed script."""
         if client in self.monitors.unshown and not client.replies.count:
-            self.monitors.show_postponed(client)
+            self.monitors.show_postponed(client, [])
         return client in self.monitors.unshown
 
     def will_send(self, client, row, args):
@@ -298,7 +300,7 @@ class Observers:
             if one.name == "select" and words[1].isdigit() and int(words[1][:9]) < len(self.node.keyspaces):
                 db = int(words[1][:9])
             shown.append((db, one, words))
-        if any(one.name in SCRIPTS for one, _ in commands):
+        if (queued and client.watched) or any(one.name in SCRIPTS for one, _ in commands):
             self.monitors.unshown[client] = shown
             return []
         return shown

@@ -6,7 +6,7 @@
     TIME        position        the nanoseconds that the job's command at this position took
     SHOWN       position        database, then a command that the script at this position has called
     READ        position        keys that this script has read; a line without keys says that reads are told
-    CHANGED     position        physical database, key
+    CHANGED     position        physical database, key. Position -1 is a blocked client that was served
     REWRITTEN   position        the same, of a key that is stored anew although no reader can tell
     FLUSHED     position        physical database*
     UNDONE      position        none. The batch has ended early, and the commands from here on go again
@@ -25,7 +25,7 @@ from functools import partial
 from itertools import accumulate
 from typing import Any
 
-from resp_kv.messages.channels import FENCE_KIND, PLAIN_KIND, SHARD_KIND
+from resp_kv.messages.channels import CACHED_KIND, FENCE_KIND, PLAIN_KIND, SHARD_KIND
 from resp_kv.messages.monitors import SCRIPTS
 
 CALLS, FAILED, REJECTED, ERRORS, TIME, SHOWN, READ = b"c", b"f", b"j", b"e", b"t", b"m", b"r"
@@ -34,8 +34,10 @@ CHANGES = frozenset((CHANGED, REWRITTEN, FLUSHED))
 BULK_BYTES_MAX = 8 << 20           # of the lines of one report that grow with the length of a script
 WORD_OVERHEAD_BYTES = 12
 FENCE_WAIT_MS = 1000
+ABORTED = b"*-1\r\n", b"_\r\n"
 
 Line = list[bytes]
+Then = Callable[[bytes | None, Any], None]
 
 
 class Reports:
@@ -63,23 +65,25 @@ class Reports:
 
     # -- at the node of its clients -----------------------------------------------------------
 
-    def received(self, job: Any, lines: list[Line], answer: Callable[[], None]) -> None:
-        """Call `answer`, which hands out the replies of a job, and act on the lines of its report."""
+    def received(self, job: Any, lines: list[Line], then: Then, reply: bytes | None, error: Any) -> None:
+        """Pass the outcome of a job to `then`, and act on the lines of its report."""
         if lines and lines[-1][0] == FENCE:
             _, fence, member = lines.pop()
-            self.fences.after(int(member), int(fence), partial(self.received, job, lines, answer))
+            self.fences.after(int(member), int(fence), partial(self.received, job, lines, then, reply, error))
             return
         senders = senders_served(job, lines) if self.needs_senders(lines) else []
-        answer()
+        then(reply, error)
         if not senders:
             return
         clients = [client for client, commands in senders for _ in commands]
         self.note_times(lines, clients, [command for _, commands in senders for command in commands])
-        if self.observers.monitors.unshown:
-            self.show_scripts(lines, senders)
+        is_aborted = bool(job.watched) and reply in ABORTED
+        if self.observers.monitors.clients:
+            self.show_postponed(lines, senders, bool(job.watched), is_aborted)
         if self.observers.tracking.trackers:
             self.track(lines, clients)
-            self.check_reads_are_told(lines, senders)
+            if reply is not None and not is_aborted:
+                self.check_reads_are_told(lines, senders)
 
     def needs_senders(self, lines: list[Line]) -> bool:
         return bool(self.observers.expects_reports or any(line[0] == TIME for line in lines))
@@ -90,7 +94,7 @@ class Reports:
                 row, args = commands[int(line[1])]
                 self.node.note_time_at_leader(row, int(line[2]), args, clients[int(line[1])])
 
-    def show_scripts(self, lines: list[Line], senders: list[Any]) -> None:
+    def show_postponed(self, lines: list[Line], senders: list[Any], watches: bool, is_aborted: bool) -> None:
         """Show the scripts of a job to MONITOR, each followed by the commands that it has called."""
         called: dict[int, list[tuple[int, Line]]] = {}
         for line in lines:
@@ -98,9 +102,9 @@ class Reports:
                 called.setdefault(int(line[1]), []).append((int(line[2]), line[3:]))
         position = 0
         for client, commands in senders:
-            if any(row.name in SCRIPTS for row, _ in commands):
-                self.observers.monitors.show_postponed(
-                    client, [called.get(at, []) for at in range(position, position + len(commands))])
+            if watches or any(row.name in SCRIPTS for row, _ in commands):
+                own = [called.get(at, []) for at in range(position, position + len(commands))]
+                self.observers.monitors.show_postponed(client, own, is_aborted)
             position += len(commands)
 
     def track(self, lines: list[Line], clients: list[Any]) -> None:
@@ -110,7 +114,7 @@ class Reports:
             if line[0] == STAMP:
                 stamp = int(line[1])
             elif line[0] == READ or line[0] in CHANGES:
-                client = clients[int(line[1])] if int(line[1]) < len(clients) else None
+                client = clients[int(line[1])] if 0 <= int(line[1]) < len(clients) else None
                 if line[0] == READ:
                     self.observers.tracking.script_has_read(client, line[2:])
                 else:
@@ -135,9 +139,9 @@ class Fences:
         self.overdue: set[int] = set()             # members that are not waited for until they send a fence
 
     def send(self, member: int) -> list[Line]:
-        """Send a fence to a member that has subscribers. Return the line that makes a reply wait for it."""
+        """Send a fence to a member whose clients listen. Return the line that makes a reply wait for it."""
         relay = self.node.relay
-        if relay is None or not relay.listening.get(member, 0) & (PLAIN_KIND | SHARD_KIND):
+        if relay is None or not relay.listening.get(member, 0) & (PLAIN_KIND | SHARD_KIND | CACHED_KIND):
             return []
         self.last_sent += 1
         fence = b"%d" % self.last_sent

@@ -11,6 +11,8 @@ meanwhile stands behind its reply, and the key stays remembered. What a script r
 it is compared with the keys that have changed meanwhile. shell/cluster/caching.py tells a node of changes.
 """
 
+from contextlib import contextmanager
+
 from resp_kv.messages.monitors import SCRIPTS
 
 GONE_MAX = 100                 # readers of one key that may have left, beside as many as there are clients
@@ -54,6 +56,7 @@ class Tracking:
         self.trackers = {}               # client -> Tracker
         self.readers = {}                # key -> {id of a client: None}, the key that was read first in front
         self.changes = {}                # client -> {prefix: {key: None}}, until the end of the batch
+        self.held = {}                   # client -> [push, ...], until the end of its command
 
     def leave(self, client):
         """It is not told any more. (What it has read is forgotten when it changes, or nobody is left.)"""
@@ -151,6 +154,16 @@ class Tracking:
                     tracker.reading.setdefault(key, client.id not in self.readers.get(key, ()))
                 self.read(client, keys)
 
+    @contextmanager
+    def holding(self, client):
+        """Keep a client's invalidations behind the reply of a command that runs in several steps."""
+        self.held[client] = []
+        try:
+            yield
+        finally:
+            if pushes := self.held.pop(client):
+                client.tell_behind(b"".join(pushes))
+
     def note_missed(self, client, tracker, key):
         if not client.replies.count:
             tracker.missed = None
@@ -182,7 +195,10 @@ class Tracking:
     def invalidate(self, client, tracker, keys):
         """`keys` None: all of them."""
         if tracker.redirect in (0, client.id) and client.resp == 3:
-            client.tell_behind(push(keys))
+            if client in self.held:
+                self.held[client].append(push(keys))
+            else:
+                client.tell_behind(push(keys))
         elif tracker.redirect and not self.redirect(tracker.redirect, keys) and not (
                 self.forward is not None and self.forward(tracker.redirect, keys)):
             report_broken(client, tracker)
@@ -209,7 +225,7 @@ class Tracking:
 def report_broken(client, tracker):
     tracker.broken = True
     if client.resp == 3:
-        client.tell(b">2\r\n$21\r\ntracking-redir-broken\r\n:%d\r\n" % tracker.redirect)
+        client.tell_behind(b">2\r\n$21\r\ntracking-redir-broken\r\n:%d\r\n" % tracker.redirect)
 
 
 def push(keys):

@@ -76,6 +76,7 @@ class Step:
     stored: list[bytes]
     place: Place = Place.CLIENT_NODE
     position: int | None = None
+    is_shown: bool = False             # to MONITOR, by the end of the Job
 
 
 class TransactionPart(Job):
@@ -180,6 +181,10 @@ class SplitTransaction:
 
     def run(self) -> Generator[int, None, Any]:
         """Run it as the generator of a command does, and return the reply of EXEC."""
+        with self.router.node.observers.tracking.holding(self.client):
+            return (yield from self.run_steps())
+
+    def run_steps(self) -> Generator[int, None, Any]:
         client, ahead = self.client, self.count_ahead()
         end(client)
         was_tracked = client.tracked
@@ -188,6 +193,7 @@ class SplitTransaction:
         if self.stored and (job := self.job_for(steps)).stored:
             if client.tracked and (ahead or not was_tracked):
                 self.router.node.observers.tracking.will_send(client, job.commands())
+            self.postpone_monitoring(job, steps)
             reply, error = yield from self.wait(partial(self.router.run, job))
             if reply is None or not reply.startswith(b"*") or reply.startswith(b"*-1"):
                 return self.abort(reply, error)
@@ -195,6 +201,7 @@ class SplitTransaction:
             count_in_transaction(self.router.node, [row for row, _ in job.commands()], reply)
         for step in steps:
             replies.append((yield from self.finish(step, elements)))
+        self.show_exec()
         if self.router.node.shared_users is None or client.closed:
             return replies
         confirmed = confirm_transaction(client, self.job.queued, replies)
@@ -204,6 +211,7 @@ class SplitTransaction:
         """Return the reply of an EXEC whose Job has not run. The connection decides how to report a Failure:
         it may have to end instead."""
         self.client.select(self.job.db)
+        self.show_exec()
         if reply is not None:
             return Encoded(reply)
         if not self.client.closed:
@@ -235,12 +243,27 @@ class SplitTransaction:
             return ReplyTooLarge(self.budget.bytes_max)
         return Encoded(text)
 
+    def postpone_monitoring(self, job: Any, steps: list[Step]) -> None:
+        """Have MONITOR show the commands of a Job with scripts together with what those have called."""
+        monitors = self.router.node.observers.monitors
+        if monitors.clients and any(row.route == Route.SCRIPT for row, _ in job.commands()):
+            commands: list[tuple[int, Any, Any]] = [(0, None, None)] * (len(job.commands()) + 1)
+            for step in steps:
+                if step.position is not None:
+                    commands[step.position], step.is_shown = (step.db, step.row, step.args), True
+            monitors.unshown[self.client] = commands
+
+    def show_exec(self) -> None:
+        node = self.router.node
+        node.observers.show(self.client, node.commands[b"exec"], [b"EXEC"])
+
     def count(self, step: Step) -> None:
         """Account for a command that runs on replicas, at the node of its client."""
         node = self.router.node
         step.row.calls += 1
         node.traffic.commands += 1
-        node.observers.show(self.client, step.row, step.args)
+        if not step.is_shown:
+            node.observers.show(self.client, step.row, step.args)
         if step.row.route == Route.FLUSH:
             self.client.pipeline.note_flush()
         elif step.row.route == Route.SCRIPT:

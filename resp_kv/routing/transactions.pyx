@@ -61,10 +61,9 @@ cdef object start_transaction(router, client):
                else pipeline.reserve(job.stored, silent(client)))
     if pending is None:
         return WAIT
-    count_queued(client, job)
     end(client)
     client.select(db)
-    resolve = partial(count_errors, job, (<object>pending).resolve)
+    resolve = partial(count_outcome, job, (<object>pending).resolve)
     router.run(job, resolve if db == job.db else partial(undo_select, job, resolve))
     return STARTED
 
@@ -117,14 +116,19 @@ cdef object start_split(router, client, Job job, list named):
 cdef int count_queued(client, Job job) except -1:
     """Count the commands of a transaction like all others: at the node of their client."""
     cdef Command row
-    for row, _ in job.queued:
+    cdef bint logs_all = client.node.traffic.slow_usec == 0        # the leader reports only longer times
+    for row, args in job.queued:
         row.calls += 1
+        if logs_all:
+            client.node.note_slow(row, 0, args, client)
     client.node.traffic.commands += len(job.queued)
     return 0
 
 
-def count_errors(Job job, then, reply, error):
-    if error is None:
+def count_outcome(Job job, then, reply, error):
+    """Count the commands of a transaction and their errors, unless it was aborted."""
+    if error is None and reply.startswith(b"*") and not reply.startswith(b"*-1"):
+        count_queued(job.home, job)
         count_in_transaction(job.home.node, [row for row, _ in job.queued], reply)
     then(reply, error)
 

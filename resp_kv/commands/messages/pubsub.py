@@ -108,11 +108,13 @@ def sunsubscribe(client, args):
                "total number of subscribed patterns (by any client).",
     summary="Sends a message to all who listen to a channel, and says how many they are.")
 def publish(client, args):
-    if client.node.relay is not None:
-        client.node.relay.publish(args[1], args[2])
-    channels = client.node.channels
-    told = channels.publish(args[1], args[2])
-    return told if is_on_cluster_port(client) else told + channels.count_elsewhere(PLAIN, args[1])
+    node = client.node
+    relay, channels = node.relay, node.channels
+    if relay is None:
+        return channels.publish(args[1], args[2])
+    relay.publish(args[1], args[2])
+    told, elsewhere = channels.publish(args[1], args[2]), channels.count_elsewhere(PLAIN, args[1])
+    return told if not elsewhere or is_on_cluster_port(client) else told + elsewhere
 
 
 @pubsub_command(

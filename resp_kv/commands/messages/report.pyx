@@ -10,8 +10,6 @@ each run fills a Report, and only that of the run that counts travels, in front 
 An empty report is left out. messages/reports.py lists the kinds of lines, and acts on all but the counts.
 """
 
-from functools import partial
-
 from resp_kv.resp.encoding cimport write_command
 from resp_kv.resp.writer cimport ReplyBuffer
 
@@ -49,11 +47,11 @@ cdef class Report:
         self.add(TIME, [b"%d" % nsec])
         return 0
 
-    def add(self, bytes kind, list words):
-        """Add a line about the command that is running."""
+    def add(self, bytes kind, list words, bint is_own=True):
+        """Add a line about the command that is running, or about one that is not the job's own."""
         if self.records is None:
             self.records = []
-        self.records.append([kind, b"%d" % self.position, *words])
+        self.records.append([kind, b"%d" % (self.position if is_own else -1), *words])
 
     cdef int end_run(self) except -1:
         self.observers.report = None
@@ -77,7 +75,7 @@ cdef class Report:
         """Announce the changes of a job that has been committed, and return its reply with the report.
 
         `origin` is the member that has sent the job, or -1 for this node. `has_messages` says that the job
-        has just published something."""
+        has just published something, or answered a blocked client."""
         if self.calls is None and self.counts is None and self.records is None and not has_messages:
             return reply
         cdef list lines = self.lines()
@@ -112,7 +110,7 @@ cdef int deliver(node, job, bytes reply, error, then) except -1:
         records = count_all(node, decoded_commands(reply[start:end])[0])
         reply = reply[end + 2:]
     if records or node.observers.expects_reports:
-        node.observers.reports.received(job, records, partial(then, reply, error))
+        node.observers.reports.received(job, records, then, reply, error)
     else:
         then(reply, error)
     return 0

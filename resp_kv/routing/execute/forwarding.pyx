@@ -279,7 +279,9 @@ cdef class RoutedJob(Task):
 
     cpdef ended(self, finished, reply, error):
         cdef Execution execution = finished
+        cdef bint has_sent = bool(self.job.messages)
         if self.job.wakeups is not None:
+            has_sent |= self.job.wakeups.service is not None
             self.job.wakeups.end(error)
         if error is None:
             for send in self.job.messages:
@@ -288,7 +290,7 @@ cdef class RoutedJob(Task):
                 reply = [*map(Encoded, elements_of(reply.text)),
                          b" ".join([b"%d" % one for one in (<SpanningExecution>execution).undone])]
             self.answer(self.job.report.in_front_of(encoded_reply(reply, self.job.resp == 3), self.origin,
-                                                    self.leader is not None, bool(self.job.messages)), None)
+                                                    self.leader is not None, has_sent), None)
             return
         if execution.retry == RETRY_AT_LEADER:
             self.redirect(execution.leader_member)

@@ -14,6 +14,7 @@ so late votes and verdicts repeat nothing unless they are older than that memory
 
 from collections import deque
 from collections.abc import Iterator
+from functools import partial
 from struct import Struct
 from typing import Any
 
@@ -97,8 +98,21 @@ class ExpiryVotes:
             self.ballots[hash(expiry)] = ballot
         if len(self.ballots) >= BALLOTS_MAX:
             self.rotate()
-        self.observers.invalidate_expired(first_heard)     # one too many does no harm
+        if first_heard and self.observers.tracking.trackers and (lead_ms := self.lead_ms(member)):
+            self.env.call_later(lead_ms, partial(self.observers.invalidate_expired, first_heard))
+        else:
+            self.observers.invalidate_expired(first_heard)
         self.observers.announce_expired(decided)
+
+    def lead_ms(self, member: int) -> int:
+        """Return how far a member's clock is ahead of the slowest one. Until then a client that is told of
+        an expiry could read the key again, and keep it for ever."""
+        keeper = self.coordinator.remote.timekeeper
+        if keeper is None:
+            return 0
+        ahead = {other: keeper.ahead_ms(other, self.coordinator.clock.now_ms, self.env.monotonic_ms)
+                 for other in self.relay.others}
+        return int(ahead.get(member, 0) - min([0, *ahead.values()]))
 
     def ballot_of(self, expiry: Expiry) -> int:
         name = hash(expiry)

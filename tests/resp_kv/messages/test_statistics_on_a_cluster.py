@@ -97,3 +97,36 @@ def test_a_slow_command_is_logged_once_at_the_node_of_its_client(nodes, number, 
     logged = [(node.number, entry.name, entry.usec >= 2000)
               for node in nodes for entry in node.rig.node.slowlog.entries if entry.args[0] == b"EVAL"]
     assert logged == [(number, b"slow", True)]
+
+
+def test_monitor_shows_the_script_of_a_split_transaction(nodes):
+    watcher = nodes.new_client(FOLLOWER)
+    watcher.run("MONITOR")
+    nodes.clients[FOLLOWER].pipeline("MULTI", "INCR a", "EVAL redis.call('incr','a') 0", "CLIENT ID", "EXEC")
+    assert [line.split('"')[1] for line in shown(watcher)] == [
+        "MULTI", "INCR", "EVAL", "incr", "CLIENT", "EXEC"]
+
+
+def test_an_aborted_transaction_is_neither_shown_nor_counted(nodes):
+    client, watcher = nodes.clients[FOLLOWER], nodes.new_client(FOLLOWER)
+    client.run("WATCH", "k")
+    nodes.clients[OTHER].pipeline("INCR k", "CONFIG RESETSTAT")
+    watcher.run("MONITOR")
+    assert client.pipeline("MULTI", "SET k 1", "EXEC")[-1] is None
+    assert (shown(watcher), counted(client)[0]) == (['0 "MULTI"', '0 "EXEC"'], (0, 0, 0))
+
+
+def test_monitor_is_confirmed_before_its_first_line(nodes):
+    watcher = nodes.new_client(FOLLOWER)
+    nodes.holds_messages = True
+    assert watcher.send("MONITOR") == b""
+    nodes.clients[FOLLOWER].run("PING")
+    nodes.holds_messages = False
+    assert shown(watcher) == ["+OK", '0 "PING"']
+
+
+def test_a_threshold_of_zero_logs_the_commands_of_a_transaction(nodes):
+    client = nodes.clients[FOLLOWER]
+    client.pipeline("CONFIG SET slowlog-log-slower-than 0", "MULTI", "INCR a", "GET a", "EXEC")
+    logged = [entry.args[0] for entry in reversed(client.connection.node.slowlog.entries)]
+    assert logged == [b"CONFIG", b"MULTI", b"INCR", b"GET"]

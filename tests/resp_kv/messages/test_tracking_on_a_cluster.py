@@ -204,3 +204,30 @@ def test_nothing_is_sent_while_nobody_tracks(nodes):
 def test_damaged_names_are_refused(nodes, body):
     with pytest.raises(BadFrame):
         nodes[LEADER].rig.node.relay.heard(FOLLOWER, "B", CACHED_KIND, caching.NOTES, body)
+
+
+def test_a_flush_in_a_transaction_is_told_behind_the_reply(nodes):
+    client = tracker(nodes, FOLLOWER)
+    client.pipeline("MULTI", "FLUSHDB", "CLIENT GETNAME")
+    client.connection.node.current_client = client.connection
+    assert client.pipeline("EXEC") == [[b"OK", None], [b"invalidate", None]]
+    client.connection.node.current_client = None
+    assert told(nodes, client) == []
+
+
+def test_noloop_does_not_hide_what_a_woken_client_has_written(nodes):
+    pusher = tracker(nodes, FOLLOWER, "NOLOOP")
+    pusher.run("LLEN", "done")
+    assert nodes.new_client(OTHER).send("BLMOVE", "jobs", "done", "LEFT", "LEFT", "0") == b""
+    assert invalidated(pusher.pipeline("RPUSH jobs x", "SET k 1")) + told(nodes, pusher) == [[b"done"]]
+
+
+def test_an_expiry_is_told_when_the_slowest_clock_has_reached_it(nodes):
+    client = tracker(nodes, FOLLOWER)
+    client.pipeline("SET k 1 PX 50", "GET k")
+    votes = nodes[FOLLOWER].rig.node.observers.expiry_votes
+    votes.lead_ms = lambda member: 200
+    nodes.pass_ms(100)
+    nodes[OTHER].rig.expire_keys()
+    assert heard(client) == []
+    assert told(nodes, client) == [[b"k"]]

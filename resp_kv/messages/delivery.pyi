@@ -1,0 +1,6 @@
+from collections.abc import Callable, Collection
+from typing import Any
+
+def deliver(by_channel: dict[bytes, Any], by_pattern: dict[bytes, Any],
+            fits: dict[bytes, Callable[[bytes], bool]], channel: bytes, message: bytes) -> int: ...
+def tell_all(listeners: Collection[Any], parts: tuple[bytes | int, ...]) -> int: ...

@@ -14,9 +14,10 @@ before the first write. Any read of a large collection may raise NeedsDisk.
 cimport cython
 from cluster.collections.big_endian cimport number_at
 from cluster.collections.list cimport List
+from cluster.collections.prefetch cimport prefetch_line
 from cluster.collections.sorted_set cimport SortedSet, as_stored, number_of
 from cluster.collections.stream cimport ID_BYTES, STATE_BYTES, encoded_state, subkey_of
-from cluster.collections.tree cimport item_at, step, step_back
+from cluster.collections.tree cimport Item, item_at, step, step_back
 from cluster.storage.store cimport ABSENT, PENDING
 from cluster.versions.head cimport is_head
 from cluster.versions.packed cimport (
@@ -33,6 +34,8 @@ from cluster.errors import NeedsDisk, WrongType
 
 cdef enum:
     SORTED_IN_PLACE_MAX = 256      # items; insertion sort is quadratic, and only a merge makes such a head
+    PREFETCHED_ITEMS = 12
+    SIZE_AT = 16                   # in a bytes object, shortly before its text
     FLOOR_AT = 24                  # in the item of a group: see collections/stream.pyx
 
 
@@ -69,9 +72,11 @@ cdef class Handle:
             if self.value is not None:
                 return 0
         cdef int answer = database.find_of_any_type(key, key_bytes, &self.head)
-        if answer == PENDING:
-            raise NeedsDisk
-        if answer == ABSENT:
+        if answer == PENDING:              # also where a Database has just learned that the key is large
+            self.value = database.recent_large(key, key_bytes, tag)
+            if self.value is None:
+                raise NeedsDisk
+        elif answer == ABSENT:
             self.is_found = False
             open_nothing(&self.packed)
         elif not is_head(&self.head) or self.head.value[2] != tag:
@@ -117,14 +122,17 @@ cdef class Handle:
 
     cdef int seek(self, Tree tree, Py_ssize_t rank) except -1:
         """Move `place` to a rank that exists. A neighbour costs one step."""
-        if self.place.leaf != NULL and rank == self.place_rank + 1:
+        cdef Py_ssize_t direction = rank - self.place_rank if self.place.leaf != NULL else 0
+        if direction == 1:
             step(&self.place)
-        elif self.place.leaf != NULL and rank == self.place_rank - 1:
+        elif direction == -1:
             step_back(&self.place)
         else:
             self.place.leaf = NULL
         if self.place.leaf == NULL:
             self.place = tree.at(rank)
+            if self.place.leaf != NULL:
+                prefetch_around(self.place, self.tag == c"z")
         if self.place.leaf == NULL:
             raise IndexError(rank)
         self.place_rank = rank
@@ -402,7 +410,7 @@ cdef class SortedSetHandle(Handle):
         """Return the member of a rank that exists. It is good until the next call."""
         if self.value is not None:
             self.seek((<SortedSet>self.value).ordered(), rank)
-            return Member(<object>item_at(self.place).value, input_of(<bytes>item_at(self.place).text))
+            return Member(score_of(item_at(self.place)), input_of(<bytes>item_at(self.place).text))
         if not self.is_sorted:
             self.list_members()
             sort_members(self.members, self.size)
@@ -442,6 +450,22 @@ cdef class SortedSetHandle(Handle):
             self.members[self.size] = Member(score_in(value), name)
             self.size += 1
         return 0
+
+
+cdef void prefetch_around(Place place, bint is_member) noexcept:
+    """Items that came in random order lie all over the heap, so each would be a cache miss of its own. Ranges
+    are mostly read upwards, or else from the end."""
+    cdef int i, first = max(0, min(place.index, place.leaf.count - PREFETCHED_ITEMS))
+    for i in range(first, min(first + PREFETCHED_ITEMS, place.leaf.count)):
+        prefetch_line(<char*>(place.leaf.items[i].text if is_member else place.leaf.items[i].value) + SIZE_AT)
+
+
+cdef inline double score_of(const Item* item) except? -1:
+    """Return the score of an item of the order from its number, where only the sign of 0 is lost."""
+    cdef uint64_t bits = item.number ^ (<uint64_t>1 << 63) if item.number >> 63 else ~item.number
+    cdef double score
+    memcpy(&score, &bits, sizeof(double))
+    return score if bits else <double><object>item.value
 
 
 cdef inline object kind_of(uint8_t tag):

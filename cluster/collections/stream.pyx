@@ -23,8 +23,9 @@ from cluster.collections.big_endian cimport number_at, put_big_endian
 from cluster.collections.collection cimport Collection
 from cluster.collections.ids cimport Ids, number_in
 from cluster.collections.receipts import Receipts
+from cluster.collections.tree cimport item_at
 from cpython.bytes cimport PyBytes_FromStringAndSize
-from libc.stdint cimport uint64_t
+from libc.stdint cimport INT64_MAX, uint64_t
 from libc.string cimport memcpy
 
 ID = Struct(">QQ")
@@ -296,6 +297,46 @@ cdef class Stream(Collection):
             group.floor = last_id
         group.last_id, group.entries_read = last_id, entries_read
         self.note_group(group)
+
+    def hand_out(self, Group group, list ids, bytes consumer_name, now_ms, bint is_alone, stamp):
+        """A consumer has read these entries for the first time. They are pending, or finished if there is a
+        `stamp` for that. The group counts them, unless it may have passed removed ones."""
+        cdef bytes id, last_id = group.last_id, first_id = self.first_id()
+        entries_read = group.entries_read
+        for id in ids:
+            if entries_read != UNKNOWN and first_id <= last_id < id and not self.has_gap_behind(last_id):
+                entries_read += 1
+            else:
+                entries_read = self.entries_up_to(max(id, last_id))
+            last_id = max(id, last_id)
+        self.advance_group(group, last_id, min(entries_read, INT64_MAX), is_alone)
+        consumer = self.see_consumer(group, consumer_name, now_ms, active=True)
+        if stamp is not None:
+            return self.finish(group, ids, stamp)
+        for id in ids:
+            self.deliver(group, id, consumer, now_ms, 1)
+
+    def first_id(self):
+        return <bytes>item_at(self.entries.tree.at(0)).text if self.entries.tree.size else LEAST
+
+    def has_gap_behind(self, bytes id):
+        """Whether an entry behind `id` was deleted, so that counting is no use."""
+        return self.entries.tree.size > 0 and self.deleted_id != LEAST and id <= self.deleted_id
+
+    def entries_up_to(self, bytes id):
+        """How many were ever added up to an id, UNKNOWN where deletes have made gaps."""
+        if not self.entries_added:
+            return 0
+        if not self.entries.tree.size and id <= self.last_id:
+            return self.entries_added
+        if LEAST != id < self.deleted_id:
+            return UNKNOWN
+        if id == self.last_id:
+            return self.entries_added
+        first = self.first_id()
+        if id > self.last_id or (self.deleted_id != LEAST and self.deleted_id >= first) or id > first:
+            return UNKNOWN
+        return <object>self.entries_added - len(self) + (id == first)
 
     def missed(self, Group group, count=0):
         """[(id, words), ...] that a group has passed without seeing them: the first `count`, 0 for all."""

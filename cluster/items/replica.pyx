@@ -67,6 +67,9 @@ cdef class IndexedReplica(Replica):
                   Row* out) except -1:
         if not is_item(key) or not is_item_key(key, key_bytes):
             return Replica.look(self, key, key_bytes, hlc, actor, out)
+        cdef char[SHORT_KEY_BYTES] room
+        if key_bytes <= SHORT_KEY_BYTES:
+            return self.store.read(in_store(key, key_bytes, room), key_bytes, out)
         cdef bytes stored = stored_at(key[:key_bytes])
         return self.store.read(stored, key_bytes, out)
 
@@ -99,9 +102,7 @@ cdef class IndexedReplica(Replica):
     cdef Span key_in_store(self, const Change* change, char* room) noexcept:
         if not is_item(change.key) or change.key_bytes > SHORT_KEY_BYTES:
             return Span(change.key, change.key_bytes)
-        memcpy(room, change.key, change.key_bytes)
-        room[0] += <char>ITEM_BIT
-        return Span(room, change.key_bytes)
+        return Span(in_store(change.key, change.key_bytes, room), change.key_bytes)
 
     cdef int records_per_change(self) noexcept:
         return RECORDS_PER_ITEM if self.is_in_bundle else 1
@@ -277,6 +278,13 @@ cdef class IndexedReplica(Replica):
 cdef inline bint is_item(const char* key) noexcept:
     """Return whether a key is that of an item, a leaf or a claim."""
     return is_item_database(<uint8_t>key[3]) and slot_of(key) != SLOTS
+
+
+cdef inline const char* in_store(const char* key, uint32_t key_bytes, char* room) noexcept:
+    """Write what `stored_at` returns into `room`."""
+    memcpy(room, key, key_bytes)
+    room[0] += <char>ITEM_BIT
+    return room
 
 
 cdef Version merged(bytes key, const Row* there, const Row* row, int clock_entries_max, dict cover,

@@ -7,9 +7,16 @@ as small as the writes in flight, so a rank costs two more searches in memory. T
 the replica does that when an entry is applied, and `follow` and `settle` then keep the items as they are.
 """
 
-from cluster.collections.tree cimport Item, item_at
+from cluster.collections.tree cimport Item, item_at, reach, step
 from cpython.object cimport PyObject
 from libc.string cimport memcpy
+
+cdef enum:
+    GATHERED_ITEMS = 12
+
+cdef struct Cursor:
+    Place place
+    Py_ssize_t rank
 
 
 cdef class StagedTree(Tree):
@@ -55,12 +62,55 @@ cdef class StagedTree(Tree):
                 + self.shown.rank(number, text, inclusive))
 
     cdef Place at(self, Py_ssize_t rank) except *:
-        """Find the last key of the base that has at most `rank` items before it. The wanted item is that one,
-        or one of those that are shown behind it. The place is good until any paged tree is used again."""
+        """The place is good until any paged tree is used again. A range that goes on behind or before the
+        last place is given its next items together."""
         if not self.shown.size and not self.hidden.size:
             return self.base.at(rank)
         if not self.base.size or not 0 <= rank < self.size:
             return self.shown.at(rank)
+        cdef Py_ssize_t first = rank
+        cdef bint goes_on = self.found_edits == self.edits and self.found.count > 0
+        if goes_on and rank == self.found_rank + self.found.count:
+            self.gather(first, min(GATHERED_ITEMS, self.size - first))
+        elif goes_on and rank == self.found_rank - 1:
+            first = max(rank + 1 - GATHERED_ITEMS, 0)
+            self.gather(first, rank + 1 - first)
+        else:
+            self.search(rank)
+        self.found_rank, self.found_edits = first, self.edits
+        return Place(&self.found, <int>(rank - first))
+
+    cdef int gather(self, Py_ssize_t rank, Py_ssize_t count) except -1:
+        """Put at least `count` items from a rank on into `found`, by merging the three trees."""
+        self.search(rank)
+        if self.found.count >= count:
+            return 0
+        cdef Item first = self.found.items[0]
+        cdef Cursor base = cursor_at(self.base, &first), shown = cursor_at(self.shown, &first)
+        cdef Cursor hidden = cursor_at(self.hidden, &first)
+        cdef Cursor* source
+        cdef bint has_base, has_shown
+        self.found.count, self.gathered = 0, []
+        while self.found.count < count:
+            has_base = reach(self.base, &base.place, base.rank)
+            if has_base and reach(self.hidden, &hidden.place, hidden.rank) and not is_before(&base, &hidden):
+                if not is_before(&hidden, &base):
+                    advance(&base)
+                advance(&hidden)
+                continue
+            has_shown = reach(self.shown, &shown.place, shown.rank)
+            assert has_base or has_shown
+            source = &base if has_base and not (has_shown and is_before(&shown, &base)) else &shown
+            self.gathered.append(<object>item_at(source.place).text)
+            self.gathered.append(<object>item_at(source.place).value)
+            self.found.items[self.found.count] = item_at(source.place)[0]
+            self.found.count += 1
+            advance(source)
+        return 0
+
+    cdef Place search(self, Py_ssize_t rank) except *:
+        """Put the item of a rank first into `found`. Find the last key of the base that has at most `rank`
+        items before it. The wanted item is that one, or one of those that are shown behind it."""
         cdef Py_ssize_t high = min(rank + self.hidden.size, self.base.size - 1), shown_before = 0
         cdef Py_ssize_t low = min(max(rank - self.shown.size, -1), high), probe = self.last, tries = 0
         cdef Item* item
@@ -138,3 +188,21 @@ cdef class StagedTree(Tree):
     cdef int count(self) except -1:
         self.size = self.base.size - self.hidden.size + self.shown.size
         return 0
+
+
+cdef Cursor cursor_at(Tree tree, const Item* item) except *:
+    """Return a cursor at the first item of a tree that does not stand before this one."""
+    return Cursor(Place(NULL, 0), tree.rank(item.number, <object>item.text, False))
+
+
+cdef inline void advance(Cursor* cursor) noexcept:
+    step(&cursor.place)
+    cursor.rank += 1
+
+
+cdef inline bint is_before(const Cursor* one, const Cursor* other) except -1:
+    cdef const Item* item = item_at(one.place)
+    cdef const Item* other_item = item_at(other.place)
+    if item.number != other_item.number:
+        return item.number < other_item.number
+    return <bytes>item.text < <bytes>other_item.text

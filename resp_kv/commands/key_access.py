@@ -78,8 +78,10 @@ class NamedKeys(NamedTuple):
     start: int
 
     def keys_of(self, args):
-        first = next(places_of(b"STREAMS", args, 1), len(args)) + 1
-        return args[first:first + (len(args) - first) // 2]
+        at, count = 1, len(args)
+        while at < count and (word := args[at].upper()) != b"STREAMS":
+            at += 1 + WORDS_BEHIND.get(word, 0)
+        return args[at + 1:at + 1 + (count - at - 1) // 2]
 
     def as_reply(self):
         return {

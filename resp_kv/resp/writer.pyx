@@ -10,7 +10,7 @@ Source: Redis serialization protocol specification, RESP2 and RESP3.
 """
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from libc.math cimport INFINITY, copysign
+from libc.math cimport INFINITY, copysign, fabs, round as round_half_away
 from libc.stdlib cimport free, realloc
 from libc.string cimport memcpy, memmove
 from resp_kv.resp.numbers cimport write_number
@@ -265,12 +265,32 @@ def double_text(double number):
         return b"inf" if number > 0 else b"-inf"
     if -WHOLE_MAX < number < WHOLE_MAX and number == <long long>number:
         return b"-0" if number == 0 and copysign(1, number) < 0 else b"%d" % <long long>number
+    if (text := short_decimal(number)) is not None:
+        return text
     mantissa, _, exponent = repr(abs(number)).partition("e")
     whole, _, fraction = mantissa.partition(".")
     digits = (whole + ("" if fraction == "0" else fraction)).lstrip("0")
     power = int(exponent or 0) - (0 if fraction == "0" else len(fraction))
     kept = digits.rstrip("0")
     return (("-" if number < 0 else "") + placed(kept, power + len(digits) - len(kept))).encode()
+
+
+cdef bytes short_decimal(double number):
+    """Return a fraction with at most six decimals and fifteen digits, such as a price; None for any other."""
+    cdef char[NUMBER_ROOM + 8] text
+    cdef double size = fabs(number), digits
+    cdef long long scale = 1
+    cdef Py_ssize_t point = number < 0, end
+    while scale < 1_000_000 and size * scale < 1e14:
+        scale *= 10
+        digits = round_half_away(size * scale)
+        if digits / scale == size:
+            text[0] = c"-"
+            point += write_number(text + point, <long long>digits // scale)
+            end = point + write_number(text + point, scale + <long long>digits % scale)
+            text[point] = c"."         # in place of the leading 1, which has kept the zeros behind it
+            return text[:end]
+    return None
 
 
 cdef str placed(str digits, int power):

@@ -28,7 +28,7 @@ from resp_kv.commands.keys.rdb_packed import (
     text_of,
 )
 from resp_kv.commands.keys.rdb_reader import written_length, written_string
-from resp_kv.commands.streams.groups import counter, entries_up_to
+from resp_kv.commands.streams.groups import counter
 from resp_kv.commands.streams.name_limit import check_copies
 
 STREAMS = PLAIN, WITH_COUNTS, WITH_ACTIVITY, WITH_PRODUCERS, WITH_RELEASED = 15, 19, 21, 26, 27
@@ -177,7 +177,7 @@ def read_group(reader, kind, stream):
     if name in stream.groups:
         raise StructError
     if kind == PLAIN:
-        entries_read = entries_up_to(stream, last_id)
+        entries_read = stream.entries_up_to(last_id)
     else:
         entries_read = reader.count()
         entries_read = entries_read if entries_read == counter(entries_read) else UNKNOWN

@@ -1,4 +1,7 @@
-"""The compiled commands on streams. Their rows are in entries.py and groups.py."""
+"""The compiled commands on streams. Their rows are in entries.py and groups.py.
+
+XREAD and XREADGROUP may wait, so their bodies are in Python (reading.py). Only their options are read here.
+"""
 
 from cluster.collections.big_endian cimport number_at, put_big_endian
 from cluster.collections.stream cimport LENGTH_BYTES, Stream, own_counter
@@ -6,7 +9,8 @@ from cluster.storage.handles cimport Element, StreamHandle, open_stream
 from cluster.versions.fields cimport Input
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport UINT64_MAX, int64_t, uint64_t
-from libc.string cimport memcpy
+from libc.string cimport memcpy, strlen
+from posix.strings cimport strncasecmp
 from resp_kv.commands.call cimport (
     DONE, Call, ReplyBudget, charge, compiled, count_lookups, integer_at, is_option, new_budget, word)
 from resp_kv.commands.streams.ids cimport (
@@ -15,8 +19,12 @@ from resp_kv.commands.streams.packs cimport trimmed_roughly
 
 from cluster.collections.stream import LEAST, MOST
 from cluster.errors import WrongType
+from resp_kv.commands.parsing import integer
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY
+
+ONLY_GROUPS = "ERR The {} option is only supported by XREADGROUP. You called XREAD instead."
+UNBALANCED = "ERR Unbalanced '{}' list of streams: for each stream key an ID or '{}' must be specified."
 
 cdef enum Strategy:
     NO_TRIMMING, MAXLEN, MINID
@@ -267,6 +275,52 @@ cdef int xrevrange(Call call) except -1:
 
 
 # -- groups ------------------------------------------------------------------------------------------
+
+cdef class ReadOptions:
+    """The words of XREAD and XREADGROUP. `block_ms` None: it does not wait; 0: for ever. `count` 0: all."""
+
+    cdef readonly object block_ms, count
+    cdef readonly bytes group, consumer
+    cdef readonly bint without_pending
+    cdef readonly list keys, ids
+
+    def __init__(self, list args not None, str name):
+        cdef bint is_grouped = name == "xreadgroup"
+        cdef Py_ssize_t at = 1, more
+        self.count = 0
+        while self.keys is None:
+            more = len(args) - at - 1
+            if more > 0 and is_token(args[at], b"count"):
+                self.count = max(integer(args[at + 1]), 0)
+                at += 2
+            elif more > 0 and is_token(args[at], b"block"):
+                self.block_ms = integer(args[at + 1], "ERR timeout is not an integer or out of range")
+                if self.block_ms < 0:
+                    raise CommandError("ERR timeout is negative")
+                at += 2
+            elif more > 0 and is_token(args[at], b"streams"):
+                if more % 2:
+                    raise CommandError(UNBALANCED.format(name, ">" if is_grouped else "$"))
+                self.keys, self.ids = args[at + 1:at + 1 + more // 2], args[at + 1 + more // 2:]
+            elif more >= 2 and is_token(args[at], b"group"):
+                if not is_grouped:
+                    raise CommandError(ONLY_GROUPS.format("GROUP"))
+                self.group, self.consumer = args[at + 1], args[at + 2]
+                at += 3
+            elif more >= 0 and is_token(args[at], b"noack"):
+                if not is_grouped:
+                    raise CommandError(ONLY_GROUPS.format("NOACK"))
+                self.without_pending = True
+                at += 1
+            else:
+                raise SyntaxFault()
+        if is_grouped and self.group is None:
+            raise CommandError("ERR Missing GROUP option for XREADGROUP")
+
+
+cdef inline bint is_token(bytes text, const char* name) except -1:
+    return len(text) == <Py_ssize_t>strlen(name) and strncasecmp(text, name, len(text)) == 0
+
 
 cdef int xack(Call call) except -1:
     cdef StreamHandle handle = stream_at(call, 1)

@@ -1,6 +1,6 @@
 """XGROUP: groups that read a stream together, and how far they are."""
 
-from cluster.collections.stream import LEAST, UNKNOWN, Stream
+from cluster.collections.stream import UNKNOWN, Stream
 from resp_kv.commands import parsing
 from resp_kv.commands.help import help_command
 from resp_kv.commands.streams import bodies, ids
@@ -146,31 +146,6 @@ def counter(number):
     return max(min(number, parsing.INT64_MAX), parsing.INT64_MIN)
 
 
-def first_id(stream):
-    return stream.entries.first()[0] if len(stream) else LEAST
-
-
-def gap_behind(stream, id):
-    """Whether an entry behind `id` was deleted, so that counting is no use."""
-    return len(stream) > 0 and stream.deleted_id != LEAST and id <= stream.deleted_id
-
-
-def entries_up_to(stream, id):
-    """How many were ever added up to an id, UNKNOWN where deletes have made gaps."""
-    if not stream.entries_added:
-        return 0
-    if not len(stream) and id <= stream.last_id:
-        return stream.entries_added
-    if LEAST != id < stream.deleted_id:
-        return UNKNOWN
-    if id == stream.last_id:
-        return stream.entries_added
-    first = first_id(stream)
-    if id > stream.last_id or (stream.deleted_id != LEAST and stream.deleted_id >= first) or id > first:
-        return UNKNOWN
-    return stream.entries_added - len(stream) + (id == first)
-
-
 def lag(stream, group, is_replicated):
     """Entries that a group has still to read; None: nobody knows. It may be negative after too great an
     ENTRIESREAD, as in Redis, but not on a cluster: there the counts may come from two sides of a split."""
@@ -178,10 +153,10 @@ def lag(stream, group, is_replicated):
         return 0
     if missed := stream.missed(group):
         return len(missed) + len(stream) - stream.entries.rank(group.last_id, True)
-    if max(group.last_id, stream.deleted_id) < first_id(stream):
+    if max(group.last_id, stream.deleted_id) < stream.first_id():
         return len(stream)
     read_so_far = group.entries_read
     disagree = is_replicated and read_so_far > stream.entries_added
-    if read_so_far == UNKNOWN or disagree or gap_behind(stream, group.last_id):
-        read_so_far = entries_up_to(stream, group.last_id)
+    if read_so_far == UNKNOWN or disagree or stream.has_gap_behind(group.last_id):
+        read_so_far = stream.entries_up_to(group.last_id)
     return None if read_so_far == UNKNOWN else counter(stream.entries_added - read_so_far)

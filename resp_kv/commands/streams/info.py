@@ -7,7 +7,7 @@ from resp_kv.commands import parsing
 from resp_kv.commands.help import help_command, wrong_subcommand
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import shown_entry
-from resp_kv.commands.streams.groups import counter, first_id, lag, text
+from resp_kv.commands.streams.groups import counter, lag, text
 from resp_kv.commands.table import arg, container, family
 from resp_kv.errors import CommandError
 
@@ -45,7 +45,7 @@ def info_stream(client, args):
         "length": len(stream), "radix-tree-keys": nodes, "radix-tree-nodes": nodes + 1,
         "last-generated-id": ids.shown(stream.last_id),
         "max-deleted-entry-id": ids.shown(stream.deleted_id), "entries-added": counter(stream.entries_added),
-        "recorded-first-entry-id": ids.shown(first_id(stream)),
+        "recorded-first-entry-id": ids.shown(stream.first_id()),
     }
     if full:
         entries = stream.entries.slice(0, count or len(stream))

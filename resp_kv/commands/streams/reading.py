@@ -2,78 +2,28 @@
 
 from collections import Counter, defaultdict
 
-from cluster.collections.stream import MOST, UNKNOWN, Stream
-from resp_kv.commands import parsing
+from cluster.collections.stream import MOST, Stream
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.streams import ids
+from resp_kv.commands.streams.bodies import ReadOptions as ReadOptions
 from resp_kv.commands.streams.entries import shown_entry, stream_command
-from resp_kv.commands.streams.groups import counter, entries_up_to, first_id, gap_behind, text
+from resp_kv.commands.streams.groups import counter, text
 from resp_kv.commands.streams.name_limit import check_copies, has_long_name
 from resp_kv.commands.table import KEYS, arg
-from resp_kv.errors import CommandError, SyntaxFault
+from resp_kv.errors import CommandError
 from resp_kv.resp.values import NULL_ARRAY, MapOf
 
 REPEATED_ENTRIES_MAX = 100_000
 TOO_MANY_REPEATS = (f"ERR streams that are named more than twice may give {REPEATED_ENTRIES_MAX} entries "
                     "at most: name each stream once")
-ONLY_GROUPS = ("ERR The {} option is only supported by XREADGROUP. You called XREAD instead.")
 LAST_OF_GROUP = (
     "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer "
     "by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty "
     "result set.")
 NEW_WITHOUT_GROUP = ("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> "
                      "<consumer> option.")
-BAD_TIMEOUT = "ERR timeout is not an integer or out of range"
 SEEN_EVERY_MS = 1000
-
-
-class ReadOptions:
-    """The words before the keys. `block_ms` None: it does not wait; 0: for ever. `count` 0: all."""
-
-    def __init__(self, args, name):
-        self.block_ms, self.count, self.group, self.consumer = None, 0, None, None
-        self.without_pending, self.keys = False, None
-        grouped, at = name == "xreadgroup", 1
-        while at < len(args) and self.keys is None:
-            token, more = args[at].upper(), len(args) - at - 1
-            if token == b"COUNT" and more:
-                at += 1
-                self.count = max(parsing.integer(args[at]), 0)
-            elif token == b"BLOCK" and more:
-                at += 1
-                self.take_block(args[at])
-            elif token == b"STREAMS" and more:
-                self.take_streams(args[at + 1:], name)
-            elif token == b"GROUP" and more >= 2:
-                if not grouped:
-                    raise CommandError(ONLY_GROUPS.format("GROUP"))
-                self.group, self.consumer = args[at + 1:at + 3]
-                at += 2
-            elif token == b"NOACK":
-                if not grouped:
-                    raise CommandError(ONLY_GROUPS.format("NOACK"))
-                self.without_pending = True
-            else:
-                raise SyntaxFault()
-            at += 1
-        if self.keys is None:
-            raise SyntaxFault()
-        if grouped and self.group is None:
-            raise CommandError("ERR Missing GROUP option for XREADGROUP")
-
-    def take_block(self, word):
-        self.block_ms = parsing.integer(word, BAD_TIMEOUT)
-        if self.block_ms < 0:
-            raise CommandError("ERR timeout is negative")
-
-    def take_streams(self, words, name):
-        if len(words) % 2:
-            sign = ">" if name == "xreadgroup" else "$"
-            raise CommandError(f"ERR Unbalanced '{name}' list of streams: for each stream key an ID or "
-                               f"'{sign}' must be specified.")
-        half = len(words) // 2
-        self.keys, self.ids = words[:half], words[half:]
 
 
 def reply(client, options, positions, found):
@@ -88,7 +38,8 @@ def reply(client, options, positions, found):
 
 def opened(client, options):
     """({key: Stream}, behind which id each of the keys is to be read; None: where its group is)."""
-    client.keyspace.need(options.keys)
+    if len(options.keys) > 1:
+        client.keyspace.need(options.keys)
     streams, wanted = {}, []
     for key, word in zip(options.keys, options.ids, strict=True):
         if key not in streams:
@@ -189,11 +140,10 @@ def xreadgroup(client, args):
             consumer = stream.see_consumer(group, options.consumer, now_ms)
             found.append((key, again(stream, group, consumer, id, options.count, now_ms)))
             continue
-        entries, is_alone = undelivered(stream, group, options.count), client.keyspace.rank(key) is None
-        if entries:
-            new_ids = [id for id, _ in entries]
-            advance(stream, group, new_ids, is_alone=is_alone)
-            deliver(client, stream, group, new_ids, options)
+        is_alone = client.keyspace.rank(key) is None
+        if entries := undelivered(stream, group, options.count):
+            stream.hand_out(group, [id for id, _ in entries], options.consumer, now_ms, is_alone,
+                            client.keyspace.stamp if options.without_pending else None)
             found.append((key, list(map(shown_entry, entries))))
         elif is_alone or not is_still_waiting(group, options, now_ms):
             stream.see_consumer(group, options.consumer, now_ms)
@@ -248,25 +198,3 @@ def undelivered(stream, group, count):
     """The next `count` entries for a group, 0 for all. Those that it has missed come first."""
     entries = stream.missed(group, count) + entries_behind(stream, group.last_id, count)
     return entries[:count or None]
-
-
-def advance(stream, group, new_ids, *, is_alone):
-    """The group goes on behind these entries. It counts them, unless it may have passed removed ones."""
-    entries_read, last_id, first = group.entries_read, group.last_id, first_id(stream)
-    for id in new_ids:
-        if entries_read != UNKNOWN and first <= last_id < id and not gap_behind(stream, last_id):
-            entries_read += 1
-        else:
-            entries_read = entries_up_to(stream, max(id, last_id))
-        last_id = max(id, last_id)
-    stream.advance_group(group, last_id, counter(entries_read), is_alone)
-
-
-def deliver(client, stream, group, new_ids, options):
-    now_ms = client.node.now_ms
-    consumer = stream.see_consumer(group, options.consumer, now_ms, active=True)
-    if options.without_pending:
-        stream.finish(group, new_ids, client.keyspace.stamp)
-        return
-    for id in new_ids:
-        stream.deliver(group, id, consumer, now_ms, 1)

@@ -1,4 +1,6 @@
 import hiredis
+from random import Random
+
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
@@ -81,6 +83,14 @@ def test_error_lines_stay_one_line():
 def test_doubles(number, text):
     """As Redis 7.2 writes them."""
     assert double_text(number) == text
+
+
+def test_short_fractions_are_written_with_their_shortest_digits():
+    draw = Random(1)
+    for _ in range(3000):
+        number = draw.randrange(-10 ** draw.randrange(1, 17), 10 ** 9) / 10 ** draw.randrange(1, 7)
+        if number % 1 and abs(number) >= 1e-4 and len(repr(number).partition(".")[2]) < 7:
+            assert double_text(number) == repr(number).encode()
 
 
 def test_the_buffer_grows_and_starts_over():

@@ -1,7 +1,7 @@
-from cluster.atomic.execution cimport Execution
+from cluster.atomic.logged cimport LoggedExecution
 
 
-cdef class SpanningExecution(Execution):
+cdef class SpanningExecution(LoggedExecution):
     cdef dict entries                  # partition -> the Entry that takes its writes
     cdef Py_ssize_t undecided          # partitions
     cdef object open_error             # of a partition whose outcome is unknown

@@ -28,7 +28,7 @@ PARTLY_DONE = Failure("NOQUORUM the leader of some keys of this batch changed wh
                       "the write may still take effect")
 
 
-cdef class SpanningExecution(Execution):
+cdef class SpanningExecution(LoggedExecution):
     """The `leader` of its Task is that of the first key."""
 
     cdef bint has_leader(self) except -1:
@@ -113,7 +113,7 @@ cdef class SpanningExecution(Execution):
         if self.open_error is not None:
             return self.end(self.open_error)
         if self.undone is None:
-            return Execution.decided(self, leader, COMMITTED, None)
+            return LoggedExecution.decided(self, leader, COMMITTED, None)
         plan_for = self.coordinator.roster.plan_for
         if all([plan_for(change.key).partition in self.undone for change in self.changes or ()]):
             return self.end(NOT_TOGETHER)
@@ -121,4 +121,4 @@ cdef class SpanningExecution(Execution):
             return self.end(PARTLY_DONE)
         self.view.overruled = [(key, sibling) for key, sibling in self.view.overruled or ()
                                if plan_for(key).partition not in self.undone]
-        return Execution.decided(self, leader, COMMITTED, None)
+        return LoggedExecution.decided(self, leader, COMMITTED, None)

@@ -1,7 +1,8 @@
 """Executions of plain functions, for tests below the router."""
 
-from cluster.atomic.execution import Execution
+from cluster.atomic.logged import LoggedExecution
 from cluster.atomic.task import Task
+from cluster.atomic.unlogged import UnloggedExecution
 
 
 class FunctionTask(Task):
@@ -22,4 +23,4 @@ def execution_of(coordinator, locks, keys, run, levels, done, pair_bytes_max, si
     task.function, task.done, task.wanted = run, done, is_wanted
     task.keys, task.reads, task.levels, task.leader = list(keys), list(reads), levels, leader
     task.pair_bytes_max, task.siblings_max = pair_bytes_max, siblings_max
-    return Execution(coordinator, locks, task)
+    return (UnloggedExecution if leader is None else LoggedExecution)(coordinator, locks, task)

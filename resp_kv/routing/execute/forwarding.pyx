@@ -9,9 +9,11 @@ node says that it has not begun, it has no effects, or the next leader has cance
 from cluster.atomic.execution cimport (
     RETRY_AT_LEADER, RETRY_ELSEWHERE, RETRY_LOCKED, RETRY_MOVED, RETRY_UNLOGGED,
 )
+from cluster.atomic.logged cimport LoggedExecution
 from cluster.atomic.receipts cimport RECEIPT_MS, receipt_key
 from cluster.atomic.spanning cimport SpanningExecution
 from cluster.atomic.task cimport Levels
+from cluster.atomic.unlogged cimport UnloggedExecution
 from cluster.atomic.view cimport View
 from cluster.bus.results cimport DECLINED, MOVED, SUCCESS
 from cluster.bus.roster cimport Roster
@@ -226,8 +228,6 @@ cdef class RoutedJob(Task):
         cdef Job job = self.job
         cdef Levels levels = job.levels
         cdef bint spans = job.is_batch and spans_partitions(self.coordinator.roster, locked)
-        cdef Execution execution = (SpanningExecution.__new__(SpanningExecution) if spans
-                                    else Execution.__new__(Execution))
         self.leader = self.leader_of_job() if locked else None
         if spans and self.leader is None:
             return self.answer(None, NOT_TOGETHER)
@@ -245,6 +245,7 @@ cdef class RoutedJob(Task):
         self.reads_committed = self.is_noted or (job.row is not None and job.row.name == "kv.hpurge")
         self.pair_bytes_max = (<Shared?>self.router.shared).pair_bytes_max
         self.siblings_max = self.router.siblings_max
+        cdef Execution execution = new_execution(self.leader is not None, spans)
         execution.prepare(self.coordinator, self.router.locks, self)
         execution.start()
         return 0
@@ -337,6 +338,14 @@ cdef class ReplySink(Sink):
     cdef int done(self, Request request) except -1:
         self.then(*outcome_of(request))
         return 0
+
+
+cdef Execution new_execution(bint is_logged, bint spans):
+    if spans:
+        return SpanningExecution.__new__(SpanningExecution)
+    if is_logged:
+        return LoggedExecution.__new__(LoggedExecution)
+    return UnloggedExecution.__new__(UnloggedExecution)
 
 
 cdef bint spans_partitions(Roster roster, list stored) except -1:

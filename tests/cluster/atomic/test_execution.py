@@ -4,10 +4,11 @@ from types import SimpleNamespace
 
 import pytest
 
-from cluster.atomic.execution import APART, LEASE_MS
+from cluster.atomic.execution import APART
 from cluster.atomic.keyspace_view import KeyspaceView
 from cluster.atomic.locks import WAITERS_MAX, Locks
 from cluster.atomic.task import Levels
+from cluster.atomic.unlogged import LEASE_MS
 from cluster.collections.hash import Hash
 from cluster.errors import StoreError
 from cluster.placement.keys import stored_key

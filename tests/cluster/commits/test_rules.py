@@ -235,6 +235,7 @@ def a_new_leader_whose_clock_is_behind_overwrites_earlier_terms(nodes):
     assert nodes.ask(0, "MSET {t}a 90 {t}b 110") == b"OK"
     nodes.wait_for_empty_logs()
     nodes.split([1, 2])
+    nodes.lose_frames(lambda frame: frame.kind == "M")     # repair would bring the leader's own stamp along
     assert nodes.ask(1, "MSET {t}b 109 {t}c 101") == b"OK"
     nodes.wait_for_empty_logs()
     nodes.split([0, 2])

@@ -1,0 +1,288 @@
+"""An Execution whose writes become one entry of the commit log that this node leads.
+
+It sees what earlier tasks have staged (commits/leader.pyx), so its keys are free again as soon as its own
+writes are staged. Its reply leaves when the entry is complete. If the leader changes before anything is
+staged, it begins again. A task that only reads needs no entry while the leader holds its lease.
+"""
+
+from functools import partial
+
+from cluster.atomic.execution cimport (
+    NO_RETRY, RETRY_AT_LEADER, RETRY_ELSEWHERE, RETRY_UNLOGGED, Retry, bytes_in, refusal_for)
+from cluster.bus.results cimport SUCCESS
+from cluster.bus.roster cimport CONFINED, NO_WORK
+from cluster.bus.wire cimport SOLE, STRICT
+from cluster.commits.leader cimport (
+    COMMITTED, DEPOSED, VERSION_BYTES, Entry, Leader, Outcome, Proposer, propose)
+from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, unit_of
+from cluster.quorum.need cimport Need
+from cluster.requests.request cimport Request, Sink
+from cluster.storage.replica cimport slot_of
+from libc.stdint cimport uint32_t, uint64_t
+
+from cluster.errors import StoreError, WriteRefused
+from cluster.quorum import outcome
+from cluster.quorum.failure import Failure, as_failure
+from cluster.quorum.levels import BadLevel
+
+LEASE_ROUND_TRIPS = 2                # one for the promises, and one for what the replicas have missed
+
+
+cdef class LoggedExecution(Execution):
+    cdef bint has_leader(self) except -1:
+        cdef Leader leader = self.leader
+        if leader.is_ready():
+            self.term = leader.term
+            return True
+        self.limit_wait_for_leader()
+        if not self.coordinator.clock.agreed:
+            self.end(outcome.NO_AGREED_TIME)
+        else:
+            leader.election.wait(self)
+        return False
+
+    def limit_wait_for_leader(self):
+        if not self.leader_due_ms:         # before the node of a remote client gives up
+            self.leader_due_ms = self.coordinator.env.monotonic_ms + self.levels.write_timeout_ms * 3 // 4
+
+    cdef int begin_locked(self) except -1:
+        if self.task.is_noted and not self.leader.holds_lease():
+            self.renew_lease()
+        else:
+            self.begin()
+        return 0
+
+    def renew_lease(self):
+        """A deposed leader must not call `before_write`, so it finds that out first. The pop keeps its keys
+        meanwhile, so that no later command overtakes it."""
+        self.limit_wait_for_leader()
+        if self.still_leads(0):
+            self.is_renewing_lease = True
+            self.hand_over(None, 0)
+        else:
+            self.restart()
+
+    cdef bint defers_reading(self) except -1:
+        return (self.task.runs_script and self.awaits_lease()) or (
+            self.task.reads_committed and self.waits_for_staged())
+
+    cdef bint awaits_lease(self) except -1:
+        """Return whether `begin` is called again, because the read lease is about to come. An idle partition
+        gives it up, and without it a script would run again for the keys that it finds."""
+        leases = self.coordinator.leases
+        if not self.has_asked_lease and leases.ask_at_once(self.plan):
+            self.has_asked_lease, self.lease_trips = True, LEASE_ROUND_TRIPS
+        if not self.lease_trips or leases.covers_partitions((self.plan.partition,)):
+            return False
+        self.lease_trips -= 1
+        self.coordinator.read(self.key, self.leader.level, self.levels.read_timeout_ms, RoundTrip(self),
+                              SOLE | STRICT)
+        return True
+
+    cdef bint waits_for_staged(self) except -1:
+        """Return whether it goes on when the staged writes of its keys have ended. It keeps the keys. Pops
+        are not waited for: what they leave was committed before."""
+        cdef Entry entry = self.leader.last_write_of(self.keys)
+        if entry is not None:
+            entry.add_reader(Resumption(self))
+        return entry is not None
+
+    cpdef step(self):
+        """Tell the busy signal what this node works on, should the run take long."""
+        self.coordinator.roster.work = work_of(self)
+        try:
+            Execution.step(self)
+        finally:
+            if self.coordinator.roster.work != NO_WORK:
+                self.coordinator.roster.work &= ~CONFINED
+
+    cdef bint may_change(self, dict keys) except -1:
+        return self.are_free(keys) or Execution.may_change(self, keys)
+
+    cdef bint are_free(self, dict keys) except -1:
+        """Return whether stored keys are in scope, and nobody else has locked any. A logged command stages
+        its writes before anything else runs, so it needs no locks of its own for them."""
+        if not self.locks.are_only(self.keys):
+            return False
+        for key in keys:
+            if not self.is_in_scope(key):
+                return False
+        return True
+
+    cdef int fail_loading(self, error) except -1:
+        if not isinstance(error, WriteRefused):
+            return Execution.fail_loading(self, error)
+        self.step_aside(error, True)
+        return 0
+
+    cdef bint still_leads(self, Py_ssize_t size) except -1:
+        """Return whether an entry of this size may follow from what the command has read."""
+        return self.leader.accepts(self.term, size)
+
+    def redirect(self, member):
+        self.leader_member = member
+        self.end(outcome.MOVED_ON, RETRY_AT_LEADER)
+
+    def refuse(self, error, is_disk_full):
+        self.end(Failure(error, True, as_failure(error).cause),
+                 RETRY_UNLOGGED if is_disk_full else RETRY_ELSEWHERE)
+
+    cdef int restart(self) except -1:
+        """Begin again, because what it has read belongs to a term that has ended. Nothing was done."""
+        if self.leader_due_ms and self.coordinator.env.monotonic_ms >= self.leader_due_ms and (
+                not self.coordinator.roster.is_patient(self.plan)):
+            self.refuse(outcome.LEADER_CHANGES, False)
+            return 0
+        self.cancel_timer()
+        self.view.end([])
+        self.view.begin()
+        self.forget_read()
+        self.term, self.runs, self.reply, self.is_renewing_lease = 0, 0, None, False
+        self.unlock()
+        self.start()
+        return 0
+
+    cdef int end_reading(self) except -1:
+        """End a command that writes nothing, once what it has read is known to hold. An error, such as
+        WRONGTYPE, may depend on that, too."""
+        if not self.still_leads(0):
+            self.restart()
+        else:
+            self.view.end([])
+            self.submit(None, self.levels.read_timeout_ms)
+        return 0
+
+    cdef int commit(self, list changes, uint64_t read_ms) except -1:
+        cdef uint32_t living = self.coordinator.roster.living(self.plan)
+        cdef Py_ssize_t size = bytes_in(changes) + VERSION_BYTES * len(changes)
+        cdef Need need
+        if not self.task.is_wanted():
+            return self.end(outcome.GIVEN_UP)
+        self.prolong_after(read_ms)
+        try:
+            need = self.plan.need(self.levels.write, True)
+            if not self.still_leads(size):
+                self.restart()
+            elif not need.possible(0, living):
+                self.refuse(outcome.refused_at_once(need.total, need.counted(living)), False)
+            else:
+                self.view.end(changes)
+                if self.task.is_noted:
+                    self.task.before_write(self.reply)
+                self.view.drop_states()
+                self.submit(changes, self.levels.write_timeout_ms)
+        except WriteRefused as error:
+            self.step_aside(error, True)
+        except (StoreError, BadLevel) as error:
+            self.end(refusal_for(error))
+        return 0
+
+    cdef int submit(self, list changes, uint32_t timeout_ms) except -1:
+        """Hand its writes, or None, to the leader, and let the next command have its keys."""
+        cdef uint64_t term = self.term
+        self.changes = changes
+        if self.timer is None and timeout_ms < self.coordinator.defaults.write_timeout_ms:
+            self.timer = self.coordinator.env.call_later(timeout_ms, partial(self.run_late, timeout_ms))
+        self.hand_over(changes, timeout_ms)
+        if self.term == term:              # otherwise it has begun again meanwhile
+            self.unlock()
+        return 0
+
+    cdef int hand_over(self, list changes, uint32_t timeout_ms) except -1:
+        cdef Entry entry
+        try:
+            if changes is None:
+                self.leader.confirm(self, self.view.read_staged is not None)
+            else:
+                entry = self.leader.new_entry(changes)
+                entry.is_pop = self.task.is_noted
+                propose([entry], self.levels.write, timeout_ms, self)
+        except StoreError as error:
+            self.step_aside(error, self.task is not None and not self.task.is_noted)
+        return 0
+
+    def step_aside(self, error, may_run_again):
+        """This node's store has refused a write, so the next replica shall lead."""
+        member = self.leader.election.step_aside(error)
+        if member >= 0 and may_run_again:
+            self.redirect(member)
+        else:
+            self.refuse(error.text, True)
+
+    cdef int cancel_timer(self) except -1:
+        if self.timer is not None:
+            self.timer.cancel()
+            self.timer = None
+        return 0
+
+    def run_late(self, timeout_ms):
+        """Its client waits less long than an entry may take."""
+        self.end(outcome.not_committed(timeout_ms, self.changes is not None))
+
+    cdef int decided(self, Leader leader, Outcome result, object error) except -1:
+        cdef list changes = self.changes
+        if self.task is None:
+            return 0
+        if result == DEPOSED:
+            self.changes = None
+            if changes is not None and self.task.is_noted:
+                self.end(outcome.MOVED_ON)
+            else:
+                self.restart()
+        elif self.is_renewing_lease:
+            self.is_renewing_lease = False
+            self.begin()
+        else:
+            if changes is not None and result == COMMITTED:
+                self.view.settle(changes)
+                if self.view.overruled:
+                    self.coordinator.note_overruled(self.view.overruled)
+            self.end(error if changes is not None else self.failure)
+        return 0
+
+    cdef int end(self, error, Retry retry=NO_RETRY) except -1:
+        self.cancel_timer()
+        return Execution.end(self, error, retry)
+
+
+cdef class RoundTrip(Sink):
+    """Goes on with an Execution when a quorum has answered a read, and so all that was sent before that."""
+
+    cdef LoggedExecution execution
+
+    def __init__(self, execution):
+        self.execution = execution
+
+    cdef int done(self, Request request) except -1:
+        if request.result != SUCCESS:
+            self.execution.lease_trips = 0
+        self.execution.begin()
+        return 0
+
+
+cdef class Resumption(Proposer):
+    """Goes on with an Execution that has its keys, when an entry of other commands has ended."""
+
+    cdef LoggedExecution execution
+
+    def __init__(self, execution):
+        self.execution = execution
+
+    cdef int decided(self, Leader leader, Outcome result, object error) except -1:
+        if result == COMMITTED and leader.holds_lease():
+            self.execution.begin()
+        elif self.execution.task is not None:
+            self.execution.restart()
+        return 0
+
+
+cdef int work_of(Execution execution) except -1:
+    """Return what the busy signal says about a logged command, should it take long (Roster.work)."""
+    cdef int slot = slot_of(execution.key)
+    cdef bytes key
+    if len(execution.locks.running) != 1 or execution.leader.queue:
+        return slot
+    for key in execution.keys:
+        if unit_of(key) != slot and <unsigned char>key[DATABASE_AT] != RECEIPTS:
+            return slot
+    return slot | CONFINED

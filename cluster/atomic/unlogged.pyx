@@ -1,0 +1,82 @@
+"""An Execution without a commit log: at a level below a majority, with fallbacks, or of a read at a quorum.
+
+The writes go to the replicas as one bundle and merge there with whatever other coordinators wrote. A replica
+says whether a write met another one that its writer had not seen, and such a replica does not count. The task
+keeps its keys until this node has stored the writes, and fails as a whole if that is refused: what an actor
+ships it must have stored. And what it has stored it must ship: its next dot covers all its earlier ones, so
+its own replica is always read.
+
+Such a task builds on what it has read for LEASE_MS. A process that was frozen between reading and writing
+would else write what was true before others took its place. The lease goes by the steady clock, since the
+time of a turn stands still while a script runs; a run that outlasts it asks for another one (renewal.py).
+"""
+
+from functools import partial
+
+from cluster.atomic.execution cimport NO_RETRY, RETRY_ELSEWHERE, refusal_for
+from cluster.bus.results cimport SUCCESS
+from cluster.bus.wire cimport SOLE
+from cluster.requests.request cimport Request, Sink
+from libc.stdint cimport uint64_t
+
+from cluster.atomic.renewal import Renewal
+from cluster.errors import StoreError
+from cluster.quorum import outcome
+from cluster.quorum.failure import refusal
+
+LEASE_MS = 3000                      # shorter than the silence after which the failure detector says down
+FROM_LONG_AGO = refusal(f"TIMEOUT it took longer than {LEASE_MS} ms, and others may have written meanwhile")
+
+
+cdef class UnloggedExecution(Execution):
+    cdef int commit(self, list changes, uint64_t read_ms) except -1:
+        cdef uint64_t now_ms = self.coordinator.env.steady_ms()
+        if read_ms <= LEASE_MS < now_ms - self.began_ms:
+            self.began_ms = now_ms
+            Renewal(self, self.levels.flags | SOLE, partial(self.write_in_time, changes)).start()
+        else:
+            self.prolong_after(read_ms)
+            self.write_in_time(changes, True)
+        return 0
+
+    def write_in_time(self, list changes, bint holds):
+        """`holds`: nothing says that its keys have changed since they were read."""
+        if self.task is None:
+            return
+        if not holds or self.coordinator.env.steady_ms() - self.began_ms > LEASE_MS:
+            self.end(FROM_LONG_AGO)
+        elif not self.task.is_wanted():
+            self.end(outcome.GIVEN_UP)
+        else:
+            self.write(changes)
+
+    cdef int write(self, list changes) except -1:
+        cdef Request request
+        self.view.end(changes)
+        try:
+            if self.task.is_noted:
+                self.task.before_write(self.reply)
+            request = self.coordinator.write_changes(
+                changes, self.levels.write, self.levels.write_timeout_ms, WriteSink(self),
+                self.levels.flags | (SOLE if self.view.builds_on_value else 0))
+        except (StoreError, ValueError) as error:
+            return self.end(refusal_for(error))
+        return 0 if request.cold else self.unlock()
+
+    cdef int write_done(self, Request request) except -1:
+        self.view.settle(request.changes)
+        if self.view.overruled and request.touched:
+            self.coordinator.note_overruled(self.view.overruled)
+        if request.result == SUCCESS:
+            return self.end(None)
+        return self.end(request.text, RETRY_ELSEWHERE if request.not_begun else NO_RETRY)
+
+
+cdef class WriteSink(Sink):
+    cdef UnloggedExecution execution
+
+    def __init__(self, execution):
+        self.execution = execution
+
+    cdef int done(self, Request request) except -1:
+        return self.execution.write_done(request)

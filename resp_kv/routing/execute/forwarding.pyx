@@ -313,7 +313,10 @@ cdef class RoutedJob(Task):
     cdef int redirect(self, int member) except -1:
         """Send it to a member that leads the commit log, or reaches the leader."""
         self.member = member
-        return 0 if self.send_or_run() else self.retry_moved()
+        if self.send_or_run():
+            return 0
+        self.coordinator.set_alive(member, False)          # or the election would name it again at once
+        return self.retry_moved()
 
     cdef int failed(self, Execution execution, error) except -1:
         if execution.retry == RETRY_LOCKED:

@@ -55,7 +55,7 @@ class Inquiries:
 
     def ask(self, partitions: int, then: Callable[["Inquiry"], None]) -> None:
         """Begin an Inquiry, which waits longer if it has no majority of one of these partitions."""
-        if not self.meet_until_ms:             # a client has come before the node's first tick
+        if not (self.meet_until_ms or self.env.clock.agreed):  # a client has come before the first tick
             self.expect_members()
         inquiry = Inquiry(self, self.next_number(), partitions, then)
         self.open[inquiry.number] = inquiry

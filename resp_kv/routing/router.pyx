@@ -39,6 +39,7 @@ from resp_kv.routing.move import CrossDatabaseMove
 from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
 from resp_kv.routing.redirects import Redirects
 from resp_kv.routing.scan.all_nodes import SCAN_REQUEST, ClusterScans
+from resp_kv.routing.scan.ordered import is_for_leader, scan_at_leader
 from resp_kv.routing.scatter import gather_parts
 from resp_kv.routing.transactions import note_watched
 
@@ -130,6 +131,11 @@ class Router:
             return reply
         if row.route == MIGRATE:
             return self.start_migration(client, job, stored)
+        if row.route == SCAN and is_for_leader(self.coordinator, job, stored[0]):
+            if (pending := pipeline.reserve_exclusive(silent(client))) is None:
+                return WAIT
+            scan_at_leader(self, job, (<object>pending).resolve)
+            return STARTED
         if row.route == SCAN:
             return LOCAL if self.scans.is_whole_local(client) else self.start_scan(
                 client, row, args, self.scans.start_whole)

@@ -20,7 +20,7 @@ import logging
 from cluster.bus.wire cimport SHA_ONLY
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, unit_of
 from resp_kv.commands.row cimport SCAN
-from resp_kv.routing.execute.command_keys cimport are_together
+from resp_kv.routing.execute.command_keys cimport are_together, is_in_whole
 from resp_kv.routing.execute.decoding cimport decoded_job
 from resp_kv.routing.execute.incoming cimport IncomingJob
 from resp_kv.routing.execute.job cimport Job
@@ -63,7 +63,7 @@ cdef int execute_incoming(router, IncomingCommand command) except -1:
             job.taker = command.origin, command.number
         if incoming.coordinator.roster.plan_of(command.key).mine < 0:
             command.answer(None, "CLUSTERDOWN this node holds no replica of the key")
-        elif job.row is not None and job.row.route == SCAN:
+        elif job.row is not None and job.row.route == SCAN and not is_in_whole(command.key):
             raise BadFrame("a scan as a command")
         elif command.flags & SHA_ONLY and job.lacks_script(router.scripts):
             command.answer(None, UNKNOWN_SCRIPT)

@@ -24,6 +24,7 @@ from cluster.placement.keys import slot_of
 from cluster.quorum import levels
 from cluster.quorum.failure import Cause, Failure, refusal
 from resp_kv.commands.connections.transactions import selected
+from resp_kv.commands.keys.scanning import PAGE_KEYS
 from resp_kv.commands.reply_limit import check_reply, run_within_limit
 from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS, draft_functions
 from resp_kv.errors import CommandError, ScriptKilled
@@ -35,6 +36,7 @@ log = logging.getLogger(__name__)
 
 NOBODY = -1, 0
 PUBLISHING = frozenset(("publish", "spublish"))
+OF_ALL_KEYS = frozenset(("keys", "dbsize"))
 FIELD_CONDITIONS = frozenset((b"FNX", b"FXX"))
 cdef dict NOTHING_WATCHED = {}
 
@@ -242,6 +244,8 @@ cdef class Job:
             return [b" ".join(dot_words(context.keyspace.dot(key))) for key in self.args[1:]]
         if self.row.route == TWO_DATABASES and len(self.stored) == 1 and self.row.name == "move":
             return copy_for_move(context, self.args[1], self.args[2])
+        if self.row.name in OF_ALL_KEYS and context.keyspace.page(0, PAGE_KEYS)[0]:
+            return NULL_ARRAY              # too many for one run: see scan/ordered.py
         try:
             reply = context.run(self.row, self.args)
         finally:

@@ -8,7 +8,10 @@ from cluster.placement.databases import numbers_of
 from cluster.quorum.levels import QUORUM
 from cluster.repair.hints import Replay
 from cluster.standing.format import Kind
+from resp_kv.routing.execute import job
+from resp_kv.routing.scan.all_nodes import WholeScan
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
+from tests.sim.bound import bounded_cpu_time
 from tests.sim.scans.canaries import CANARIES
 
 DATABASES = pytest.mark.parametrize("db", [0, 1], ids=["spread", "whole"])
@@ -265,11 +268,31 @@ def test_a_missed_flush_is_followed(nodes, db):
     check_scans(nodes, db, 0, 1, 2, keys=[])
 
 
-@DATABASES
-def test_a_node_without_a_majority_shows_what_it_has(nodes, db):
-    fill(nodes, db)
+def test_a_node_without_a_majority_shows_what_it_has_of_a_spread_database(nodes):
+    fill(nodes, 0)
     nodes.split([0], [1, 2])
-    check_scans(nodes, db, 0, keys=[key.encode() for key in OLD])
+    check_scans(nodes, 0, 0, keys=[key.encode() for key in OLD])
+
+
+@pytest.mark.parametrize("command", ["KEYS *", "DBSIZE", "SCAN 0", "RANDOMKEY"])
+def test_of_a_whole_database_it_shows_that_only_at_a_lower_level(nodes, command):
+    fill(nodes, 1)
+    nodes.split([0], [1, 2])
+    change(nodes, 1, 1)
+    assert str(nodes.ask(0, "SELECT 1", command)).startswith("NOQUORUM ")
+    assert nodes.ask(0, "SELECT 1", "KV.CONSISTENCY READ ONE", "DBSIZE") == len(OLD)
+
+
+@pytest.mark.parametrize("protocol", [2, 3])
+def test_the_leader_leaves_many_keys_to_a_scan_that_pauses(nodes, monkeypatch, protocol):
+    fill(nodes, 1)
+    scans, start = [], WholeScan.start
+    monkeypatch.setattr(WholeScan, "start", lambda scan: (scans.append(scan), start(scan)))
+    for page_keys, scan_count in (100, 0), (2, 2):
+        monkeypatch.setattr(job, "PAGE_KEYS", page_keys)
+        assert len(nodes.ask(1, f"HELLO {protocol}", "SELECT 1", "KEYS *")) == len(OLD)
+        assert nodes.ask(1, f"HELLO {protocol}", "SELECT 1", "DBSIZE") == len(OLD)
+        assert len(scans) == scan_count
 
 
 def test_a_replay_reads_a_long_lane_of_hints_in_few_pages(nodes, monkeypatch):
@@ -313,3 +336,13 @@ def test_a_lease_holder_asks_nobody_and_an_idle_cluster_is_silent(nodes):
     nodes.delivered.clear()
     nodes.wait_ms(3000)
     assert "r" not in [kind for _, _, kind in nodes.delivered]
+
+
+def test_a_command_does_not_circle_when_its_way_to_the_leader_has_just_broken(nodes):
+    """Node 1 ranks first in its own view, and its election names node 0, whose loss it has not noted yet."""
+    write(nodes, 1, 0, "INCR n")
+    nodes[1].coordinator.roster.demote(0, [0])
+    nodes[1].whole.logs.leaders[0].election.redirect(0)
+    nodes.cut.add((1, 0))
+    with bounded_cpu_time(5):
+        assert nodes.ask(1, "SELECT 1", "INCR n") == 2

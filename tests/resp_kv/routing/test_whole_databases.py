@@ -157,6 +157,7 @@ def test_every_node_shows_all_keys(nodes, number):
 
 def test_a_walk_goes_to_the_next_node_where_one_is_lost(nodes):
     nodes.clients[0].run("SET", "a", "1")
+    nodes.clients[0].run("KV.CONSISTENCY", "READ", "ONE")
     nodes.hold(0, 1)
     assert nodes.clients[0].send("KEYS", "*") == b""
     nodes.down(1)

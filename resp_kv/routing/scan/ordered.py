@@ -1,0 +1,48 @@
+"""SCAN, KEYS, RANDOMKEY and DBSIZE in a whole database whose commands have one order.
+
+They run at the leader like any other read, since a follower may show an entry that is not complete, and a
+node that is cut off shows old keys. But the leader runs a command without a pause. So it declines KEYS and
+DBSIZE of a database with many keys, and a replica then goes through them page by page (all_nodes.py). That
+shows all that was done before the command began, but no single instant.
+"""
+
+from collections.abc import Callable
+from typing import Any
+
+from cluster.quorum.levels import LOCAL_QUORUM, is_majority
+from resp_kv.commands.keys.scanning import PAGE_KEYS
+from resp_kv.commands.scan_words import ScanOptions
+from resp_kv.errors import CommandError
+
+DECLINED = b"*-1\r\n", b"_\r\n"            # the reply for too many keys (Job.run_for), in RESP2 and RESP3
+
+
+def is_for_leader(coordinator: Any, job: Any, key: bytes) -> bool:
+    """Return whether the scan of the whole database with a stored key runs at its leader. It does not at
+    lower levels, across data centres, or while fallbacks stand in for a majority."""
+    roster, levels = coordinator.roster, (job.levels.read, job.levels.write)
+    plan = roster.plan_for(key)
+    if plan.count == 1 or plan.near != plan.everywhere or asks_for_many(job):
+        return False
+    return all(level == LOCAL_QUORUM or is_majority(level, plan.count) for level in levels) and (
+        coordinator.logs.has_majority(plan, LOCAL_QUORUM) or not roster.can_meet(plan, levels[0], False))
+
+
+def asks_for_many(job: Any) -> bool:
+    try:
+        return bool(job.row.name == "scan" and ScanOptions(job.args[2:]).count > PAGE_KEYS)
+    except CommandError:
+        return False
+
+
+def scan_at_leader(router: Any, job: Any, then: Callable[[bytes | None, Any], None]) -> None:
+    """Call `then` with the encoded reply or an error."""
+    def answered(reply: bytes | None, error: Any) -> None:
+        if reply in DECLINED and job.row.name != "randomkey" and not pipeline.closed:
+            router.scans.start_whole(job.home, job.row, job.args, then)
+        else:
+            then(reply, error)
+
+    pipeline = job.home.pipeline
+    job.must_lock = job.is_transaction = True              # neither a quorum nor a fallback may answer
+    router.run(job, answered)

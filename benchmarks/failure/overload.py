@@ -1,6 +1,7 @@
 """A cluster that is merely overloaded: it shall close no connection, and keep its leaders.
 
     python -m benchmarks.failure.overload [--minutes 10]
+    make bench-failure ARGS="--case overload"
 
 At each of three nodes redis-benchmark keeps 50 pipelines of 32 INCRs in flight, in a whole and in a spread
 database. Beside them, counters check that each of their commands runs once. No node is favoured.
@@ -21,6 +22,7 @@ from tests.e2e.counters import STEPS, UNHARMED, Counters
 OPTIONS = ("--cluster-unknown-outcome", "disconnect", "--leader-affinity-rate", "0")
 WHOLE, SPREAD = 1, 0
 WARM_UP_S, LOOK_S = 5, 1
+WANTED_NONE = ("new terms of the whole database", "loads that ended", *UNHARMED)
 
 
 def flood(node: Any, database: int) -> "subprocess.Popen[bytes]":
@@ -52,10 +54,9 @@ def watch(cluster: Any, seconds: float) -> dict[str, int]:
             "elections in all partitions": total(clients, "cluster", "commit_log_elections") - elections}
 
 
-def main() -> None:
-    parser = argparse.ArgumentParser(prog="benchmarks.failure.overload", description=__doc__.split("\n")[0])
-    parser.add_argument("--minutes", type=float, default=10)
-    seconds = parser.parse_args().minutes * 60
+def measure(minutes: float) -> dict[str, Any]:
+    """Print and return what was seen."""
+    print(f"\nthree nodes, overloaded for {minutes:g} minutes", flush=True)
     with contextlib.ExitStack() as stack:
         cluster = stack.enter_context(
             Cluster(Path(stack.enter_context(tempfile.TemporaryDirectory())), *OPTIONS))
@@ -66,11 +67,22 @@ def main() -> None:
         with Counters([node.client(db=database) for node, database in places for _ in STEPS], "counter",
                       tuple(STEPS), 0.1) as counters:
             time.sleep(WARM_UP_S)
-            seen = watch(cluster, seconds)
-        ended, harm = sum(process.poll() is not None for process in floods), counters.harm()
-    for name, value in {**seen, "loads that ended": ended, **harm}.items():
+            seen = watch(cluster, minutes * 60)
+        ended = sum(process.poll() is not None for process in floods)
+    row = {**seen, "loads that ended": ended, **counters.harm()}
+    for name, value in row.items():
         print(f"{name}: {value}")
-    sys.exit(bool(ended or harm != UNHARMED or seen["new terms of the whole database"]))
+    return row
+
+
+def missed(row: dict[str, Any]) -> list[str]:
+    return [f"overload: {name}: {row[name]}" for name in WANTED_NONE if row[name]]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="benchmarks.failure.overload", description=__doc__.split("\n")[0])
+    parser.add_argument("--minutes", type=float, default=10)
+    sys.exit(bool(missed(measure(parser.parse_args().minutes))))
 
 
 if __name__ == "__main__":

@@ -17,21 +17,14 @@ def by_transaction(client, key):
     return client.pipeline(transaction=True).incr(key).execute()[0]
 
 
-def beside_reads(client, key):
-    number = client.incr(key)
-    if client.mget(key, key) != [b"%d" % number] * 2:
-        raise redis.ResponseError(f"MGET does not show {number}")
-    return number
-
-
-# Each adds one to its key and returns the result.
+# Each adds one to its key and returns the result. With the step MGET, the counter then reads the key.
 STEPS = {
     "INCR": lambda client, key: client.incr(key),
     "RPUSH": lambda client, key: client.rpush(key, "item"),
     "HINCRBY": lambda client, key: client.hincrby(key, "field"),
     "EVAL": lambda client, key: client.eval(SCRIPT, 1, key),
     "MULTI": by_transaction,
-    "MGET": beside_reads,
+    "MGET": lambda client, key: client.incr(key),
 }
 
 
@@ -51,25 +44,29 @@ class Counter(threading.Thread):
 
     def count(self):
         try:
-            value = self.step(self.client, self.key)
+            self.acknowledge(STEPS[self.step](self.client, self.key))
+            if self.step == "MGET" and self.client.mget(self.key, self.key) != [b"%d" % self.value] * 2:
+                self.errors.append(f"MGET does not show {self.value}")
         except (redis.ConnectionError, redis.TimeoutError):
             self.closed += 1
             return False
         except redis.RedisError as error:
             self.errors.append(str(error))
             return False
+        return True
+
+    def acknowledge(self, value):
         self.acknowledged_s.append(time.monotonic())
         self.repeated += max(0, value - self.value - 1)
         self.lost += max(0, self.value + 1 - value)
         self.value = value
-        return True
 
 
 class Counters(list):
     """One Counter for each client, with the `steps` in turn. They run inside a `with` block."""
 
     def __init__(self, clients, prefix, steps=("INCR",), interval_s=0.0):
-        super().__init__(Counter(client, f"{prefix}:{number}", STEPS[steps[number % len(steps)]], interval_s)
+        super().__init__(Counter(client, f"{prefix}:{number}", steps[number % len(steps)], interval_s)
                          for number, client in enumerate(clients))
 
     def __enter__(self):

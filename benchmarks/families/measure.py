@@ -99,7 +99,7 @@ def put_leader_first(cluster: Store) -> None:
 
 def leads(node: Server) -> bool:
     with Redis("127.0.0.1", node.port, protocol=3, decode_responses=True) as client:
-        databases = client.execute_command("KV.LEADERS")   # type: ignore[no-untyped-call]
+        databases = client.execute_command("KV.LEADERS")
     return any(log["leads"] == "yes" for log in databases[0]["logs"])
 
 

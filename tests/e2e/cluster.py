@@ -27,6 +27,8 @@ from tests.e2e.server import Node, eventually
 TOLD = ("--cluster-unknown-outcome", "error")
 SMALL = ("--memtable-bytes", "16mb", "--block-cache-bytes", "16mb", "--compaction-threads", "1",
          "--reader-threads", "1")
+# Each start of a node compares all its partitions, which is most of what it costs.
+FEW_PARTITIONS = ("--cluster-partitions", "32")
 SECRET = "a secret of the tests, as long as it must be"
 
 
@@ -152,6 +154,20 @@ class Cluster:
 
     def clients(self, **options):
         return [node.client(**options) for node in self.running()]
+
+    def use_database(self, database):
+        """Clients and links that are made from now on select it."""
+        for node in self.nodes:
+            node.database = database
+
+    def whole_database_of(self, number):
+        """Return a whole database whose first replica is this node. The nodes' random ids decide that, so
+        very rarely there is none, and database 1 stands in."""
+        address = f"{self.nodes[number].host}:{self.nodes[number].port}"
+        with self.nodes[number].client(protocol=3, decode_responses=True) as client:
+            rows = client.execute_command("KV.LEADERS")
+        return next((row["database"] for row in rows
+                     if row["whole"] == "yes" and row["replicas"][0] == address), 1)
 
     def catch_up(self):
         """Every replica has all that was acknowledged, which may be one more than a level asks for: what

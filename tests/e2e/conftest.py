@@ -130,6 +130,17 @@ def cluster(shared_cluster):
     return shared_cluster
 
 
+@pytest.fixture
+def placement(request):
+    """Whether the test's database is "spread" or "whole"; see `in_databases`."""
+    return getattr(request, "param", "spread")
+
+
+def in_databases(*placements):
+    """Run a test in a spread and in a whole database, or only in those named."""
+    return pytest.mark.parametrize("placement", placements or ("spread", "whole"), indirect=True)
+
+
 class Doors(list):
     """`victim`: the node that `midway` kills, if any."""
 

@@ -6,6 +6,7 @@ collect its exit status, so `ForkedProcess.poll` asks that parent.
 """
 
 import atexit
+import ctypes
 import gc
 import json
 import os
@@ -24,6 +25,7 @@ PROGRAM = [sys.executable, "-m", "resp_kv"]
 PRELOADED = {"server": ("resp_kv.cli.serving", "resp_kv.shell.server", "resp_kv.shell.cluster.cluster_shell"),
              "tools": ("resp_kv.cli.app",)}
 LOCK = threading.Lock()
+CLONE_NEWNET = 0x40000000
 
 
 def run(*words, timeout=120):
@@ -39,13 +41,14 @@ def run(*words, timeout=120):
 
 class ForkedProcess:
     """What the tests use of a subprocess.Popen. `command` begins with PROGRAM. What it prints is appended to
-    the files `output` and `errors`."""
+    the files `output` and `errors`. It runs in the network `namespace` of this name, if one is given."""
 
-    def __init__(self, command, output, errors):
+    def __init__(self, command, output, errors, namespace=None):
         self.args, self.returncode = command, None
         self.kind = "server" if command[len(PROGRAM)] == "serve" else "tools"
         self.pid = ask(self.kind, {"command": command, "environment": dict(os.environ),
-                                   "output": os.path.abspath(output), "errors": os.path.abspath(errors)})
+                                   "output": os.path.abspath(output), "errors": os.path.abspath(errors),
+                                   "namespace": namespace})
 
     def poll(self):
         if self.returncode is None:
@@ -102,10 +105,19 @@ def answer_questions():
     return None
 
 
-def become_program(command, environment, output, errors):
+def enter_namespace(name):
+    """Do what `ip netns exec` does for sockets."""
+    with open(f"/run/netns/{name}", "rb") as file:
+        if ctypes.CDLL(None, use_errno=True).setns(file.fileno(), CLONE_NEWNET):
+            raise OSError(ctypes.get_errno(), f"cannot enter the network namespace {name}")
+
+
+def become_program(command, environment, namespace, output, errors):
     for number, (path, mode) in enumerate([(os.devnull, "rb"), (output, "ab"), (errors, "ab")]):
         with open(path, mode) as file:
             os.dup2(file.fileno(), number)
+    if namespace is not None:
+        enter_namespace(namespace)
     os.environ.clear()
     os.environ.update(environment)
     sys.orig_argv, sys.argv = command, command[len(PROGRAM) - 1:]

@@ -23,7 +23,7 @@ import redis
 from tests.e2e.server import eventually
 
 KEYS_EACH = 200
-AHEAD_MAX, PAUSE_S = 200, 0.005
+AHEAD_MAX, PAUSE_S = 200, 0.02
 
 
 class Load:

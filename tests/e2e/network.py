@@ -13,12 +13,14 @@ Needs root and the right to make namespaces: `why_not()` says what is in the way
 """
 
 import contextlib
+import functools
 import itertools
 import os
 import shutil
 import subprocess
 
 NOWHERE = "02:00:00:00:00:ff"
+RUN_INSIDE = ("ip", "netns", "exec")
 CLIENTS = -1                        # the place of those who are in the root namespace
 
 
@@ -77,7 +79,7 @@ class Network:
 
     def inside(self, place):
         """What to put in front of a command that is to run there."""
-        return ("ip", "netns", "exec", self.namespace(place))
+        return (*RUN_INSIDE, self.namespace(place))
 
     # -- faults -------------------------------------------------------------------------------
 
@@ -115,6 +117,14 @@ class Network:
            "nud", "permanent")
 
 
+def split_namespace(command):
+    """Return the namespace that a command runs `inside`, or None, and the rest of the command."""
+    if tuple(command[:len(RUN_INSIDE)]) != RUN_INSIDE:
+        return None, command
+    namespace, *rest = command[len(RUN_INSIDE):]
+    return namespace, rest
+
+
 def hardware(place):
     return f"02:00:00:00:01:{(place + 1) % 256:02x}"
 
@@ -134,6 +144,7 @@ def free_subnet():
     raise RuntimeError("no free subnet")
 
 
+@functools.cache
 def why_not():
     """Why no namespaces can be made here, or None."""
     if shutil.which("ip") is None and not os.path.exists("/usr/sbin/ip"):

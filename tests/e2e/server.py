@@ -19,6 +19,7 @@ from pathlib import Path
 import redis
 
 from tests.e2e.forking import PROGRAM, ForkedProcess
+from tests.e2e.network import split_namespace
 from tests.e2e.two_servers import TIMEOUT_S, Link, free_port
 
 ROOT = Path(__file__).parents[2]
@@ -29,6 +30,7 @@ class Node:
 
     module = "resp_kv"
     may_fork = False           # see forking.py, and conftest.py
+    database = 0               # that new clients and links select
 
     def __init__(self, folder, *options, host="127.0.0.1", inside=()):
         self.folder = Path(folder)
@@ -57,9 +59,10 @@ class Node:
 
     def start(self, *options, wait=True, **popen):
         command = list(map(os.fspath, self.command(*options)))
+        namespace, program = split_namespace(command)
         with open(self.log_file, "ab") as output:
-            if self.may_fork and not popen and command[:len(PROGRAM)] == PROGRAM:
-                self.process = ForkedProcess(command, self.log_file, self.log_file)
+            if self.may_fork and not popen and program[:len(PROGRAM)] == PROGRAM:
+                self.process = ForkedProcess(program, self.log_file, self.log_file, namespace)
             else:
                 self.process = subprocess.Popen(command, stdout=output, stderr=output, cwd=ROOT, **popen)
         if wait:
@@ -107,7 +110,7 @@ class Node:
 
     def client(self, **options):
         """redis-py; no retries, so that a test sees what happens."""
-        options = {"socket_timeout": TIMEOUT_S, **options}
+        options = {"socket_timeout": TIMEOUT_S, "db": self.database, **options}
         client = redis.Redis(self.host, self.port, retry=redis.retry.Retry(
             redis.backoff.NoBackoff(), 0), **options)
         self.opened.append(client)
@@ -117,6 +120,8 @@ class Node:
         """Raw commands and replies over one socket."""
         link = Link(self.port, self.host)
         self.opened.append(link)
+        if self.database:
+            assert link.ask(b"SELECT", b"%d" % self.database) == b"+OK\r\n"
         return link
 
     def hang_up(self):
@@ -154,11 +159,12 @@ def read_to_end(sock):
 
 
 def eventually(condition, seconds=TIMEOUT_S):
-    """Wait until `condition()` holds; its value."""
-    end = time.monotonic() + seconds
+    """Wait until `condition()` holds; its value. A long wait asks less often, since asking costs CPU."""
+    began = time.monotonic()
     while True:
         value = condition()
         if value:
             return value
-        assert time.monotonic() < end, "it never happened"
-        time.sleep(0.02)
+        waited_s = time.monotonic() - began
+        assert waited_s < seconds, "it never happened"
+        time.sleep(min(max(0.02, waited_s / 10), 0.1))

@@ -5,6 +5,7 @@ import itertools
 import os
 import re
 import signal
+import subprocess
 import threading
 import time
 from contextlib import contextmanager
@@ -14,6 +15,7 @@ import redis
 
 from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
 from tests.e2e.cluster import accepted
+from tests.e2e.conftest import tool
 from tests.e2e.sentinel.rig import SentinelCluster
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import encoded
@@ -137,6 +139,34 @@ def check_runs_once(cluster, database, place, rounds):
 def test_a_long_script_runs_once_and_others_wait(cluster, rounds_a_second, database, place, seconds):
     use_threshold(cluster, 0)
     check_runs_once(cluster, database, place, seconds * rounds_a_second)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("program, runs", [
+    ("redis-cli -c", 1), ("redis-benchmark -c 1 -n 1", 1), ("redis-benchmark --cluster -c 3 -n 3", 3)])
+def test_a_long_script_of_a_redis_tool_runs_once(cluster, rounds_a_second, program, runs):
+    """With --cluster, redis-benchmark replaces {tag} with a tag of the node that it sends the script to."""
+    use_threshold(cluster, 0)
+    name, *options = program.split()
+    node, prefix = leader_first(cluster, SPREAD)[1], f"tool{next(NUMBERS)}:"
+    with undisturbed(cluster, SPREAD):
+        done = subprocess.run([tool(name), "-p", str(node.port), *options, "EVAL", WORK, "1",
+                               prefix + "{tag}", str(2 * rounds_a_second)],
+                              capture_output=True, text=True, timeout=280)
+    assert done.returncode == 0 and "rror" not in done.stdout + done.stderr, done
+    client = node.client()
+    assert sum(map(int, client.mget(client.keys(prefix + "*")))) == runs
+    assert sum(each.log.count(f"begun {prefix}") for each in cluster.nodes) == runs
+
+
+@pytest.mark.long
+def test_a_long_script_of_a_cluster_client_runs_once(cluster, rounds_a_second):
+    use_threshold(cluster, 0)
+    node, key = leader_first(cluster, SPREAD)[1], new_key()
+    with redis.RedisCluster(node.host, node.port, socket_timeout=600) as client:
+        with undisturbed(cluster, SPREAD):
+            assert client.eval(WORK, 1, key, 2 * rounds_a_second) == 1
+        assert client.get(key) == b"1" and runs_of(cluster, key) == 1
 
 
 @pytest.mark.long

@@ -1,7 +1,7 @@
 """Three real nodes of which one dies, freezes, or comes back.
 
 What is checked: clients at the other nodes see no error, what was acknowledged is found again by
-everybody, and nothing old comes back.
+everybody, and nothing old comes back. In a whole database node 2, which most tests strike, is the leader.
 """
 
 import itertools
@@ -15,7 +15,8 @@ import redis
 from cluster.placement.document import from_json
 from cluster.placement.keys import slot_of
 from tests.cluster.topology import changed
-from tests.e2e.cluster import Cluster, accepted
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted
+from tests.e2e.conftest import in_databases
 from tests.e2e.load import Load
 from tests.e2e.server import eventually
 
@@ -24,15 +25,16 @@ SLOWEST_S = 30              # of one command while a node freezes; a busy machin
 
 @pytest.fixture(scope="module")
 def nodes(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("cluster"), "--sloppy-quorum", "no") as cluster:
+    with Cluster(tmp_path_factory.mktemp("cluster"), "--sloppy-quorum", "no", *FEW_PARTITIONS) as cluster:
         yield cluster
 
 
 @pytest.fixture
-def cluster(nodes):
+def cluster(nodes, placement):
     """All three run, and are empty."""
     nodes.mend()
     nodes.flush()
+    nodes.use_database(nodes.whole_database_of(2) if placement == "whole" else 0)
     yield nodes
     nodes.mend()
     for client in nodes.clients():
@@ -50,6 +52,7 @@ def master_key(cluster, number):
 
 # -- kill -9 --------------------------------------------------------------------------------------
 
+@in_databases()
 def test_a_node_dies_under_load_and_comes_back(cluster):
     with Load(cluster, writers=[0, 1], readers=[1, 0]) as load:
         cluster.kill(2)
@@ -115,6 +118,7 @@ def test_a_new_topology_comes_under_load(cluster):
         assert from_json((node.data / "cluster.json").read_bytes()) == newer
 
 
+@in_databases()
 def test_each_dies_in_turn(cluster):
     """A write is on two nodes at least; whoever is gone, the other one is asked."""
     client = cluster[0].client()
@@ -122,7 +126,6 @@ def test_each_dies_in_turn(cluster):
     for number in (1, 2):
         cluster.kill(number)
         assert client.set(f"without {number}", "at once")
-        cluster.wait_for_loss(number)      # a counter that was on its way there has a fate that is unknown
         for key in range(50):
             assert client.set(f"without {number}:{key}", key)
             assert client.incr(f"count:{key}") == number
@@ -136,12 +139,12 @@ def test_each_dies_in_turn(cluster):
             assert there.exists(*[f"without {number}:{key}" for key in range(50)]) == 50
 
 
+@in_databases()
 def test_a_delete_that_a_dead_node_missed_stays(cluster):
     client = cluster[0].client()
     keys = [f"k{number}" for number in range(60)]
     client.mset({key: "old" for key in keys})
     cluster.kill(2)
-    cluster.wait_for_loss(2)               # what was on its way there has a fate that is unknown
     assert sum(client.delete(key) for key in keys) == 60
     cluster.start(2)
     assert cluster[2].client().mget(keys) == [None] * 60
@@ -150,6 +153,7 @@ def test_a_delete_that_a_dead_node_missed_stays(cluster):
     cluster.start(0)
 
 
+@in_databases()
 def test_levels_that_need_the_dead_one_are_refused_in_words(cluster):
     client = cluster[0].client()
     client.set("a", "1")
@@ -170,6 +174,7 @@ def test_levels_that_need_the_dead_one_are_refused_in_words(cluster):
     cluster.start(2)
 
 
+@in_databases()
 def test_two_of_three_dead(cluster):
     client = cluster[0].client()
     client.set("a", "1")
@@ -196,6 +201,7 @@ def written(client, key, value):
         return False
 
 
+@in_databases()
 def test_all_die_and_come_back(cluster):
     """Acknowledged means in the log of two of them."""
     client = cluster[0].client()
@@ -213,6 +219,7 @@ def test_all_die_and_come_back(cluster):
 
 # -- SIGSTOP --------------------------------------------------------------------------------------
 
+@in_databases()
 def test_a_node_freezes_under_load(cluster):
     with Load(cluster, writers=[0, 1], readers=[1, 0]) as load:
         cluster.freeze(2)
@@ -231,6 +238,7 @@ def test_a_node_freezes_under_load(cluster):
     cluster.start(0)
 
 
+@in_databases()
 def test_blind_commands_go_round_a_node_that_froze(cluster):
     """Long before it is declared down."""
     keys = [f"k{number}" for number in range(60)]
@@ -252,28 +260,31 @@ def test_blind_commands_go_round_a_node_that_froze(cluster):
         assert node.client().mget(keys) == [None] * 40 + [b"newer"] * 2 + [b"new"] * 18
 
 
-@pytest.mark.parametrize("command", [["GETSET", "old"], ["APPEND", "old"], ["SETRANGE", "0", "old"],
-                                     ["SET", "old"]], ids=lambda words: words[0])
-def test_what_a_frozen_node_finds_when_it_wakes_up_is_too_late(cluster, command):
-    """Its client was told that the outcome is unknown, and somebody has written since."""
-    key, client = master_key(cluster, 2), cluster[0].client()
-    client.set(key, "first")
+@in_databases()
+def test_what_a_frozen_node_finds_when_it_wakes_up_is_too_late(cluster):
+    """Its clients have got their answers without it, and somebody has written since."""
+    tag, client = master_key(cluster, 2), cluster[0].client()
+    commands = [[name, b"{%b}%b" % (tag, name), *words] for name, *words in (
+        [b"GETSET", b"old"], [b"APPEND", b"old"], [b"SETRANGE", b"0", b"old"], [b"SET", b"old"])]
+    keys, links = [command[1] for command in commands], [cluster[0].link() for _ in commands]
+    for key in keys:
+        client.set(key, "first")
     cluster.freeze(2)
-    try:
-        client.execute_command(command[0], key, *command[1:])
-    except redis.ResponseError as error:
-        assert str(error).startswith("TIMEOUT the outcome")
+    for link, command in zip(links, commands):
+        link.send([command])
+    for link in links:
+        assert not (reply := link.reply()).startswith(b"-") or reply.startswith(b"-TIMEOUT the outcome")
     cluster.wait_for_loss(2)
-    assert client.set(key, "new")
+    assert all(client.set(key, "new") for key in keys)
     cluster.thaw(2)
     cluster.wait_for("ok")
     # What follows goes the way of the old frames, so it has been through when this is answered.
-    assert client.execute_command("STRLEN", key) == 3
-    assert eventually(lambda: client.append(key, "er") == 5)
+    assert [(client.strlen(key), client.append(key, "er")) for key in keys] == [(3, 5)] * len(keys)
     for node in cluster.nodes:
-        assert node.client().get(key) == b"newer"
+        assert [node.client().get(key) for key in keys] == [b"newer"] * len(keys)
 
 
+@in_databases()
 def test_clients_of_the_frozen_node_itself(cluster):
     """Their commands are answered when it goes on, and they see what was written meanwhile."""
     frozen, other = cluster[2].client(), cluster[0].client()

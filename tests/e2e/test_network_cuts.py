@@ -4,6 +4,8 @@
     minority   refuses, reads nothing and takes nothing, since nobody is there to stand in; at level ONE it
                takes writes and hands them over afterwards
     healed     everybody has everything that was acknowledged on either side
+
+In a whole database node 2, which most tests cut off, is the leader.
 """
 
 import contextlib
@@ -14,7 +16,8 @@ import time
 import pytest
 import redis
 
-from tests.e2e.cluster import Cluster, seen_by
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, seen_by
+from tests.e2e.conftest import in_databases
 from tests.e2e.load import Load
 from tests.e2e.network import Network, why_not
 from tests.e2e.server import eventually
@@ -26,7 +29,8 @@ pytestmark = [pytest.mark.slow, pytest.mark.skipif(missing is not None, reason=s
 
 @contextlib.contextmanager
 def running(folder, *options, nodes=3):
-    with Network(nodes) as network, Cluster(folder, *options, nodes=nodes, network=network) as cluster:
+    with (Network(nodes) as network,
+          Cluster(folder, *options, *FEW_PARTITIONS, nodes=nodes, network=network) as cluster):
         yield cluster
 
 
@@ -52,17 +56,19 @@ def whole(cluster):
 
 
 @pytest.fixture
-def strict(strict_nodes):
+def strict(strict_nodes, placement):
     whole(strict_nodes)
     strict_nodes.flush()
+    strict_nodes.use_database(strict_nodes.whole_database_of(2) if placement == "whole" else 0)
     yield strict_nodes
     whole(strict_nodes)
 
 
 @pytest.fixture
-def sloppy(sloppy_nodes):
+def sloppy(sloppy_nodes, placement):
     whole(sloppy_nodes)
     sloppy_nodes.flush()
+    sloppy_nodes.use_database(sloppy_nodes.whole_database_of(2) if placement == "whole" else 0)
     yield sloppy_nodes
     whole(sloppy_nodes)
 
@@ -101,7 +107,8 @@ def assert_unharmed(cluster, load):
 
 # -- the majority ---------------------------------------------------------------------------------
 
-@pytest.mark.parametrize("how", ["vanish", "unplugged"])
+@pytest.mark.parametrize("how, placement", [
+    ("vanish", "spread"), ("unplugged", "spread"), ("vanish", "whole")], indirect=["placement"])
 def test_one_of_three_is_cut_off_under_load(strict, how):
     with Load(strict, writers=[0, 1], readers=[1, 0]) as load:
         strict.network.isolate(2) if how == "vanish" else strict.network.unplug(2)
@@ -114,10 +121,11 @@ def test_one_of_three_is_cut_off_under_load(strict, how):
     assert_unharmed(strict, load)
 
 
+@in_databases()
 def test_packets_of_one_direction_between_two_vanish(strict):
     """Both reach the third, so nobody is down, and yet two cannot work with each other."""
     with Load(strict, writers=[0, 1, 2], readers=[0, 1, 2]) as load:
-        strict.network.cut([0], [1], both_ways=False)
+        strict.network.cut([0], [2], both_ways=False)
         load.go_on(300)
         for node in strict.nodes:
             with node.client() as client:
@@ -131,8 +139,9 @@ def test_packets_of_one_direction_between_two_vanish(strict):
 
 # -- a minority --------------------------------------------------------------------
 
-@pytest.mark.parametrize("kind", ["strict", "sloppy"])
-def test_a_minority_takes_nothing_and_shows_nothing(kind, request):
+@pytest.mark.parametrize("kind, placement", [
+    ("strict", "spread"), ("sloppy", "spread"), ("sloppy", "whole")], indirect=["placement"])
+def test_a_minority_takes_nothing_and_shows_nothing(kind, placement, request):
     strict = request.getfixturevalue(kind)
     inside, outside = strict[2].client(), strict[0].client()
     keys = [f"k{number}" for number in range(20)]
@@ -181,6 +190,7 @@ def test_at_level_one_a_minority_takes_writes_and_hands_them_over(sloppy):
     same_everywhere(sloppy, values | {b"common": b"inside"})  # the later one
 
 
+@in_databases()
 def test_a_delete_on_one_side_stays(sloppy):
     inside, outside = sloppy[2].client(), sloppy[0].client()
     keys = [f"k{number}" for number in range(30)]

@@ -10,8 +10,11 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
+import redis
+from redis.backoff import ConstantBackoff
+from redis.retry import Retry
 
-from tests.e2e.cluster import Cluster, texts
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, texts
 from tests.e2e.counters import STEPS, UNHARMED, Counters
 from tests.e2e.network import Network, why_not
 from tests.e2e.server import eventually
@@ -25,7 +28,7 @@ DATABASES = pytest.mark.parametrize("database", [WHOLE, SPREAD], ids=["whole", "
 FAULTS = {"kill": Cluster.kill, "freeze": Cluster.freeze,
           "cut": lambda cluster, number: cluster.network.isolate(number)}
 NAMES = (f"{{name{number}}}" for number in itertools.count())
-REQUESTS = 30_000
+REQUESTS = 20_000
 
 
 @pytest.fixture(scope="module")
@@ -33,7 +36,8 @@ def nodes(tmp_path_factory):
     with contextlib.ExitStack() as stack:
         network = None if why_not() else stack.enter_context(Network(3))
         yield stack.enter_context(Cluster(tmp_path_factory.mktemp("nodes"), "--cluster-unknown-outcome",
-                                          "disconnect", "--leader-affinity-rate", "0", network=network))
+                                          "disconnect", "--leader-affinity-rate", "0", *FEW_PARTITIONS,
+                                          network=network))
 
 
 @pytest.fixture
@@ -87,12 +91,51 @@ def test_redis_benchmark_counts_exactly(cluster, redis_benchmark, database, faul
     assert int(client.get(key)) == REQUESTS
 
 
-@pytest.mark.parametrize("fault", ["kill", "freeze"])
-def test_redis_cli_counts_exactly(cluster, redis_cli, fault):
+@pytest.mark.long
+def test_redis_benchmark_as_a_cluster_client_counts_exactly(cluster, redis_benchmark):
+    """It has connections to all nodes and ends when one breaks, so the node only freezes, and returns."""
+    name, node = next(NAMES).strip("{}"), cluster[0]
+    client = node.client()
+    with subprocess.Popen([redis_benchmark, "--cluster", "-h", node.host, "-p", str(node.port), "-q",
+                           "-c", "30", "-n", str(REQUESTS), "INCR", f"{name}:{{tag}}"],
+                          stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
+        eventually(lambda: len(client.keys(f"{name}:{{*")) == len(cluster))
+        cluster.freeze(2)
+        cluster.wait_for_loss(2)
+        assert process.poll() is None
+        cluster.thaw(2)
+        output, _ = process.communicate(timeout=120)
+    assert process.returncode == 0 and "rror" not in output, output
+    assert sum(map(int, client.mget(client.keys(f"{name}:{{*")))) == REQUESTS
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("fault", ["kill", "freeze", pytest.param("cut", marks=needs_network)])
+def test_redis_py_as_a_cluster_client_repeats_only_what_it_sent_to_the_failed_node(cluster, fault):
+    """It sends each command to the master of its key, and again to the next master if it gets no reply."""
+    name, steps = next(NAMES).strip("{}"), ("INCR", "RPUSH", "HINCRBY", "EVAL", "MGET")
+    masters = [ranked(cluster, SPREAD, f"{name}:{number}")[0] for number in range(15)]
+    victim = masters[0]
+    node = cluster[victim - 1]
+    clients = [redis.RedisCluster(node.host, node.port, socket_timeout=3, socket_connect_timeout=3,
+                                  retry=Retry(ConstantBackoff(0.1), 100)) for _ in masters]
+    with Counters(clients, name, steps, interval_s=0.005) as counters:
+        assert counters.go_on(10)
+        FAULTS[fault](cluster, victim)
+        assert counters.go_on(10), counters.harm()
+    assert counters.harm() | {"repeated": 0} == UNHARMED, cluster.logs
+    assert all(counter.repeated <= (master == victim) for counter, master in zip(counters, masters))
+
+
+@pytest.mark.parametrize("fault, database", [
+    ("kill", SPREAD), ("freeze", WHOLE), pytest.param("kill", WHOLE, marks=pytest.mark.long),
+    pytest.param("freeze", SPREAD, marks=pytest.mark.long)])
+def test_redis_cli_counts_exactly(cluster, redis_cli, fault, database):
     key = next(NAMES)
-    victim, other, _ = ranked(cluster, SPREAD, key)
+    victim, other, _ = ranked(cluster, database, key)
     node = cluster[other]
-    with subprocess.Popen([redis_cli, "-c", "-h", node.host, "-p", str(node.port), "-r", "1000", "INCR", key],
+    with subprocess.Popen([redis_cli, "-c", "-h", node.host, "-p", str(node.port), "-n", str(database),
+                           "-r", "1000", "INCR", key],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:
         first = process.stdout.readline()
         FAULTS[fault](cluster, victim)

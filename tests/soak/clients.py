@@ -35,7 +35,8 @@ HELD = {
 
 
 class Client(threading.Thread):
-    """`strict`: reads are judged while faults go on, which only a strict quorum stands."""
+    """`strict`: reads are judged while faults go on, which only a strict quorum stands. It works in the
+    database of its `history`."""
 
     def __init__(self, number, nodes, history, seed, strict, pause_s):
         super().__init__(daemon=True, name=f"client {number}")
@@ -74,7 +75,7 @@ class Client(threading.Thread):
     def redis(self):
         if self.node not in self.connections:
             self.connections[self.node] = self.nodes[self.node].client(
-                socket_timeout=TIMEOUT_S, socket_connect_timeout=TIMEOUT_S)
+                db=self.history.database, socket_timeout=TIMEOUT_S, socket_connect_timeout=TIMEOUT_S)
         return self.connections[self.node]
 
     def move(self):
@@ -94,7 +95,8 @@ class Client(threading.Thread):
         self.write(self.draw_value(), lambda key, value: self.redis.set(key, value))
 
     def delete(self):
-        self.write(None, lambda key, _: self.redis.execute_command("KV.DEL", key))
+        command = "DEL" if self.history.is_one_order else "KV.DEL"
+        self.write(None, lambda key, _: self.redis.execute_command(command, key))
 
     def write(self, value, command):
         key = self.draw_key()
@@ -112,6 +114,8 @@ class Client(threading.Thread):
         if self.strict:
             with self.history.lock:
                 self.history.blame(key, self.history.register(key).fault(value, began))
+                if self.history.is_one_order:
+                    self.history.register(key).shown(value, time.monotonic())
 
     def add_to_cart(self):
         place, item = self.random.randrange(CARTS), self.draw_value()

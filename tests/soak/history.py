@@ -10,6 +10,7 @@ a minute later, when its client is gone). A read of value V from write W is wron
 nil is a value like any other, of the deletes and of the time before the first write; so what was
 deleted and comes back is an overwritten value. That is as much as a quorum store promises: it is not
 linearizable, two writes at the same time have no order, and a read during a write may see either.
+A whole database with a strict quorum promises more: a write has taken effect when a read has shown it.
 
 Carts: a client reads all siblings with their context, adds an item of its own to their union and writes
 that with the context. Whatever happens meanwhile, an item that was acknowledged is in the union of the
@@ -53,9 +54,14 @@ class Register:
         return write
 
     def end(self, write, now):
-        write.end = now
+        write.end = min(write.end, now)
         self.answered.append(now)
         self.newest.append(max(write.begin, self.newest[-1] if self.newest else -1.0))
+
+    def shown(self, value, now):
+        """A read has shown this value, so its write is over. Nothing tells which delete a nil is of."""
+        if value in self.writes and self.writes[value].end == FOREVER:
+            self.end(self.writes[value], now)
 
     def fault(self, value, began):
         """What is wrong with a read that began then, or None."""
@@ -100,9 +106,11 @@ class Counter:
 
 
 class History:
-    """Of all clients; `faults` are sentences."""
+    """Of all clients of one database; `faults` are sentences. With `is_one_order`, a value that one read has
+    shown counts as answered for all later reads, so no read may go back behind it."""
 
-    def __init__(self):
+    def __init__(self, database=0, is_one_order=False):
+        self.database, self.is_one_order = database, is_one_order
         self.lock = threading.Lock()
         self.registers, self.carts, self.bags, self.counters = {}, {}, {}, {}
         self.faults = []
@@ -119,4 +127,4 @@ class History:
 
     def blame(self, key, fault):
         if fault is not None:
-            self.faults.append(f"{key}: {fault}")
+            self.faults.append(f"database {self.database}, {key}: {fault}")

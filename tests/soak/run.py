@@ -8,6 +8,7 @@ a seed makes a run alike, not the same. At the end everything is healed, and the
 watch.py): every node answers every key alike and rightly, each replica has it itself, items of carts are
 all there, no node died by itself or logged a bug, memory and file descriptors stayed in bounds.
 Transactions, scripts and locks were strictly serializable (banks.py), with either kind of quorum.
+Half of the clients work in the spread database 0, and the others in the whole database 1.
 
 The quorum is strict in runs with an even seed, and every read is judged at once. With a sloppy one (odd
 seeds) sides that are cut off go on by themselves, so only what is found at the end is judged.
@@ -33,8 +34,9 @@ from tests.soak.faults import Faults
 from tests.soak.history import History
 from tests.soak.watch import Watch
 
-CLIENTS, BANK_CLIENTS = 6, 4
-PAUSE_S, BANK_PAUSE_S = 0.004, 0.02
+SPREAD, WHOLE = 0, 1
+CLIENTS, BANK_CLIENTS = 5, 4           # the first for each database
+PAUSE_S, BANK_PAUSE_S = 0.006, 0.02
 FAULTS_SHOWN = 20
 
 
@@ -55,7 +57,7 @@ def main(arguments=None):
     sys.exit(1 if faults else 0)
 
 
-def soak(seconds, seed, nodes=3, level="QUORUM", keep=False):
+def soak(seconds, seed, nodes=3, level="QUORUM", keep=False, directives=()):
     """What is wrong, in sentences."""
     began = time.monotonic()
 
@@ -72,7 +74,7 @@ def soak(seconds, seed, nodes=3, level="QUORUM", keep=False):
             network = None if reason else running.enter_context(Network(nodes + 1))
             cluster = running.enter_context(Cluster(
                 folder, "--sloppy-quorum", "no" if strict else "yes", "--read-consistency", level,
-                "--write-consistency", level, nodes=nodes, network=network))
+                "--write-consistency", level, *directives, nodes=nodes, network=network))
             return run(cluster, seconds, seed, strict, say)
     finally:
         if not keep:
@@ -80,8 +82,10 @@ def soak(seconds, seed, nodes=3, level="QUORUM", keep=False):
 
 
 def run(cluster, seconds, seed, strict, say):
-    history, banks, watch = History(), Banks(), Watch(cluster)
-    clients = [Client(number, cluster.nodes, history, seed, strict, PAUSE_S) for number in range(CLIENTS)]
+    histories = History(SPREAD), History(WHOLE, is_one_order=strict)
+    banks, watch = Banks(), Watch(cluster)
+    clients = [Client(number, cluster.nodes, histories[number % 2], seed, strict, PAUSE_S)
+               for number in range(2 * CLIENTS)]
     clients += [BankClient(number, cluster.nodes, banks, seed, strict, BANK_PAUSE_S)
                 for number in range(BANK_CLIENTS)]
     for thread in (*clients, watch):
@@ -95,12 +99,14 @@ def run(cluster, seconds, seed, strict, say):
         for thread in (*clients, watch):
             thread.join(60)
     faults.settle()
-    say(f"{history.operations} commands, {history.errors} errors; faults {faults.done}; at most "
-        f"{max(watch.rss_bytes) >> 20} MB and {max(watch.descriptors)} descriptors a node")
+    say(f"faults {faults.done}; at most {max(watch.rss_bytes) >> 20} MB and {max(watch.descriptors)} "
+        "descriptors a node")
     say(banks.summary())
-    judge(cluster, history)
+    for history in histories:
+        say(f"database {history.database}: {history.operations} commands, {history.errors} errors")
+        judge(cluster, history)
     banks.judge(cluster[0])
-    return (history.faults + banks.faults + watch.faults()
+    return ([fault for history in histories for fault in history.faults] + banks.faults + watch.faults()
             + [f"{client.name} crashed: {client.crash!r}" for client in clients if client.crash])
 
 
@@ -108,7 +114,7 @@ def judge(cluster, history):
     """What every node finds now, and then what each has itself."""
     began = time.monotonic()
     for number, node in enumerate(cluster.nodes):
-        with node.client() as client:
+        with node.client(db=history.database) as client:
             for key, register in history.registers.items():
                 value = eventually(lambda client=client, key=key: answered(client.get, key))[0]
                 history.blame(f"{key} at node {number}", register.fault(value, began))
@@ -126,14 +132,15 @@ def judge(cluster, history):
     try:
         eventually(lambda: not differing(cluster, history), 60)
     except AssertionError:
-        history.faults += [f"{key}: replicas differ" for key in differing(cluster, history)]
+        for key in differing(cluster, history):
+            history.blame(key, "replicas differ")
 
 
 def differing(cluster, history):
     """Keys of which the nodes have different versions themselves (with three nodes all are replicas)."""
     seen = {}
     for node in cluster.nodes:
-        with node.client() as client:
+        with node.client(db=history.database) as client:
             client.execute_command("KV.CONSISTENCY", "READ", "ONE")
             for key in [*history.registers, *history.carts]:
                 seen.setdefault(key, set()).add(repr(client.execute_command("KV.GET", key)[1]))

@@ -27,6 +27,15 @@ def test_what_was_overwritten():
     assert register.fault(b"2", 5.0) is None
 
 
+def test_in_one_order_no_read_goes_back_behind_what_another_has_shown():
+    register = Register()
+    register.end(register.begin(b"old", 1.0), 2.0)
+    register.begin(b"new", 3.0)
+    register.shown(b"new", 4.0)
+    assert register.fault(b"old", 3.5) is None and register.fault(b"new", 5.0) is None
+    assert "overwritten" in register.fault(b"old", 5.0)
+
+
 def test_writes_at_the_same_time_have_no_order():
     register = Register()
     first, second = register.begin(b"1", 1.0), register.begin(b"2", 1.5)

@@ -4,24 +4,27 @@ import random
 
 import pytest
 
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
+from tests.e2e.conftest import forking
 from tests.e2e.server import eventually
 from tests.sim.history import OK
 from tests.sim.transactions.workload import Workload
 from tests.soak.banks import Banks, Call
 from tests.soak.run import soak
 
+__all__ = ["forking"]
 pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("seed", [18, 7], ids=["strict", "sloppy"])
 def test_nothing_is_wrong_after_a_few_faults(seed):
-    assert soak(8, seed) == []
+    assert soak(8, seed, directives=FEW_PARTITIONS) == []
 
 
 def test_what_one_replica_says_is_found_to_be_too_little():
     """W=1 and R=1 promise nothing, and the judge must notice."""
-    assert any("overwritten" in fault or "gone" in fault for fault in soak(6, seed=18, level="ONE"))
+    faults = soak(6, seed=18, level="ONE", directives=FEW_PARTITIONS)
+    assert any("overwritten" in fault or "gone" in fault for fault in faults)
 
 
 def test_a_transfer_that_only_a_dead_node_has_is_missed_in_its_bank(tmp_path):
@@ -33,7 +36,8 @@ def test_a_transfer_that_only_a_dead_node_has_is_missed_in_its_bank(tmp_path):
             workload.transfer(call)
         return call.bank.operations[-1].result == OK
 
-    with Cluster(tmp_path, "--read-consistency", "ONE", "--write-consistency", "ONE") as cluster:
+    with Cluster(tmp_path, "--read-consistency", "ONE", "--write-consistency", "ONE",
+                 *FEW_PARTITIONS) as cluster:
         cluster.kill(1)
         cluster.kill(2)
         eventually(lambda: transfer_at(cluster[0]))

@@ -75,10 +75,9 @@ def test_celery(doors, jobs, celery_worker):
 
 @pytest.mark.parametrize("doors", ["a node dies midway"], indirect=True)
 def test_celery_while_a_node_dies(doors, jobs, celery_worker):
-    """It runs all of their commands, but neither side is connected to it. Celery takes a task off its list
-    before it notes that it has it: one that is between the two when a Redis dies is lost, and so here."""
+    """It runs all of their commands, but neither side is connected to it, so no task is lost."""
     before = [jobs.add.delay(number, number) for number in range(100)]
     doors.victim.kill()
     after = [jobs.add.delay(number, number) for number in range(100)]
-    assert [result.get(timeout=WAIT_S) for result in after] == [2 * number for number in range(100)]
-    assert sum(result.ready() for result in before) >= 99
+    for results in (after, before):
+        assert [result.get(timeout=WAIT_S) for result in results] == [2 * number for number in range(100)]

@@ -14,7 +14,7 @@ import time
 import pytest
 import redis
 
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.load import Load
 from tests.e2e.server import ROOT, eventually
 
@@ -70,7 +70,7 @@ def clock(tmp_path):
 
 @pytest.fixture
 def cluster(tmp_path, clock):
-    with Cluster(tmp_path, start=False) as made:
+    with Cluster(tmp_path, *FEW_PARTITIONS, start=False) as made:
         for number, node in enumerate(made.nodes):
             node.start(wait=False, env=clock.environment if number == 2 else None)
         for node in made.nodes:
@@ -128,7 +128,7 @@ def test_it_starts_with_a_wrong_clock(cluster, clock, shift_ms):
     assert_unharmed(cluster, load)
 
 
-@pytest.mark.parametrize("shift_ms", [HOUR_MS, -HOUR_MS])
+@pytest.mark.parametrize("shift_ms", [HOUR_MS, pytest.param(-HOUR_MS, marks=pytest.mark.long)])
 def test_it_is_alone_with_a_wrong_clock_at_first(cluster, clock, shift_ms):
     """All were restarted; who was up first had a client before it had company."""
     cluster[0].client().set("before", "1")

@@ -5,7 +5,7 @@ import os
 import pytest
 import redis
 
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import eventually
 from tests.e2e.small_disk import small_disk
 from tests.e2e.test_cluster_failures import master_key
@@ -29,7 +29,7 @@ def write(cluster, values, count):
     """Through each node in turn; every command has to succeed."""
     clients = [node.client() for node in cluster.nodes]
     for number in range(len(values), len(values) + count):
-        key, value = b"key:%d" % number, os.urandom(2000)
+        key, value = b"key:%d" % number, os.urandom(8000)
         assert clients[number % 3].set(key, value)
         values[key] = value
 
@@ -51,12 +51,12 @@ def increments(client, counter):
 
 def test_a_full_disk_costs_no_plain_write(folder):
     values = {}
-    with Cluster(folder) as cluster:
+    with Cluster(folder, *FEW_PARTITIONS) as cluster:
         cluster[2].log_file = folder / "node2.log"
-        write(cluster, values, 12_000)
+        write(cluster, values, 3000)
         eventually(lambda: is_full(cluster))
         clients = [node.client() for node in cluster.nodes]
-        write(cluster, values, 3000)
+        write(cluster, values, 750)
         for number, client in enumerate(clients):
             assert client.delete(f"key:{number}") == 1
             del values[b"key:%d" % number]

@@ -131,7 +131,7 @@ def test_an_exec_that_is_refused_before_the_founding_ends_its_transaction(tmp_pa
                 client.execute_command("DISCARD")
 
 
-@pytest.mark.parametrize(("nodes", "holder"), [(3, 0), (5, 3)])
+@pytest.mark.parametrize(("nodes", "holder"), [(3, 0), pytest.param(5, 3, marks=pytest.mark.long)])
 def test_a_single_node_becomes_a_cluster(tmp_path, nodes, holder):
     with Cluster(tmp_path, "--cluster-partitions", "32", nodes=nodes, start=False) as cluster:
         with alone(cluster[holder]) as single:

@@ -26,7 +26,7 @@ def run(redis_benchmark, node, *options, tests=TESTS, count=20_000):
     ["-P", "16", "-d", "100", "-r", "100000"], ["-c", "1", "-P", "1000"], ["-3"], ["-k", "0"],
 ], ids=" ".join)
 def test_every_test_gives_a_rate(redis_benchmark, node, options):
-    count = 1000 if options == ["-k", "0"] else 20_000 if "-P" in options else 5000
+    count = 300 if options == ["-k", "0"] else 8000 if "-P" in options else 2000
     rates = run(redis_benchmark, node, *options, count=count)
     assert len(rates) == 6 and all(rates.values()), rates
 

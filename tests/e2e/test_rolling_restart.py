@@ -9,7 +9,7 @@ import pytest
 import redis
 
 from tests.e2e import forking
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import ROOT, eventually
 
 pytestmark = pytest.mark.slow
@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("rolling")) as cluster:
+    with Cluster(tmp_path_factory.mktemp("rolling"), *FEW_PARTITIONS) as cluster:
         yield cluster
 
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 import redis
 
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.server import eventually
 from tests.sim.linear import is_linearizable
 
@@ -21,7 +21,7 @@ SAFE = ("nothing was done", "CLUSTERDOWN")
 
 @pytest.fixture(scope="module")
 def cluster(tmp_path_factory):
-    with Cluster(tmp_path_factory.mktemp("serial")) as cluster:
+    with Cluster(tmp_path_factory.mktemp("serial"), *FEW_PARTITIONS) as cluster:
         yield cluster
 
 

@@ -11,7 +11,7 @@ import pytest
 import redis
 
 from tests.e2e.certificates import make_certificates, needs_openssl, renew, tls_options
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.conftest import tool
 from tests.e2e.server import ROOT, Node, eventually
 
@@ -130,7 +130,8 @@ def test_what_the_start_says(tmp_path, options, said):
 @pytest.fixture(scope="module")
 def tls_cluster(tmp_path_factory):
     folder = make_certificates(tmp_path_factory.mktemp("certificates"))
-    with Cluster(tmp_path_factory.mktemp("cluster"), "--tls-cluster", "yes", *tls_options(folder)) as cluster:
+    with Cluster(tmp_path_factory.mktemp("cluster"), "--tls-cluster", "yes", *tls_options(folder),
+                 *FEW_PARTITIONS) as cluster:
         cluster.certificates = folder
         yield cluster
 

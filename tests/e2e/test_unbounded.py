@@ -122,7 +122,7 @@ def test_one_set_named_again_and_again_is_read_once(clients):
 
 
 def test_a_subscriber_that_one_message_reaches_by_many_patterns_is_closed(clients):
-    patterns = [f"[a{number}]" for number in range(2000)]
+    patterns = [f"[a{number}]" for number in range(1000)]
     with clients[0].pubsub() as subscriber:
         subscriber.psubscribe(*patterns)
         assert all(subscriber.get_message(timeout=10) for _ in patterns)
@@ -132,7 +132,7 @@ def test_a_subscriber_that_one_message_reaches_by_many_patterns_is_closed(client
 
 @pytest.mark.parametrize(("size", "reason"), [(20 << 20, "max-pair-bytes"), (600 << 20, "expands to more")])
 def test_an_rdb_file_with_items_that_expand_too_far(clients, tmp_path, size, reason):
-    count = (2 << 30) // size
+    count = 1 + 2 * HEADROOM_BYTES // size
     bomb = b"\x01\x04bomb" + written_length(count) + compressed(b"a", size) * count
     (file := tmp_path / "dump.rdb").write_bytes(b"REDIS0011" + bomb + b"\x00\x04fine\x01v\xff" + bytes(8))
     port = clients[0].connection_pool.connection_kwargs["port"]

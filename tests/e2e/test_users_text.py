@@ -8,7 +8,7 @@ import urllib.request
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.two_servers import free_port
 
 HOSTILE = b"\xff\x1b[2J\r\nrole:slave,a=b\x07[/x]\"\xc2\x9b\xe2\x80\xa8"
@@ -46,7 +46,8 @@ def test_info_metrics_and_log(make_node, tmp_path):
 
 @pytest.mark.slow
 def test_labels_of_a_cluster(tmp_path):
-    with Cluster(tmp_path, "--node-dc", DC, "--cluster-announce-hostname", "a b,c=d") as cluster:
+    with Cluster(tmp_path, "--node-dc", DC, "--cluster-announce-hostname", "a b,c=d",
+                 *FEW_PARTITIONS) as cluster:
         at = "--at", f"127.0.0.1:{cluster[0].port}"
         for words in (("status",), ("where", HOSTILE), ("cluster", "status")):
             assert DC in resp_kv(*words, *at)

@@ -2,13 +2,13 @@
 
 import pytest
 
-from tests.e2e.cluster import Cluster, accepted
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted
 from tests.e2e.server import eventually
 
 
 @pytest.mark.parametrize("fault", ["kill", "freeze"])
 def test_the_two_remaining_nodes_count(tmp_path, fault):
-    with Cluster(tmp_path) as cluster:
+    with Cluster(tmp_path, *FEW_PARTITIONS) as cluster:
         client = cluster[0].client(single_connection_client=True)
         for number in range(500):
             client.set(f"key:{number}", number)

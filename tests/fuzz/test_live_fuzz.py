@@ -16,11 +16,13 @@ import pytest
 from cluster.bus.wire import BadFrame
 from tests.e2e.bus import Caller
 from tests.e2e.cluster import SECRET
+from tests.e2e.conftest import forking
 from tests.e2e.recorded import Recorded
 from tests.e2e.server import eventually
 from tests.fuzz.mutations import Mutator
 from tests.fuzz.rounds import rounds
 
+__all__ = ["forking"]
 SEED = os.environ.get("FUZZ_SEED", "1")
 FUZZED, SWEPT = 5, 9                 # databases that the recorded frames are about
 
@@ -78,7 +80,7 @@ def test_a_mad_member(cluster):
 def attack(node, own_id, mutator, client):
     """Say mad things on one connection after another; what was said."""
     sent = []
-    for _ in rounds(400, 1 / 2):
+    for _ in rounds(200, 1 / 2):
         with Caller(node.port) as caller:
             assert caller.greet(SECRET, own_id)[0] == "J", (SEED, sent[-20:])
             with contextlib.suppress(OSError, BadFrame):

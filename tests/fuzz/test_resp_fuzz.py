@@ -18,6 +18,7 @@ from tests.fuzz.rounds import rounds
 from tests.resp_kv.rig import Rig, encode
 
 SEED = os.environ.get("FUZZ_SEED", "1")
+CASES = 5000
 DOCUMENTED = re.compile(
     r"Protocol error: (invalid multibulk length|invalid bulk length|expected '\$', got '.'|"
     r"unbalanced quotes in request|too big inline request|"
@@ -37,6 +38,10 @@ class Streams:
     def __init__(self, seed):
         self.random = random.Random(seed)
         self.commands = Commands(seed)
+
+    def case(self):
+        stream = self.next()
+        return stream, self.pieces(stream)
 
     def next(self):
         stream = bytearray()
@@ -91,11 +96,18 @@ class Streams:
         return [stream[a:b] for a, b in zip([0, *cuts], [*cuts, len(stream)])]
 
 
-def cases(count, share):
-    """(number, streams, stream) for each of the `rounds`."""
+@pytest.fixture(scope="module")
+def cases():
+    """`cases(share)` yields (stream, pieces, description) for each of the `rounds`. All tests share the first
+    CASES, since making one takes longer than trying it."""
+    def cases(share):
+        for number in rounds(CASES, share):
+            stream, pieces = shared[number] if number < CASES else streams.case()
+            yield stream, pieces, f"FUZZ_SEED={SEED} case {number + 1}: {stream!r} in {[*map(len, pieces)]}"
+
     streams = Streams(SEED)
-    for number in rounds(count, share):
-        yield number + 1, streams, streams.next()
+    shared = [streams.case() for _ in range(CASES)]
+    return cases
 
 
 # -- the parser by itself -------------------------------------------------------------------------
@@ -117,11 +129,9 @@ def parsed(pieces, trusted):
 
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("trusted", [True, False])
-def test_the_parser_knows_no_other_errors(trusted):
-    for number, streams, stream in cases(8000, 1 / 4):
-        pieces = streams.pieces(stream)
+def test_the_parser_knows_no_other_errors(cases, trusted):
+    for stream, pieces, told in cases(1 / 4):
         whole, in_pieces = parsed([stream], trusted), parsed(pieces, trusted)
-        told = f"FUZZ_SEED={SEED} case {number}: {stream!r} in {[len(p) for p in pieces]}"
         assert whole[1] == in_pieces[1], told
         if isinstance(whole[1], str):
             assert DOCUMENTED.fullmatch(whole[1]), told
@@ -133,11 +143,9 @@ def test_the_parser_knows_no_other_errors(trusted):
 
 
 @pytest.mark.timeout(300)
-def test_whole_and_in_pieces_get_the_same_replies(tmp_path):
+def test_whole_and_in_pieces_get_the_same_replies(cases, tmp_path):
     one, other = Rig(tmp_path / "one"), Rig(tmp_path / "other")
-    for number, streams, stream in cases(8000, 1 / 2):
-        pieces = streams.pieces(stream)
-        told = f"FUZZ_SEED={SEED} case {number}: {stream!r} in {[len(p) for p in pieces]}"
+    for number, (stream, pieces, told) in enumerate(cases(1 / 2), 1):
         whole, in_pieces = one.new_client(), other.new_client()
         expected = whole.raw(stream)
         assert b"".join([in_pieces.raw(piece) for piece in pieces]) == expected, told

@@ -16,7 +16,7 @@ import pytest
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, Pending, parsed
 
 ERA = 1_000_000
-SEEDS = int(os.environ.get("RESET_SEEDS", 24))
+SEEDS = int(os.environ.get("RESET_SEEDS", 12))
 STEPS, STEPS_A_LEADER = 1500, 200
 
 

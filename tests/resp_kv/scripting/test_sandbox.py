@@ -83,7 +83,7 @@ def test_memory_has_an_end(rig):
 
 
 FILL = """
-local kept, size = {}, 2 ^ 26
+local kept, size = {}, 2 ^ 22
 while size > 32 do
   local done, text = pcall(string.rep, 'x', size - #kept)
   if done then kept[#kept + 1] = text else size = size / 2 end
@@ -91,8 +91,10 @@ end
 """
 
 
-@pytest.mark.slow
-def test_the_host_gives_nothing_where_there_is_no_memory(rig):
+def test_the_host_gives_nothing_where_there_is_no_memory(rig, monkeypatch):
+    """The limits are lowered, since filling the real ones takes seconds."""
+    monkeypatch.setattr("resp_kv.scripting.lua.MEMORY_BYTES_MAX", 8 << 20)
+    monkeypatch.setattr("resp_kv.scripting.lua.ALL_MEMORY_BYTES_MAX", 24 << 20)
     rig.run("RPUSH", "l", *[b"x" * 1000] * 100)
     for call in ("redis.call('LRANGE', 'l', 0, -1)", "redis.sha1hex('a')", "struct.pack('d', 1)"):
         script = f"{FILL} local got = {call} return {{got, #kept}}"

@@ -170,6 +170,7 @@ class ClusterShell(Events):
         self.membership.stop()
         self.peers.stop()
         self.busy.stop()
+        self.environment.is_stopped = True
         self.environment.walker.stop()
         self.environment.keeper.stop()
 

@@ -57,6 +57,8 @@ cdef class ShellEnvironment(Environment):
         return self.loop.call_later(delay_ms / 1000, self.as_turn, callback)
 
     def as_turn(self, callback):
+        if self.is_stopped:
+            return
         if self.driver is None:
             callback()
             return

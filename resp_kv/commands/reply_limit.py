@@ -71,8 +71,15 @@ def run_within_limit(client: Any, queued: Iterable[tuple[Any, list[bytes]]],
         reply = call(row, args)
         size = reply_bytes(reply, bytes_max)
         left -= size
-        if left < 0 and size > SHORT_REPLY_BYTES and row.name not in REMOVING:
-            reply = (ReplyTooLarge(bytes_max) if "readonly" in row.flags
-                     else ReplyTooLarge(bytes_max, "the command was run, and its writes are done"))
-        replies.append(reply)
+        replies.append((error_beyond_limit(row, size, bytes_max) if left < 0 else None) or reply)
     return replies
+
+
+def error_beyond_limit(row: Any, size: int, bytes_max: int) -> ReplyTooLarge | None:
+    """Return the error that replaces a reply of `size` bytes once its transaction has exceeded the limit, or
+    None if the reply stays. The size is 0 for a read that was not run."""
+    if size and (size <= SHORT_REPLY_BYTES or row.name in REMOVING):
+        return None
+    if "readonly" in row.flags:
+        return ReplyTooLarge(bytes_max)
+    return ReplyTooLarge(bytes_max, "the command was run, and its writes are done")

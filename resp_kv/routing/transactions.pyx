@@ -5,6 +5,9 @@ One that also has commands for other places, such as the client's node, is split
 
 from functools import partial
 
+from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, stored_key
+from cluster.storage.database cimport Database
+from resp_kv.commands.connections.queue cimport Transaction
 from resp_kv.commands.row cimport FLUSH, SCAN, SCRIPT, Command
 from resp_kv.routing.admission cimport check_map, job_of, note_writes, silent, touches_others
 from resp_kv.routing.execute.command_keys cimport are_together
@@ -27,12 +30,14 @@ from resp_kv.routing.split_transaction import SplitTransaction
 cdef object start_transaction(router, client):
     """Start an EXEC, and return what its connection has to do: see Router.start."""
     cdef Pipeline pipeline = client.pipeline
-    transaction = client.transaction
+    cdef Transaction transaction = client.transaction
     if transaction is None or transaction.broken or client.watched is WATCH_REFUSED:
         return LOCAL
     client.reads_one_replica = False
     cdef Job job = job_of(client, pipeline, None, None)
-    job.queued, job.watched, job.is_transaction = list(transaction.queued), dict(client.watched), True
+    job.queued, job.watched, job.is_transaction = transaction.queued, dict(client.watched), True
+    if transaction.has_only_keys and is_for_whole_database(client, job):
+        return join_batch(client, job, transaction, True)
     try:
         db, named = keys_of_transaction(router, job)
         is_split = must_split(job, named, transaction.selects)
@@ -48,15 +53,11 @@ cdef object start_transaction(router, client):
         raise
     if not job.stored:
         return LOCAL
-    if transaction.writes:
-        note_writes(pipeline, job.stored, job.levels.write)
     others = any([touches_others(row, args, job.stored) for row, args in job.queued])
     if not job.watched and db == client.db and may_join(job):
-        if not enqueue(pipeline, job, others, silent(client)):
-            return WAIT
-        count_queued(client, job)
-        end(client)
-        return STARTED
+        return join_batch(client, job, transaction, others)
+    if transaction.writes:
+        note_writes(pipeline, job.stored, job.levels.write)
     pending = (pipeline.reserve_exclusive(silent(client)) if others or db != client.db
                else pipeline.reserve(job.stored, silent(client)))
     if pending is None:
@@ -65,6 +66,30 @@ cdef object start_transaction(router, client):
     client.select(db)
     resolve = partial(count_outcome, job, (<object>pending).resolve)
     router.run(job, resolve if db == job.db else partial(undo_select, job, resolve))
+    return STARTED
+
+
+cdef bint is_for_whole_database(client, Job job) except -1:
+    """Return whether a transaction of commands with keys may join the batch of a whole database. Its first
+    key then stands for all, since they lie together."""
+    cdef int database = (<Database>client.keyspace).database
+    if database < WHOLE or not job.queued or job.watched or client.restricted:
+        return False
+    cdef bytes key = job.queued[0][1][1]
+    if len(key) > KEY_BYTES_MAX:
+        return False
+    job.stored = [stored_key(database, key)]
+    return may_join(job)
+
+
+cdef object join_batch(client, Job job, Transaction transaction, bint others):
+    cdef Pipeline pipeline = client.pipeline
+    if transaction.writes:
+        note_writes(pipeline, job.stored, job.levels.write)
+    if not enqueue(pipeline, job, others, silent(client)):
+        return WAIT
+    count_queued(client, job)
+    end(client)
     return STARTED
 
 

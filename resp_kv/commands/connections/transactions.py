@@ -15,6 +15,7 @@ from functools import partial
 
 from cluster.errors import NeedsDisk
 from cluster.placement.keys import KEY_BYTES_MAX, stored_key, unit_of
+from resp_kv.commands.connections.queue import Transaction
 from resp_kv.commands.limits import set_aside
 from resp_kv.commands.other_nodes import confirm_transaction
 from resp_kv.commands.parsing import integer_or_none
@@ -28,46 +29,9 @@ log = logging.getLogger("resp_kv.transactions")
 
 transaction_command = partial(command, group="transactions")
 
-ARGUMENT_OVERHEAD_BYTES = 48
 WATCHED_AT_ONCE = 1000       # keys between two pauses of WATCH
 # `client.watched` is this very object after a cluster has refused a WATCH: no key is watched, yet EXEC fails.
 WATCH_REFUSED: dict = {}
-
-
-class Transaction:
-    """`queued`: [(row, args), ...]. `broken`: a command could not be queued, EXEC must refuse.
-
-    `bytes` is the memory of the queue, about; client-query-buffer-limit is its maximum.
-    """
-
-    __slots__ = ("queued", "broken", "bytes", "selects")
-
-    def __init__(self):
-        self.queued = []
-        self.broken = False
-        self.bytes = 0
-        self.selects = False         # SELECT is among the queued commands
-
-    @property
-    def writes(self):
-        """Whether any queued command may write."""
-        return any(row.is_write for row, _ in self.queued)
-
-    def queue(self, client, row, args):
-        """One command more. Raises CommandError; over the limit the connection closes as well."""
-        if row.no_multi:
-            row.rejected_calls += 1
-            raise CommandError("ERR Command not allowed inside a transaction")
-        if row.demand is not None and row.demand(args).named:
-            raise CommandError("ERR LEVEL, R, W and TIMEOUT are not possible inside a transaction: it "
-                               "has the levels of its connection (KV.CONSISTENCY)")
-        self.queued.append((row, args))
-        self.selects |= row.name == "select"
-        self.bytes += sum(map(len, args)) + ARGUMENT_OVERHEAD_BYTES * len(args)
-        if self.bytes > client.node.traffic.query_bytes_max:
-            client.close_after_reply()
-            raise CommandError("ERR the queued commands reach the client query buffer limit "
-                               "(directive client-query-buffer-limit), closing the connection")
 
 
 @transaction_command(

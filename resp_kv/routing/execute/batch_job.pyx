@@ -25,7 +25,7 @@ from cluster.versions.parcels cimport reserve
 from libc.stdint cimport int64_t, uint8_t, uint32_t
 from libc.stdlib cimport free
 from libc.string cimport memcmp, memcpy
-from resp_kv.commands.call cimport MUST_WAIT, check_written
+from resp_kv.commands.call cimport MUST_WAIT, SHORT_REPLY_BYTES, check_written
 from resp_kv.commands.index cimport CommandIndex
 from resp_kv.commands.row cimport BLIND, BY_SHA, KEYLESS, ONE_KEY, SCRIPT
 from resp_kv.resp.encoding cimport write_command
@@ -40,7 +40,7 @@ from cluster.bus.wire import BadFrame
 from cluster.errors import NeedsDisk, StoreError
 from cluster.quorum.failure import refusal
 from resp_kv.commands import load
-from resp_kv.commands.reply_limit import check_reply, run_within_limit
+from resp_kv.commands.reply_limit import check_reply, error_beyond_limit
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.messages.reports import UNDONE
 from resp_kv.resp.sizes import is_short
@@ -105,15 +105,26 @@ cdef class BatchJob(Job):
         return Encoded(b"*%d\r\n" % answered + out.start[:out.size])
 
     cdef Py_ssize_t run_reply(self, CommandContext context, Py_ssize_t at) except -1:
-        """Run the command or the transaction that begins at a line. Return the line behind it."""
+        """Run the command or the transaction that begins at a line. Return the line behind it. The
+        replies of a transaction share max-reply-bytes, as `run_within_limit` describes."""
         cdef Py_ssize_t end = at + 1 + self.lines[at].queued, i
         if self.lines[at].row != NULL:
             self.run_command(context, &self.lines[at])
             context.report.command_ended()
             return end
-        queued = [(<Command>self.lines[i].row, self.arguments(&self.lines[i])) for i in range(at + 1, end)]
-        replies = run_within_limit(context, queued, (<object>context).call)
-        context.reply.encode([OK if reply is NO_REPLY else reply for reply in replies])
+        cdef ReplyBuffer out = context.reply
+        cdef Py_ssize_t start = out.size, before, bytes_max = 0
+        cdef Command row
+        out.header(c"*", end - at - 1)
+        for i in range(at + 1, end):
+            row, before = <Command>self.lines[i].row, out.size
+            if not (bytes_max and "readonly" in row.flags):
+                self.run_command(context, &self.lines[i])
+            context.report.command_ended()
+            if not bytes_max and out.size - start > SHORT_REPLY_BYTES:
+                bytes_max = exceeded_limit(context, out.size - start)
+            if bytes_max:
+                replace_reply(out, before, row, bytes_max)
         return end
 
     cdef int run_command(self, CommandContext context, const Line* line) except -1:
@@ -123,6 +134,7 @@ cdef class BatchJob(Job):
         try:
             if row.body == NULL or context.traffic.observed:
                 reply = context.run(row, self.arguments(line))
+                reply = OK if reply is NO_REPLY else reply
                 context.reply.encode(
                     reply if row.is_write or is_short(reply) else check_reply(context, row, reply))
                 return 0
@@ -310,6 +322,21 @@ cdef class BatchJob(Job):
             is_script = line.row != NULL and (<Command>line.row).route == SCRIPT
             write_command(out, scripts().spelled_out(args) if is_script else args)
         return 0
+
+
+cdef Py_ssize_t exceeded_limit(CommandContext context, Py_ssize_t size) except -1:
+    """Return max-reply-bytes if a reply of this size is longer, else 0."""
+    cdef Py_ssize_t bytes_max = context.node.config.get("max-reply-bytes")
+    return bytes_max if size > bytes_max else 0
+
+
+cdef int replace_reply(ReplyBuffer out, Py_ssize_t start, Command row, Py_ssize_t bytes_max) except -1:
+    """Put an error in place of a reply that begins at `start`, beyond its transaction's limit."""
+    error = error_beyond_limit(row, out.size - start, bytes_max)
+    if error is not None:
+        out.truncate(start)
+        out.error(error.text)
+    return 0
 
 
 cdef int add_line(BatchJob job) except -1:

@@ -1,6 +1,6 @@
-import hiredis
 from random import Random
 
+import hiredis
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st

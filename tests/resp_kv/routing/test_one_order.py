@@ -1,4 +1,4 @@
-"""A whole database is one Redis: its commands have one order, and a script runs once. Node 0 is the leader."""
+"""A whole database is one Redis: its commands have one order, and a script runs once. Node 0 leads."""
 
 import pytest
 
@@ -48,7 +48,8 @@ def test_no_write_of_a_pipeline_shows_before_an_earlier_one(nodes, through, firs
 def test_a_follower_shows_no_entry_that_the_leader_could_hide_again(nodes, read):
     warm_up(nodes, "DEL n", 1)
     for _ in range(20):
-        old = [nodes.ask(number, WHOLE, *[read] * 20) for number in range(3)][0]
+        for number in range(3):
+            old = nodes.ask(number, WHOLE, *[read] * 20)
         nodes.wait_ms(STEP_MS)
     nodes.lose_frames(lambda frame: frame.target == 0 or frame[:2] == (0, 2))
     nodes.begin(0, WHOLE, "SET n 12")

@@ -64,7 +64,7 @@ def test_a_sparse_one_is_changed_in_place_as_it_would_be_as_a_whole(rig):
     whole = Registers()
     for number in range(0, 2400, 3):
         elements = [b"%d" % (number + step) for step in range(1 + number % 4)]
-        changed = any([whole.add(element) for element in elements])
+        changed = sum(whole.add(element) for element in elements) > 0
         assert rig.run("PFADD", "k", *elements) == changed
         assert rig.run("GET", "k") == whole.stored(3000)
         assert rig.run("PFCOUNT", "k") == whole.estimate()

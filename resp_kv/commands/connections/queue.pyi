@@ -1,0 +1,11 @@
+from typing import Any
+
+class Transaction:
+    queued: list[tuple[Any, Any]]
+    broken: bool
+    writes: bool
+    selects: bool
+    has_only_keys: bool
+    @property
+    def bytes(self) -> int: ...
+    def queue(self, client: Any, row: Any, args: Any) -> int: ...

@@ -33,7 +33,7 @@ class Monitors:
                 self.show(inner_db, "lua", words)
 
     def show_postponed(self, client, called, is_aborted=False):
-        """Of an aborted transaction only the EXEC is shown. A script that was not postponed has been shown."""
+        """Of an aborted transaction only EXEC is shown. A script that was not postponed has been shown."""
         commands = self.unshown.pop(client, None) or [(0, None, None)] * len(called)
         self.show_sent(client, commands[-1:] if is_aborted else commands, called[:len(commands)])
 

@@ -127,9 +127,10 @@ class Observers:
         client.tracked = tracker is not None
         client.listen()
         self.update()
-        if tracker is not None and self.caching is not None:
-            tracker.reads_weakly |= reads_weakly(client)
+        if self.caching is not None:
             self.caching.look()
+            if tracker is not None:
+                tracker.reads_weakly |= reads_weakly(client)
 
     # -- one command --------------------------------------------------------------------------
 

@@ -91,8 +91,9 @@ class Reports:
     def note_times(self, lines: list[Line], clients: list[Any], commands: list[tuple[Any, Line]]) -> None:
         for line in lines:
             if line[0] == TIME and int(line[1]) < len(commands):
-                row, args = commands[int(line[1])]
-                self.node.note_time_at_leader(row, int(line[2]), args, clients[int(line[1])])
+                (row, args), client = commands[int(line[1])], clients[int(line[1])]
+                if client is not None and row.name != "flushdb":       # which may be a part of a FLUSHALL
+                    self.node.note_time_at_leader(row, int(line[2]), args, client)
 
     def show_postponed(self, lines: list[Line], senders: list[Any], watches: bool, is_aborted: bool) -> None:
         """Show the scripts of a job to MONITOR, each followed by the commands that it has called."""

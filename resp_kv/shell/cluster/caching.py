@@ -10,10 +10,14 @@ stored. A note that no announcement covers within GRACE_MS takes the place of on
     for writes that went through no commit log, or came by repair: no node knows when all readers see them
     for clients that read below a majority: the replica that they ask may get the write last
 
+Writes from before a node began to listen were announced to nobody, though their notes may still come. In a
+whole database every later read sees them, so notes up to the clocks of that moment count as covered.
+
 Nobody knows what a broken or full connection has dropped, so all keys count as changed then.
 A key that expires is changed by nobody. Its replicas tell of that separately (shell/expiry/votes.py).
 
-    L   with CACHED_KIND (relay.py): clients of the sender keep copies of what they read
+    L   with CACHED_KIND (relay.py): clients of the sender keep copies of what they read. The first answer has
+        the clock of its sender as its body, in digits
     B   with CACHED_KIND, key NOTES, body: (hlc:u64 deadline_ms:u64 database:u8 form:u8 size:u32 key)*
                           key ANNOUNCED, body: the same, with the job's stamp as the hlc
                           key ALL: anything may have changed
@@ -55,7 +59,8 @@ class Caching:
         self.covered_before: dict[Name, tuple[int, int]] = {}
         self.unannounced: dict[Name, tuple[int, int]] = {}     # the same of notes, since the last check
         self.unannounced_before: dict[Name, tuple[int, int]] = {}
-        self.has_timer = False
+        self.has_timer = self.was_wanted = False
+        self.began_hlc = 0                 # the latest clock of a node when it heard that this one listens
         relay.caching = observers.caching = self
 
     @property
@@ -68,8 +73,11 @@ class Caching:
         self.observers.others_track = bool(self.listeners())
         self.observers.update()
         self.replica.watch(self.is_wanted or self.observers.others_track)
-        if not self.is_wanted:
+        if self.is_wanted and not self.was_wanted:
+            self.began_hlc = max(self.began_hlc, self.clock.last)
+        elif not self.is_wanted and not self.relay.told & CACHED_KIND:
             self.covered, self.covered_before = {}, {}
+        self.was_wanted = self.is_wanted
 
     def listeners(self) -> list[int]:
         return [member for member, kinds in self.relay.listening.items() if kinds & CACHED_KIND]
@@ -133,8 +141,6 @@ class Caching:
         self.take_announced(changes_in(line, stamp), writer)
 
     def take_announced(self, changes: list[Change], writer: Any) -> None:
-        if not self.is_wanted:
-            return
         if any(form == DATABASE for _, _, _, form, _ in changes):
             self.tracking.flushed()
         for stamp, _, database, form, key in changes:
@@ -173,9 +179,15 @@ class Caching:
             self.covered_before, self.covered = self.covered, {}
 
     def is_covered(self, name: Name, hlc: int, deadline_ms: int) -> bool:
-        """A new deadline leaves the timestamp of a version as it is."""
-        told_hlc, told_deadline_ms = self.covered.get(name) or self.covered_before.get(name, (0, 0))
+        """A flush covers the keys of its database. A new deadline leaves the timestamp of a version alone."""
+        flushed_hlc, _ = self.told_of((name[0], None))
+        if hlc <= max(self.began_hlc, flushed_hlc) and is_whole(name[0]):
+            return True
+        told_hlc, told_deadline_ms = self.told_of(name)
         return hlc < told_hlc or (hlc == told_hlc and told_deadline_ms in (ANY_DEADLINE, deadline_ms))
+
+    def told_of(self, name: Name) -> tuple[int, int]:
+        return self.covered.get(name) or self.covered_before.get(name, (0, 0))
 
     def set_timer(self) -> None:
         if not self.has_timer and (self.unannounced or self.unannounced_before):
@@ -206,8 +218,9 @@ class Caching:
             self.doubted.add(member)
             self.tracking.flushed()
 
-    def confirmed(self, member: int) -> None:
-        """It tells this node of changes from now on."""
+    def confirmed(self, member: int, hlc: int) -> None:
+        """It tells this node of changes from now on. `hlc` is its clock, or 0 if it has done so before."""
+        self.began_hlc = max(self.began_hlc, hlc)
         if member in self.doubted:
             self.doubted.discard(member)
             self.tracking.flushed()

@@ -213,15 +213,18 @@ class Relay:
         if letter == "L" and flags & HEARD:
             self.known_to[member] = flags
             if flags & CACHED_KIND and self.caching is not None:
-                self.caching.confirmed(member)
+                self.caching.confirmed(member, int(message or 0))
         elif letter == "L":
-            self.inform(member, flags & ~self.listening.get(member, 0))
+            new_kinds = flags & ~self.listening.get(member, 0)
+            self.inform(member, new_kinds)
             self.listening[member] = flags
             if member not in self.channels.elsewhere.members:
                 self.send_one(member, COUNT_KIND, ASK, b"")
             self.look_at_caching()
             self.tell_claim(member)        # it may have been no member when it was greeted
-            self.send(member, frame_of("L", flags=flags | HEARD))
+            is_new_cache = new_kinds & CACHED_KIND and self.caching is not None
+            self.send(member, frame_of("L", b"", b"%d" % self.caching.clock.last if is_new_cache else b"",
+                                       flags=flags | HEARD))
         elif flags == CACHED_KIND:
             if self.caching is not None:
                 self.caching.heard(channel, message)

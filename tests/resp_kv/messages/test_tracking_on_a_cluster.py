@@ -98,8 +98,11 @@ def test_client_caching_applies_to_the_next_command(nodes, mode, word, expected,
 
 @pytest.mark.parametrize("flush", ["FLUSHDB", "FLUSHALL"])
 def test_a_flush_is_told_once(nodes, flush):
-    clients = [tracker(nodes, number) for number in range(3)]
-    assert clients[FOLLOWER].pipeline(flush) == [b"OK", [b"invalidate", None]]
+    clients = [tracker(nodes, number, "BCAST") for number in range(3)]
+    early = clients[FOLLOWER].send(flush)
+    for _ in range(5):
+        nodes.pass_ms(10)
+    assert parsed(early + clients[FOLLOWER].output()) == [b"OK", [b"invalidate", None]]
     assert [told(nodes, client) for client in clients] == [[None], [], [None]]
 
 
@@ -231,3 +234,18 @@ def test_an_expiry_is_told_when_the_slowest_clock_has_reached_it(nodes):
     nodes[OTHER].rig.expire_keys()
     assert heard(client) == []
     assert told(nodes, client) == [[b"k"]]
+
+
+@pytest.mark.parametrize("has_tracked", [False, True])
+def test_a_write_from_before_the_tracking_is_not_told(nodes, has_tracked):
+    nodes.clients[LEADER].run("SET", "k", "0")
+    if has_tracked:
+        tracker(nodes, FOLLOWER).run("CLIENT", "TRACKING", "off")
+    deliver, late = nodes.deliver, []
+    nodes.deliver = lambda *frame: late.append(frame) if frame[1] == FOLLOWER else deliver(*frame)
+    assert nodes.clients[LEADER].run_patiently("SET", "k", "1") == b"OK"
+    nodes.deliver = deliver
+    client = tracker(nodes, FOLLOWER, "BCAST")
+    for frame in late:
+        deliver(*frame)
+    assert told(nodes, client) == []

@@ -1,4 +1,4 @@
-"""Writing a message to the listeners of a channel at this node: the part of channels.py that PUBLISH pays for.
+"""Writing a message to the listeners at this node: the part of channels.py that each PUBLISH pays for.
 
 A message is encoded once for each version of the protocol, whatever the number of its listeners.
 """
@@ -7,7 +7,7 @@ from resp_kv.resp.writer cimport ReplyBuffer
 
 
 def deliver(dict by_channel, dict by_pattern, dict fits, bytes channel, bytes message):
-    """Tell the listeners of a plain channel and of the patterns that it fits, and return how many they are."""
+    """Tell the listeners of a plain channel and of the patterns that it fits. Return how many they are."""
     cdef Py_ssize_t told = 0
     cdef dict listeners = by_channel.get(channel)
     if listeners is not None:

@@ -20,6 +20,7 @@ from resp_kv.messages.monitors import SCRIPTS, Monitors, is_shown
 from resp_kv.messages.reports import CHANGED, FLUSHED, READ, REWRITTEN, SHOWN, Reports
 from resp_kv.messages.tracking import Tracking
 
+OVERWRITING = frozenset(("mset", "psetex", "setex"))
 SWEEPING = frozenset(("flushall", "flushdb"))
 MONITORED = b"monitored"                  # the key of an EVENTS_KIND frame of a node with monitors
 WRITES, EVERYTHING = 1, 2                 # as node/traffic.pxd has them
@@ -88,7 +89,8 @@ class Observers:
         else:
             self.node.traffic.observed = WRITES if self.tracking.trackers and not self.is_cluster else 0
         self.is_tracked = bool(self.tracking.trackers or self.others_track)
-        self.observed_in_jobs = EVERYTHING if self.is_tracked or self.monitored_elsewhere else 0
+        self.observed_in_jobs = EVERYTHING if self.monitored_elsewhere else (
+            max(WRITES, self.node.traffic.observed) if self.is_tracked else 0)
         self.expects_reports = bool(self.tracking.trackers or self.monitors.clients)
         self.expiry.keeps_keys = (self.events.wanted and "x" in self.events.chosen) or self.is_tracked
 
@@ -138,8 +140,11 @@ class Observers:
         """What the handler of a row answers: its reply value, or its generator."""
         if self.expiry.has_work and self.expiry.keeps_keys and not self.is_cluster:
             self.expire_keys(EXPIRED_BEFORE_COMMAND)
-        wanted = self.events.wanted or row.is_write
-        places = places_of(client, row, args) if wanted and row.name not in SCRIPTS else ()
+        is_told = row.is_write and self.tells_changes(client)
+        if is_told and not self.events.wanted and always_changes(row, args):
+            return self.run_overwrite(client, row, args)
+        is_wanted = (self.events.wanted or is_told) and row.name not in SCRIPTS
+        places = places_of(client, row, args) if is_wanted else ()
         if row.is_write and row.name not in EACH_MENTION:
             places = list(dict.fromkeys(places))
         before = [self.look(client, place) for place in places]
@@ -162,6 +167,18 @@ class Observers:
         for place, old, new in zip(places, counts, self.count(side_event, client, places)):
             if new > old:
                 self.events.notify("t", side_event, *place)
+        return value
+
+    def run_overwrite(self, client, row, args):
+        """Run a command whose keys need no look, so that a plain SET reads nothing."""
+        try:
+            value = row.handler(client, args)
+        except (CommandError, StoreError):
+            self.show_ended(client, row, args)
+            raise
+        self.tell(client, row, args, (), ())
+        for key in row.keys_of(args):
+            self.note_change(client, client.db, key, True)
         return value
 
     def run_on(self, steps, client, row, args, *looked):
@@ -222,7 +239,7 @@ class Observers:
         told = list(enumerate(zip(places, before, after, strict=True)))
         for number, (place, (was_due, old), (due, new)) in reversed(told) if row.name in LAST_FIRST else told:
             if old != new and row.is_write:
-                if self.is_tracked:
+                if self.tells_changes(client):
                     self.note_change(client, *place, was_due != -2 or due != -2)
                 for letter, event in events_of(row, args, number, was_due != -2, due != -2, due > 0,
                                                self.field_events if row.group == "hash" else None):
@@ -234,10 +251,14 @@ class Observers:
         """A hash was deleted that commands have not seen since then, so `tell` finds no change."""
         self.events.notify("h", "hexpired", client.db, key)
         self.events.notify("g", "del", client.db, key)
-        if self.is_tracked:
+        if self.tells_changes(client):
             self.note_change(client, client.db, key, True)
 
     # -- client-side caching ------------------------------------------------------------------
+
+    def tells_changes(self, client):
+        """The replicas tell of the writes of a job that takes no commit log."""
+        return self.is_tracked and ((report := self.report_of(client)) is None or report.is_logged)
 
     def note_read(self, client, keys):
         """The reads of a job were remembered when it left, except for those of its scripts."""
@@ -358,6 +379,12 @@ def reads_weakly(client):
     return client.readonly or not plans or not (
         is_majority(pipeline.read_level, plans[0].count)
         or (pipeline.read_level == LOCAL_QUORUM and plans[0].near == plans[0].everywhere))
+
+
+def always_changes(row, args):
+    """Return whether a command changes all of its keys unless it fails."""
+    return row.name in OVERWRITING or (row.name == "set" and (
+        len(args) == 3 or (len(args) == 5 and args[3].upper() in (b"EX", b"PX"))))
 
 
 def side_event_of(row, args):

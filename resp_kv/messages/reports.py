@@ -49,15 +49,11 @@ class Reports:
 
     # -- at the node that has run the job -----------------------------------------------------
 
-    def committed(self, lines: list[Line], origin: int, is_logged: bool, has_messages: bool) -> list[Line]:
+    def committed(self, lines: list[Line], origin: int, has_messages: bool) -> list[Line]:
         """Tell the nodes other than the `origin` of the job's changes, and return the lines for that one."""
-        caching = self.observers.caching
         changes = [line for line in lines if line[0] in CHANGES]
-        if changes and is_logged and caching is not None:
-            stamp = caching.announce(changes, origin)
-            lines = [[STAMP, b"%d" % stamp], *lines]
-        elif changes:                      # the replicas tell of what has not gone through a commit log
-            lines = [line for line in lines if line[0] not in CHANGES]
+        if changes and self.observers.caching is not None:
+            lines = [[STAMP, b"%d" % self.observers.caching.announce(changes, origin)], *lines]
         lines = within_limit(lines)
         if has_messages and origin >= 0:
             lines += self.fences.send(origin)
@@ -118,7 +114,7 @@ class Reports:
                 client = clients[int(line[1])] if 0 <= int(line[1]) < len(clients) else None
                 if line[0] == READ:
                     self.observers.tracking.script_has_read(client, line[2:])
-                else:
+                elif self.observers.caching is not None:
                     self.observers.caching.apply(line, stamp, client)
 
     def check_reads_are_told(self, lines: list[Line], senders: list[Any]) -> None:

@@ -102,6 +102,8 @@ class Stats:
         `count` takes one back, because it has become the reply of its script."""
         self.traffic.errors += count
         self.note_error(code, count)
+        if self.errors.get(code) == 0:
+            del self.errors[code]
 
     def tick(self, now_ms):
         """Take one sample for the rates; the driver calls it about ten times a second."""

@@ -13,13 +13,14 @@ cdef class Report:
     cdef dict calls                    # row -> how often scripts have called it; or None
     cdef dict counts                   # (kind, name) -> count, for failures; or None
     cdef list records                  # [kind, number, word, ...] each; or None
+    cdef readonly bint is_logged       # the job takes a commit log, so its leader announces its changes
     cdef bint is_observed              # the run has changed `traffic.observed`
     cdef int count_call(self, Command row) except -1
     cdef int count(self, bytes kind, str name, int change) except -1
     cdef int note_time(self, uint64_t nsec) except -1
     cdef int end_run(self) except -1
     cdef list lines(self)
-    cdef bytes in_front_of(self, bytes reply, int origin, bint is_logged, bint has_messages)
+    cdef bytes in_front_of(self, bytes reply, int origin, bint has_messages)
     cdef bytes for_receipt(self, bytes reply, Py_ssize_t bytes_max)
 
     cdef inline int command_ended(self) except -1:
@@ -32,5 +33,5 @@ cdef class Report:
         return 0
 
 
-cdef Report begin_report(node)
+cdef Report begin_report(node, bint is_logged)
 cdef int deliver(node, job, bytes reply, error, then) except -1

@@ -19,10 +19,10 @@ from resp_kv.resp.encoding import decoded_commands
 cdef dict rows_by_name = {}
 
 
-cdef Report begin_report(node):
+cdef Report begin_report(node, bint is_logged):
     """Return the Report for a run that begins now. `Report.end_run` must follow."""
     cdef Report report = Report.__new__(Report)
-    report.observers, report.began_ns = node.observers, monotonic_ns()
+    report.observers, report.is_logged, report.began_ns = node.observers, is_logged, monotonic_ns()
     report.observers.report = report
     if report.observers.observed_in_jobs:
         report.is_observed = True
@@ -71,7 +71,7 @@ cdef class Report:
                     lines.append([kind, b"%d" % count, name.encode(errors="surrogateescape")])
         return lines
 
-    cdef bytes in_front_of(self, bytes reply, int origin, bint is_logged, bint has_messages):
+    cdef bytes in_front_of(self, bytes reply, int origin, bint has_messages):
         """Announce the changes of a job that has been committed, and return its reply with the report.
 
         `origin` is the member that has sent the job, or -1 for this node. `has_messages` says that the job
@@ -80,7 +80,7 @@ cdef class Report:
             return reply
         cdef list lines = self.lines()
         if self.records is not None or has_messages:
-            lines += self.observers.reports.committed(self.records or [], origin, is_logged, has_messages)
+            lines += self.observers.reports.committed(self.records or [], origin, has_messages)
         return joined(lines, reply)
 
     cdef bytes for_receipt(self, bytes reply, Py_ssize_t bytes_max):

@@ -28,6 +28,7 @@ from libc.string cimport memcmp, memcpy
 from resp_kv.commands.call cimport MUST_WAIT, SHORT_REPLY_BYTES, check_written
 from resp_kv.commands.index cimport CommandIndex
 from resp_kv.commands.row cimport BLIND, BY_SHA, KEYLESS, ONE_KEY, SCRIPT
+from resp_kv.node.traffic cimport WRITES_OBSERVED
 from resp_kv.resp.encoding cimport write_command
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.resp.parser cimport COMPLETE, Parser
@@ -132,7 +133,8 @@ cdef class BatchJob(Job):
         cdef Command row = <Command>line.row
         cdef Py_ssize_t before = context.reply.size
         try:
-            if row.body == NULL or context.traffic.observed:
+            if row.body == NULL or context.traffic.observed > (
+                    0 if row.is_write or row.route == SCRIPT else <int>WRITES_OBSERVED):
                 reply = context.run(row, self.arguments(line))
                 reply = OK if reply is NO_REPLY else reply
                 context.reply.encode(

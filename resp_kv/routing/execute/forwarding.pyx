@@ -291,7 +291,7 @@ cdef class RoutedJob(Task):
                 reply = [*map(Encoded, elements_of(reply.text)),
                          b" ".join([b"%d" % one for one in (<SpanningExecution>execution).undone])]
             self.answer(self.job.report.in_front_of(encoded_reply(reply, self.job.resp == 3), self.origin,
-                                                    self.leader is not None, has_sent), None)
+                                                    has_sent), None)
             return
         if execution.retry == RETRY_AT_LEADER:
             self.redirect(execution.leader_member)

@@ -201,7 +201,7 @@ cdef class Job:
         channels.held = self.messages = []
         self.instant.fault, self.instant.scripts = None, 0
         self.wakeups = begin_run(self.wakeups, node, view)
-        context.report = self.report = begin_report(node)
+        context.report = self.report = begin_report(node, view.leader is not None)
         try:
             reply = self.run_for(context, view)
             if self.wakeups is not None:

@@ -100,8 +100,8 @@ def test_client_caching_applies_to_the_next_command(nodes, mode, word, expected,
 def test_a_flush_is_told_once(nodes, flush):
     clients = [tracker(nodes, number, "BCAST") for number in range(3)]
     early = clients[FOLLOWER].send(flush)
-    for _ in range(5):
-        nodes.pass_ms(10)
+    for _ in range(20):
+        nodes.pass_ms(5)
     assert parsed(early + clients[FOLLOWER].output()) == [b"OK", [b"invalidate", None]]
     assert [told(nodes, client) for client in clients] == [[None], [], [None]]
 
@@ -249,3 +249,13 @@ def test_a_write_from_before_the_tracking_is_not_told(nodes, has_tracked):
     for frame in late:
         deliver(*frame)
     assert told(nodes, client) == []
+
+
+def test_tracking_makes_no_write_at_level_one_wait_for_other_nodes(nodes):
+    tracker(nodes, FOLLOWER)
+    client = nodes.clients[FOLLOWER]
+    client.run("KV.CONSISTENCY", "WRITE", "ONE")
+    nodes.down(LEADER)
+    nodes.down(OTHER)
+    assert client.run_patiently("MSET", "a", "1", "b", "2") == b"OK"
+    assert client.run_patiently("SET", "a", "1", "EXAT", "4000000000") == b"OK"

@@ -1,6 +1,7 @@
 """What the node of a blocked client, the leader and the other replicas tell each other, in `Q` frames.
 
-All of them may be lost. A frame names a Ticket, and its key is any stored key of the ticket's database.
+All of them may be lost. A frame names a Ticket, and its key is any stored key of the ticket's database. The
+*origin* is the node of the client. docs/wire-format.md has the other fields.
 
     JOIN       to the leader   wait in a demand whose keys the leader knows to be empty
     WITHDRAW   to the leader   the client does not wait any more

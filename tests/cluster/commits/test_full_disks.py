@@ -5,6 +5,7 @@ from contextlib import closing
 import pytest
 
 from cluster.errors import StoreError
+from cluster.placement.databases import numbers_of
 from engine.files.disk_faulty import FaultyDisk
 from tests.resp_kv import faulty
 from tests.resp_kv.rig import ReplyError, Rig
@@ -149,6 +150,17 @@ def test_a_leader_without_room_leaves_pops_and_long_copies_to_the_next(nodes, th
         nodes.ask(0, ("RPUSH", "{t}q", *range(first, first + 500)))
     nodes[0].leave_room(0)
     assert nodes.ask(through, command) == reply
+
+
+@pytest.mark.parametrize("through", [0, 1])
+def test_a_leader_without_room_leaves_its_blocked_clients_to_the_next(nodes, through):
+    for node in nodes:
+        node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
+    popping = nodes.begin(through, "SELECT 1", "BLPOP q 0")
+    nodes.wait_ms(500)
+    nodes[0].leave_room(0)
+    assert nodes.ask(2, "SELECT 1", "RPUSH q a") == 1
+    assert nodes.finish(popping) == [b"q", b"a"]
 
 
 @pytest.mark.parametrize("room", [140, 350, 490])

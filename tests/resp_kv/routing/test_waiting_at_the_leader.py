@@ -1,12 +1,15 @@
 """Blocked clients of a whole database are served in the entry of the push. Node 0 is the leader."""
 
+from contextlib import closing
+
 import pytest
 
 from cluster.bus.wire import BadFrame
+from cluster.placement.databases import numbers_of
 from cluster.placement.keys import stored_key
 from resp_kv.routing.blocking.at_leader import leader_wait, service
 from resp_kv.routing.blocking.at_leader.messages import RENEW_MS, Message
-from tests.resp_kv.faulty import nodes
+from tests.resp_kv.faulty import FaultyNodes, nodes
 from tests.resp_kv.replicated import parsed
 
 __all__ = ["nodes"]
@@ -260,6 +263,70 @@ def test_an_element_returns_if_the_node_of_its_client_dies(nodes, has_restarted,
         nodes.lose(1)
     assert_at_rest(nodes, (0, 2))
     assert heard(following) == [gets] and nodes.ask(0, ONE, counts) == 0
+
+
+@pytest.fixture
+def five(tmp_path):
+    """Nodes 0 to 2 hold the data, and the others may stand in."""
+    with closing(FaultyNodes(tmp_path, 5, (0, 1, 2))) as made:
+        for node in made:
+            node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
+            node.coordinator.defaults.sloppy = True
+            node.whole.hints.bytes_max, node.whole.hints.window_ms = 1 << 20, 60_000
+        yield made
+
+
+def test_a_client_follows_its_database_to_other_nodes(five):
+    workers = [block(five, number, "BLPOP q 0") for number in (0, 4)]
+    five.move((3, 1, 2))
+    five.wait_ms(200)
+    assert five.ask(1, ONE, "RPUSH q a b", "LLEN q") == 0
+    assert sorted(heard(worker)[0][1] for worker in workers) == [b"a", b"b"]
+
+
+def test_a_push_through_fallbacks_wakes(five):
+    worker = block(five, 3, "BLPOP q 0")
+    five.split([0, 3, 4], [1, 2])
+    five.wait_ms(200)
+    assert five.ask(4, ONE, "RPUSH q a") == 1
+    five.wait_ms(200)
+    assert heard(worker) == [[b"q", b"a"]]
+    five.heal()
+    assert_at_rest(five, range(5))
+
+
+def test_a_client_waits_through_a_lost_quorum(nodes):
+    pop, timed = block(nodes, 1, "BLPOP q 0"), block(nodes, 1, "BLPOP q 1")
+    move = block(nodes, 1, "BLMOVE q p LEFT LEFT 1")
+    nodes.split([0], [1], [2])
+    nodes.wait_ms(4000)
+    assert heard(timed) == [None] and str(heard(move)[0]).startswith("TIMEOUT")
+    assert str(nodes.ask(1, ONE, "BLPOP q 0")).startswith("NOQUORUM")
+    nodes.heal()
+    nodes.wait_ms(1000)
+    assert nodes.ask(0, ONE, "RPUSH q a b", "LLEN q") == 1 and heard(pop) == [[b"q", b"a"]]
+    assert_at_rest(nodes)
+
+
+@pytest.mark.parametrize("number", LEADER_AND_FOLLOWER)
+def test_a_run_that_has_to_read_more_serves_its_clients_once(nodes, number):
+    nodes.ask(0, ONE, "RPUSH cold old")
+    first, second = block(nodes, number, "BLPOP q 0"), block(nodes, number, "BLMOVE q cold LEFT LEFT 0")
+    nodes.wait_ms(3000)                  # the read lease ends
+    nodes[0].engine.flush()
+    nodes[0].engine.run_steps(*nodes[0].whole.garbage())
+    assert nodes.ask(2, ONE, "RPUSH q a b c", "LRANGE cold 0 -1") == [b"b", b"old"]
+    assert (heard(first), heard(second)) == ([[b"q", b"a"]], [b"b"])
+    assert_at_rest(nodes)
+
+
+def test_events_of_the_pop_follow_those_of_the_push(nodes):
+    listener = nodes.new_client(0)
+    nodes[0].rig.node.observers.choose_events("KEA")
+    listener.send("PSUBSCRIBE", "__keyspace@1__:*")
+    block(nodes, 1, "BLPOP q 0")
+    nodes.ask(0, ONE, "RPUSH q a")
+    assert [message[-1] for message in heard(listener)] == [b"rpush", b"lpop", b"del"]
 
 
 @pytest.mark.parametrize("lost", [Message.JOIN, Message.SERVED, Message.DELIVERED])

@@ -7,12 +7,14 @@ the receipt makes safe to repeat (receipts.py). So they are delivered twice only
 cut off, between the reply and DELIVERED.
 """
 
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
 from cluster.atomic.receipts import CANCELLED
 from cluster.bus.wire import split_frame
+from cluster.errors import StoreError
 from resp_kv.routing.blocking.at_leader.jobs import Operation, WaitJob, outcome_in
 from resp_kv.routing.blocking.at_leader.messages import (
     LaneNumbers,
@@ -49,9 +51,12 @@ class HeldPops:
         messenger.handlers[Message.DELIVERED] = self.receive_delivered
 
     def record(self, ticket: Ticket, key: bytes) -> None:
-        """Announce a pop before its entry is proposed. Raises StoreError."""
-        frame = frame_for(Message.HELD, ticket, key)
-        self.hold(ticket, key, self.log.add(frame))
+        """Announce a pop before its entry is proposed. A store that refuses this refuses the entry, too, and
+        the next replica then leads."""
+        frame, log_index = frame_for(Message.HELD, ticket, key), None
+        with suppress(StoreError):
+            log_index = self.log.add(frame)
+        self.hold(ticket, key, log_index)
         self.messenger.tell_replicas(key, frame, ticket.origin)
 
     def settle(self, ticket: Ticket, key: bytes) -> None:

@@ -167,11 +167,11 @@ class LeaderWait:
 
     def failed(self, job: WaitJob, error: Any) -> None:
         """End a new command with the error, unless it merely came too early for a leader. One that waits
-        already outlasts all transient errors."""
+        already outlasts all transient errors, and full disks."""
         may_hide_reply = self.command.is_write and not pops(self.command)
         is_open = error.is_open or job.encodings > 1
         if self.client is None:
-            self.origin.due[self] = None
+            self.origin.paused[self] = None
         elif self.is_ending and self.phase is not Phase.NEW:
             if may_hide_reply:
                 self.finish(CommandError(UNKNOWN))
@@ -179,6 +179,8 @@ class LeaderWait:
                 self.client.wake()
         elif self.phase is Phase.NEW and error.is_transient and is_open and may_hide_reply:
             self.finish(CommandError(error if error.is_open else UNKNOWN))
+        elif self.phase is not Phase.NEW and error.code == "MISCONF":
+            self.origin.paused[self] = None
         elif not error.is_transient or (
                 self.phase is Phase.NEW and not error.is_open and error.code != "TIMEOUT"):
             self.finish(CommandError(error))
@@ -187,7 +189,7 @@ class LeaderWait:
         elif self.phase is Phase.NEW:
             self.origin.env.call_later(RETRY_MS, self.go_on)
         else:
-            self.origin.due[self] = None
+            self.origin.paused[self] = None
 
     # -- messages of the leader ---------------------------------------------------------------
 
@@ -205,7 +207,7 @@ class LeaderWait:
 
     def dismissed(self) -> None:
         self.is_dismissed = True
-        self.go_on()
+        self.origin.retry(self)
 
     def ended(self, member: int) -> None:
         """Its time is over there, or it was withdrawn."""

@@ -3,7 +3,7 @@ those whose client has gone.
 
 Each leader is sent the list of its tickets every RENEW_MS, and soon after the members have changed, and
 dismisses those that it does not know. A ticket at another node than the one that commands go to now is
-attempted again, at most RETRIES_A_TICK in one tick.
+attempted again. At most RETRIES_MAX such jobs begin from one tick to the next.
 """
 
 from collections.abc import Hashable
@@ -29,7 +29,8 @@ from resp_kv.routing.blocking.at_leader.receipts import DATABASE_AT, database_ke
 from resp_kv.routing.blocking.at_leader.wakeups import is_ordered
 
 MAJORITY_LEVELS = frozenset((QUORUM, LOCAL_QUORUM, SERIAL))
-RETRIES_A_TICK = 500
+RETRIES_MAX = 500
+PAUSE_MS = 500                       # between two rounds of the jobs that have failed
 STALE_MS = 500                       # a reply that has taken longer may have been put back meanwhile
 
 
@@ -48,6 +49,8 @@ class Origin:
         self.sequence = self.rank = self.renew_ms = 0
         self.hints: dict[Hashable, Hint] = {}          # by signature_of
         self.due: dict[LeaderWait, None] = {}          # to go on at the next tick
+        self.paused: dict[LeaderWait, None] = {}       # to go on after PAUSE_MS
+        self.retries = self.unpause_ms = 0
         self.inherited: set[Ticket] = set()            # of earlier sessions, whose pops are being put back
         self.messenger.handlers.update({
             Message.REFUSED: self.receive_refused, Message.DISMISSED: self.receive_dismissed,
@@ -76,6 +79,7 @@ class Origin:
         """Free the lane of a ticket that can never be served any more."""
         del self.waits[wait.ticket.number]
         self.due.pop(wait, None)
+        self.paused.pop(wait, None)
         self.free_lanes.append(wait.ticket.number & LANE_MASK)
 
     def watch(self, leader: int) -> None:
@@ -132,7 +136,7 @@ class Origin:
 
     def renew_soon(self) -> None:
         """The live members have changed, or a connection is new."""
-        self.renew_ms = 0
+        self.renew_ms = self.unpause_ms = 0
         self.hints.clear()
 
     def tick(self) -> None:
@@ -144,10 +148,22 @@ class Origin:
             for hint in self.hints.values():
                 hint.is_used = False
             self.renew()
-        for wait in list(islice(self.due, RETRIES_A_TICK)):
-            if wait in self.due:
-                del self.due[wait]
-                wait.go_on()
+        if self.env.monotonic_ms >= self.unpause_ms:
+            self.unpause_ms = self.env.monotonic_ms + PAUSE_MS
+            self.due, self.paused = self.due | self.paused, {}
+        self.retries = 0
+        for wait in list(islice(self.due, RETRIES_MAX)):
+            self.retry(wait)
+
+    def retry(self, wait: LeaderWait) -> None:
+        """Let a wait send its next job, at once unless very many have done so since the last tick."""
+        if self.retries >= RETRIES_MAX:
+            self.due[wait] = None
+            return
+        self.retries += 1
+        self.due.pop(wait, None)
+        self.paused.pop(wait, None)
+        wait.go_on()
 
     def renew(self) -> None:
         places: dict[tuple[int, int, int], list[LeaderWait]] = {}

@@ -128,7 +128,7 @@ def is_fault(error: Any) -> bool:
 
 
 def write_receipt(queues: Any, view: Any, waiter: Waiter, reply: bytes) -> bytes:
-    """Note that a command has found something, and return its outcome and reply. Raises StoreError."""
+    """Note that a command has found something, and return its outcome and reply."""
     receipt = receipts.outcome_of(waiter.row, waiter.args) + reply
     if waiter.row.is_write:
         receipts.write(view, waiter.ticket, waiter.key, receipt)

@@ -3,7 +3,8 @@
 Idle workers repeat one command for ever, such as BRPOP on fifty queues with a time-out of two seconds. So the
 registration belongs to the group, and clients join and leave without a message. A notification goes to the
 client that has waited longest. When that client has acted on it, the group registers for the key again, and
-is notified again if something is left. A stream reader has a group to itself, because it has ids of its own.
+is notified again if something is left. The consumers of one consumer group share a WaitGroup, too. An XREAD has
+one to itself, because it has ids of its own.
 
 **Order between nodes.** A coordinator serves the group whose first client has waited longest, and is not told
 when that client times out. So a notification says since when the next group waits. If that is earlier, the
@@ -42,7 +43,8 @@ class WaitGroup:
     def may_skip_pop(self, timeout_ms: int) -> bool:
         first = next(iter(self.clients), None)
         is_quiet = not self.notified and (first is None or not first.is_busy)
-        return is_quiet and self.empty_pops >= EMPTY_POPS and not 0 < timeout_ms < SKIP_TIMEOUT_MS
+        return is_quiet and self.empty_pops >= EMPTY_POPS and not self.is_reader and (
+            not 0 < timeout_ms < SKIP_TIMEOUT_MS)
 
     # -- clients ------------------------------------------------------------------------------
 
@@ -68,12 +70,20 @@ class WaitGroup:
     def remove(self, client: BlockedClient, served: list[bytes]) -> None:
         """Pass on the notifications of a client that leaves. It has popped from one of `served`, if any."""
         del self.clients[client]
-        if self.clients:
+        if self.clients and self.is_reader:
+            self.pass_on(client)
+        elif self.clients:
             self.resume(client.notified, {})
         elif client.notified or self.notified or self.is_reader or client.client.closing:
             self.close(served)
         else:
             self.blocked.linger(self)    # a worker that has timed out is back in a moment
+
+    def pass_on(self, consumer: BlockedClient) -> None:
+        """Let the next consumer look for itself. No version would show that a flush has removed its group."""
+        me = self.blocked.coordinator.roster.me
+        for key in list(consumer.notified) or (self.keys[:1] if consumer.answer is not None else []):
+            self.blocked.notify(me, self.number, key, consumer.notified.get(key, 0))
 
     def first_idle(self) -> BlockedClient | None:
         return next((client for client in self.clients if not client.is_busy), None)

@@ -21,7 +21,7 @@ from cluster.bus.wire import BadFrame, frame_of
 from cluster.placement.keys import is_sound
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
-from resp_kv.routing.blocking.arguments import MOVING, READING, source_keys, timeout_ms_of
+from resp_kv.routing.blocking.arguments import MOVING, source_keys, timeout_ms_of
 from resp_kv.routing.blocking.at_leader.leader_wait import GRACE_MS
 from resp_kv.routing.blocking.at_leader.messages import Message
 from resp_kv.routing.blocking.at_leader.origin import Origin
@@ -263,7 +263,7 @@ class BlockedClients:
 def signature_of(blocked: BlockedClient) -> Hashable:
     """Return what the clients of one group have in common. Sidekiq shuffles the order of its keys."""
     client, command = blocked.client, blocked.command
-    if command.name in READING:
+    if command.name == "xread":
         return blocked
     keys = frozenset(source_keys(command, blocked.args))
-    return client.db, command.group, client.pipeline.write_level, keys
+    return client.db, blocked.turn, client.pipeline.write_level, keys

@@ -118,3 +118,17 @@ def test_a_new_command_waits_for_a_change_of_leader(nodes):
     for _ in range(10):
         nodes.pass_ms(200)
     assert parsed(client.output()) == [[b"q", b"job"]] and "run" not in vars(router)
+
+
+@pytest.mark.parametrize("end", ["DEL s", "FLUSHDB"])
+def test_the_consumers_of_a_group_wait_as_one(nodes, end):
+    giver = nodes.clients[0]
+    giver.run("XGROUP", "CREATE", "s", "g", "$", "MKSTREAM")
+    clients = [nodes.new_client(1) for _ in range(5)]
+    for number, client in enumerate(clients):
+        client.send("XREADGROUP", "GROUP", "g", number, "COUNT", 1, "BLOCK", 0, "STREAMS", "s", ">")
+    assert len(nodes[1].blocked.groups) == 1
+    giver.pipeline("MULTI", "XADD s 1-1 f v", "XADD s 2-1 f v", "EXEC")
+    assert [b"-1" in client.output() for client in clients] == [True, True, False, False, False]
+    giver.run(*end.split())
+    assert all(client.output().startswith(b"-NOGROUP") for client in clients[2:])

@@ -322,7 +322,7 @@ def test_a_run_that_has_to_read_more_serves_its_clients_once(nodes, number):
 
 def test_events_of_the_pop_follow_those_of_the_push(nodes):
     listener = nodes.new_client(0)
-    nodes[0].rig.node.observers.choose_events("KEA")
+    nodes[0].rig.node.observers.choose_events("Klg")
     listener.send("PSUBSCRIBE", "__keyspace@1__:*")
     block(nodes, 1, "BLPOP q 0")
     nodes.ask(0, ONE, "RPUSH q a")

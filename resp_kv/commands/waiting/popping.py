@@ -4,7 +4,7 @@ How a client waits stands in node/waiting.py. Inside a transaction or a script n
 """
 
 import math
-from functools import partial
+from functools import lru_cache, partial
 
 from resp_kv.commands import elements
 from resp_kv.commands.doubles import double
@@ -17,6 +17,7 @@ from resp_kv.errors import CommandError
 from resp_kv.resp.values import NULL_ARRAY
 
 TIMEOUT_MS_MAX = 1 << 62
+USUAL_BYTES_MAX = 24
 BAD_TIMEOUT = "ERR timeout is not a float or out of range"
 TIMEOUT = arg("timeout", "double")
 PER_KEY = "O(N), N the number of keys"
@@ -33,12 +34,19 @@ sorted_set_command = partial(blocking, group="sorted-set", category="@sortedset"
 
 def timeout_ms(word):
     """Seconds in any form of a number; 0: for ever. Never less than was asked for."""
+    return (usual_timeout_ms if len(word) <= USUAL_BYTES_MAX else parsed_timeout_ms)(word)
+
+
+def parsed_timeout_ms(word):
     seconds = double(word, CommandError(BAD_TIMEOUT))
     if seconds < 0:
         raise CommandError("ERR timeout is negative")
     if seconds * 1000 > TIMEOUT_MS_MAX:
         raise CommandError("ERR timeout is out of range")
     return math.ceil(seconds * 1000)
+
+
+usual_timeout_ms = lru_cache(64)(parsed_timeout_ms)        # workers repeat one time-out
 
 
 def pop_one(client, args, pop, from_start):

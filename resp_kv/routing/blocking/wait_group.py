@@ -3,8 +3,8 @@
 Idle workers repeat one command for ever, such as BRPOP on fifty queues with a time-out of two seconds. So the
 registration belongs to the group, and clients join and leave without a message. A notification goes to the
 client that has waited longest. When that client has acted on it, the group registers for the key again, and
-is notified again if something is left. The consumers of one consumer group share a WaitGroup, too. An XREAD has
-one to itself, because it has ids of its own.
+is notified again if something is left. The consumers of one consumer group share a WaitGroup, too. An XREAD
+has one to itself, because it has ids of its own.
 
 **Order between nodes.** A coordinator serves the group whose first client has waited longest, and is not told
 when that client times out. So a notification says since when the next group waits. If that is earlier, the

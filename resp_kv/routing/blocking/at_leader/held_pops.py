@@ -1,10 +1,10 @@
 """Elements that the leader has popped for a blocked client, remembered until the client has them.
 
 The leader stores HELD before the entry of the pop (pop_log.py), and sends it to the other replicas ahead of
-that entry. The client's node, the *origin*, answers DELIVERED when it has written the reply. A replica that
-misses that asks the origin. If the origin is down, the replica has the leader put the elements back, which
-the receipt makes safe to repeat (receipts.py). So they are delivered twice only if the origin died, or was
-cut off, between the reply and DELIVERED.
+that entry. The client's node, the *origin*, answers DELIVERED within ANNOUNCE_MS of the reply. A replica
+that misses that asks the origin. If the origin is down, the replica has the leader put the elements back,
+which the receipt makes safe to repeat (receipts.py). So they are delivered twice only if the origin died, or
+was cut off, between the reply and DELIVERED.
 """
 
 from contextlib import suppress
@@ -22,13 +22,18 @@ from resp_kv.routing.blocking.at_leader.messages import (
     Messenger,
     Ticket,
     frame_for,
+    packed_numbers,
     ticket_in,
+    tickets_in,
 )
+from resp_kv.routing.blocking.at_leader.receipts import DATABASE_AT, database_key
+from resp_kv.routing.blocking.at_leader.wakeups import send_soon
 from resp_kv.routing.blocking.pending_pops import HELD_MS
 from resp_kv.routing.blocking.pop_log import PopLog
 
 LOG_PREFIX = b"\x40\x04w"
 ASK_MS = 1000
+ANNOUNCE_MS = 5
 
 
 @dataclass(slots=True)
@@ -41,11 +46,13 @@ class HeldPop:
 
 
 class HeldPops:
-    def __init__(self, router: Any, messenger: Messenger) -> None:
-        self.router, self.messenger = router, messenger
+    def __init__(self, router: Any, messenger: Messenger, session: int) -> None:
+        self.router, self.messenger, self.session = router, messenger, session
         self.env, self.roster = messenger.env, messenger.roster
         self.pops: dict[Ticket, HeldPop] = {}
         self.delivered = LaneNumbers()   # DELIVERED may overtake HELD
+        self.settled: dict[int, list[int]] = {}        # physical database -> the numbers to be announced
+        self.has_timer = False
         self.log = PopLog(self.env.store, self.env.clock, LOG_PREFIX)
         messenger.handlers[Message.HELD] = self.receive_held
         messenger.handlers[Message.DELIVERED] = self.receive_delivered
@@ -53,25 +60,45 @@ class HeldPops:
     def record(self, ticket: Ticket, key: bytes) -> None:
         """Announce a pop before its entry is proposed. A store that refuses this refuses the entry, too, and
         the next replica then leads."""
-        frame, log_index = frame_for(Message.HELD, ticket, key), None
+        me, log_index = self.roster.me, None
+        settled = self.settled.pop(key[DATABASE_AT], None) if ticket[:2] == (me, self.session) else None
+        frame = frame_for(Message.HELD, ticket, key, packed_numbers(settled) if settled else b"")
         with suppress(StoreError):
             log_index = self.log.add(frame)
         self.hold(ticket, key, log_index)
-        self.messenger.tell_replicas(key, frame, ticket.origin)
+        for member in self.roster.plan_for(key).replicas:
+            if member != me and member != ticket.origin:
+                send_soon(self.env, member, frame)
 
     def settle(self, ticket: Ticket, key: bytes) -> None:
-        """Tell all replicas that a ticket's elements have reached their client or are back."""
-        self.messenger.tell_replicas(key, frame_for(Message.DELIVERED, ticket, key))
+        """Note that the elements of one of this node's tickets have reached their client, or are back."""
         self.delivered.advance(ticket)
         self.forget(ticket)
+        self.settled.setdefault(key[DATABASE_AT], []).append(ticket.number)
+        if not self.has_timer:
+            self.has_timer = True
+            self.env.call_later(ANNOUNCE_MS, self.announce)
+
+    def announce(self) -> None:
+        """Send DELIVERED for all that was settled, unless a HELD has taken it along."""
+        settled, self.settled, self.has_timer = self.settled, {}, False
+        for database, numbers in settled.items():
+            key, me = database_key(database), self.roster.me
+            frame = frame_for(Message.DELIVERED, Ticket(me, self.session, 0), key, packed_numbers(numbers))
+            for member in self.roster.plan_for(key).replicas:
+                if member != me:
+                    self.env.send_to(member, frame)
 
     def receive_held(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
-        if not self.delivered.covers(ticket):
+        if body:
+            self.receive_delivered(member, ticket, key, body, fields)
+        if self.delivered.last_in(ticket) < ticket.number:
             self.hold(ticket, key, None)
 
     def receive_delivered(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
-        self.delivered.advance(ticket)
-        self.forget(ticket)
+        for delivered in tickets_in(body, ticket):
+            self.delivered.advance(delivered)
+            self.forget(delivered)
 
     def hold(self, ticket: Ticket, key: bytes, log_index: int | None) -> None:
         if log_index is None and ticket in self.pops:

@@ -136,7 +136,9 @@ class WaitJob(Job):
 
     def put_back(self, view: Any, receipt: bytes) -> bytes:
         """Undo a pop. Its elements are dropped if their key has another type by now."""
-        if self.queues.held.delivered.covers(self.ticket):
+        number = self.ticket.number
+        if self.queues.held.delivered.last_in(self.ticket) >= number or (
+                self.queues.known.last_in(self.ticket) > number):
             return CANCELLED
         if self.operation == Operation.RECLAIM and self.queues.roster.is_alive(self.ticket.origin):
             self.queues.env.call_later(0, lambda: self.queues.messenger.send(

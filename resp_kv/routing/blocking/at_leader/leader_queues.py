@@ -9,7 +9,6 @@ the next command JOINs it with one small frame. It stays for LINGER_MS after its
 
 from collections.abc import Hashable
 from functools import partial
-from struct import iter_unpack
 from typing import Any
 
 from cluster.bus.wire import BadFrame
@@ -27,6 +26,7 @@ from resp_kv.routing.blocking.at_leader.messages import (
     Message,
     Messenger,
     Ticket,
+    tickets_in,
     words_in,
 )
 from resp_kv.routing.blocking.at_leader.receipts import DATABASE_AT
@@ -61,7 +61,7 @@ class LeaderQueues:
         self.joinable: dict[int, LeaderDemand] = {}
         self.lingering: dict[LeaderDemand, None] = {}  # demands that have been empty; some are in use again
         self.served_hlcs: dict[bytes, int] = {}        # stored key -> a version in flight that was served
-        self.known = LaneNumbers()                     # so that a late JOIN is refused
+        self.known = LaneNumbers()                     # a late JOIN is refused, and an older ticket is over
         self.dbs: dict[int, int] = {}                  # physical database -> its number
         self.number = self.env.random.getrandbits(62)  # other nodes may still know the last run's numbers
         self.rank = self.check_ms = 0
@@ -246,10 +246,7 @@ class LeaderQueues:
             self.messenger.send(member, Message.DISMISSED, ticket, key)
 
     def receive_renew(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
-        if len(body) % 8:
-            raise BadFrame("a damaged list of blocked clients")
-        for (number,) in iter_unpack(">Q", body):
-            renewed = Ticket(ticket.origin, ticket.session, number)
+        for renewed in tickets_in(body, ticket):
             if renewed in self.waiters:
                 self.waiters[renewed].renewed_ms = self.env.monotonic_ms
             else:

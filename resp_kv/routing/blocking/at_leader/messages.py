@@ -10,18 +10,18 @@ All of them may be lost. A frame names a Ticket, and its key is any stored key o
     DISMISSED  to the origin   the ticket is in no queue here. It may have been served: its receipt tells
     ENDED      to the origin   the ticket has left its queue without being served
     SERVED     to the origin   the reply, whose entry is complete
-    HELD       to the replicas elements are about to be popped for the ticket
+    HELD       to the replicas elements are about to be popped for the ticket; the body is as for DELIVERED
     ASK        to the origin   has the client got them?
-    DELIVERED  to the replicas it has, or they are back in their key
+    DELIVERED  to the replicas these tickets' elements are with their clients, or back in their keys
 """
 
 from collections.abc import Callable
 from enum import IntEnum
+from struct import pack, unpack
 from typing import Any, NamedTuple
 
 from cluster.bus.wire import BadFrame, frame_of
 from resp_kv.resp.encoding import elements_of
-from resp_kv.routing.blocking.at_leader.wakeups import send_soon
 
 LANE_BITS = 16
 LANE_MASK = (1 << LANE_BITS) - 1
@@ -70,12 +70,6 @@ class Messenger:
         else:
             self.env.send_to(member, frame_for(message, ticket, key, body, **fields))
 
-    def tell_replicas(self, key: bytes, frame: bytes, skipped: int = -1) -> None:
-        """Send a frame to the other replicas of a stored key, together with the next one that goes there."""
-        for member in self.roster.plan_for(key).replicas:
-            if member != skipped and member != self.roster.me:
-                send_soon(self.env, member, frame)
-
     def receive(self, member: int, header: dict[str, int], key: bytes, body: bytes) -> None:
         """Raises BadFrame."""
         handler = self.handlers.get(header["status"])
@@ -104,9 +98,10 @@ class LaneNumbers:
         lanes[number & LANE_MASK] = number
         return True
 
-    def covers(self, ticket: Ticket) -> bool:
+    def last_in(self, ticket: Ticket) -> int:
+        """Return the greatest number in a ticket's lane, or 0."""
         origin, session, number = ticket
-        return self.members.get(origin, {}).get(session, {}).get(number & LANE_MASK, 0) >= number
+        return self.members.get(origin, {}).get(session, {}).get(number & LANE_MASK, 0)
 
 
 def frame_for(message: Message, ticket: Ticket, key: bytes, body: bytes = b"", **fields: int) -> bytes:
@@ -117,6 +112,17 @@ def frame_for(message: Message, ticket: Ticket, key: bytes, body: bytes = b"", *
 
 def ticket_in(header: dict[str, int]) -> Ticket:
     return Ticket(header["member"], header["actor"], header["request"])
+
+
+def packed_numbers(numbers: list[int]) -> bytes:
+    return pack(f">{len(numbers)}Q", *numbers)
+
+
+def tickets_in(body: bytes, of: Ticket) -> list[Ticket]:
+    """Return the tickets whose numbers a body lists, in the session `of` another one. Raises BadFrame."""
+    if len(body) % 8:
+        raise BadFrame("a damaged list of blocked clients")
+    return [Ticket(of[0], of[1], number) for number in unpack(f">{len(body) // 8}Q", body)]
 
 
 def words_in(reply: bytes) -> list[bytes]:

@@ -24,6 +24,7 @@ from resp_kv.routing.blocking.at_leader.messages import (
     Message,
     Messenger,
     Ticket,
+    packed_numbers,
 )
 from resp_kv.routing.blocking.at_leader.receipts import DATABASE_AT, database_key
 from resp_kv.routing.blocking.at_leader.wakeups import is_ordered
@@ -41,9 +42,9 @@ class Origin:
         self.blocked, self.router, self.node = blocked, blocked.router, blocked.node
         self.messenger = Messenger(blocked.coordinator)
         self.env, self.roster = self.messenger.env, self.messenger.roster
-        self.held = HeldPops(self.router, self.messenger)
-        self.queues = self.node.waiting.at_leader = LeaderQueues(self.router, self.messenger, self.held)
         self.session = self.env.random.getrandbits(62) + self.node.now_ms
+        self.held = HeldPops(self.router, self.messenger, self.session)
+        self.queues = self.node.waiting.at_leader = LeaderQueues(self.router, self.messenger, self.held)
         self.waits: dict[int, LeaderWait] = {}         # by the number of their tickets
         self.free_lanes: list[int] = []
         self.sequence = self.rank = self.renew_ms = 0
@@ -113,17 +114,19 @@ class Origin:
 
     def receive_ask(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
         """Nobody knows whether a client of an earlier session has got its elements, so they are put back."""
+        def confirm() -> None:
+            self.messenger.send(member, Message.DELIVERED, ticket, key, packed_numbers([ticket.number]))
+
         def returned(reply: bytes | None, error: Any) -> None:
             self.inherited.remove(ticket)
             if outcome_in(reply) == CANCELLED:
-                self.held.settle(ticket, key)
-                self.messenger.send(member, Message.DELIVERED, ticket, key)
+                confirm()
 
         if ticket.session == self.session:
             if ticket.number in self.waits:
                 self.waits[ticket.number].dismissed()
             else:
-                self.messenger.send(member, Message.DELIVERED, ticket, key)
+                confirm()
         elif ticket not in self.inherited:
             self.inherited.add(ticket)
             self.router.run(WaitJob.about(self.router, Operation.RETURN, ticket, key), returned)
@@ -179,7 +182,7 @@ class Origin:
             elif leader == self.roster.responsive(plan, level) and self.queues.is_reachable(leader):
                 self.watch(leader)
                 self.messenger.send(leader, Message.RENEW, Ticket(self.roster.me, self.session, 0), key,
-                                    b"".join([wait.ticket.number.to_bytes(8, "big") for wait in waits]))
+                                    packed_numbers([wait.ticket.number for wait in waits]))
             else:
                 self.due.update(dict.fromkeys(waits))
 

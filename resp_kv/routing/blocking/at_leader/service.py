@@ -18,7 +18,7 @@ from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.blocking.arguments import MOVING, pops, with_keys
 from resp_kv.routing.blocking.at_leader import receipts
 from resp_kv.routing.blocking.at_leader.messages import Message, Ticket
-from resp_kv.routing.blocking.at_leader.wakeups import leader_of, run_command
+from resp_kv.routing.blocking.at_leader.wakeups import awaited_type, leader_of, run_command
 
 REPLY_BYTES_MAX = 4 << 20            # that one job hands out; a sweep serves the rest
 
@@ -55,7 +55,7 @@ class Service:
         queues = self.queues
         if queues.is_leading(leader_of(view)):
             context = queues.new_context(view, key, 2)
-            kind = queues.queues.serve(key, partial(context.keyspace.type, key[PREFIX_BYTES:]),
+            kind = queues.queues.serve(key, partial(awaited_type, context, key[PREFIX_BYTES:]),
                                        partial(self.attempt, view, context, key))
             queues.note_served(view, key, kind)
 

@@ -11,11 +11,18 @@ done by the job's Service (service.py).
 from cluster.atomic.large cimport Draft, LargeCollections
 from cluster.bus.roster cimport Roster
 from cluster.environment cimport Environment
+from cluster.storage.store cimport ABSENT, PENDING
+from cluster.versions.head cimport is_head
+from cluster.versions.row cimport Row
 from cpython.dict cimport PyDict_Next
 from cpython.ref cimport PyObject
 from resp_kv.commands.row cimport Command
 from resp_kv.routing.execute.context cimport CommandContext
 from resp_kv.routing.route cimport has_one_order
+
+from cluster.errors import NeedsDisk
+
+cdef dict TYPES = {ord("l"): "list", ord("z"): "zset", ord("x"): "stream"}       # by the tag of a head
 
 
 cdef Wakeups begin_run(Wakeups wakeups, node, View view):
@@ -87,6 +94,17 @@ cdef Py_ssize_t changed_items(View view, key) except -1:
 def leader_of(View view):
     """Return the Leader of the commit log that a view's job goes through, or None."""
     return view.leader
+
+
+def awaited_type(CommandContext context, bytes key):
+    """Return the type of a key if clients can wait for it, "other" if not, or None. Raises NeedsDisk."""
+    cdef Row row
+    cdef int answer = context.keyspace.find_of_any_type(key, len(key), &row)
+    if answer == PENDING:
+        raise NeedsDisk
+    if answer == ABSENT:
+        return None
+    return TYPES.get(<unsigned char>row.value[2], "other") if is_head(&row) else "other"
 
 
 def run_command(CommandContext context, Command row, list args):

@@ -22,6 +22,7 @@ from cluster.versions.fields cimport (
 from cluster.versions.head cimport ALL, FRESH, HAS_TTL, HEAD_VERSION, is_spread
 from cluster.versions.opened cimport (
     Item, advance, is_live, is_named, is_timed, lent, open_head, take_any_item, take_usual_item)
+from cluster.versions.skimming cimport are_skimmed_live, skim_item, skim_items
 from cluster.versions.summary cimport is_summarized
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.object cimport PyObject
@@ -80,10 +81,14 @@ cdef bint next_item(Packed* packed, Input* subkey, Input* value) except -1:
 cdef Py_ssize_t count_items(Packed* packed) except -1:
     cdef Item item
     cdef Py_ssize_t count = 0
+    cdef bint may_skim = packed.stored and are_skimmed_live(&packed.head)
     rewind(packed)
     while packed.head.size:
-        take_item(&packed.head, &item)
-        count += is_live(&packed.head, &item)
+        if may_skim:
+            count += skim_items(&packed.head, packed.head.items.end, packed.head.size)
+        if packed.head.size:
+            take_item(&packed.head, &item)
+            count += is_live(&packed.head, &item)
     rewind(packed)
     return count
 
@@ -92,7 +97,7 @@ cdef bint find_item(Packed* packed, const char* subkey, Py_ssize_t subkey_bytes,
     """Give the value of a subkey, or return False."""
     cdef Item item
     rewind(packed)
-    while packed.head.size:
+    while pass_others(&packed.head, subkey, subkey_bytes):
         take_item(&packed.head, &item)
         if is_named(&item, subkey, subkey_bytes):
             value[0] = item.value
@@ -123,11 +128,31 @@ cdef list packed_items(Packed* packed):
     return found
 
 
-def packed_shown(tuple record, uint64_t now_ms):
-    """Return `packed_items` of a record (hlc, actor, ..., value), or None if it does not open. For tests."""
+def read_packed(tuple record, uint64_t now_ms, subkeys=()):
+    """For tests. Return the items of a record (hlc, actor, ..., value), their count and the values of
+    `subkeys`; or None if it does not open."""
     cdef Row row = lent(record)
     cdef Packed packed
-    return packed_items(&packed) if open_packed(&row, now_ms, &packed) else None
+    cdef Input value
+    cdef bytes subkey
+    if not open_packed(&row, now_ms, &packed):
+        return None
+    return packed_items(&packed), count_items(&packed), [
+        text_of(value) if find_item(&packed, subkey, len(subkey), &value) else None for subkey in subkeys]
+
+
+cdef inline bint pass_others(Opened* head, const char* subkey, Py_ssize_t subkey_bytes) noexcept:
+    """Step over the next items that certainly have another subkey. Return whether any item is left."""
+    cdef const uint8_t* at = head.items.at
+    cdef const uint8_t* following
+    cdef Py_ssize_t left = head.size
+    cdef Item item
+    while left and (following := skim_item(head, at, &item.subkey)) != NULL and (
+            not is_named(&item, subkey, subkey_bytes)):
+        at = following
+        left -= 1
+    head.items.at, head.size = at, left
+    return left != 0
 
 
 cdef inline int take_item(Opened* head, Item* item) except -1:

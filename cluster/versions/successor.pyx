@@ -13,6 +13,7 @@ from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport Input, below, same, same_text, u64_at
 from cluster.versions.opened cimport (
     Clock, Item, Opened, at_node, covers, is_live, is_ripe, lent, open_head, take_item)
+from cluster.versions.skimming cimport are_skimmed_live, skim_items
 from libc.stdint cimport uint8_t
 from libc.string cimport memcmp, memset
 
@@ -87,9 +88,14 @@ cdef bint pass_unchanged(Opened* there, Opened* here, uint64_t line_hlc) except 
     """Skip the next items that have the same bytes in both heads, and decode them only once. Return False if
     one of them does not last."""
     cdef Item item
+    cdef Py_ssize_t count
     cdef const uint8_t* start = there.items.at
     cdef const uint8_t* limit = start + common_prefix(there.items, here.items)
+    cdef bint may_skim = are_skimmed_live(here)
     while there.size and here.size and there.items.at < limit:
+        if may_skim and (count := skim_items(there, limit, min(there.size, here.size))):
+            here.size -= count
+            continue
         take_item(there, &item)
         if item.text.end > limit:
             there.items.at = item.text.at
@@ -122,8 +128,11 @@ cdef bint items_succeed(Opened* there, Opened* here, uint64_t line_hlc) except -
             has_new = False
         elif not may_lack(here, &old, line_hlc) and not has_moved(here, &old):
             return False
+    cdef bint may_skim = here.birth.hlc >= line_hlc and are_skimmed_live(here)
     while has_new or here.size:
         if not has_new:
+            if may_skim and skim_items(here, here.items.end, here.size):
+                continue
             take_item(here, &new)
         has_new = False
         if new.dot.hlc < line_hlc or not is_lasting(here, &new, line_hlc):

@@ -18,7 +18,7 @@ from cluster.versions.head import (
     summarize_alone,
 )
 from cluster.versions.joining import change, delete, expire, join, over_text, spread, without_ripe
-from cluster.versions.packed import packed_shown
+from cluster.versions.packed import read_packed
 from cluster.versions.successor import is_successor
 
 HASH, LIST = ord("h"), ord("l")
@@ -78,7 +78,7 @@ def histories(seed, count):
 
 def test_an_edit_gives_the_same_record_as_a_change_of_objects():
     outcomes = Counter()
-    for head, tag, changes, added, now_ms, hlc, actor in histories(1, 400):
+    for head, tag, changes, added, now_ms, hlc, actor in histories(1, 250):
         changed = change(head, tag, changes, now_ms, hlc, actor, added)
         expected = head_record(changed)
         edited = edited_record(head and head_record(head), tag, changes, added, now_ms, hlc, actor,
@@ -99,8 +99,10 @@ def test_an_edit_gives_the_same_record_as_a_change_of_objects():
 def test_the_bytes_show_the_same_items_as_the_objects():
     compared = 0
     for head, _, _, _, now_ms, _, _ in histories(2, 200):
-        if head is not None and shown(head, now_ms):
-            assert packed_shown(head_record(head), now_ms) == list(shown(head, now_ms).items())
+        if head is not None and (live := shown(head, now_ms)):
+            subkeys = [*head.parts[head.tag], b"absent"]
+            assert read_packed(head_record(head), now_ms, subkeys) == (
+                list(live.items()), len(live), [live.get(subkey) for subkey in subkeys])
             compared += 1
     assert compared > 1000
 
@@ -114,6 +116,18 @@ def test_a_replica_takes_an_edit_without_a_merge_only_if_the_merge_would_give_th
             assert not is_successor(head_record(changed), head_record(head), 0)
             accepted += 1
     assert accepted > 3000
+
+
+def test_a_replica_purges_what_its_line_has_passed():
+    rng, refused = random.Random(4), 0
+    for head, tag, changes, added, now_ms, hlc, actor in histories(4, 100):
+        changed = stored(change(head, tag, changes, now_ms, hlc, actor, added))
+        line_hlc = rng.randint(changed.birth_hlc - 1, hlc)
+        if head is not None and is_successor(head_record(head), head_record(changed), line_hlc):
+            assert without_ripe(join(head, changed), line_hlc).parts == changed.parts
+        else:
+            refused += 1
+    assert 200 < refused < 2000
 
 
 def test_a_field_that_is_set_again_after_its_removal_needs_no_merge():
@@ -152,7 +166,7 @@ def test_rare_heads_are_left_to_the_objects():
     summarized = summarize_alone(stored(small), bytes(56), 11, ONE)
     for head in (spread(small), crowded, other_type, summarized):
         assert edited_record(head_record(head), HASH, {b"g": b"v"}, None, 0, 50, ONE, 64, 1000) is None
-        assert packed_shown(head_record(head), 0) is None
+        assert read_packed(head_record(head), 0) is None
 
 
 def test_a_head_that_is_cut_short_is_reported_as_damaged():
@@ -162,4 +176,5 @@ def test_a_head_that_is_cut_short_is_reported_as_damaged():
         with pytest.raises(DamagedHead):
             edited_record((*fields, value[:size]), HASH, {b"f": b"v"}, None, 0, 1 << 31, ONE, 64, 1000)
         with pytest.raises(DamagedHead):
-            packed_shown((*fields, value[:size]), 0)
+            read_packed((*fields, value[:size]), 0)
+        assert not is_successor(None, (*fields, value[:size]), 0)

@@ -9,6 +9,7 @@ from libc.stdint cimport uint8_t
 cdef class NamedHandle(Handle):
     cdef bytes found               # the value that `get` has lent, if it comes from an object
     cdef Element* elements         # the items of a head; NULL until they are needed
+    cdef bytes memory              # of `elements`
     cdef Py_ssize_t size           # of `elements`
     cdef list listed               # what `list_items` has taken from an object
 
@@ -28,3 +29,5 @@ cdef class NamedHandle(Handle):
 
 cdef NamedHandle open_named(Database database, const char* key, Py_ssize_t key_bytes, uint8_t tag)
 cdef NamedHandle read_named(Database database, const char* key, Py_ssize_t key_bytes, uint8_t tag)
+cdef object read_item(Database database, const char* key, Py_ssize_t key_bytes, uint8_t tag,
+                      const char* name, Py_ssize_t name_bytes, Input* value)

@@ -6,16 +6,19 @@ Reads by name see the command's changes. All other reads come before the first w
 """
 
 cimport cython
+from cluster.collections.collection cimport Collection
 from cluster.collections.fields cimport NAMES, VALUES
 from cluster.collections.hash cimport Hash
 from cluster.collections.named cimport Named
 from cluster.collections.set cimport Set, is_number
-from cluster.versions.packed cimport count_items, find_item, next_item, rewind, text_of
-from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
-from cpython.mem cimport PyMem_Free, PyMem_Malloc
+from cluster.storage.store cimport ABSENT, PENDING
+from cluster.versions.head cimport is_head
+from cluster.versions.packed cimport Packed, count_items, find_item, next_item, open_packed, rewind, text_of
+from cluster.versions.row cimport Row
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.string cimport memcmp
 
-from cluster.errors import WrongType
+from cluster.errors import NeedsDisk, WrongType
 
 
 cdef NamedHandle open_named(Database database, const char* key, Py_ssize_t key_bytes, uint8_t tag):
@@ -34,13 +37,47 @@ cdef NamedHandle read_named(Database database, const char* key, Py_ssize_t key_b
         raise
 
 
+cdef object read_item(Database database, const char* key, Py_ssize_t key_bytes, uint8_t tag,
+                      const char* name, Py_ssize_t name_bytes, Input* value):
+    """Look up one field or member, and count the hit or miss of the key. A handle would cost as much as the
+    lookup itself. Return None if there is no such item. Otherwise `value` is good while the caller holds the
+    result, until the next call of the Database. Raises NeedsDisk and WrongType."""
+    cdef Collection whole = database.recent_large(key, key_bytes, tag)
+    cdef Row head
+    cdef Packed packed
+    cdef int answer
+    if whole is None:
+        answer = database.find_of_any_type(key, key_bytes, &head)
+        if answer == ABSENT:
+            database.shared.misses += 1
+            return None
+        if answer == PENDING:              # also where a Database has just learned that the key is large
+            whole = database.recent_large(key, key_bytes, tag)
+            if whole is None:
+                raise NeedsDisk
+        elif not is_head(&head) or head.value[2] != tag:
+            database.shared.hits += 1
+            raise WrongType
+        elif open_packed(&head, database.shared.clock.now_ms, &packed):
+            database.shared.hits += 1
+            return database if find_item(&packed, name, name_bytes, value) else None
+        else:
+            whole = database.collection(key[:key_bytes], Hash if tag == c"h" else Set)
+    cdef bytes found = value_in(whole, tag, name[:name_bytes])
+    database.shared.hits += 1
+    if found is not None:
+        value[0] = input_of(found)
+    return found
+
+
+cdef inline bytes value_in(Collection whole, uint8_t tag, bytes name):
+    return (<Hash>whole).get(name) if tag == c"h" else (<Set>whole).fields.get(name)
+
+
 @cython.final
 @cython.no_gc
 cdef class NamedHandle(Handle):
     """`__len__` and `at` let it stand for a Set in the functions that draw members."""
-
-    def __dealloc__(self):
-        PyMem_Free(self.elements)
 
     # -- by name ------------------------------------------------------------------------------
 
@@ -52,8 +89,7 @@ cdef class NamedHandle(Handle):
     cdef bint get(self, const char* name, Py_ssize_t name_bytes, Input* value) except -1:
         """Lend the value of a name until the next call, or return False if there is none."""
         if self.value is not None:
-            self.found = (<Hash>self.value).get(name[:name_bytes]) if self.tag == c"h" else (
-                <bytes>(<Set>self.value).fields.get(name[:name_bytes]))
+            self.found = value_in(self.value, self.tag, name[:name_bytes])
         elif self.changes is not None and (key := name[:name_bytes]) in self.changes:
             self.found = self.changes[key]
         else:
@@ -160,9 +196,8 @@ cdef class NamedHandle(Handle):
         cdef Element element
         if self.elements != NULL or not self.is_found:
             return 0
-        self.elements = <Element*>PyMem_Malloc(self.packed.stored * sizeof(Element))
-        if self.elements == NULL:
-            raise MemoryError
+        self.memory = PyBytes_FromStringAndSize(NULL, self.packed.stored * sizeof(Element))
+        self.elements = <Element*>PyBytes_AS_STRING(self.memory)
         rewind(&self.packed)
         while next_item(&self.packed, &element.name, &element.value):
             self.elements[self.size] = element

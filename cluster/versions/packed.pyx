@@ -17,17 +17,20 @@ For any other head the writing functions return None, and the caller decodes it 
 from cluster.versions.fields import Malformed
 from cluster.versions.head import DamagedHead
 from cluster.versions.fields cimport (
-    Dot, number_bytes, pass_text, put_dot, put_number, put_text, put_u64, take_byte, take_number, take_u64,
-    text_bytes)
+    Dot, number_bytes, pass_text, put_dot, put_number, put_text, put_u64, take_number, take_u64, text_bytes)
 from cluster.versions.head cimport ALL, FRESH, HAS_TTL, HEAD_VERSION, is_spread
 from cluster.versions.opened cimport (
-    Item, advance, is_live, is_named, is_timed, lent, open_head, take_any_item, take_usual_item)
+    Item, advance, is_live, is_named, is_timed, lent, open_head, pass_short_text, take_any_item,
+    take_usual_item)
 from cluster.versions.skimming cimport are_skimmed_live, skim_item, skim_items
 from cluster.versions.summary cimport is_summarized
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.object cimport PyObject
 from libc.stdint cimport uint32_t
 from libc.string cimport memcmp, memcpy, memmove
+
+cdef extern from "Python.h":
+    void Py_SET_SIZE(object text, Py_ssize_t size)
 
 cdef enum:
     TAG_AT = 2
@@ -195,30 +198,41 @@ cdef bint open_alone(const Row* row, Alone* packed) except -1:
     return True
 
 
-cdef inline bint take_plain_item(Input* source, Input* subkey, Input* value) except -1:
-    """Take the next item. Return False if it has another dot, a mark or a count."""
-    if take_byte(source) or take_byte(source):
-        return False
-    pass_text(source, subkey)
-    pass_text(source, value)
-    return True
+cdef inline const uint8_t* pass_plain_item(const uint8_t* at, const uint8_t* end, Item* item) noexcept:
+    """Return the end of an item, and give its subkey and value. Return NULL if it has another dot, a mark or
+    a count, or if it is malformed."""
+    if end - at < 4 or at[0] or at[1]:
+        return NULL
+    cdef const uint8_t* following = pass_short_text(at + 2, end, &item.subkey)
+    if following != NULL:
+        following = pass_short_text(following, end, &item.value)
+    return following if following != NULL else pass_long_texts(Input(at + 2, end), item)
 
 
-cdef int listed(dict changes, Change* out) except -1:
-    """Their number."""
-    cdef int count = 0
+cdef const uint8_t* pass_long_texts(Input source, Item* item) noexcept:
+    try:
+        pass_text(&source, &item.subkey)
+        pass_text(&source, &item.value)
+    except Malformed:
+        return NULL
+    return source.at
+
+
+cdef Py_ssize_t list_changes(dict changes, Change* out) except -1:
+    """Return the most bytes that they add to a head."""
+    cdef Py_ssize_t size = 0
     for subkey, value in changes.items():
-        out[count].subkey, out[count].subkey_bytes = PyBytes_AS_STRING(subkey), PyBytes_GET_SIZE(subkey)
-        out[count].value, out[count].done = <PyObject*>value, False
-        count += 1
-    return count
+        out.subkey, out.subkey_bytes = PyBytes_AS_STRING(subkey), PyBytes_GET_SIZE(subkey)
+        out.value, out.done = <PyObject*>value, False
+        size += 0 if value is None else 2 + text_bytes(subkey) + text_bytes(value)
+        out += 1
+    return size
 
 
-cdef Change* change_of(const Input* subkey, Change* changes, int count) noexcept:
-    cdef Py_ssize_t size = subkey.end - subkey.at
-    cdef int i
+cdef inline Change* change_of(const Item* item, Change* changes, Py_ssize_t count) noexcept:
+    cdef Py_ssize_t i
     for i in range(count):
-        if changes[i].subkey_bytes == size and memcmp(changes[i].subkey, subkey.at, size) == 0:
+        if is_named(item, changes[i].subkey, changes[i].subkey_bytes):
             return &changes[i]
     return NULL
 
@@ -237,63 +251,71 @@ cdef Py_ssize_t room_for(dict changes):
     return size
 
 
-cdef bytes with_count(bytes text, Py_ssize_t count_at, Py_ssize_t end, Py_ssize_t count):
-    """`text` has its items from COUNT_BYTES_MAX behind `count_at` up to `end`: close the gap."""
-    cdef char* start = PyBytes_AS_STRING(text)
-    cdef char* items = put_number(start + count_at, count)
-    cdef Py_ssize_t items_bytes = end - count_at - COUNT_BYTES_MAX
-    memmove(items, start + count_at + COUNT_BYTES_MAX, items_bytes)
-    return PyBytes_FromStringAndSize(start, items - start + items_bytes)
-
-
 cdef bytes changed_packed(const Row* row, dict changes, Py_ssize_t items_max, Py_ssize_t bytes_max):
     """The head with some items changed, as bytes; b"" if that deletes the key. None if it is another kind,
     or becomes too large for its items to stay in it."""
     cdef Alone packed
     cdef Change[CHANGES_MAX] wanted
     cdef Change* change
-    cdef Input source, subkey, value
-    cdef const uint8_t* item
-    cdef Py_ssize_t count_at, count = 0, held = 0
-    cdef int i, wanted_count
-    if len(changes) > CHANGES_MAX or not open_alone(row, &packed):
+    cdef Item item
+    cdef Py_ssize_t count = 0, held = 0, wanted_count = len(changes), i
+    if wanted_count > CHANGES_MAX or not open_alone(row, &packed):
         return None
-    wanted_count = listed(changes, wanted)
-    count_at = packed.count - <const uint8_t*>row.value
-    cdef bytes text = PyBytes_FromStringAndSize(NULL, row.value_bytes + COUNT_BYTES_MAX + room_for(changes))
+    cdef bytes text = PyBytes_FromStringAndSize(
+        NULL, row.value_bytes + COUNT_BYTES_MAX + list_changes(changes, wanted))
     cdef char* start = PyBytes_AS_STRING(text)
-    cdef char* at = start + count_at + COUNT_BYTES_MAX
-    memcpy(start, row.value, count_at)
-    source.at, source.end = packed.items, packed.end
-    try:
-        while source.at < source.end:
-            item = source.at
-            if not take_plain_item(&source, &subkey, &value):
-                return None
-            change = change_of(&subkey, wanted, wanted_count)
-            if change == NULL:
-                memcpy(at, item, source.at - item)
-                at += source.at - item
-                held += (subkey.end - subkey.at) + (value.end - value.at)
-                count += 1
-                continue
-            change.done = True
-            if change.value != <PyObject*>None:
-                at = put_item(at, change.subkey, change.subkey_bytes, <bytes>change.value)
-                held += change.subkey_bytes + PyBytes_GET_SIZE(<bytes>change.value)
-                count += 1
-    except Malformed as error:
-        raise DamagedHead(error) from None
+    cdef char* at = start
+    cdef const uint8_t* copied = <const uint8_t*>row.value     # unchanged items are copied in runs
+    cdef const uint8_t* here = packed.items
+    cdef const uint8_t* following
+    while here < packed.end:
+        following = pass_plain_item(here, packed.end, &item)
+        if following == NULL:
+            return None
+        change = change_of(&item, wanted, wanted_count)
+        if change == NULL:
+            held += (item.subkey.end - item.subkey.at) + (item.value.end - item.value.at)
+            count += 1
+        else:
+            at = put_change(put_bytes(at, copied, here), change)
+            copied = following
+        here = following
+    at = put_bytes(at, copied, packed.end)
     for i in range(wanted_count):
-        if not wanted[i].done and wanted[i].value != <PyObject*>None:
-            at = put_item(at, wanted[i].subkey, wanted[i].subkey_bytes, <bytes>wanted[i].value)
+        if not wanted[i].done:
+            at = put_change(at, &wanted[i])
+        if wanted[i].value != <PyObject*>None:
             held += wanted[i].subkey_bytes + PyBytes_GET_SIZE(<bytes>wanted[i].value)
             count += 1
     if count > 1 and (count > items_max or held > bytes_max):
         return None
     if count == 0 and row.value[TAG_AT] != c"x":
         return b""
-    return with_count(text, count_at, at - start, count)
+    at = put_count(start + (<const char*>packed.count - row.value), packed.items - packed.count, at, count)
+    at[0] = 0
+    Py_SET_SIZE(text, at - start)          # nobody else has it yet, and shrinking it would copy it
+    return text
+
+
+cdef inline char* put_bytes(char* at, const uint8_t* start, const uint8_t* end) noexcept:
+    memcpy(at, start, end - start)
+    return at + (end - start)
+
+
+cdef char* put_change(char* at, Change* change):
+    change.done = True
+    if change.value == <PyObject*>None:
+        return at
+    return put_item(at, change.subkey, change.subkey_bytes, <bytes>change.value)
+
+
+cdef char* put_count(char* at, Py_ssize_t old_bytes, char* end, Py_ssize_t count) noexcept:
+    """Replace the number of items, which are moved if its length changes. Return where they end."""
+    cdef Py_ssize_t new_bytes = number_bytes(count)
+    if new_bytes != old_bytes:
+        memmove(at + new_bytes, at + old_bytes, end - at - old_bytes)
+    put_number(at, count)
+    return end + (new_bytes - old_bytes)
 
 
 cdef bytes new_packed(uint8_t tag, uint64_t hlc, uint64_t actor, dict changes, Py_ssize_t items_max,

@@ -1,6 +1,7 @@
 """What the compiled commands on hashes and sets have in common."""
 
-from cluster.storage.named_handle cimport NamedHandle, open_named, read_named
+from cluster.storage.named_handle cimport NamedHandle, open_named, read_item, read_named
+from cluster.versions.fields cimport Input
 from libc.stdint cimport uint8_t
 from resp_kv.commands.call cimport DONE, Call, count_lookups, word
 
@@ -25,6 +26,12 @@ cdef inline NamedHandle with_names(Call call, NamedHandle named, Py_ssize_t step
 cdef inline int end_read(Call call, NamedHandle named) except -1:
     count_lookups(call, named.is_found, 1)
     return DONE
+
+
+cdef inline object find_named(Call call, uint8_t tag, Input* value):
+    """`read_item` for a command whose words are a key and a name."""
+    return read_item(call.keyspace, call.argv[1].text, call.argv[1].size, tag,
+                     call.argv[2].text, call.argv[2].size, value)
 
 
 cdef inline int remove_named(Call call, uint8_t tag) except -1:

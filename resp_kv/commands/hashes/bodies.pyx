@@ -9,7 +9,7 @@ from cluster.storage.named_handle cimport NamedHandle
 from cluster.versions.fields cimport Input
 from libc.stdint cimport INT64_MAX, INT64_MIN, int64_t
 from resp_kv.commands.call cimport DONE, Call, ReplyBudget, charge, compiled, integer_at, new_budget, word
-from resp_kv.commands.named cimport end_read, open_for_reading, open_key, remove_named
+from resp_kv.commands.named cimport end_read, find_named, open_for_reading, open_key, remove_named
 from resp_kv.commands.ordered cimport write_text
 from resp_kv.resp.numbers cimport parse_integer, write_number
 
@@ -75,13 +75,13 @@ cdef int hdel(Call call) except -1:
 
 
 cdef int hget(Call call) except -1:
-    cdef NamedHandle fields = open_for_reading(call, HASH, 0)
     cdef Input value
-    if fields.get(call.argv[2].text, call.argv[2].size, &value):
-        write_text(call.reply, value)
-    else:
+    owner = find_named(call, HASH, &value)
+    if owner is None:
         call.reply.null()
-    return end_read(call, fields)
+    else:
+        write_text(call.reply, value)
+    return DONE
 
 
 cdef int hmget(Call call) except -1:
@@ -101,17 +101,15 @@ cdef int hmget(Call call) except -1:
 
 
 cdef int hexists(Call call) except -1:
-    cdef NamedHandle fields = open_for_reading(call, HASH, 0)
-    call.reply.integer(fields.has(call.argv[2].text, call.argv[2].size))
-    return end_read(call, fields)
+    cdef Input value
+    call.reply.integer(find_named(call, HASH, &value) is not None)
+    return DONE
 
 
 cdef int hstrlen(Call call) except -1:
-    cdef NamedHandle fields = open_for_reading(call, HASH, 0)
     cdef Input value
-    cdef bint is_there = fields.get(call.argv[2].text, call.argv[2].size, &value)
-    call.reply.integer(value.end - value.at if is_there else 0)
-    return end_read(call, fields)
+    call.reply.integer(0 if find_named(call, HASH, &value) is None else value.end - value.at)
+    return DONE
 
 
 cdef int hlen(Call call) except -1:

@@ -8,7 +8,7 @@ from cluster.storage.named_handle cimport NamedHandle
 from cluster.versions.fields cimport Input
 from libc.stdint cimport int64_t
 from resp_kv.commands.call cimport DONE, Call, ReplyBudget, charge, compiled, new_budget, word
-from resp_kv.commands.named cimport end_read, open_for_reading, open_key, remove_named
+from resp_kv.commands.named cimport end_read, find_named, open_for_reading, open_key, remove_named
 from resp_kv.commands.ordered cimport count_at, write_bytes, write_text
 
 from random import random
@@ -36,9 +36,9 @@ cdef int srem(Call call) except -1:
 
 
 cdef int sismember(Call call) except -1:
-    cdef NamedHandle members = open_for_reading(call, SET, 0)
-    call.reply.integer(members.has(call.argv[2].text, call.argv[2].size))
-    return end_read(call, members)
+    cdef Input value
+    call.reply.integer(find_named(call, SET, &value) is not None)
+    return DONE
 
 
 cdef int smismember(Call call) except -1:

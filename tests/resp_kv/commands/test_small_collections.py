@@ -41,3 +41,21 @@ def test_their_bytes_are_those_that_are_written_from_scratch(rig, kind):
         if head.spread:
             rig.run("DEL", "k")
     assert packed > 500
+
+
+def test_a_single_long_field_stays_in_the_head(rig):
+    rig.node.keyspaces[0].shared.pair_bytes_max = 100_000
+    for size in (20_000, 30_000, 10):
+        rig.run("HSET", "k", "f", "v" * size)
+        assert size < len(rig.node.keyspaces[0].record(b"k").stored_head) < size + 40
+        assert rig.run("HGETALL", "k") == [b"f", b"v" * size]
+
+
+def test_the_number_of_items_may_change_its_length(rig):
+    rig.node.keyspaces[0].shared.packed_items_max = 200
+    members = set()
+    for command, numbers in [*(("SADD", range(at, at + 50)) for at in (0, 50, 100)), ("SREM", range(20, 60))]:
+        rig.run(command, "k", *numbers)
+        members ^= {b"%d" % number for number in numbers}
+        record = rig.node.keyspaces[0].record(b"k")
+        assert set(decode_head(record.hlc, record.actor, record.stored_head).parts[ord("s")]) == members

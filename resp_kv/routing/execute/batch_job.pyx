@@ -27,13 +27,13 @@ from libc.stdlib cimport free
 from libc.string cimport memcmp, memcpy
 from resp_kv.commands.call cimport MUST_WAIT, SHORT_REPLY_BYTES, check_written
 from resp_kv.commands.index cimport CommandIndex
-from resp_kv.commands.row cimport BLIND, BY_SHA, KEYLESS, ONE_KEY, SCRIPT
+from resp_kv.commands.row cimport BLIND, BY_SHA, CONDITIONAL, KEYLESS, ONE_KEY, SCRIPT
 from resp_kv.node.traffic cimport WRITES_OBSERVED
 from resp_kv.resp.encoding cimport write_command
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.resp.parser cimport COMPLETE, Parser
 from resp_kv.resp.writer cimport ReplyBuffer
-from resp_kv.routing.execute.command_keys cimport are_together, known_row, named_by
+from resp_kv.routing.execute.command_keys cimport are_together, known_row, may_go_without_keys, named_by
 from resp_kv.routing.execute.job cimport database_after, may_have_effects, only_overwrites, traits_of
 from resp_kv.routing.route cimport OVERWRITES, UPDATES, Access, has_one_order
 
@@ -81,6 +81,7 @@ cdef class BatchJob(Job):
         """Return the Encoded array of replies. Each command has max-reply-bytes to itself."""
         cdef ReplyBuffer out = ReplyBuffer.__new__(ReplyBuffer)
         cdef Py_ssize_t at = 0, answered = 0, prefetched = 0, before
+        cdef const Line* line
         if self.count > 1 and (<Execution>(<View>view).execution).runs > RUNS_MAX:
             raise StoreError(READS_TOO_OFTEN)
         out.resp3, context.reply, context.may_wait = self.resp == 3, out, False
@@ -92,9 +93,9 @@ cdef class BatchJob(Job):
             if at >= prefetched and self.count > 1:
                 self.prefetch(context, at)
                 prefetched = at + PREFETCH_MAX
-            before = out.size
+            before, line = out.size, &self.lines[at]
             at = self.run_reply(context, at)
-            if answered and out.size > 2 * PART_REPLY_BYTES and self.is_whole() and is_read(self, at - 1):
+            if answered and out.size > 2 * PART_REPLY_BYTES and self.is_whole() and is_read(line):
                 out.truncate(before)       # it goes again, so that the receipt of the others is kept
                 break
             answered += 1
@@ -202,7 +203,7 @@ cdef class BatchJob(Job):
             if self.lines[at].row == NULL:
                 if queued or not 0 <= self.lines[at].queued < self.line_count - at:
                     raise BadFrame(DAMAGED)
-                queued = self.lines[at].queued
+                queued, self.is_transaction = self.lines[at].queued, True
                 continue
             row = <Command>self.lines[at].row
             if row.handler is None or not row.arity_fits(self.lines[at].argc):
@@ -212,7 +213,7 @@ cdef class BatchJob(Job):
             self.writes |= may_have_effects(row)
             self.has_script |= row.route == SCRIPT
             if self.is_all_blind:
-                self.is_all_blind = not queued and traits_of(row, self.arguments(&self.lines[at])) & BLIND
+                self.is_all_blind = not queued and is_blind(self, &self.lines[at])
             queued -= queued != 0
         return 0
 
@@ -245,22 +246,29 @@ cdef class BatchJob(Job):
         return unit_of(<bytes>self.stored[0]) >= SLOTS
 
     cpdef int unpack(self, node, Roster roster) except -1:
+        cdef int database = (<bytes>self.stored[0])[DATABASE_AT]
+        if self.levels.read != self.levels.write and self.is_whole() and not self.is_parsed:
+            self.is_all_blind = not self.is_serial()       # if `parse` confirms it, the read level is ignored
         self.parse()
-        if not has_one_order(roster, (<bytes>self.stored[0])[DATABASE_AT], self.level(), self.level()):
+        if (<Database>node.keyspaces[self.db]).database != database or not has_one_order(
+                roster, database, self.level(), self.level()):
             self.find_keys(node.keyspaces)
         return 0
 
     cdef int find_keys(self, list keyspaces) except -1:
         """Fill in `stored` and `first_keys`. Raises BadFrame, CommandError."""
         cdef list stored = [], first_keys = [], own
-        cdef Py_ssize_t at = 0, end
+        cdef Py_ssize_t at = 0, end, named
         cdef int db = self.db
         if self.has_keys:
             return 0
         while at < self.line_count:
             end, own = at + 1 + self.lines[at].queued, []
             for at in range(at, end):
+                named = len(own)
                 db = add_keys(self, &self.lines[at], keyspaces, db, own)
+                if len(own) == named and self.lines[at].row != NULL and not self.is_whole():
+                    check_keyless(<Command>self.lines[at].row)
             if not own and not self.is_whole():
                 raise CommandError(refusal("ERR a command without keys is not run for another node"))
             if len(own) > 1 and not are_together(own):
@@ -268,6 +276,8 @@ cdef class BatchJob(Job):
             first_keys.append(own[0] if own else self.stored[0])
             stored += own
             at = end
+        if not self.is_whole() and self.stored[0] not in stored:
+            raise BadFrame("a batch whose keys are not those of its frame")
         self.first_keys, self.has_keys = first_keys, True
         self.stored = self.stored[:1] + stored if stored[:1] != self.stored[:1] else stored
         return 0
@@ -385,8 +395,21 @@ cdef int add_keys(BatchJob job, const Line* line, list keyspaces, int db, list s
     return db
 
 
-cdef bint is_read(BatchJob job, Py_ssize_t at) except -1:
-    """Return whether a line is a command outside any transaction that only reads."""
-    cdef void* row = job.lines[at].row
-    return not job.is_transaction and row != NULL and not may_have_effects(<Command>row) and (
-        (<Command>row).route != SCRIPT)
+cdef int check_keyless(Command row) except -1:
+    """Raise CommandError unless a command that names no key may run in a spread database."""
+    if not may_go_without_keys(row):
+        raise CommandError(refusal(f"ERR '{row.name}' is not run for another node"))
+    return 0
+
+
+cdef bint is_read(const Line* line) except -1:
+    """Return whether a line is a command that only reads. One that begins a transaction is not."""
+    return line.row != NULL and not may_have_effects(<Command>line.row) and (
+        (<Command>line.row).route != SCRIPT)
+
+
+cdef bint is_blind(BatchJob job, const Line* line) except -1:
+    """Return whether a command replaces whatever is there. Only the options of a SET have to be looked at."""
+    cdef Command row = <Command>line.row
+    return row.traits & BLIND and (
+        not row.traits & CONDITIONAL or line.argc == 3 or traits_of(row, job.arguments(line)) & BLIND)

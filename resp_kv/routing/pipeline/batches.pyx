@@ -32,6 +32,7 @@ from resp_kv.routing.execute.batch_job cimport BatchJob, make_batch_job
 from resp_kv.routing.execute.command_keys cimport is_in_whole
 from resp_kv.routing.execute.job cimport may_have_effects
 from resp_kv.routing.pipeline.pipeline cimport PendingReply, first_of
+from resp_kv.routing.pipeline.reply_queue cimport Reply
 from resp_kv.routing.route cimport QUORUM_WRITE
 
 from cluster.quorum.failure import Cause, as_failure
@@ -227,13 +228,13 @@ cdef class Batch:
             text_at += begun.text_bytes
         self.replies = self.replies[first:]
         for part in self.divided([pending.pipeline for pending in self.replies], text_at).values():
-            part.launch_when_read()
+            self.roster.env.call_later(0, part.launch_when_read)       # reads may end without any wait
         return 0
 
     def launch_when_read(self):
         """A client that does not read its replies gets no more of them."""
         cdef Pipeline pipeline = (<PendingReply>self.replies[0]).pipeline
-        if pipeline.closed or pipeline.replies.out.size - pipeline.replies.out.sent <= UNSENT_BYTES_MAX:
+        if pipeline.closed or has_room_for_replies(pipeline):
             self.launch()
         else:
             self.roster.env.call_later(UNSENT_LOOK_MS, self.launch_when_read)
@@ -252,7 +253,8 @@ cdef class Batch:
         if self.spans_partitions():
             self.divide_by_partition(None)
             return True
-        if error.is_transient and error.cause not in (Cause.NOT_MERGEABLE, Cause.ONE_COMMAND):
+        if error.is_transient and error.cause not in (Cause.NOT_MERGEABLE, Cause.ONE_COMMAND) and (
+                not self.meets_one_level()):
             return False
         parts = self.divided([pending.pipeline for pending in self.replies])
         for part in parts.values():
@@ -263,6 +265,12 @@ cdef class Batch:
             part.singles, part.outcomes = list(part.divided(list(range(len(part.replies)))).values()), []
             part.send_next()
         return True
+
+    cdef bint meets_one_level(self) except -1:
+        """Return whether the replicas that live are enough for either its reads or its writes, as at ALL."""
+        plan = self.roster.plan_of(first_of((<PendingReply>self.replies[0]).keys))
+        return self.is_whole() and self.roster.can_meet(plan, self.levels.read, False) != (
+            self.roster.can_meet(plan, self.levels.write, True))
 
     cdef int separate(self) except -1:
         """Give each command a PendingReply of its own."""
@@ -443,6 +451,17 @@ cdef Batch new_batch(router, Roster roster, int db, int resp, Levels levels):
     batch.text, batch.replies, batch.clients = ReplyBuffer.__new__(ReplyBuffer), [], {}
     batch.traits = IS_BLIND
     return batch
+
+
+cdef bint has_room_for_replies(Pipeline pipeline) except -1:
+    """Return whether a client has read enough of its replies, of those too that are not in its buffer yet. It
+    must not be held back before its connection reads ahead, since it may be sending a long pipeline."""
+    cdef Py_ssize_t unsent = pipeline.replies.out.size - pipeline.replies.out.sent
+    cdef Reply reply = pipeline.replies.first
+    while type(reply) is PendingReply and reply.done_with:
+        unsent += len((<PendingReply>reply).value or b"")
+        reply = reply.later
+    return unsent <= UNSENT_BYTES_MAX or unsent <= pipeline.traffic.unsent_bytes_max
 
 
 cdef inline bint has_text(Command row) except -1:

@@ -30,6 +30,9 @@ cpdef enum:                        # options of ZADD
     CH = 16
     INCR = 32
 
+cdef enum Outcome:                 # of ZADD for one member
+    SKIPPED, UNCHANGED, UPDATED, ADDED
+
 cdef enum By:
     UNSPECIFIED, RANK, SCORE, LEX
 
@@ -97,41 +100,58 @@ cdef int add(Call call, int options) except -1:
         options |= option
         at += 1
     check_options(options, call.argc - at)
-    cdef list scores = [score_at(call, i) for i in range(at, call.argc, 2)]
-    cdef list members = [word(call, i) for i in range(at + 1, call.argc, 2)]
-    outcome = put_members(sorted_set_at(call, 1, members), options, scores, members)
-    if options & INCR:
-        write_score_or_null(call.reply, outcome)
+    cdef double score = score_at(call, at)
+    for i in range(at + 2, call.argc, 2):
+        score_at(call, i)                  # an invalid one refuses the whole command
+    cdef SortedSetHandle handle = sorted_set_at(
+        call, 1, [word(call, i) for i in range(at + 1, call.argc, 2)] if call.argc - at > 2 else None)
+    cdef Outcome outcome = SKIPPED
+    cdef Py_ssize_t counted = 0
+    for i in range(at + 1, call.argc, 2):
+        call.keyspace.check_pair(call.argv[1].size, call.argv[i].size)
+    for i in range(at, call.argc, 2):
+        if i > at:
+            score = score_at(call, i)
+        outcome = put_member(handle, options, word(call, i + 1), &score)
+        counted += is_counted(outcome, options)
+    handle.keep()
+    if not options & INCR:
+        call.reply.integer(counted)
+    elif outcome == SKIPPED:
+        call.reply.null()
     else:
-        call.reply.integer(outcome)
+        write_score(call.reply, score)
     return DONE
 
 
 def add_members(Database keyspace not None, bytes key not None, int options, list scores not None,
                 list members not None):
-    """Do what ZADD does with these options, and return its reply."""
-    return put_members(open_sorted_set(keyspace, key, len(key), members), options, scores, members)
-
-
-cdef object put_members(SortedSetHandle handle, int options, list scores, list members):
-    """Return the number that ZADD replies; with INCR the new score, or None if a condition has failed."""
+    """Do what ZADD does with these options, of which INCR is none, and return its reply."""
+    cdef SortedSetHandle handle = open_sorted_set(keyspace, key, len(key), members)
     cdef Py_ssize_t i, counted = 0
-    cdef bytes member
-    cdef double score = 0
-    cdef bint is_allowed = False
+    cdef double score
     for member in members:
-        handle.database.check_pair(len(handle.key), len(member))
+        keyspace.check_pair(len(key), len(member))
     for i in range(len(members)):
-        member, score = members[i], scores[i]
-        old = handle.score(member)
-        is_allowed = not options & XX if old is None else may_replace(options, old, &score)
-        if is_allowed and (old is None or <double>old != score):
-            handle.put(member, old, score, options & INCR)
-            counted += old is None or options & CH != 0
+        score = scores[i]
+        counted += is_counted(put_member(handle, options, members[i], &score), options)
     handle.keep()
-    if options & INCR:
-        return score if is_allowed else None
     return counted
+
+
+cdef Outcome put_member(SortedSetHandle handle, int options, bytes member, double* score) except *:
+    """With INCR, `score` becomes the sum."""
+    old = handle.score(member)
+    if options & XX if old is None else not may_replace(options, old, score):
+        return SKIPPED
+    if old is not None and <double>old == score[0]:
+        return UNCHANGED
+    handle.put(member, old, score[0], options & INCR)
+    return ADDED if old is None else UPDATED
+
+
+cdef inline bint is_counted(Outcome outcome, int options) noexcept:
+    return outcome == ADDED or (outcome == UPDATED and options & CH != 0)
 
 
 cdef bint may_replace(int options, double old, double* score) except -1:

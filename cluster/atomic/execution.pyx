@@ -305,6 +305,9 @@ cdef class Execution(Proposer):
             return
         wanted = self.view.unread
         copied = [key for key in self.view.wanted_copies or () if key not in self.view.copies]
+        if not (wanted or copied) and self.runs == 1 and self.view.wanted:
+            self.step()                    # `look_ahead` has found at hand what the first run has missed
+            return
         if not (wanted or copied):
             self.end(refusal("ERR internal error: a command asks for nothing and cannot go on"))
             return

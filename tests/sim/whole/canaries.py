@@ -1,20 +1,20 @@
 """Bugs against the rules that make a whole database one Redis. The search for an order must catch each.
 
-    quorum-reads     plain reads go to a quorum, and not to the leader
-    follower-reads   a follower that shares the read lease answers alone, although an entry is incomplete
+    follower-reads   followers answer plain reads, under a shared lease or from a quorum, and not the leader
     endless-lease    a leader's steady clock stops while it is cut off, so it goes on answering reads
     two-batches      a connection's next batch leaves while one is in flight
-    low-stamps       a new leader stamps by its own clock, and not above what the replicas have stored
+    low-stamps       a leader stamps a SET by its own clock, and not above what the replicas have stored
 
-The routing is compiled, so the first two choose levels that take its other paths, and `two-batches` passes a
-second connection off as the first.
+The routing is compiled, so `follower-reads` chooses levels that take its other paths, and `two-batches` passes
+a second connection off as the first.
 """
 
+from cluster.commits.entries import tail_versions
+from cluster.commits.votes import member_in
+from cluster.versions.hlc import wall_ms
 from tests.sim.failover import canaries
 from tests.sim.transactions.canaries import WallClock
 from tests.sim.whole.client import Call, Reader
-
-NEVER = (1 << 32) - 1
 
 
 class Honest(canaries.Honest):
@@ -30,17 +30,11 @@ class Honest(canaries.Honest):
 
 
 class FollowerReads(Honest):
-    reads_min = 0
-
     def started(self, node):
-        node.coordinator.leases.reads_a_write, node.coordinator.leases.reads_min = 0, self.reads_min
+        node.coordinator.leases.reads_a_write = node.coordinator.leases.reads_min = 0
 
     def connect(self, client, machine, levels):
         return Call(self.world, machine, ("QUORUM", "ONE") if isinstance(client, Reader) else levels)
-
-
-class QuorumReads(FollowerReads):
-    reads_min = NEVER
 
 
 class EndlessLease(Honest):
@@ -64,9 +58,14 @@ class TwoBatches(Honest):
 
 
 class LowStamps(Honest, WallClock):
-    def wall_ms_of(self, member):
-        return self.world.machines[member].wall_ms()
+    def stamped_again(self, term, records):
+        now_ms = self.world.machines[member_in(term)].wall_ms()
+        for version in tail_versions(records):
+            if not version.actor & 1 and not version.annotation and wall_ms(version.hlc) > now_ms:
+                hlc = version.hlc - (wall_ms(version.hlc) - now_ms << 16)
+                records = records.replace(version.hlc.to_bytes(8, "little"), hlc.to_bytes(8, "little"))
+        return records
 
 
-CANARIES = {"": Honest, "quorum-reads": QuorumReads, "follower-reads": FollowerReads,
-            "endless-lease": EndlessLease, "two-batches": TwoBatches, "low-stamps": LowStamps}
+CANARIES = {"": Honest, "follower-reads": FollowerReads, "endless-lease": EndlessLease,
+            "two-batches": TwoBatches, "low-stamps": LowStamps}

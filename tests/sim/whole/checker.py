@@ -14,11 +14,12 @@ no key with any that could precede it: some valid order begins with these, if th
 
 After a stall, dozens of operations are concurrent, and a wrong step may show only much later. So a longer
 search is *guided*: it takes a step only if the rest of the history still has an order for each family of
-keys by itself. These searches are far smaller, and each step concerns few of them.
+keys by itself. These searches are far smaller, and each step concerns few of them. They find an order much
+sooner than they rule one out, so at first they give up early, and the step is not taken.
 
-All attempts but the last also narrow the time of each operation to what is usual, which can only rule orders
-out. An operation follows the earlier replies of its connection, and the last ones of a broken connection are
-settled once a later operation has succeeded.
+The first attempts also assume what is usual, which can only rule orders out: what is sent together runs
+together, an operation follows the earlier replies of its connection, and the last ones of a broken connection
+are settled once a later operation has succeeded.
 
 Sources: Wing and Gong, "Testing and Verifying Concurrent Objects", 1993; Lowe, "Testing for Linearizability",
 2017; Godefroid, "Partial-Order Methods for the Verification of Concurrent Systems", 1996.
@@ -30,17 +31,20 @@ from contextlib import suppress
 from copy import copy
 from functools import cache
 from itertools import accumulate, pairwise
+from itertools import chain as concatenated
 from math import inf
 from operator import or_
 
 from tests.sim.history import NO, OK
 from tests.sim.transactions.checker import Anomaly
 from tests.sim.whole.model import Database
-from tests.sim.whole.operation import FAMILY_BITS, Form
+from tests.sim.whole.operation import FAMILY_BITS, Form, batched
 
-STATES_MAX = 200_000            # of one Search
+STATES_MAX = 100_000            # of one Search
+STEP_STATES = (100, 2000, 50_000)      # for which a guide looks at one step, in one attempt after the other
 UNGUIDED_STATES = 2             # for each operation
 VALUE = re.compile(r"v(\d+)")   # as workload.py makes them
+NO_ORDER, NOT_FOUND = "no order explains", "the search finds no order for"
 SHOWN_BEFORE = 8                # operations of the same keys that an anomaly names
 
 
@@ -55,57 +59,83 @@ def check_linearizable(operations):
         if operation.result == OK or (operation.result != NO and (operation.writes or operation.is_watch)):
             by_connection[operation.connection].append(operation)
     chains = list(by_connection.values())
-    usual = list(map(narrowed, chains)), due_times(chains, lambda last: settled_us(last, operations))
-    for search_class, states_max in (Search, UNGUIDED_STATES * len(operations)), (GuidedSearch, STATES_MAX):
-        with suppress(GivenUp):
-            if search_class(*usual, min(states_max, STATES_MAX)).succeeds():
-                return
-    search = GuidedSearch(chains, due_times(chains, lambda last: inf), STATES_MAX)
-    try:
-        for part in (*[guide.search for guide in search.guides], search):
-            if not part.succeeds():
-                raise part.anomaly("no order explains")
-    except GivenUp as error:
-        raise error.args[0].anomaly("the search finds no order for") from None
+    attempts = attempts_for(chains, operations)
+    likeliest = next(attempts)
+    with suppress(GivenUp):
+        if Search(*likeliest).succeeds(UNGUIDED_STATES * len(operations)):
+            return
+    for attempt in concatenated([likeliest], attempts):
+        if (anomaly := GuidedSearch(*attempt).find_anomaly()) is None:
+            return
+    raise anomaly
 
 
-def narrowed(chain):
-    """Return copies of a connection's operations that begin with the last reply before their own."""
+def attempts_for(chains, operations):
+    """Yield (chains, due times) that allow more and more orders. The last allow all."""
+    shown_us = first_shown(operations)
+    for some in list(map(batched, chains)), chains:
+        usual = [narrowed(chain, shown_us) for chain in some]
+        yield usual, due_times(usual, lambda chain: settled_us(chain, operations))
+        if any(chain[-1].result != OK for chain in usual):
+            yield usual, due_times(usual, lambda chain: inf)
+    yield chains, due_times(chains, lambda chain: inf)
+
+
+def first_shown(operations):
+    """Return {value: when the first reply with it came}."""
+    shown_us = {}
+    for operation in sorted(operations, key=lambda one: one.done_us, reverse=True):
+        if operation.result == OK:
+            shown_us.update(dict.fromkeys(VALUE.findall(repr(operation.reply)), operation.end_us))
+    return shown_us
+
+
+def narrowed(chain, shown_us):
+    """Return copies of a connection's operations that begin with the last reply before their own, and have
+    taken effect once a value of theirs is shown. So have the earlier ones that ended with them."""
     copies, answered_us = list(map(copy, chain)), 0
+    for operation in copies:
+        values = VALUE.findall(repr(operation.commands))
+        operation.shown_us = min([shown_us.get(value, inf) for value in values], default=inf)
     for earlier, later in pairwise(copies):
         if earlier.end_us < later.end_us:
             answered_us = earlier.end_us
         later.start_us = max(later.start_us, answered_us)
+    for later, earlier in pairwise(reversed(copies)):
+        if earlier.end_us == later.end_us:
+            earlier.shown_us = min(earlier.shown_us, later.shown_us)
     return copies
 
 
 def due_times(chains, due_of_last):
     """Return for each operation the time after which all that begin follow it, in the shape of `chains`."""
-    return [list(accumulate([one.done_us for one in reversed(chain)], min,
-                            initial=due_of_last(chain[-1])))[:0:-1] for chain in chains]
+    return [list(accumulate([one.done_us for one in reversed(chain)], min, initial=due_of_last(chain)))[:0:-1]
+            for chain in chains]
 
 
-def settled_us(last, operations):
-    """Return when the first operation succeeded that began after the last one of a connection had ended."""
+def settled_us(chain, operations):
+    """Return when the first operation succeeded that began after a connection had ended, or when its last one
+    is known to have taken effect, if that is later. A frozen node may run a command long after it has come."""
+    last = chain[-1]
     if last.result == OK:
         return last.end_us
-    later = [one for one in operations if one.start_us > last.end_us and one.form is not Form.TIME]
-    return min([one.done_us for one in later], default=inf)
+    later = [one.done_us for one in operations if one.start_us > last.end_us and one.form is not Form.TIME]
+    return max([min(later, default=inf), *[one.done_us for one in chain if one.done_us < inf]])
 
 
 class Search:
     """A state is a Database, and the position of the next operation in each of the `chains`."""
 
-    def __init__(self, chains, due_us, states_max):
-        self.chains, self.due_us, self.states_max = chains, due_us, states_max
+    def __init__(self, chains, due_us):
+        self.chains, self.due_us = chains, due_us
         self.verdicts = {}                 # state -> whether the rest of the history has an order
         self.furthest = -1, None, None, None
 
-    def succeeds(self):
-        return self.can_finish(Database(), (0,) * len(self.chains))
+    def succeeds(self, states_max):
+        return self.can_finish(Database(), (0,) * len(self.chains), states_max)
 
-    def can_finish(self, database, positions):
-        """Raises GivenUp."""
+    def can_finish(self, database, positions, states_max):
+        """Raises GivenUp after so many new states."""
         stack, names = [iter([(database, positions, None)])], []
         while stack:
             if (state := next(stack[-1], None)) is None:
@@ -119,8 +149,10 @@ class Search:
             if verdict or not (ready := self.ready_at(state[1])):
                 self.verdicts.update(dict.fromkeys(names, True))
                 return True
-            if len(self.verdicts) >= self.states_max:
-                raise GivenUp(self)
+            if (states_max := states_max - 1) < 0:
+                for undecided in names:
+                    del self.verdicts[undecided]
+                raise GivenUp
             self.verdicts[name] = False
             if len(stack) > self.furthest[0]:
                 self.furthest = len(stack), state[0], ready, state[2]
@@ -159,7 +191,7 @@ class Search:
         database, positions, path = state
         for number, operation in candidates:
             following = (*positions[:number], positions[number] + 1, *positions[number + 1:])
-            if operation.result != OK and self.is_promising(operation, database, following):
+            if operation.done_us == inf and self.is_promising(operation, database, following):
                 yield database, following, path
             changed = database.copy()
             fits = operation.run_on(changed) == operation.reply or operation.result != OK
@@ -186,22 +218,45 @@ class Search:
 
 
 class GuidedSearch(Search):
-    def __init__(self, chains, due_us, states_max):
-        super().__init__(chains, due_us, states_max)
+    def __init__(self, chains, due_us):
+        super().__init__(chains, due_us)
+        self.step_states, self.has_guessed = 0, False
         used = {family for chain in chains for one in chain for words in one.commands
                 for family in FAMILY_BITS if family + "0" in words or family + "1" in words}
         self.guides = [Guide(self, family) for family in sorted(used)]
 
+    def find_anomaly(self):
+        """Return None if there is an order."""
+        search = self
+        try:
+            for search in [guide.search for guide in self.guides]:
+                if not search.succeeds(STATES_MAX):
+                    return search.anomaly(NO_ORDER)
+            search = self
+            for self.step_states in STEP_STATES:
+                self.verdicts, self.has_guessed = {}, False
+                if self.succeeds(STATES_MAX):
+                    return None
+                if not self.has_guessed:
+                    return self.anomaly(NO_ORDER)
+        except GivenUp:
+            return search.anomaly(NOT_FOUND)
+        return self.anomaly(NOT_FOUND)
+
     def is_promising(self, operation, database, positions):
-        return all(guide.can_finish(database, positions) for guide in self.guides
-                   if operation.reads & FAMILY_BITS[guide.family])
+        try:
+            return all(guide.can_finish(database, positions, self.step_states) for guide in self.guides
+                       if operation.reads & FAMILY_BITS[guide.family])
+        except GivenUp:
+            self.has_guessed = True
+            return False
 
 
 class PartSearch(Search):
     """It takes no step that loses a value which a later reply shows. Each value is written only once."""
 
-    def __init__(self, chains, due_us, states_max):
-        super().__init__(chains, due_us, states_max)
+    def __init__(self, chains, due_us):
+        super().__init__(chains, due_us)
         self.shown = [values_from(chain, lambda one: one.result == OK and one.reply) for chain in chains]
         self.written = [values_from(chain, lambda one: one.commands) for chain in chains]
         self.values_in = cache(values_in)
@@ -238,9 +293,9 @@ class Guide:
         self.search = PartSearch(
             [list(filter(None, parts[number])) for number in self.numbers],
             [[due_us for due_us, part in zip(whole.due_us[number], parts[number]) if part]
-             for number in self.numbers], whole.states_max)
+             for number in self.numbers])
 
-    def can_finish(self, database, positions):
-        """Return whether there is an order from a state of the whole search."""
+    def can_finish(self, database, positions, states_max):
+        """Return whether there is an order from a state of the whole search. Raises GivenUp."""
         return self.search.can_finish(database.part_for(self.family), tuple(
-            [self.positions[number][positions[number]] for number in self.numbers]))
+            [self.positions[number][positions[number]] for number in self.numbers]), states_max)

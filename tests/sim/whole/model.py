@@ -30,6 +30,14 @@ class Stream(NamedTuple):
     undelivered: int | None = None         # how many of the last entries the group has not got
 
 
+class Watch(NamedTuple):
+    """A cluster cannot tell whether a missing key was there just before a FLUSHDB, so its transaction may
+    abort, while that of Redis goes on. This is the model's only liberty."""
+
+    keys: tuple
+    may_abort: bool = False
+
+
 class Refusal(Exception):
     """A command ends with an error that has this code."""
 
@@ -56,7 +64,7 @@ def text_of(reply):
 
 
 class Database:
-    """`watches` has the keys of each WATCH that no write has broken yet, by the number of its operation."""
+    """`watches` has each Watch that no write has broken yet, by the number of its operation."""
 
     def __init__(self, entries=(), watches=(), now_ms=0):
         self.entries, self.watches, self.now_ms = dict(entries), dict(watches), now_ms
@@ -67,10 +75,10 @@ class Database:
     def part_for(self, family):
         """Return the database of the keys that begin with a letter."""
         return Database([item for item in self.entries.items() if item[0][0] == family],
-                        [item for item in self.watches.items() if item[1][0][0] == family], self.now_ms)
+                        [item for item in self.watches.items() if item[1].keys[0][0] == family], self.now_ms)
 
     def frozen(self):
-        return frozenset(self.entries.items()), frozenset(self.watches)
+        return frozenset(self.entries.items()), frozenset(self.watches.items())
 
     def run(self, words):
         """Return the reply to a command."""
@@ -97,7 +105,7 @@ class Database:
         if entry and entry.value != EMPTY[entry.type] and not 0 < entry.deadline_ms <= self.now_ms:
             self.entries[key] = entry
         if self.watches and (has_existed or key in self.entries):
-            self.watches = {number: keys for number, keys in self.watches.items() if key not in keys}
+            self.watches = {number: watch for number, watch in self.watches.items() if key not in watch.keys}
         return has_existed
 
     def change(self, key, kind, value):
@@ -146,6 +154,7 @@ class Database:
 
     def do_flushdb(self):
         self.do_del(*self.entries)
+        self.watches = {number: Watch(watch.keys, True) for number, watch in self.watches.items()}
         return "OK"
 
     # -- strings ------------------------------------------------------------------------------

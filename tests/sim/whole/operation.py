@@ -2,11 +2,12 @@
 
 from dataclasses import dataclass, field, replace
 from enum import Enum
+from itertools import groupby
 from math import inf
 
 from tests.resp_kv.rig import ReplyError
 from tests.sim.history import NO, OK, UNKNOWN
-from tests.sim.whole.model import comparable
+from tests.sim.whole.model import Watch, comparable
 
 READS = frozenset("""EXISTS TYPE PEXPIRETIME KEYS DBSIZE GET MGET HGET HGETALL HLEN SINTER SMEMBERS SISMEMBER
     SCARD LRANGE LLEN ZRANGE ZRANGEBYSCORE ZSCORE XRANGE XLEN WATCH""".split())
@@ -31,6 +32,7 @@ class Form(Enum):
     COMMAND = ""
     SCRIPT = "EVAL "
     TRANSACTION = "MULTI "
+    BATCH = "together "
     TIME = "the clock reaches "            # no client's: the keys with this deadline expire
 
 
@@ -49,6 +51,7 @@ class Operation:
     end_us: int | None = None              # when the reply came, or the connection broke
     result: str = UNKNOWN
     reply: object = None                   # as the model would give it, or the text of a failure
+    shown_us: float = inf                  # by then the checker takes it to have had its effect
     reads: int = field(init=False, default=0)
     writes: int = field(init=False, default=0)
 
@@ -74,7 +77,7 @@ class Operation:
     @property
     def done_us(self):
         """An operation with an unknown outcome may take effect at any later time."""
-        return self.end_us if self.result == OK else inf
+        return min(self.shown_us, self.end_us) if self.result == OK else self.shown_us
 
     def conflicts(self, other):
         return self.writes & other.reads or self.reads & other.writes
@@ -127,13 +130,47 @@ class Operation:
         if self.form is Form.TIME:
             return database.advance(int(self.commands[0][0]))
         if self.is_watch:
-            database.watches[self.number] = self.commands[0][1:]
+            database.watches[self.number] = Watch(self.commands[0][1:])
             return "OK"
         if self.form is Form.COMMAND:
             return database.run(self.commands[0])
-        if self.watch is not None and database.watches.pop(self.watch.number, None) is None:
-            return None
+        if self.watch is not None:
+            watch = database.watches.pop(self.watch.number, None)
+            if watch is None or (watch.may_abort and self.result == OK and self.reply is None):
+                return None
         return [database.run(words) for words in self.commands]
+
+
+@dataclass(eq=False, repr=False)
+class Batch(Operation):
+    """Consecutive operations of a connection, as one step of the search."""
+
+    members: tuple = ()
+
+    def with_members(self, members):
+        return replace(self, members=tuple(members), reply=[one.reply for one in members],
+                       commands=[words for one in members for words in one.commands])
+
+    def part_for(self, family):
+        parts = [part for one in self.members if (part := one.part_for(family))]
+        return self.with_members(parts) if parts else None
+
+    def run_on(self, database):
+        return [one.run_on(database) for one in self.members]
+
+
+def batched(chain):
+    """Return a connection's operations with a Batch for those that were sent together and ended together."""
+    def group_of(one):
+        stands_alone = one.watch or one.is_watch or one.reads == EVERY_KEY
+        return one if stands_alone else (one.start_us, one.end_us, one.result)
+
+    def joined(first, *others):
+        batch = Batch(first.number, Form.BATCH, [], connection=first.connection, start_us=first.start_us,
+                      end_us=first.end_us, result=first.result)
+        return batch.with_members((first, *others)) if others else first
+
+    return [joined(*group) for _, group in groupby(chain, group_of)]
 
 
 def keys_of(words):

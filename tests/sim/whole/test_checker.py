@@ -46,7 +46,8 @@ VALID = {
         clock_at(5), sent(1, 0, 1, "SET s0 a PXAT 5"), sent(1, 2, 3, "GET s0", "a"),
         sent(1, 7, 8, "GET s0", None)],
     "a write breaks a watch": guarded(None, sent(2, 2, 3, "SET s0 a")),
-    "a concurrent one may not": guarded(["OK"], sent(2, 2, 9, "SET s0 a")),
+    "a FLUSHDB may, also if the key is missing": guarded(None, sent(2, 2, 3, "FLUSHDB")),
+    "a concurrent write may not": guarded(["OK"], sent(2, 2, 9, "SET s0 a")),
 }
 INVALID = {
     "new, old, new": [
@@ -86,6 +87,7 @@ def test_an_anomaly_is_found(name):
 
 def test_a_search_that_is_given_up_is_a_failure(monkeypatch):
     monkeypatch.setattr(checker, "STATES_MAX", 1)
+    monkeypatch.setattr(checker, "UNGUIDED_STATES", 0)
     with pytest.raises(Anomaly, match="the search finds no order"):
         check_linearizable(VALID["concurrent writes in any order"])
 

@@ -1,0 +1,52 @@
+"""A whole database is one Redis: histories pass, and fail with one rule broken."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.sim.history import OK
+from tests.sim.run import digest_of, failure_of, run_many, world_of
+from tests.sim.transactions.leaders import Ambush
+from tests.sim.whole.scenario import LAYOUTS, whole
+
+pytestmark = pytest.mark.slow
+
+SEEDS = 40
+
+
+def struck(kind, duration_ms, **changes):
+    """The changes for a short run with strings alone, whose leader is struck once."""
+    return {"ambushes": (Ambush(800, kind, 0, duration_ms, b"a"),), "heal_ms": 800 + duration_ms, "clients": 6,
+            "readers": 3, "think_ms": 60, "families": "s", "flushing": 0, "handovers": 0,
+            "break_ms": (2000, 3000), **changes}
+
+
+@pytest.mark.parametrize("layout", dict.fromkeys(LAYOUTS))
+def test_a_history_is_linearizable(layout):
+    world = world_of(whole(LAYOUTS.index(layout))).run()
+    assert sum(operation.result == OK for operation in world.operations) > 40
+
+
+@pytest.mark.long
+def test_many_histories_are():
+    assert not list(run_many(len(LAYOUTS), 200, "whole", processes=1))
+
+
+@pytest.mark.parametrize("canary, changes", [
+    ("follower-reads", struck("successors", 200)),
+    ("endless-lease", struck("isolate", 800, write_share=0.3, roaming=0.6)),
+    ("two-batches", struck("isolate", 500)),
+    ("low-stamps", struck("kill", 600, has_true_clocks=False, offset_ms=240, extreme_clocks=True)),
+], ids=lambda value: value if isinstance(value, str) else "")
+def test_a_canary_is_caught(canary, changes):
+    """The same seed passes without it."""
+    for seed in range(SEEDS):
+        options = replace(whole(seed, "clean"), **changes)
+        if (failure := failure_of(replace(options, canary=canary))) is not None:
+            assert failure.startswith("no order explains") and failure_of(options) is None
+            return
+    pytest.fail(f"{SEEDS} seeds did not catch it")
+
+
+def test_a_seed_is_a_history():
+    assert digest_of(whole(1)) == digest_of(whole(1))

@@ -4,8 +4,10 @@ import os
 import shutil
 import tempfile
 from functools import partial
+from unittest.mock import patch
 
 from cluster.placement.keys import stored_key
+from resp_kv.commands.messages import report
 from tests.cluster.topology import document_of, member_of
 from tests.sim import canaries
 from tests.sim.agreement import Agreement
@@ -163,7 +165,7 @@ class World:
     def run(self):
         """Raises Violation or Hang."""
         with (tiny_pages(self.options.segment_items), self.watching(), no_logged_exception(),
-              bounded_cpu_time()):
+              patch.object(report, "REPORTS_TIMES", False), bounded_cpu_time()):
             return self.run_phases()
 
     def watching(self):

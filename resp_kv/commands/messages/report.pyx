@@ -16,6 +16,7 @@ from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.messages.reports import CALLS, CHANGES, ERRORS, FAILED, REJECTED, TIME
 from resp_kv.resp.encoding import decoded_commands
 
+REPORTS_TIMES = True               # not in the simulator, where a seed has to give the same frames each time
 cdef dict rows_by_name = {}
 
 
@@ -44,7 +45,8 @@ cdef class Report:
         return 0
 
     cdef int note_time(self, uint64_t nsec) except -1:
-        self.add(TIME, [b"%d" % nsec])
+        if REPORTS_TIMES:
+            self.add(TIME, [b"%d" % nsec])
         return 0
 
     def add(self, bytes kind, list words, bint is_own=True):

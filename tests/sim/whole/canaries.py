@@ -5,8 +5,8 @@
     two-batches      a connection's next batch leaves while one is in flight
     low-stamps       a leader stamps a SET by its own clock, and not above what the replicas have stored
 
-The routing is compiled, so `follower-reads` chooses levels that take its other paths, and `two-batches` passes
-a second connection off as the first.
+The routing is compiled, so `follower-reads` chooses levels that take its other paths, and `two-batches`
+passes a second connection off as the first.
 """
 
 from cluster.commits.entries import tail_versions

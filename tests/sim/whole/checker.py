@@ -31,7 +31,6 @@ from contextlib import suppress
 from copy import copy
 from functools import cache
 from itertools import accumulate, pairwise
-from itertools import chain as concatenated
 from math import inf
 from operator import or_
 
@@ -59,12 +58,10 @@ def check_linearizable(operations):
         if operation.result == OK or (operation.result != NO and (operation.writes or operation.is_watch)):
             by_connection[operation.connection].append(operation)
     chains = list(by_connection.values())
-    attempts = attempts_for(chains, operations)
-    likeliest = next(attempts)
     with suppress(GivenUp):
-        if Search(*likeliest).succeeds(UNGUIDED_STATES * len(operations)):
+        if Search(*next(attempts_for(chains, operations))).succeeds(UNGUIDED_STATES * len(operations)):
             return
-    for attempt in concatenated([likeliest], attempts):
+    for attempt in attempts_for(chains, operations):
         if (anomaly := GuidedSearch(*attempt).find_anomaly()) is None:
             return
     raise anomaly
@@ -115,7 +112,7 @@ def due_times(chains, due_of_last):
 
 def settled_us(chain, operations):
     """Return when the first operation succeeded that began after a connection had ended, or when its last one
-    is known to have taken effect, if that is later. A frozen node may run a command long after it has come."""
+    is known to have taken effect, if that is later. A frozen node may run a command very late."""
     last = chain[-1]
     if last.result == OK:
         return last.end_us
@@ -146,7 +143,7 @@ class Search:
             verdict = self.verdicts.get(name)
             if verdict is False:
                 continue
-            if verdict or not (ready := self.ready_at(state[1])):
+            if verdict or (ready := self.ready_at(state[1])) is None:
                 self.verdicts.update(dict.fromkeys(names, True))
                 return True
             if (states_max := states_max - 1) < 0:
@@ -161,11 +158,11 @@ class Search:
         return False
 
     def ready_at(self, positions):
-        """Return (chain, operation) for those that may come next; none if no more have to."""
+        """Return (chain, operation) for those that may come next, or None if no more have to."""
         heads = sorted([(due_us[position], number, chain[position]) for number, (chain, due_us, position)
                         in enumerate(zip(self.chains, self.due_us, positions)) if position < len(chain)])
         if not heads or heads[0][0] == inf:
-            return []
+            return None
         return [(number, operation) for _, number, operation in heads if operation.start_us <= heads[0][0]]
 
     def worth_trying(self, ready, database, positions):

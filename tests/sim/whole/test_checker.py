@@ -59,6 +59,10 @@ INVALID = {
     "a key survives FLUSHDB": [
         sent(1, 0, 1, "INCR n0", 1), sent(2, 2, 9, "FLUSHDB"), sent(1, 3, 4, "INCR n0", 2),
         sent(1, 10, 11, "GET n0", "2")],
+    "a read from the future": [sent(1, 0, 1, "GET s0", "v1"), sent(2, 2, 3, "SET s0 v1")],
+    "a value that nobody wrote, after one that was shown early": [
+        sent(1, 0, 5, "GET s1", None), sent(1, 1, 9, "SET s0 v1"), sent(2, 2, 3, "GET s0", "v1"),
+        sent(2, 10, 11, "GET s0", "v2")],
     "a write is lost": [sent(1, 0, 1, "SADD e0 a", 1), sent(2, 2, 3, "DBSIZE", 0)],
     "an unknown outcome takes effect twice": [
         sent(1, 0, 1, "INCR n0", result=UNKNOWN), sent(2, 2, 3, "GET n0", "2")],

@@ -16,8 +16,8 @@ SEEDS = 40
 
 def struck(kind, duration_ms, **changes):
     """The changes for a short run with strings alone, whose leader is struck once."""
-    return {"ambushes": (Ambush(800, kind, 0, duration_ms, b"a"),), "heal_ms": 800 + duration_ms, "clients": 6,
-            "readers": 3, "think_ms": 60, "families": "s", "flushing": 0, "handovers": 0,
+    return {"ambushes": (Ambush(800, kind, 0, duration_ms, b"a"),), "heal_ms": 800 + duration_ms,
+            "clients": 6, "readers": 3, "think_ms": 60, "families": "s", "flushing": 0, "handovers": 0,
             "break_ms": (2000, 3000), **changes}
 
 

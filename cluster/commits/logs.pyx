@@ -217,8 +217,10 @@ cdef class CommitLogs(FrameHandler):
                 leader.election.establish()
 
     def may_be_in_flight(self, ReplicaLog log, uint64_t overdue_ms):
-        """Return whether a log's leader lives, and may still be sending or applying entries so long."""
-        return self.roster.is_alive(member_in(log.accepted)) and overdue_ms < transfer_ms(log.tail_bytes())
+        """Return whether a log's leader lives, and long entries or a busy replica explain its silence."""
+        return self.roster.is_alive(member_in(log.accepted)) and (
+            self.roster.is_patient(self.roster.plans[log.partition])
+            or overdue_ms < transfer_ms(log.tail_bytes()))
 
     def stats(self):
         """Return counters by name."""

@@ -5,6 +5,7 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.atomic import write_limit
+from cluster.bus.roster import NO_WORK
 from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.commits import log, voter
 from cluster.placement.databases import numbers_of
@@ -119,6 +120,18 @@ def test_followers_give_a_long_entry_time_before_they_call_an_election(nodes):
     nodes.deliver_late(nodes.lost)
     nodes.wait_ms(STEP_MS)
     assert nodes.finish(written) == b"OK" and "v" not in {kind for *_, kind in nodes.delivered}
+
+
+def test_followers_call_no_election_while_a_busy_leader_owes_them_the_end_of_an_entry(nodes):
+    nodes.lose_frames(lambda frame: frame.kind == "c")
+    ask(nodes, 0, "INCR n")
+    nodes.delivered.clear()
+    for _ in range(60):
+        for node in nodes.nodes[1:]:
+            node.coordinator.roster.hear_busy(0, NO_WORK)
+        nodes.wait_ms(STEP_MS)
+    assert "v" not in {kind for *_, kind in nodes.delivered}
+    nodes.wait_until(lambda: "v" in {kind for *_, kind in nodes.delivered})
 
 
 @pytest.mark.parametrize("commands", [

@@ -82,6 +82,7 @@ cdef bytes with_elements(const char* text, Py_ssize_t size, const Arg* elements,
         return dense_with(text, size, elements, count)
     if not 0 < count <= SPLICED_MAX:
         return unpacked_with(text[:size], elements, count)
+    check_runs(<const uint8_t*>text + HEADER_BYTES, <const uint8_t*>text + size)
     for i in range(count):
         zeros = fall(elements[i], &index)
         if zeros > SPARSE_VALUE_MAX or size + SPLICE_BYTES_MAX > HEADER_BYTES + SPARSE_BYTES_MAX:
@@ -132,25 +133,22 @@ cdef bytes sparse_with(const uint8_t* text, const uint8_t* end, int index, int v
     runs between the zeros on both sides of it are encoded anew."""
     cdef const uint8_t* at = text + HEADER_BYTES
     cdef const uint8_t* first = at
-    cdef const uint8_t* last = NULL
     cdef const uint8_t* begun
-    cdef int filled = 0, first_index = 0, old_value = 0
+    cdef int filled = 0, first_index = 0
     cdef Run run
-    while at < end:
+    while True:
         begun = at
-        run = take_run(&at, end, filled)
-        if filled <= index < filled + run.length:
-            old_value = run.value
-        elif run.value == 0 and filled < index:
+        run = take_run(&at)
+        if filled + run.length > index:
+            break
+        if run.value == 0:
             first, first_index = begun, filled
-        elif run.value == 0 and last == NULL:
-            last = at
         filled += run.length
-    if filled != COUNT:
-        raise ValueError("the runs of a sparse sketch do not add up")
-    if old_value >= value:
+    if run.value >= value:
         return None
-    last = end if last == NULL else last
+    while at < end and take_run(&at).value != 0:
+        pass
+    cdef const uint8_t* last = at
     cdef uint8_t[HEADER_BYTES + SPARSE_BYTES_MAX] made
     memcpy(made, text, first - text)
     memcpy(made, <const char*><bytes>SPARSE_HEADER, HEADER_BYTES)
@@ -159,11 +157,11 @@ cdef bytes sparse_with(const uint8_t* text, const uint8_t* end, int index, int v
     return PyBytes_FromStringAndSize(<char*>made, to + (end - last) - &made[0])
 
 
-cdef uint8_t* copy_runs(uint8_t* to, const uint8_t* at, const uint8_t* end, int index, int value) except NULL:
+cdef uint8_t* copy_runs(uint8_t* to, const uint8_t* at, const uint8_t* end, int index, int value) noexcept:
     """Copy runs, with `value` in the register at `index` among them, and join neighbours of one value."""
     cdef Run run, pending = Run(0, 0)
     while at < end:
-        run = take_run(&at, end, 0)
+        run = take_run(&at)
         if 0 <= index < run.length:
             to = add_run(to, &pending, Run(run.value, index))
             to = add_run(to, &pending, Run(value, 1))
@@ -197,19 +195,28 @@ cdef uint8_t* put_run(uint8_t* to, Run run) noexcept:
     return to
 
 
-cdef inline Run take_run(const uint8_t** at, const uint8_t* end, int filled) except *:
-    """Decode the run that follows `filled` registers. Raises ValueError."""
+cdef inline Run take_run(const uint8_t** at) noexcept:
+    """Decode the next run of a sketch that has passed `check_runs`."""
     cdef int code = at[0][0]
-    cdef Run run = Run((code >> 2 & 31) + 1, (code & 3) + 1) if code & 0x80 else Run(0, code + 1)
     at[0] += 1
-    if code & 0xc0 == 0x40:
-        if at[0] == end:
-            raise ValueError("a sparse sketch ends inside a run")
-        run.length = ((code & 0x3f) << 8 | at[0][0]) + 1
-        at[0] += 1
-    if filled + run.length > COUNT:
-        raise ValueError("a sparse sketch has too many registers")
-    return run
+    if code & 0x80:
+        return Run((code >> 2 & 31) + 1, (code & 3) + 1)
+    if not code & 0x40:
+        return Run(0, code + 1)
+    at[0] += 1
+    return Run(0, ((code & 0x3f) << 8 | at[0][-1]) + 1)
+
+
+cdef int check_runs(const uint8_t* at, const uint8_t* end) except -1:
+    """Raise ValueError unless the runs of a sparse sketch are whole and cover all registers."""
+    cdef int64_t filled = 0
+    while end - at > 1:
+        filled += take_run(&at).length
+    if at < end:
+        filled = -1 if at[0] & 0xc0 == 0x40 else filled + take_run(&at).length
+    if filled != COUNT:
+        raise ValueError("the runs of a sparse sketch do not add up")
+    return 0
 
 
 cdef int64_t estimate_in(const char* text, Py_ssize_t size) except? -1:
@@ -217,17 +224,14 @@ cdef int64_t estimate_in(const char* text, Py_ssize_t size) except? -1:
     cdef const uint8_t* at = <const uint8_t*>text + HEADER_BYTES
     cdef const uint8_t* end = <const uint8_t*>text + size
     cdef int[64] histogram
-    cdef int filled = 0
     cdef Run run
     if text[ENCODING_AT] == DENSE:
         return registers_in(text[:size]).estimate()
+    check_runs(at, end)
     memset(histogram, 0, sizeof(histogram))
     while at < end:
-        run = take_run(&at, end, filled)
+        run = take_run(&at)
         histogram[run.value] += run.length
-        filled += run.length
-    if filled != COUNT:
-        raise ValueError("the runs of a sparse sketch do not add up")
     return estimate_of(histogram)
 
 
@@ -322,12 +326,11 @@ def registers_in(bytes text):
             to[i + 3] = at[2] >> 2
             at += 3
         return made
+    check_runs(at, end)
     while at < end:
-        run = take_run(&at, end, filled)
+        run = take_run(&at)
         memset(to + filled, run.value, run.length)
         filled += run.length
-    if filled != COUNT:
-        raise ValueError("the runs of a sparse sketch do not add up")
     return made
 
 

@@ -18,7 +18,7 @@ from cluster.placement.keys import named_in
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
 from cluster.quorum.plan cimport Plan
 from cluster.storage cimport limits
-from cluster.storage.store cimport FOUND, PENDING
+from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.storage.limits import LENGTH_MAX
 from cluster.versions.causal import LateContext
 from cluster.versions.editing cimport Edit, edited_head
@@ -134,12 +134,13 @@ cdef class KeyspaceView(Database):
 
     cdef int set_deadline(self, const char* key, Py_ssize_t key_bytes, uint64_t deadline_ms) except -1:
         if is_retimed(self.view, self.stored_of(key, key_bytes), deadline_ms):
-            return 0
+            return FOUND
         cdef bytes name = key[:key_bytes]
         record = self.record(name)
-        if record is not None:
-            self.annotate(name, record, deadline_ms)
-        return 0
+        if record is None:
+            return ABSENT
+        self.annotate(name, record, deadline_ms)
+        return FOUND
 
     cdef bint keep_packed(self, bytes key, uint8_t tag, const Row* before, dict changes,
                           added=None) except -1:
@@ -538,6 +539,8 @@ cdef bint is_retimed(View view, bytes stored, uint64_t deadline_ms) except -1:
     version, and for one that this run has written."""
     cdef Row row
     if view.leader is None or view.find(stored, &row) != FOUND:
+        return False
+    if row.tombstone or 0 < row.deadline_ms <= view.clock.now_ms:
         return False
     cdef bint is_own = type(view.written.get(stored)) is Version and not row.annotation
     if row.actor & 1 and not is_own:

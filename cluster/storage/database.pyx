@@ -100,7 +100,8 @@ cdef class Database:
         raise NotImplementedError
 
     cdef int set_deadline(self, const char* key, Py_ssize_t key_bytes, uint64_t deadline_ms) except -1:
-        """Give a key of any type that was just found another deadline, 0 for none."""
+        """Give a key of any type another deadline, 0 for none. Return what `find_of_any_type` does; only a
+        key that is FOUND is changed. A string, or its absence, counts as seen."""
         raise NotImplementedError
 
     cpdef object collection(self, bytes key, kind, names=None):

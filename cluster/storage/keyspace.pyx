@@ -102,15 +102,17 @@ cdef class Keyspace(Database):
 
     cdef int set_deadline(self, const char* key, Py_ssize_t key_bytes, uint64_t deadline_ms) except -1:
         cdef Row row
-        if self.find_of_any_type(key, key_bytes, &row) != FOUND:
-            return 0
+        cdef int answer = self.find_of_any_type(key, key_bytes, &row)
+        if answer != FOUND:
+            return answer
         if row.actor & 1:                  # a head, or a causal state
             self.annotate(key[:key_bytes], collection_record(&row) if is_head(&row) else string_record(&row),
                           deadline_ms)
-            return 0
+            return FOUND
         cdef bytes value = row.value[:row.value_bytes]         # the store, which lends it, is about to change
         row.value, row.deadline_ms, row.annotation = value, deadline_ms, self.shared.clock.tick()
-        return self.store_row(key, key_bytes, &row)
+        self.store_row(key, key_bytes, &row)
+        return FOUND
 
     cdef bytes new_position(self, bint left):
         return end_position(left, self.shared.clock.tick(), self.shared.actor)

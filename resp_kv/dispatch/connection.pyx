@@ -34,7 +34,7 @@ import types
 from cluster.errors import DiskFull, NeedsDisk, Stalled, StoreError
 from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
-from resp_kv.commands.call cimport DONE, MUST_WAIT, check_written
+from resp_kv.commands.call cimport DONE, MUST_WAIT, SHORT_REPLY_BYTES, check_written
 from resp_kv.commands.row cimport NO_KEYS, SCRIPT
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
 from resp_kv.dispatch.replicated cimport start_at_replicas
@@ -207,6 +207,7 @@ cdef class Connection(Session):
                 or self.traffic.observed > (0 if row.is_write else <int>WRITES_OBSERVED)
                 or not (self.argc == row.arity or (row.arity < 0 and self.argc >= -row.arity))):
             return self.general(row)
+        cdef Py_ssize_t before = self.reply.size
         try:
             if self.traffic.replicated:
                 outcome = start_at_replicas(self, row)
@@ -215,16 +216,13 @@ cdef class Connection(Session):
                     if self.keyspace.shared.store.room() == 0:
                         return self.wait(WAIT_ROOM)
                     self.wrote = True
-                outcome = self.run_body(row)
-        except NeedsDisk:
-            outcome = MUST_WAIT
-        except Stalled:
-            return self.wait(WAIT_ROOM)
-        except DiskFull:
-            outcome = USE_HANDLER          # it may be one that removes data
-        except (CommandError, StoreError, BadLevel) as error:
-            self.fail(row, f"ERR {error}" if isinstance(error, BadLevel) else error.text)
-            outcome = DONE
+                outcome = call_body(self, row, before)
+        except Exception as error:
+            if not self.traffic.replicated:
+                self.reply.truncate(before)
+            elif not isinstance(error, (*EXPECTED_ERRORS, BadLevel)):
+                raise
+            outcome = outcome_of(self, row, error)
         if outcome == USE_HANDLER:
             return self.general(row)
         if outcome == MUST_WAIT:
@@ -243,17 +241,11 @@ cdef class Connection(Session):
     cdef int run_body(self, Command row) except -1:
         """Run a compiled command. Unless it returns DONE, nothing is left of its reply."""
         cdef Py_ssize_t before = self.reply.size
-        cdef int outcome
         try:
-            outcome = row.body(self)
-            if outcome != DONE:
-                self.reply.truncate(before)
-            elif not row.is_write and row.route != SCRIPT:
-                check_written(self, before)
-            return outcome
-        except BaseException as error:
+            return call_body(self, row, before)
+        except Exception as error:
             self.reply.truncate(before)
-            if isinstance(error, EXPECTED_ERRORS) or not isinstance(error, Exception):
+            if isinstance(error, EXPECTED_ERRORS):
                 raise
             self.fail_internally(row)
             return DONE
@@ -639,3 +631,30 @@ cdef inline bint needs_router(Connection client, Command row) noexcept:
     """A command without keys, such as PUBLISH, concerns the router only if it is observed or redirected."""
     return client.traffic.replicated and (row.route != NO_KEYS or client.traffic.observed or client.tracked
                                           or client.on_cluster_port or client.pipeline is None)
+
+
+cdef inline int call_body(Connection c, Command row, Py_ssize_t before) except -1:
+    """`run_body` for a caller that drops the reply, from `before` on, after an exception."""
+    cdef int outcome = row.body(c)
+    if outcome != DONE:
+        c.reply.truncate(before)
+    elif c.reply.size - before > SHORT_REPLY_BYTES and not row.is_write and row.route != SCRIPT:
+        check_written(c, before)
+    return outcome
+
+
+cdef int outcome_of(Connection c, Command row, error) except -1:
+    """Return how `execute` goes on after the exception that is being handled."""
+    if isinstance(error, DiskFull):
+        return USE_HANDLER                 # the command may be one that removes data
+    if isinstance(error, Stalled):
+        c.wait(WAIT_ROOM)
+    if isinstance(error, (NeedsDisk, Stalled)):
+        return MUST_WAIT
+    if isinstance(error, BadLevel):
+        c.fail(row, f"ERR {error}")
+    elif isinstance(error, (CommandError, StoreError)):
+        c.fail(row, error.text)
+    else:
+        c.fail_internally(row)
+    return DONE

@@ -33,8 +33,6 @@ cdef class Barrier(Reply):
 
 
 cdef class Session(Call):
-    instant = None                     # see CommandContext
-
     def select(self, index):
         """Switch to logical database `index` (it must exist)."""
         self.keyspace = self.node.keyspaces[index]

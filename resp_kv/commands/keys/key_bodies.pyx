@@ -143,16 +143,17 @@ cdef int expire_at(Call call, int64_t unit_ms, int64_t base_ms, str name) except
             time * unit_ms > INT64_MAX - base_ms):
         raise invalid_expire_time(name)
     cdef int64_t deadline_ms = base_ms + time * unit_ms
-    cdef int answer = find_to_change(call, &row)
+    cdef bint is_past = deadline_ms <= <int64_t>call.keyspace.shared.clock.now_ms
+    cdef int answer = find_to_change(call, &row) if conditions or is_past else FOUND
+    if answer == FOUND and conditions and not is_allowed(conditions, deadline_of(&row), deadline_ms):
+        answer = ABSENT
+    if answer == FOUND and is_past:
+        call.keyspace.bury(key.text, key.size)
+    elif answer == FOUND:
+        answer = call.keyspace.set_deadline(key.text, key.size, deadline_ms)
     if answer == PENDING:
         return MUST_WAIT
-    cdef bint is_set = answer == FOUND and (
-        not conditions or is_allowed(conditions, deadline_of(&row), deadline_ms))
-    if is_set and deadline_ms > <int64_t>call.keyspace.shared.clock.now_ms:
-        call.keyspace.set_deadline(key.text, key.size, deadline_ms)
-    elif is_set:
-        call.keyspace.bury(key.text, key.size)
-    call.reply.integer(is_set)
+    call.reply.integer(answer == FOUND)
     return DONE
 
 

@@ -73,17 +73,18 @@ cdef class Run(Caller):
     """`home` is the Call that runs the script. `slots`: those whose keys it may touch; None: any."""
 
     def __init__(self, Call home not None, bint read_only=False, slots=None, name=""):
-        self.prepare(home, read_only, slots, name)
+        self.prepare(home, home.node.traffic, read_only, slots, name)
 
-    cdef int prepare(self, Call home, bint read_only, slots, name) except -1:
+    cdef int prepare(self, Call home, Traffic traffic, bint read_only, slots, name) except -1:
         cdef ScriptClient client = ScriptClient.__new__(ScriptClient)
         client.home, client.node, client.resp = home, home.node, 2
         client.db, client.keyspace, client.restricted = home.db, home.keyspace, home.restricted
-        self.client, self.traffic = client, home.node.traffic
-        self.node = getattr(home.node, "real", home.node) if self.traffic.replicated else home.node
+        self.client, self.traffic = client, traffic
+        self.node = home.node
         self.read_only, self.slots, self.name = read_only, slots, name
-        self.instant = home.instant
-        self.report = None if self.instant is None else self.node.observers.report
+        if traffic.replicated:
+            self.node, self.instant = getattr(home.node, "real", home.node), getattr(home, "instant", None)
+            self.report = None if self.instant is None else self.node.observers.report
         self.rights = home.user.selectors if client.restricted else None
         self.began_ns = self.looked_ns = monotonic_ns()
         self.steps = STEPS_FIRST

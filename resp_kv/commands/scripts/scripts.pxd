@@ -1,6 +1,7 @@
 cimport cython
 from resp_kv.commands.call cimport Call
 from resp_kv.commands.scripts.run cimport Run
+from resp_kv.node.traffic cimport Traffic
 
 
 cdef class Script:
@@ -17,6 +18,7 @@ cdef class Scripts:
     cdef readonly dict known, by_text
     cdef readonly Run running
     cdef object execute_in_lua      # a bound method
+    cdef Traffic traffic
     cdef Script latest              # the last of `known`
     cdef Script at_hand(self, const char* text, Py_ssize_t size, bint by_sha)
     cpdef Script load(self, bytes text)

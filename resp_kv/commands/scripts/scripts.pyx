@@ -7,7 +7,6 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport int64_t
 from libc.string cimport memcmp
 from resp_kv.commands.call cimport DONE, compiled, word, words
-from resp_kv.node.traffic cimport Traffic
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.resp.parser cimport Arg
 
@@ -41,8 +40,8 @@ cdef class Script:
 cdef class Scripts:
     """`shelf` has the scripts of other nodes."""
 
-    def __init__(self, shelf):
-        self.shelf, self.lua = shelf, Lua()
+    def __init__(self, shelf, Traffic traffic):
+        self.shelf, self.traffic, self.lua = shelf, traffic, Lua()
         self.execute_in_lua = self.lua.state.execute
         self.known = {}             # sha -> Script, the one that was not used for the longest time first
         self.by_text = {}           # the same
@@ -105,7 +104,7 @@ cdef class Scripts:
         reads is read on the spot. Raises CommandError, NeedsDisk."""
         cdef Run run = Run.__new__(Run)
         cdef int resp = 3 if call.reply.resp3 else 2
-        run.prepare(call, read_only or script.read_only, slots, script.name)
+        run.prepare(call, self.traffic, read_only or script.read_only, slots, script.name)
         if keys:
             call.keyspace.need(keys)
         cdef Shared shared = call.keyspace.shared
@@ -177,7 +176,7 @@ def scripts_of(node):
     """The node's Scripts; Lua is there from the first one on."""
     node = getattr(node, "real", node)           # (as a command over replicas sees it: context.pyx)
     if node.scripts is None:
-        node.scripts = Scripts(shelf_of(node))
+        node.scripts = Scripts(shelf_of(node), node.traffic)
     return node.scripts
 
 
@@ -191,7 +190,7 @@ cdef int run_script(Call call, bint by_sha, bint read_only) except -1:
         script = scripts.find(word(call, 1)) if by_sha else scripts.load(word(call, 1))
     cdef list keys = words(call, 3, keys_end)
     cdef bytes reply = scripts.evaluate(call, script, keys, words(call, keys_end, call.argc), read_only,
-                                        slots_for(call, keys))
+                                        slots_for(call, keys) if scripts.traffic.replicated else None)
     raise_if_error(reply)
     call.reply.raw(reply, len(reply))
     return DONE

@@ -3,7 +3,7 @@
 A write that follows a read of the same key keeps the key's deadline where Redis keeps it (APPEND, INCR) and
 drops it where Redis drops it (SET, GETSET, MSET). Words are checked in Redis's order, with its error texts.
 
-On a cluster, `find` marks the value as seen, so that a write that follows replaces just that version and
+On a cluster, reading a string marks it as seen, so that a write that follows replaces just that version and
 leaves a concurrent one as a sibling (cluster/atomic/view.pyx). Commands that do not depend on the value, such
 as a plain SET and SETNX, do not mark it.
 """
@@ -12,7 +12,7 @@ from cluster.placement.keys cimport PREFIX_BYTES, encode_key
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX, Span
 from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
-from cluster.versions.state cimport unwrap
+from cluster.versions.state cimport take_shown
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport INT64_MAX, INT64_MIN, uint8_t, uint32_t
 from libc.string cimport memcpy
@@ -102,18 +102,21 @@ cdef int mget(Call call) except -1:
     return DONE
 
 
-cdef int find_in_any_type(Call call, Py_ssize_t index, Unwrapped* string) except -1:
+cdef inline int find_in_any_type(Call call, Py_ssize_t index, Unwrapped* string) except -1:
     """`find_string` for a command that accepts any type. It returns COLLECTION for one, with its deadline."""
     cdef Arg* key = &call.argv[index]
     cdef Row row
-    cdef int answer = call.keyspace.find_of_any_type(key.text, key.size, &row)
+    cdef int answer = call.keyspace.find_any(key.text, key.size, &row)
+    if answer == PENDING:
+        return PENDING
     if answer == FOUND and is_head(&row):
-        string.deadline_ms = deadline_of(&row)
-        return COLLECTION
-    if answer == FOUND:
-        unwrap(&row, string)
-    if answer != PENDING:
-        call.keyspace.mark_seen(key.text, key.size)
+        if call.keyspace.lives(&row):
+            string.deadline_ms = deadline_of(&row)
+            return COLLECTION
+        answer = ABSENT
+    if answer == ABSENT or not take_shown(&row, call.keyspace.shared.clock.now_ms, string):
+        answer, string.value, string.value_bytes, string.deadline_ms = ABSENT, b"", 0, 0
+    call.keyspace.mark_seen(key.text, key.size)
     return answer
 
 
@@ -415,14 +418,11 @@ cdef int find_string(Call call, Py_ssize_t index, Unwrapped* string) except -1:
 
 cdef int read_string(Call call, Unwrapped* string) except -1:
     """`find_string` of the first key, for a command that counts a hit or a miss."""
-    cdef int answer
-    try:
-        answer = find_string(call, 1, string)
-    except WrongType:
-        count_lookups(call, 1, 1)
-        raise
+    cdef int answer = find_in_any_type(call, 1, string)
     if answer != PENDING:
-        count_lookups(call, answer == FOUND, 1)
+        count_lookups(call, answer != ABSENT, 1)
+    if answer == COLLECTION:
+        raise WrongType
     return answer
 
 

@@ -65,6 +65,8 @@ def test_a_run_with_the_same_seed_draws_the_same(rig):
     function = scripts.lua.compile(
         b"return {math['ran' .. 'dom'](1e9), redis.call('srandmember', 's', 5)}", b"@user_script")
 
+    rig.node.traffic.replicated = True
+
     def reply(seed):
         home = RepeatedContext(rig.node, None, 0, 2)
         home.keyspace, home.instant = connection.keyspace, SimpleNamespace(seed=lambda: seed)

@@ -8,7 +8,8 @@ from contextlib import nullcontext
 
 from cluster.bus.wire cimport RESP3, STRICT
 from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, stored_key
-from libc.stdint cimport int64_t
+from cluster.storage.shared cimport Shared
+from libc.stdint cimport int64_t, uint64_t
 from posix.strings cimport strcasecmp
 from resp_kv.commands.messages.report cimport begin_report
 from resp_kv.commands.row cimport (
@@ -202,6 +203,9 @@ cdef class Job:
         self.instant.fault, self.instant.scripts = None, 0
         self.wakeups = begin_run(self.wakeups, node, view)
         context.report = self.report = begin_report(node, view.leader is not None)
+        cdef Shared shared = view.shared
+        cdef uint64_t hits = shared.hits, misses = shared.misses
+        cdef bint is_repeated = False
         try:
             reply = self.run_for(context, view)
             if self.wakeups is not None:
@@ -211,7 +215,10 @@ cdef class Job:
             self.instant.note_kill(killed.text)
             view.begin()
             return self.run(node, view)
-        except (NeedsDisk, StoreError):
+        except NeedsDisk:
+            is_repeated = True
+            raise
+        except StoreError:
             raise
         except CommandError as error:
             if self.row is None or self.row.route != SCRIPT:        # Redis undoes no script
@@ -229,6 +236,8 @@ cdef class Job:
         finally:
             channels.held = None
             context.report.end_run()
+            if is_repeated or view.lacks():    # only the last run counts its lookups
+                shared.hits, shared.misses = hits, misses
             if self.instant.fault is not None and self.is_batch and not self.is_single():
                 raise StoreError(Failure(self.instant.fault.text, True, Cause.ONE_COMMAND))
             if self.instant.fault is not None:

@@ -7,8 +7,6 @@ a transaction with one and a transaction that watches keys are *postponed* until
 run (reports.py).
 """
 
-from itertools import zip_longest
-
 from resp_kv.config.redaction import redacted
 
 SCRIPTS = frozenset(("eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"))
@@ -26,16 +24,16 @@ class Monitors:
     def show_sent(self, client, commands, called=()):
         """Show [(database, row, args), ...] of a client, except where `row` is None. `called` has
         [(database, args), ...] for each."""
-        for (db, row, args), inner in zip_longest(commands, called, fillvalue=()):
+        for at, (db, row, args) in enumerate(commands):
             if row is not None and is_shown(row):
                 self.show(db, client.source, args)
-            for inner_db, words in inner:
+            for inner_db, words in called[at] if at < len(called) else ():
                 self.show(inner_db, "lua", words)
 
     def show_postponed(self, client, called, is_aborted=False):
         """Of an aborted transaction only EXEC is shown. A script that was not postponed has been shown."""
         commands = self.unshown.pop(client, None) or [(0, None, None)] * len(called)
-        self.show_sent(client, commands[-1:] if is_aborted else commands, called[:len(commands)])
+        self.show_sent(client, commands[-1:] if is_aborted else commands, called)
 
     def show(self, db, source, args):
         """`source`: the client's address, or lua."""

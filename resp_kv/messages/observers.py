@@ -11,9 +11,9 @@ those for as long as they run, and adds what it sees to their reports (reports.p
 from cluster.collections.stream import Stream
 from cluster.errors import StoreError
 from cluster.placement.keys import named_in
-from cluster.quorum.levels import LOCAL_QUORUM, is_majority
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import EVENTS_KIND, Channels
+from resp_kv.messages.departures import Departures, reads_weakly
 from resp_kv.messages.events import Events, events_of
 from resp_kv.messages.key_events import KeyEvents
 from resp_kv.messages.monitors import SCRIPTS, Monitors, is_shown
@@ -49,7 +49,7 @@ class Observers:
         self.caching = None              # the same: shell/cluster/caching.py
         self.others_track = False        # clients of other nodes keep copies
         self.is_tracked = False          # clients of any node do
-        self.reports = Reports(node, self)
+        self.departures, self.reports = Departures(node, self), Reports(node, self)
         self.report = None               # of the job that is running
         self.observed_in_jobs = 0        # what `traffic.observed` is while a job runs; 0: as always
         self.expects_reports = False     # the end of a job matters here even if it brings no report
@@ -84,6 +84,7 @@ class Observers:
         self.update()
 
     def update(self):
+        before = self.node.traffic.observed
         if self.events.wanted or self.monitors.clients:
             self.node.traffic.observed = EVERYTHING
         else:
@@ -91,6 +92,8 @@ class Observers:
         self.is_tracked = bool(self.tracking.trackers or self.others_track)
         self.observed_in_jobs = EVERYTHING if self.monitored_elsewhere else (
             max(WRITES, self.node.traffic.observed) if self.is_tracked else 0)
+        if self.report is not None:      # a client was served while a job's script is busy
+            self.node.traffic.observed = max(self.node.traffic.observed, before)
         self.expects_reports = bool(self.tracking.trackers or self.monitors.clients)
         self.expiry.keeps_keys = (self.events.wanted and "x" in self.events.chosen) or self.is_tracked
 
@@ -240,7 +243,7 @@ class Observers:
         for number, (place, (was_due, old), (due, new)) in reversed(told) if row.name in LAST_FIRST else told:
             if old != new and row.is_write:
                 if self.tells_changes(client):
-                    self.note_change(client, *place, was_due != -2 or due != -2)
+                    self.note_change(client, place[0], place[1], was_due != -2 or due != -2)
                 for letter, event in events_of(row, args, number, was_due != -2, due != -2, due > 0,
                                                self.field_events if row.group == "hash" else None):
                     self.events.notify(letter, event, *place)
@@ -298,42 +301,6 @@ class Observers:
         if client.transaction is None and (row is None or row.name != "client|caching"):
             self.tracking.trackers[client].caching = None
 
-    # -- commands that go to their replicas ---------------------------------------------------
-
-    def must_wait(self, client):
-        """Return whether a client's next command would be shown to MONITOR before its postponed script."""
-        if client in self.monitors.unshown and not client.replies.count:
-            self.monitors.show_postponed(client, [])
-        return client in self.monitors.unshown
-
-    def will_send(self, client, row, args):
-        """Return the commands that MONITOR is to be shown if this one leaves, as Monitors.show_sent takes
-        them. A script may end before the router returns, so it is postponed already."""
-        queued = client.transaction.queued if row.name == "exec" and client.transaction is not None else []
-        commands = [*queued, (row, args)]
-        if client.tracked:
-            self.tracking.trackers[client].reads_weakly |= reads_weakly(client) or (
-                row.demand is not None and not row.is_write)
-            self.tracking.will_send(client, commands)
-        if not self.monitors.clients:
-            return []
-        db, shown = client.db, []
-        for one, words in commands:
-            if one.name == "select" and words[1].isdigit() and int(words[1][:9]) < len(self.node.keyspaces):
-                db = int(words[1][:9])
-            shown.append((db, one, words))
-        if (queued and client.watched) or any(one.name in SCRIPTS for one, _ in commands):
-            self.monitors.unshown[client] = shown
-            return []
-        return shown
-
-    def sent(self, client, shown, has_left):
-        """Follows `will_send`. A command that has not left is shown when it runs here, or is tried again."""
-        if has_left:
-            self.monitors.show_sent(client, shown)
-        else:
-            self.monitors.unshown.pop(client, None)
-
     # -- time ---------------------------------------------------------------------------------
 
     def expire_keys(self, count=EXPIRED_AT_ONCE):
@@ -368,17 +335,6 @@ class Observers:
             self.tracking.end_batch()
         if self.node.relay is not None and self.node.relay.calls is not None:
             self.node.relay.calls.send_barrier()
-
-
-def reads_weakly(client):
-    """Return whether a client's reads may miss a write that a majority has acknowledged."""
-    pipeline = client.pipeline
-    if pipeline is None:
-        return False
-    plans = pipeline.coordinator.roster.plans
-    return client.readonly or not plans or not (
-        is_majority(pipeline.read_level, plans[0].count)
-        or (pipeline.read_level == LOCAL_QUORUM and plans[0].near == plans[0].everywhere))
 
 
 def always_changes(row, args):

@@ -106,7 +106,7 @@ class Tracking:
         remaining = {}
         for client, tracker in self.readers_of(key):
             is_spared = weak_readers_only and not tracker.reads_weakly
-            is_reading = key in tracker.reading and client.replies.count > 0
+            is_reading = key in tracker.reading and (client.replies.count > 0 or client.queued)
             if is_spared or is_reading:
                 remaining[client.id] = None
             if client is by and (tracker.no_loop or (is_reading and tracker.reading[key])):

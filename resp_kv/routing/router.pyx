@@ -83,14 +83,14 @@ class Router:
         cdef Pipeline pipeline = client.pipeline
         if not (pipeline.traffic.observed or client.tracked):
             return route_or_fail(self, client, pipeline, row, args)
-        observers, outcome = self.node.observers, WAIT
-        if observers.must_wait(client):
+        departures, outcome = self.node.observers.departures, WAIT
+        if departures.must_wait(client):
             return WAIT
-        lines = observers.will_send(client, row, args)
+        lines = departures.will_send(client, row, args)
         try:
             outcome = route_or_fail(self, client, pipeline, row, args)
         finally:
-            observers.sent(client, lines, outcome is STARTED or (outcome is BLOCKED and not client.queued))
+            departures.sent(client, lines, outcome is STARTED or (outcome is BLOCKED and not client.queued))
         return outcome
 
     def masters_changed(self):

@@ -225,6 +225,8 @@ class Relay:
             is_new_cache = new_kinds & CACHED_KIND and self.caching is not None
             self.send(member, frame_of("L", b"", b"%d" % self.caching.clock.last if is_new_cache else b"",
                                        flags=flags | HEARD))
+        elif flags == PLAIN_KIND:
+            self.channels.publish(channel, message)
         elif flags == CACHED_KIND:
             if self.caching is not None:
                 self.caching.heard(channel, message)
@@ -255,5 +257,3 @@ class Relay:
                 self.observers.key_events.heard(channel, message)
         elif flags == SHARD_KIND:
             self.channels.publish_to_shard(channel, message)
-        elif flags == PLAIN_KIND:          # (later versions may have others)
-            self.channels.publish(channel, message)

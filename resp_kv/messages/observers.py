@@ -162,7 +162,7 @@ class Observers:
         try:
             value = row.handler(client, args)
         except (CommandError, StoreError):
-            self.show_ended(client, row, args)
+            self.note_ended(client, row, args)
             raise
         if row.is_generator:
             return self.run_on(value, client, row, args, places, before)
@@ -177,7 +177,7 @@ class Observers:
         try:
             value = row.handler(client, args)
         except (CommandError, StoreError):
-            self.show_ended(client, row, args)
+            self.note_ended(client, row, args)
             raise
         self.tell(client, row, args, (), ())
         for key in row.keys_of(args):
@@ -188,7 +188,7 @@ class Observers:
         try:
             value = yield from steps
         except (CommandError, StoreError):
-            self.show_ended(client, row, args)
+            self.note_ended(client, row, args)
             raise
         self.tell(client, row, args, *looked)
         return value
@@ -211,11 +211,15 @@ class Observers:
         return self.node.keyspaces[0].shared.on_the_spot(
             lambda: [count_in(client.keyspace, key, side_event) for _, key in places])
 
-    def show_ended(self, client, row, args):
-        """Unless that was done when it began, or began to wait."""
-        if (self.monitors.clients or self.monitored_elsewhere) and row.name not in SCRIPTS and (
-                not getattr(client, "queued", False)):
+    def note_ended(self, client, row, args):
+        """Show a command, unless that was done when it began or began to wait, and track what it has read. As
+        in Redis, one that has failed counts, too."""
+        if row.name in SCRIPTS:
+            return
+        if (self.monitors.clients or self.monitored_elsewhere) and not getattr(client, "queued", False):
             self.show(client, row, args)
+        if self.is_tracked and "readonly" in row.flags:
+            self.note_read(client, row.keys_of(args))
 
     def show(self, client, row, args):
         """To MONITOR, which sees commands that failed as well. The node of a job's clients shows the job."""
@@ -228,11 +232,9 @@ class Observers:
             self.monitors.show(client.db, client.source, args)
 
     def tell(self, client, row, args, places, before):
-        self.show_ended(client, row, args)
         if self.expiry.has_work and not self.is_cluster:
             self.expire_keys(0)            # what the command has overwritten comes before its own events
-        if self.is_tracked and "readonly" in row.flags and row.name not in SCRIPTS:
-            self.note_read(client, row.keys_of(args))
+        self.note_ended(client, row, args)
         if self.is_tracked and row.name in SWEEPING:
             self.note_flush(client, row)
         if not places or row.group == "scripting":       # what a script runs has told of itself

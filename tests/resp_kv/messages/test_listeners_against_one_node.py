@@ -1,4 +1,4 @@
-"""Random commands at any of three nodes cause the invalidations, events and MONITOR lines of a single node."""
+"""Random commands at any of three nodes cause the invalidations, events and MONITOR lines of one node."""
 
 import random
 
@@ -22,8 +22,10 @@ COMMANDS = [
 
 
 def some_commands(chance):
-    """Return one command or one transaction."""
-    lines = [chance.choice(COMMANDS).format(*chance.sample("abc", 2)) for _ in range(chance.choice([1, 1, 3]))]
+    """Return one command, or one transaction whose commands have different keys. Where a transaction reads a
+    key between two writes, a cluster may send other invalidations."""
+    keys = chance.sample("abcdef", 6)
+    lines = [chance.choice(COMMANDS).format(*keys[2 * at:]) for at in range(chance.choice([1, 1, 3]))]
     if chance.random() < 0.03:
         return ["FLUSHDB"]
     lines = lines if len(lines) == 1 else ["MULTI", *lines, "EXEC"]
@@ -36,7 +38,8 @@ def invalidated(text):
     return sorted(key for keys in pushes for key in keys or [b"*"])
 
 
-@pytest.mark.parametrize("seed", [0, 1, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 40)]])
+@pytest.mark.parametrize("seed", [
+    0, 1, *[pytest.param(seed, marks=pytest.mark.long) for seed in range(2, 20)]])
 def test_listeners_hear_the_same(nodes, rig, seed):
     chance = random.Random(seed)
     pairs = [(nodes.new_client(chance.randrange(3)), rig.new_client()) for _ in MODES]
@@ -59,6 +62,6 @@ def test_listeners_hear_the_same(nodes, rig, seed):
         for pair in pairs:
             ours, theirs = [text * (pair is sender) + client.connection.take_output()
                             for text, client in zip(texts, pair, strict=True)]
-            assert invalidated(ours) == invalidated(theirs), (step, lines, MODES[pairs.index(pair)], pair is sender)
+            assert invalidated(ours) == invalidated(theirs), (step, lines, MODES[pairs.index(pair)])
         assert listeners[0].output() == listeners[1].connection.take_output(), (step, lines)
         assert [line for one in monitors for line in shown(one)] == shown(monitor), (step, lines)

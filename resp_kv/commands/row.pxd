@@ -20,7 +20,6 @@ cpdef enum Trait:
     KEY_BY_KEY = 16        # reads each of its keys by itself
     KEYLESS = 32           # names no key, and may stand in a transaction that another node runs
     BY_SHA = 64            # names a script by its digest
-    READS_FIELDS = 128     # can be answered from the record of a small hash (dispatch/hash_reads.pyx)
 
 # Its argument is a Call. Naming that type here would make all who know rows depend on the storage classes.
 ctypedef int (*Body)(object call) except -1

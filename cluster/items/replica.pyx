@@ -18,6 +18,7 @@ from cluster.items.index cimport is_within
 from cluster.items.layout cimport LiveItem, live_item, prefix_of, stored_at
 from cluster.placement.keys cimport (
     CLAIM_BYTES, ITEM_BIT, SLOTS, head_key_bytes, is_item_database, is_item_key, item_prefix_bytes, owner_of)
+from cluster.storage.flush_records cimport is_flush_key
 from cluster.storage.replica cimport COLD, SHORT_KEY_BYTES, TAKEN, slot_of
 from cluster.storage.store cimport FOUND, PENDING, Span
 from cluster.versions.head cimport (
@@ -93,9 +94,10 @@ cdef class IndexedReplica(Replica):
 
     def admit(self, list versions, bint were_missed=False):
         """Raise WriteRefused unless a full disk takes these Versions, which belong together. If they
-        `were_missed`, other replicas have them already."""
+        `were_missed`, other replicas have them already. A flush is taken even when deletes are not."""
         if only_remove(self, versions):
-            self.store.admit_removal()
+            if not any([is_flush_key(version.key, len(version.key)) for version in versions]):
+                self.store.admit_removal()
         elif not (were_missed and self.store.has_spare_room()):
             self.store.admit_addition()
 

@@ -14,7 +14,7 @@
     MULTI WATCH EXEC    a transaction runs at the leader of its keys
     SCAN            at the leader of a whole database, else at all nodes
     LISTENERS       counts the subscribers of all nodes
-    FLUSH           at all nodes
+    FLUSH           at the leader of a whole database, else at all nodes
 
 Commands that are not named below get their route from their flags and key positions.
 """

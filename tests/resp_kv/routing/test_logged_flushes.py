@@ -2,6 +2,7 @@
 
 import pytest
 
+from cluster.errors import DiskFull, WriteRefused
 from cluster.placement.databases import numbers_of
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, parsed
 from tests.resp_kv.rig import ReplyError
@@ -198,6 +199,33 @@ def test_a_flush_that_only_the_logs_have_is_finished_after_a_restart(nodes):
         nodes.restart(number)
         use_whole_databases(nodes[number])
     assert ask(nodes, 0, "KEYS *", "MGET n new") == [None, b"1"]
+
+
+class NoReserve:
+    """The DiskSpace of a full disk whose reserve for deletes is used up."""
+
+    def room(self):
+        raise DiskFull("MISCONF the disk is full")
+
+    def admit_removal(self):
+        raise WriteRefused("MISCONF the reserve is used up")
+
+    def has_spare_room(self):
+        return False
+
+    def note_garbage(self):
+        pass
+
+    admit_addition = room
+
+
+def test_a_flush_works_where_a_full_disk_refuses_deletes(nodes):
+    ask(nodes, 1, "SET n 1")
+    for node in nodes:
+        node.store.space, node.store.is_full = NoReserve(), True
+    assert str(ask(nodes, 1, "DEL n")).startswith("MISCONF")
+    assert replies(nodes, 1, "FLUSHDB", "GET n") == [b"OK", None]
+    assert sweeps(nodes) == [sweeps(nodes)[0]] * 4
 
 
 def test_lower_levels_flush_without_the_leader(nodes):

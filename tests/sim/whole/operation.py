@@ -117,6 +117,8 @@ class Operation:
         if isinstance(last, ReplyError) and str(last).startswith(FAILURES):
             is_refused = str(last).endswith("nothing was done") or str(last).startswith("CLUSTERDOWN ")
             self.result, self.reply = NO if is_refused else UNKNOWN, str(last)
+        elif last is None and self.watch is not None and self.watch.result != OK:
+            self.result = NO               # its own node refuses it
         elif self.form is Form.COMMAND:
             self.result, self.reply = OK, comparable(self.commands[0][0], last)
         elif isinstance(last, list):

@@ -286,6 +286,8 @@ cdef class Leader:
                 error = LEADER_LOST
         elif not error.is_open:
             error = LEADER_LOST
+        if result == UNKNOWN:              # the next leader may commit what reads under the lease would miss
+            self.writes.leases.drop(self.log.partition)
         self.queue.clear()
         self.resign()
         for entry in entries:

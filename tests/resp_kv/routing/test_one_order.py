@@ -115,3 +115,15 @@ def test_errors_count_once_at_the_node_of_their_client(nodes, through, database)
     nodes.ask(through, f"SELECT {database}", "WATCH h", "MULTI", "LPUSH h x", "EXEC")
     assert [row.failed_calls - count for row, count in zip(rows, before, strict=True)] == [2, 1, 2]
     assert [node.rig.node.traffic.errors for node in nodes] == [5 * (one == through) for one in range(4)]
+
+
+def test_no_read_overtakes_a_write_whose_outcome_is_unknown(nodes):
+    """The followers have the entry, and will commit it, while the read lease of node 0 still runs."""
+    for _ in range(4):
+        nodes.ask(0, WHOLE, "INCR n")
+        nodes.wait_ms(100)
+    nodes.lose_frames(lambda frame: frame.target == 0)
+    pending = nodes.begin(0, WHOLE, "KV.CONSISTENCY READ QUORUM WRITE QUORUM", "INCR n")
+    nodes.split([0], [1, 2, 3])
+    assert str(nodes.finish(pending)).endswith("may still take effect")
+    assert str(nodes.ask(0, WHOLE, "GET n")).startswith("NOQUORUM ")

@@ -216,7 +216,11 @@ cdef class Execution(Proposer):
         view.begin()
         self.failure, self.retry = None, NO_RETRY
         try:
-            self.reply = self.task.run(view)
+            try:
+                self.reply = self.task.run(view)
+            finally:
+                if view.wanted:
+                    view.drop_guesses()
             if view.used is not None and not view.lacks():
                 view.finish()
         except NeedsDisk:

@@ -94,6 +94,10 @@ cdef class LargeCollections:
         self.opening.work = None
         self.opening.asked.clear()
 
+    def stop_loading(self):
+        self.begin()
+        self.opening.work = None
+
     def forget(self, stored):
         """What replicas gave for an earlier head of a key says nothing about the next one."""
         self.opening.asked.pop(stored, None)

@@ -50,6 +50,7 @@ from libc.stdint cimport uint8_t, uint32_t
 
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
 LATELY_MS = 60_000
+cdef object GUESSED = object()                         # in `wanted`: the key's State is only a guess
 cdef Py_ssize_t UNCHECKED_BYTES_MAX = write_limit.BYTES_MAX // 4
 FLUSH_NOT_LOGGED = ("ERR on a cluster a script can flush only the whole database that it runs in, in one "
                     "data centre, at write level QUORUM or above")
@@ -362,6 +363,15 @@ cdef class View:
         if self.used is not None:
             self.used.forget_read()
 
+    def drop_guesses(self):
+        """A run has ended. The large collections that it has guessed are read before any is loaded."""
+        cdef list guessed = [key for key, mark in self.wanted.items() if mark is GUESSED]
+        for key in guessed:
+            self.wanted[key] = True
+            del self.states[key]
+        if guessed and self.used is not None:
+            self.used.stop_loading()
+
     def forget(self, key):
         """A stored key is to be read anew, if the next run asks for it."""
         self.states.pop(key, None)
@@ -577,11 +587,17 @@ cdef bint is_rewritten(View view, Version version, bint adds) except -1:
 
 
 cdef State guess(View view, bytes key):
-    """Return what this node has of a stored key, which may be outdated, or None."""
+    """Return what this node has of a stored key, which may be outdated, or None. A script needs the items of
+    a large collection to go on, so such a guess counts as read until `drop_guesses`."""
     if view.is_synchronous():
         with suppress(StoreError):
             view.guessing.store.fetch_version(key)
-    return view.guessing.known(key)
+    cdef State state = view.guessing.known(key)
+    if state is not None and state.head is not None and state.head.spread and view.is_synchronous() and (
+            view.leader is not None and view.locked
+            and (key in view.locked or view.execution.lock_at_once(key))):
+        view.states[key], view.wanted[key] = state, GUESSED
+    return state
 
 
 cdef Py_ssize_t bytes_written(View view) except -1:

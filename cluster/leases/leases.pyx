@@ -47,6 +47,7 @@ from cluster.quorum import levels
 cdef enum:
     HELD_MS = 392              # of these, for a clock that runs slower than others
     RENEW_MS = 120
+    ANSWER_MS = 20             # within which a lease that was asked for is expected
     WANTED_MS = 1500           # after the last command a lease is renewed for so long
     BARRED_MS = 10_000         # for a holder that somebody had to wait for
     FENCE_LOOK_MS = 10         # after which the coordinator of a write that waits for an election asks again
@@ -294,14 +295,17 @@ cdef class Leases:
         return True
 
     def ask_at_once(self, Plan plan):
-        """Ask for the lease of a partition that has been idle. Return whether that was done."""
+        """Ask for a lease that has run out, because the partition was idle or a command took long. Return
+        whether an answer is about to come."""
         cdef Held* held = &self.held[plan.partition]
         cdef uint64_t now_ms = self.env.steady_ms()
-        if held.wanted_ms > now_ms or not plan.may_lease or not self.wanted:
+        if not plan.may_lease or not self.wanted or (
+                held.wanted_ms > now_ms and (held.shares or self.holds(plan))):
             return False
-        held.used, self.unasked_reads = True, UNASKED_READS_MAX
-        self.tick()
-        return held.asked_ms >= now_ms and not held.shares
+        if held.wanted_ms <= now_ms or held.asked_ms + RENEW_MS < now_ms:
+            held.used, self.unasked_reads = True, UNASKED_READS_MAX
+            self.tick()
+        return held.asked_ms + ANSWER_MS >= now_ms and not held.shares
 
     def covers_clocks(self, Plan plan, uint64_t now_ms):
         """Return whether this node's clock has passed all acknowledged writes of a partition. Each promise

@@ -90,6 +90,40 @@ def test_a_slow_script_on_cold_keys_runs_once(nodes, monkeypatch, through, idle_
     assert nodes.ask(2, WHOLE, "EXISTS job:0 job:59 job:60") == 1
 
 
+def test_a_script_behind_a_slow_one_runs_once(nodes, monkeypatch):
+    runs = []
+
+    def take_long(client, args):
+        runs.append(args)
+        for node in nodes:
+            node.monotonic_ms += 450
+        return b""
+
+    nodes.ask(0, WHOLE, "MSET job:1 a job:2 b", "RPUSH first 1", "RPUSH second 2")
+    nodes.repair()
+    warm_up(nodes, "SET n 1", 1)
+    monkeypatch.setattr(load()[b"echo"], "handler", take_long)
+    script = "redis.call('echo', '') return redis.call('get', 'job:' .. redis.call('lpop', KEYS[1]))"
+    assert [nodes.ask(0, WHOLE, ("EVAL", script, 1, key)) for key in ("first", "second")] == [b"a", b"b"]
+    assert len(runs) == 2
+
+
+@pytest.mark.parametrize("misses_a_write", [False, True])
+def test_a_new_leader_does_not_repeat_a_script_for_each_large_collection(nodes, monkeypatch, misses_a_write):
+    runs, fields = [], [word for number in range(70) for word in (number, "v")]
+    nodes.ask(0, WHOLE, *[("HSET", f"h{number}", *fields) for number in range(12)])
+    if misses_a_write:
+        nodes.split([0, 2, 3], [1])
+    nodes.ask(0, WHOLE, "HSET h5 n 100")
+    nodes.split([1, 2, 3], [0])
+    monkeypatch.setattr(load()[b"echo"], "handler", lambda client, args: runs.append(args) or b"")
+    script = """redis.call('echo', '') local sum = 0
+                for i = 0, 11 do sum = sum + redis.call('hincrby', 'h' .. i, 'n', 1) end return sum"""
+    assert nodes.ask(1, WHOLE, ("EVAL", script, 1, "key")) == 112
+    assert len(runs) <= 3
+    assert nodes.ask(2, WHOLE, "HMGET h5 n 69") == [b"101", b"v"]
+
+
 @pytest.mark.parametrize("through", [0, 1, 3])
 def test_long_replies_come_in_order_although_their_batch_ends_early(nodes, through):
     value = b"x" * 9000

@@ -15,6 +15,7 @@ class Job:
     stored: list[bytes]
     watched: dict[tuple[int, bytes], Any]
     taker: tuple[int, int]
+    wakeups: Any
     is_transaction: bool
     def __init__(self, row: Any, args: list[bytes], db: int, resp: int, home: Any,
                  job_levels: Any) -> None: ...

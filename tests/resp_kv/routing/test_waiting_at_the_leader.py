@@ -133,6 +133,22 @@ def test_a_worker_waits_again_without_a_job_only_while_its_keys_are_empty(nodes,
     assert str(worker.pipeline("BLPOP p q 1")[0]).startswith("WRONGTYPE")
 
 
+def test_the_pops_of_busy_workers_share_entries(nodes):
+    nodes.wait_ms(50)
+    workers = [block(nodes, 1, "BLPOP q 0") for _ in range(10)]
+    nodes.ask(0, ONE, ("RPUSH", "q", *range(20)))
+    assert [len(heard(worker)) for worker in workers] == [1] * 10
+    [leader] = nodes[0].blocked.origin.queues.terms
+    complete = leader.complete
+    for worker in workers:
+        worker.send("BLPOP", "q", 0, go=False)
+    assert [heard(worker) for worker in workers] == [[[b"q", b"%d" % number]] for number in range(10, 20)]
+    assert leader.complete <= complete + 2
+    nodes.ask(0, ONE, "RPUSH q a")
+    nodes.ask(0, ONE, "SET q text")
+    assert str(workers[0].pipeline("BLPOP q 0")[0]).startswith("WRONGTYPE")
+
+
 @pytest.mark.parametrize("fill", [
     ("RPUSH p a", "RENAME p q"), ("RPUSH p a", "COPY p q"), ("SELECT 0", "RPUSH q a", "MOVE q 1"),
     ("KV.CONSISTENCY WRITE ONE", "RPUSH q a"), ("SET q text", "FLUSHDB", "RPUSH q a")])

@@ -5,6 +5,9 @@ leader, with their ranks. The leader also keeps their time-outs: only it knows w
 
 Workers repeat one command for ever. While every key of a demand is known to be empty, it has a number, and
 the next command JOINs it with one small frame. It stays for LINGER_MS after its last waiter has left.
+
+A demand of a single key keeps its number while that key has elements. Those who join it then are served by a
+sweep, so that the pops of many busy workers share one entry.
 """
 
 from collections.abc import Hashable
@@ -36,6 +39,7 @@ from resp_kv.routing.blocking.waiter import DryRunContext
 
 LINGER_MS = 1000
 FORGOTTEN_MS = 3 * RENEW_MS          # after which a waiter that its node has not renewed is dismissed
+SWEEP_TIMEOUT_MS_MIN = 500           # a command with less must not depend on a sweep to find its element
 RANK_BITS = 16                       # below the time of day in ms
 POPPED_TURNS = ("list", None), ("zset", None)
 
@@ -44,7 +48,7 @@ class LeaderDemand(Demand):
     def __init__(self, signature: Hashable, kind: str, turns: list[tuple[Any, Turn]], leader: Any) -> None:
         super().__init__(signature, kind, turns)
         self.leader = leader
-        self.number = 0                  # by which it is joined; 0 unless its keys are known to be empty
+        self.number = 0                  # by which it is joined; 0 unless its keys' state is known
         self.used_ms = 0
 
 
@@ -61,6 +65,7 @@ class LeaderQueues:
         self.joinable: dict[int, LeaderDemand] = {}
         self.lingering: dict[LeaderDemand, None] = {}  # demands that have been empty; some are in use again
         self.served_hlcs: dict[bytes, int] = {}        # stored key -> a version in flight that was served
+        self.filled: set[bytes] = set()                # awaited keys that had something when last served
         self.known = LaneNumbers()                     # a late JOIN is refused, and an older ticket is over
         self.dbs: dict[int, int] = {}                  # physical database -> its number
         self.number = self.env.random.getrandbits(62)  # other nodes may still know the last run's numbers
@@ -138,14 +143,19 @@ class LeaderQueues:
     def note_served(self, view: Any, key: bytes, kind: str | None) -> None:
         """A job has served the waiters of a key, which has this type now."""
         if kind is None:
+            self.filled.discard(key)
             return
+        self.filled.add(key)
         for turn in POPPED_TURNS:
             queue = self.awaited.get(key, {}).get(turn)
             for demand in () if queue is None else list(queue.entries):
-                self.joinable.pop(demand.number, None)
-                demand.number = 0
-                if demand.is_empty:
-                    self.close(demand)
+                if demand.kind != kind or len(demand.turns) > 1:
+                    self.joinable.pop(demand.number, None)
+                    demand.number = 0
+                    if demand.is_empty:
+                        self.close(demand)
+        if key not in self.awaited:
+            self.filled.discard(key)
         if key in self.awaited and key in view.written:
             self.served_hlcs[key] = view.state(key).seen.hlc_max
 
@@ -188,6 +198,7 @@ class LeaderQueues:
             self.replica.ignore(key)
             if key not in self.awaited:
                 self.served_hlcs.pop(key, None)
+                self.filled.discard(key)
 
     def end(self, waiter: Waiter) -> None:
         """Its time is over, or its node has withdrawn it."""
@@ -231,12 +242,17 @@ class LeaderQueues:
             self.messenger.send(member, Message.REFUSED, ticket, key)
 
     def join(self, number: int, waiter: Waiter, timeout_ms: int) -> bool:
-        """Let a command wait without running it. Return False if the demand's keys may have something."""
+        """Let a command wait without running it. Return False if it has to be attempted instead."""
         demand = self.joinable.get(number)
         if demand is None or not (self.is_leading(demand.leader) and demand.leader.is_ready()
                                   and self.known.advance(waiter.ticket)):
             return False
+        key = demand.turns[0][0]
+        if key in self.filled and 0 < timeout_ms < SWEEP_TIMEOUT_MS_MIN:
+            return False
         self.enqueue(waiter, demand, 0, timeout_ms)
+        if key in self.filled:
+            self.sweeps.add([key])
         return True
 
     def receive_withdraw(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
@@ -280,4 +296,15 @@ class LeaderQueues:
         if now_ms >= self.check_ms:
             self.check_ms = now_ms + RENEW_MS
             self.dismiss([one for one in self.waiters.values() if one.renewed_ms + FORGOTTEN_MS <= now_ms])
-            self.sweeps.add(list(self.awaited))
+            self.sweeps.add(list(filter(self.may_be_unserved, self.awaited)))
+
+    def may_be_unserved(self, key: bytes) -> bool:
+        """Return False if this replica shows that a key has nothing, so that an idle node needs no job."""
+        if any(kind == CONSUMERS for kind, _ in self.awaited[key]) or not all(
+                map(self.is_reachable, self.roster.plan_for(key).replicas)):
+            return True
+        try:
+            stored = self.replica.glance(key)
+        except StoreError:
+            return False
+        return stored is None or not stored[1]

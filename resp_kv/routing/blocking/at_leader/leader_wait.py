@@ -31,11 +31,13 @@ from resp_kv.routing.blocking.at_leader.jobs import (
     WaitJob,
     outcome_in,
 )
-from resp_kv.routing.blocking.at_leader.messages import Message, Ticket, words_in
+from resp_kv.routing.blocking.at_leader.messages import Message, Ticket, frame_for, words_in
 from resp_kv.routing.blocking.at_leader.receipts import DATABASE_AT
 from resp_kv.routing.blocking.at_leader.service import Waiter
+from resp_kv.routing.blocking.at_leader.wakeups import send_soon
 
 RETRY_MS = 50
+IDLE_TIMEOUT_MS = 1000               # commands with time-outs this long end together, and come back together
 GRACE_MS = 100                       # for the leader's word that a wait has ended
 UNKNOWN = Failure("TIMEOUT the leader of this key does not answer; the command may have taken something")
 
@@ -49,6 +51,7 @@ class Hint:
     args: list[bytes]
     encoded: bytes
     is_used: bool = True
+    is_idle: bool = False            # the last such command has timed out, so the next one is in no hurry
 
 
 class Phase(Enum):
@@ -92,8 +95,12 @@ class LeaderWait:
             return
         hint.is_used, self.leader, self.sends, self.phase = True, hint.leader, 1, Phase.WAITING
         if hint.leader != origin.roster.me:
-            origin.messenger.send(hint.leader, Message.JOIN, self.ticket, self.key, hint.encoded,
-                                  annotation=hint.number, deadline_ms=timeout_ms, flags=self.resp)
+            frame = frame_for(Message.JOIN, self.ticket, self.key, hint.encoded, annotation=hint.number,
+                              deadline_ms=timeout_ms, flags=self.resp)
+            if hint.is_idle and not 0 < timeout_ms < IDLE_TIMEOUT_MS:
+                send_soon(origin.env, hint.leader, frame)
+            else:
+                origin.env.send_to(hint.leader, frame)
         elif not origin.queues.join(
                 hint.number, Waiter(self.ticket, self.key, self.command, hint.args, self.resp), timeout_ms):
             self.refused(hint.leader)
@@ -222,6 +229,7 @@ class LeaderWait:
                 self.go_on()
         elif not self.is_ending:
             self.leader = -1
+            self.note_idle(True)
             self.origin.node.waiting.time_out(self.client)
         elif self.phase is Phase.OVER:
             self.client.wake()
@@ -232,6 +240,7 @@ class LeaderWait:
         """An error leaves no receipt, and has taken nothing."""
         if self.answer is not None and self.client is not None:
             return
+        self.note_idle(False)
         is_error = reply.startswith(b"-")
         if not is_error:
             self.phase = Phase.SERVED
@@ -245,6 +254,10 @@ class LeaderWait:
             self.finish(denial_of(self.client, self.command, self.args) or Encoded(reply))
         else:
             self.finish(Encoded(reply))
+
+    def note_idle(self, is_idle: bool) -> None:
+        if hint := self.origin.hints.get(self.signature):
+            hint.is_idle = is_idle
 
     # -- the end (see Waiter in node/waiting.py) ----------------------------------------------
 

@@ -3,7 +3,7 @@
 All of them may be lost. A frame names a Ticket, and its key is any stored key of the ticket's database. The
 *origin* is the node of the client. docs/wire-format.md has the other fields.
 
-    JOIN       to the leader   wait in a demand whose keys the leader knows to be empty
+    JOIN       to the leader   wait in a demand that the leader has already, without running the command
     WITHDRAW   to the leader   the client does not wait any more
     RENEW      to the leader   these tickets still wait
     REFUSED    to the origin   that demand is gone; the ticket has not been in a queue

@@ -47,6 +47,7 @@ class Service:
         self.queues = queues
         self.served: list[tuple[Waiter, bytes]] = []
         self.unserved: list[bytes] = []  # stored keys that may have something for their waiters afterwards
+        self.filled: list[bytes] = []    # stored keys that had something before, and may again
         self.dismissed: list[Waiter] = []
         self.reply_bytes = 0
 
@@ -54,6 +55,8 @@ class Service:
         """Run the waiting commands of a stored key in order. Raises NeedsDisk and StoreError."""
         queues = self.queues
         if queues.is_leading(leader_of(view)):
+            if key in queues.filled:
+                self.filled.append(key)
             context = queues.new_context(view, key, 2)
             kind = queues.queues.serve(key, partial(awaited_type, context, key[PREFIX_BYTES:]),
                                        partial(self.attempt, view, context, key))
@@ -83,6 +86,7 @@ class Service:
     def discard_run(self) -> None:
         """Nothing of the job's last run counts. Other jobs may have passed over its waiters meanwhile."""
         served, self.served, self.reply_bytes = self.served, [], 0
+        self.unserved += self.filled
         for waiter, _ in served:
             if waiter.demand is not None:
                 self.unserved += [key for key, _ in waiter.demand.turns]
@@ -99,6 +103,8 @@ class Service:
                 queues.tell(waiter, Message.SERVED, reply)
             else:
                 queues.tell(waiter, Message.DISMISSED)
+        if error is not None:
+            self.unserved += self.filled
         if self.unserved:
             queues.sweeps.add(self.unserved)
 

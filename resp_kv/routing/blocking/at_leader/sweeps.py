@@ -1,8 +1,10 @@
 """Jobs of the leader's own, which serve keys that were not filled by a job of its log.
 
-Those are writes at lower levels or through fallbacks, what hints and repair bring, and flushes. All awaited
-keys are also swept every few seconds, since repair need not make a key newer. That is how a leader without
-commands finds out that it has been replaced, too.
+Those are writes at lower levels or through fallbacks, what hints and repair bring, and flushes, or the key
+was filled before its waiter has joined.
+
+Awaited keys that exist are also swept every few seconds, since repair need not make a key newer. So are all
+while a replica is out of reach: that is how a leader without commands finds out that it has been replaced.
 """
 
 from functools import partial

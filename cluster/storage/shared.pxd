@@ -12,7 +12,6 @@ cdef class Shared:
     cdef public int packed_items_max, packed_bytes_max
     cdef readonly object field_schedule
     cdef public object residents           # the Residents
-    cdef object last_list                  # the key of the large list that a command has opened last, or None
     cdef public bint synchronous           # the command that runs now waits for the disk itself
     cdef public tuple shown
     cdef public uint64_t hits, misses, expired, writes

@@ -16,6 +16,7 @@ from libc.string cimport memcpy, memmove
 cdef enum:
     ACTOR_PROBES = 8
     WRITE_ROOM_MAX = 0xffffff          # a larger value is never overwritten in place
+    SLACK_BYTES_MAX = 64 << 10         # a value that has grown gets an eighth more, since it may grow again
     SPARE_SIZES = 160                  # lists of spare nodes, one for each multiple of 8 bytes
 
 
@@ -39,6 +40,7 @@ cdef inline int replace_version(Arena arena, Legend* legend, Node* node, const E
                                 uint64_t pinned_sequence) except -1:
     """Makes `e` the newest version. The one before stays if a snapshot can see it."""
     cdef uint64_t brief
+    cdef size_t room
     cdef Write* write
     if node.version & BRIEF:
         brief = brief_of(legend, e, sequence, node.version >> ROOM_AT & ROOM_MAX)
@@ -51,7 +53,8 @@ cdef inline int replace_version(Arena arena, Legend* legend, Node* node, const E
         publish_word(&node.version, <uint64_t>make_write(arena, e, sequence, write))
         return 0
     if e.value_bytes > write.room_and_kind >> 8:
-        give_room(write, <char*>arena.allocate(e.value_bytes), aligned(e.value_bytes))
+        room = aligned(<size_t>e.value_bytes + min(e.value_bytes >> 3, <uint32_t>SLACK_BYTES_MAX))
+        give_room(write, <char*>arena.allocate(room), room)
     fill_write(write, e, sequence)
     return 0
 

@@ -5,6 +5,8 @@ import gc
 import os
 
 CONTAINER_FILES = ("/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes")
+M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3        # parameters of glibc's mallopt
+HEAP_BLOCK_BYTES_MAX = 4 << 20
 
 
 def memory_limit():
@@ -25,6 +27,15 @@ def settle_memory():
     gc.collect()
     gc.freeze()
     give_back_free_memory()
+    keep_freed_buffers()
+
+
+def keep_freed_buffers():
+    """Have glibc keep some megabytes at the top of its heap. Otherwise the buffers of each large batch go
+    back to the system, and the next batch takes a page fault for every page of them."""
+    if mallopt := getattr(ctypes.CDLL(None), "mallopt", None):
+        mallopt(M_MMAP_THRESHOLD, HEAP_BLOCK_BYTES_MAX)
+        mallopt(M_TRIM_THRESHOLD, 2 * HEAP_BLOCK_BYTES_MAX)
 
 
 def give_back_free_memory():

@@ -67,12 +67,16 @@ class Reports:
             _, fence, member = lines.pop()
             self.fences.after(int(member), int(fence), partial(self.received, job, lines, then, reply, error))
             return
-        senders = senders_served(job, lines) if self.needs_senders(lines) else []
+        senders = senders_served(job, lines) if self.observers.expects_reports else []
+        times = {int(line[1]): int(line[2]) for line in lines if line[0] == TIME}
+        timed = job.commands_at(times) if times else {}
         then(reply, error)
+        for position, (client, row, args) in timed.items():
+            if client is not None and row.name != "flushdb":           # which may be a part of a FLUSHALL
+                self.node.note_time_at_leader(row, times[position], args, client)
         if not senders:
             return
         clients = [client for client, commands in senders for _ in commands]
-        self.note_times(lines, clients, [command for _, commands in senders for command in commands])
         is_aborted = bool(job.watched) and reply in ABORTED
         if self.observers.monitors.clients:
             self.show_postponed(lines, senders, bool(job.watched), is_aborted)
@@ -80,16 +84,6 @@ class Reports:
             self.track(lines, clients)
             if reply is not None and not is_aborted:
                 self.check_reads_are_told(lines, senders)
-
-    def needs_senders(self, lines: list[Line]) -> bool:
-        return bool(self.observers.expects_reports or any(line[0] == TIME for line in lines))
-
-    def note_times(self, lines: list[Line], clients: list[Any], commands: list[tuple[Any, Line]]) -> None:
-        for line in lines:
-            if line[0] == TIME and int(line[1]) < len(commands):
-                (row, args), client = commands[int(line[1])], clients[int(line[1])]
-                if client is not None and row.name != "flushdb":       # which may be a part of a FLUSHALL
-                    self.node.note_time_at_leader(row, int(line[2]), args, client)
 
     def show_postponed(self, lines: list[Line], senders: list[Any], watches: bool, is_aborted: bool) -> None:
         """Show the scripts of a job to MONITOR, each followed by the commands that it has called."""

@@ -69,6 +69,12 @@ cdef class Job:
         the node of its clients can tell. The client is None for the node's own work."""
         return [(self.home, self.commands())] if self.batch is None else self.batch.senders()
 
+    def commands_at(self, positions):
+        """Return {position: (client, row, args)} for those of its commands whose positions are given."""
+        if self.batch is not None:
+            return self.batch.commands_at(positions)
+        return {at: (self.home, *command) for at, command in enumerate(self.commands()) if at in positions}
+
     # -- its keys -----------------------------------------------------------------------------
 
     cpdef prepare(self, node):

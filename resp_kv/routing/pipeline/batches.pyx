@@ -41,6 +41,7 @@ from resp_kv.resp.encoding import elements_of
 from resp_kv.routing.pipeline.failures import commands_in, count_failures
 
 log = logging.getLogger(__name__)
+cdef bytes MULTI_LINE = b"*2\r\n$5\r\nmulti\r\n"       # how the first line of a transaction begins
 
 # A batch takes other clients up to half of the first two limits, so that a pipeline is seldom cut in two.
 cpdef enum:
@@ -171,6 +172,26 @@ cdef class Batch:
         commands = commands_in(self.text.start[:self.text.size])
         return [(self.clients[pending.pipeline], next(commands))
                 for pending in self.replies for _ in range(pending.commands)]
+
+    def commands_at(self, positions):
+        """See Job.commands_at. The other commands are skipped without being decoded."""
+        cdef PendingReply pending
+        cdef const char* at = self.text.start
+        cdef const char* end
+        cdef const char* line
+        cdef Py_ssize_t position = 0
+        cdef dict found = {}
+        for pending in self.replies:
+            end = at + pending.text_bytes
+            while at < end:
+                line, at = at, behind_reply(at, end)
+                if at - line > len(MULTI_LINE) and memcmp(line, <const char*>MULTI_LINE, len(MULTI_LINE)) == 0:
+                    continue
+                if position in positions:
+                    (command,) = next(commands_in(line[:at - line]))
+                    found[position] = self.clients[pending.pipeline], *command
+                position += 1
+        return found
 
     def ended(self, bytes reply, error):
         cdef PendingReply pending

@@ -29,11 +29,6 @@ class RegisterWorkload(Workload):
         return self.set_register(call) if is_kept_from_log(call) else super().watch(call)
 
     def set_register(self, call):
-        """In a spread database a SET begins only when the one before has been acknowledged: of two that
-        overlap, the leader may see one twice (docs/consistency.md)."""
-        sets = [one for one in call.world.registers[call.bank] if one.kind == "set"]
-        if call.bank.database == 0 and sets and sets[-1].value is None:
-            return None if is_kept_from_log(call) else self.append_to_register(call)
         operation = new_operation(call, "set")
         return call.add(operation, Step(("SET", call.bank.key("register"), text_of([operation.number])),
                                         lambda _: setattr(operation, "value", (operation.number,))))

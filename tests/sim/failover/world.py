@@ -102,16 +102,11 @@ class FailoverWorld(BankWorld):
         super().judge()
         for bank, operations in self.registers.items():
             self.last_read(bank)
-            check_register([one for one in operations if self.is_in_order(bank, one)])
+            check_register([one for one in operations if self.is_in_order(one)])
 
-    def is_in_order(self, bank, operation):
-        """Two kinds of reads have no place in the order: those that full disks may have kept out of the log,
-        and in a spread database those that show a plain SET which was never acknowledged."""
-        if operation.kind != "read" or operation.result != OK:
-            return True
-        shows_unknown_set = any(one.kind == "set" and one.result != OK and operation.value == (one.number,)
-                                for one in self.registers[bank])
-        return not self.met_full_disk(operation) and not (bank.database == 0 and shows_unknown_set)
+    def is_in_order(self, operation):
+        """A read that full disks may have kept out of the log has no place in the order."""
+        return operation.kind != "read" or operation.result != OK or not self.met_full_disk(operation)
 
     def check_unnoticed(self):
         excused = [f"via node {number} " for number in self.victims if self.options.layout == "clean"]

@@ -46,6 +46,7 @@ class Bank:
     def __init__(self, tag, database, level, nodes=()):
         self.database, self.level, self.nodes = database, level, nodes
         self.prefix = f"{tag}:" if database else f"{{{tag}}}"
+        self.has_one_order = level == "SERIAL"     # plain reads go through the leader, too
         self.operations = []
         self.holder = None                 # the token that a client has last seen in the lock
 

@@ -181,11 +181,8 @@ class WallClock(Rewriting):
         return join_entries([(head, self.stamped_again(head["term"], records))
                              for head, records in split_entries(body)])
 
-    def wall_ms_of(self, member):
-        return self.world.nodes[member].clock.now_ms
-
     def stamped_again(self, term, records):
-        now_ms = self.wall_ms_of(term % (1 << MEMBER_BITS))
+        now_ms = self.world.nodes[term % (1 << MEMBER_BITS)].clock.now_ms
         for version in tail_versions(records):
             hlc = version.hlc - (max(wall_ms(version.hlc) - now_ms, 0) << 16)
             records = records.replace(version.hlc.to_bytes(8, "little"), hlc.to_bytes(8, "little"))

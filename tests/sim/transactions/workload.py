@@ -60,7 +60,7 @@ class Workload:
         call.add(operation, call.bank.append(operation, self.random.choice(("n", "n", "s0", "l"))))
 
     def read(self, call):
-        operation = call.new_operation(is_leaderless=call.bank.level != "SERIAL")
+        operation = call.new_operation(is_leaderless=not call.bank.has_one_order)
         call.add(operation, call.bank.read(operation, self.random.choice((*ACCOUNTS, "n"))))
 
     def lock(self, call):
@@ -109,7 +109,7 @@ def finish(operation, steps, replies, now_us, expected=EXPECTED_ERRORS):
     if error:
         is_refused = error.endswith("nothing was done") or error.startswith("CLUSTERDOWN ")
         operation.result = NO if is_refused else UNKNOWN
-        operation.is_cut_off = not is_refused and not error.endswith("broke while it ran the command")
+        operation.is_cut_off = not is_refused
     elif steps[-1].words == ("EXEC",) and replies[-1] is None:
         operation.result = NO
     else:

@@ -36,6 +36,8 @@ class BankWorld(World):
             fault.kind == "full" for fault in options.schedule)
         self.leaders = Leaders(self)
         self.banks = [Bank(*arguments) for arguments in options.banks]
+        for bank in self.banks:
+            bank.has_one_order |= bank.database == 1 and not options.dcs
         self.keys = [self.key_of(bank, name) for bank in self.banks for name in bank.names]
         if options.dcs:
             self.members = [member._replace(dc=dc) for member, dc in zip(self.members, options.dcs)]

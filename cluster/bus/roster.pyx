@@ -230,13 +230,13 @@ cdef class Roster:
 
     cdef bint orders_plain_writes(self, const char* key, int level) except -1:
         """Return whether a plain write of a stored key goes through the commit log: it does in a whole
-        database in one data centre, at a majority level, while a majority lives."""
+        database in one data centre, at a majority level, while a majority lives or has yet to be met."""
         if <uint8_t>key[DATABASE_AT] < WHOLE:
             return False
         cdef Plan plan = self.plan_of(key)
         return plan.near == plan.everywhere and (
             level == QUORUM or level == LOCAL_QUORUM or levels.is_majority(level, max(plan.set_sizes()))
-        ) and plan.need(QUORUM, True).possible(0, self.living(plan))
+        ) and plan.need(QUORUM, True).possible(0, self.expected(plan))
 
     def plan_for(self, bytes key):
         return self.plan_of(PyBytes_AS_STRING(key))

@@ -89,6 +89,22 @@ cdef class Requests:
                 request = request.later
         return False
 
+    def partitions_unsent(self, int member):
+        """Return the partitions of the open writes that have left a replica out, which will get hints."""
+        cdef Queue queue
+        cdef Request request
+        cdef int position
+        partitions = set()
+        for queue in self.queues.values():
+            request = queue.first
+            while request is not None:
+                position = request.plan.position(member) if request.heard_until_ms else -1
+                if position >= 0 and request.plan.partition >= 0 and request.tally.acks and not (
+                        request.tally.acks | request.tally.open) >> position & 1:
+                    partitions.add(request.plan.partition)
+                request = request.later
+        return partitions
+
     cdef Request find(self, uint64_t number):
         """None: it is not under way."""
         cdef Request request = <Request>self.recent[<Py_ssize_t>(number % RECENT)]

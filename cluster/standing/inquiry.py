@@ -29,6 +29,7 @@ class Inquiries:
         self.open: dict[int, Inquiry] = {}
         self.count = 0
         self.late: set[int] = set()            # members that have let an inquiry end, and not answered since
+        self.returned_ms: dict[int, int] = {}  # member -> when it last came back
         self.meet_until_ms = 0
         self.known_holdings: Holdings | None = None
 
@@ -98,6 +99,9 @@ class Inquiries:
             if partition in parts and parts[partition].verified_hlc > hlc:
                 del tally.dropped_hlcs[partition]
         owed = set_of(tally.partitions) if hints.counting is None else holdings.all
+        timeout_ms = coordinator.defaults.write_timeout_ms
+        if member in self.returned_ms and self.env.monotonic_ms < self.returned_ms[member] + timeout_ms:
+            owed |= set_of(coordinator.requests.partitions_unsent(member))
         return Answer(0 if coordinator.leases.gaps.is_new else self.roster.actor,
                       owed | holdings.all & ~holdings.written[member], self.refilling(),
                       dict(tally.dropped_hlcs), self.counter.counts(len(self.roster.members)),

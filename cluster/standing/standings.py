@@ -115,6 +115,7 @@ class Standings(WriteCounter):  # type: ignore[misc]
             self.awaited.clear()
         self.publish()
         for member in sorted(back):
+            self.inquiries.returned_ms[member] = self.env.monotonic_ms
             self.report_to(member)
             if not self.reviews.is_away:
                 send(self.env, member, Kind.WELCOME, request=self.awaited.get(member, 0))

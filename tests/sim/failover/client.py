@@ -29,6 +29,10 @@ class RegisterWorkload(Workload):
         return self.set_register(call) if is_kept_from_log(call) else super().watch(call)
 
     def set_register(self, call):
+        """In the layout `sets` a SET waits for the one before, since it would hide the loss of that."""
+        sets = [one for one in call.world.registers[call.bank] if one.kind == "set"]
+        if call.world.options.layout == "sets" and sets and sets[-1].value is None:
+            return None if is_kept_from_log(call) else self.append_to_register(call)
         operation = new_operation(call, "set")
         return call.add(operation, Step(("SET", call.bank.key("register"), text_of([operation.number])),
                                         lambda _: setattr(operation, "value", (operation.number,))))

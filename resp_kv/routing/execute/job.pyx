@@ -38,6 +38,7 @@ log = logging.getLogger(__name__)
 NOBODY = -1, 0
 PUBLISHING = frozenset(("publish", "spublish"))
 OF_ALL_KEYS = frozenset(("keys", "dbsize"))
+PAGES_MAX = 16                     # that such a command reads in one run
 FIELD_CONDITIONS = frozenset((b"FNX", b"FXX"))
 cdef dict NOTHING_WATCHED = {}
 
@@ -259,7 +260,7 @@ cdef class Job:
             return [b" ".join(dot_words(context.keyspace.dot(key))) for key in self.args[1:]]
         if self.row.route == TWO_DATABASES and len(self.stored) == 1 and self.row.name == "move":
             return copy_for_move(context, self.args[1], self.args[2])
-        if self.row.name in OF_ALL_KEYS and context.keyspace.page(0, PAGE_KEYS)[0]:
+        if self.row.name in OF_ALL_KEYS and has_many_keys(context.keyspace):
             return NULL_ARRAY              # too many for one run: see scan/ordered.py
         try:
             reply = context.run(self.row, self.args)
@@ -316,6 +317,17 @@ cdef Job make_job(Command row, list args, int db, int resp, home, Levels job_lev
     cdef Job job = Job.__new__(Job)
     job.begin(row, args, db, resp, home, job_levels)
     return job
+
+
+cdef bint has_many_keys(keyspace) except -1:
+    """Return whether a database has more keys than a page may have. A page can end long before it is full."""
+    cursor = count = 0
+    for _ in range(PAGES_MAX):
+        cursor, names = keyspace.page(cursor, PAGE_KEYS)
+        count += len(names)
+        if cursor == 0 or count >= PAGE_KEYS:
+            break
+    return cursor != 0
 
 
 cdef int traits_of(Command row, list args) except -1:

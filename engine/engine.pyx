@@ -382,13 +382,15 @@ cdef class Engine:
         return page_records(self.page_cursor(), self.loads, as_bytes(start), as_bytes(end), limit, offset,
                             byte, tombstones)
 
-    def page_names(self, start, end, limit, offset=-1, byte=0, now_ms=0, whole=0, skip=0, deadlines=None):
+    def page_names(self, start, end, limit, offset=-1, byte=0, now_ms=0, whole=0, skip=0, deadlines=None,
+                   snapshot=None):
         """(keys, next start or None): as `page`, but only keys, of records that live at `now_ms`,
         without their first `skip` bytes. Keys that agree in their first `whole` bytes are never
         split between two pages, even if `limit` is exceeded. `deadlines` (entries/deadlines.pyx)
-        replace those of the entries."""
+        replace those of the entries. With a `snapshot`, the keys are those of its moment."""
         self.check_open()
-        return page_names(self.page_cursor(), self.loads, as_bytes(start), as_bytes(end), limit, offset,
+        cursor = self.page_cursor() if snapshot is None else snapshot.cached_cursor(self.loads)
+        return page_names(cursor, self.loads, as_bytes(start), as_bytes(end), limit, offset,
                           byte, now_ms, whole, skip, deadlines)
 
     def scan(self, start=b"", end=b"", reverse=False):

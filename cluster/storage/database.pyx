@@ -14,6 +14,8 @@ A Record is what `get` and `record` return: `type` as TYPE says it, the `value` 
 since 1970 or 0, the dot `hlc` and `actor` of its version, and the `annotation` that changed its deadline.
 """
 
+from contextlib import nullcontext
+
 from cluster.errors import WrongType
 
 from cluster.storage cimport limits
@@ -241,6 +243,11 @@ cdef class Database:
     def page(self, cursor, count=10):
         """(next cursor, [key, ...]): live keys of this node from a cursor on; 0 starts and ends."""
         raise NotImplementedError
+
+    def frozen(self):
+        """Return a context manager whose value has a `page` that shows the keys of this moment. A database
+        whose commands never pause is its own."""
+        return nullcontext(self)
 
     def size(self, at_ms=0):
         """Exact number of this node's keys that are live at a time, or now."""

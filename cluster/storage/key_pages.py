@@ -4,6 +4,8 @@ A cursor is a (slot, bucket) position, so it outlives restarts and means the sam
 never split between two pages, so the number of keys on a page is only a hint.
 """
 
+from collections.abc import Iterator
+from contextlib import contextmanager
 from typing import Any
 
 from cluster.placement.keys import place_in, slot_of
@@ -11,7 +13,27 @@ from cluster.placement.keys import place_in, slot_of
 PAGE_KEYS = 1000
 
 
-def page(keyspace: Any, cursor: int, count: int) -> tuple[int, list[bytes]]:
+class FrozenKeys:
+    """The keys that a Keyspace had at one moment. They stay the same while a walk pauses."""
+
+    def __init__(self, keyspace: Any, snapshot: Any) -> None:
+        self.keyspace, self.snapshot, self.at_ms = keyspace, snapshot, keyspace.shared.clock.now_ms
+
+    @property
+    def synchronous(self) -> bool:
+        return bool(self.keyspace.synchronous)
+
+    def page(self, cursor: int, count: int) -> tuple[int, list[bytes]]:
+        return page(self.keyspace, cursor, count, self.at_ms, self.snapshot)
+
+
+@contextmanager
+def frozen(keyspace: Any) -> Iterator[FrozenKeys]:
+    with keyspace.shared.store.snapshot() as snapshot:
+        yield FrozenKeys(keyspace, snapshot)
+
+
+def page(keyspace: Any, cursor: int, count: int, at_ms: int, snapshot: Any = None) -> tuple[int, list[bytes]]:
     """Return (next cursor, keys) from one range of slots; behind its last key the next range begins."""
     places, shared = keyspace.places, keyspace.shared
     for first, last in places:
@@ -20,8 +42,8 @@ def page(keyspace: Any, cursor: int, count: int) -> tuple[int, list[bytes]]:
             break
     else:
         return 0, []
-    keys, following = keyspace.settled(shared.store.page, start, end, max(1, count), keyspace.database,
-                                       shared.clock.now_ms)
+    keys, following = keyspace.settled(shared.store.page, start, end, max(1, count), keyspace.database, at_ms,
+                                       snapshot)
     if following is not None:
         return int.from_bytes(following[:3], "big"), keys
     return next((first << 8 for first, _ in places if first > last), 0), keys

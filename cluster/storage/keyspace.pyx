@@ -479,7 +479,10 @@ cdef class Keyspace(Database):
 
     def page(self, cursor, count=10):
         """(next cursor, [key, ...]): live keys from a cursor on; 0 starts and ends."""
-        return key_pages.page(self, cursor, count)
+        return key_pages.page(self, cursor, count, self.shared.clock.now_ms)
+
+    def frozen(self):
+        return key_pages.frozen(self)
 
     def settled(self, ask, *arguments):
         """ask(*arguments), loading on the spot what it lacks where this keyspace is synchronous."""

@@ -55,11 +55,15 @@ cdef class Store:
         """Bring what PENDING reads asked for into memory, now."""
         raise NotImplementedError
 
-    def page(self, bytes start, bytes end, limit, database, now_ms):
+    def page(self, bytes start, bytes end, limit, database, now_ms, snapshot=None):
         """([key, ...], next start or None): live keys with start <= stored key < end, ascending.
 
         About `limit` of one physical database; a bucket is never split. Raises NeedsDisk.
         """
+        raise NotImplementedError
+
+    def snapshot(self):
+        """Return a context manager with the keys of this moment, for `page`."""
         raise NotImplementedError
 
     def versions(self, bytes start, bytes end, limit):

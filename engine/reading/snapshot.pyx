@@ -12,6 +12,7 @@ from engine.entries.entry cimport DELETE, PUT, Entry
 from engine.entries.record cimport make_record
 from engine.reading.backwards cimport merge_backwards
 from engine.reading.view cimport View
+from engine.tables.loads cimport Loads
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 from libc.string cimport memcmp, memset
 
@@ -50,6 +51,12 @@ cdef class Snapshot:
         snapshot must stay open as long."""
         self.check_open()
         return self.merged(self.readahead_bytes)
+
+    def cached_cursor(self, Loads loads not None):
+        """A cursor that reads from memory and cache only, and asks `loads` for the rest. Use it on the thread
+        of the engine."""
+        self.check_open()
+        return self.view.merged(self.sequence, loads, self.readahead_bytes)
 
     def cursor_between(self, bytes start, bytes end, uint64_t since_hlc=0):
         """A cheaper cursor for start <= key < end. It may miss or misjudge what is older than `since_hlc`."""

@@ -3,7 +3,7 @@
 A cursor is a position in the order of storage (slot, bucket), not the state of a walk, so it is
 good for ever and SCAN keeps Redis's promise: a key that is there from the first call to the last
 is returned, and here never twice unless the walk was. Long walks are generators that pause between
-pages, so other clients are served meanwhile; KEYS is therefore not one instant's picture.
+pages, so other clients are served meanwhile. KEYS walks over a snapshot, so it shows one instant.
 """
 
 import random
@@ -62,13 +62,14 @@ def keys(client, args):
     check_complete(client)
     pattern = None if args[1] == b"*" else args[1]
     found, budget = [], ReplyBudget(client)
-    for page in _pages(client.keyspace, 0, PAGE_KEYS):
-        if page is not None:
-            cursor, names = page
-            found += budget.charge(matching(pattern, names))
-            if cursor == 0:
-                return found
-        yield
+    with client.keyspace.frozen() as keyspace:
+        for page in _pages(keyspace, 0, PAGE_KEYS):
+            if page is not None:
+                cursor, names = page
+                found += budget.charge(matching(pattern, names))
+                if cursor == 0:
+                    return found
+            yield
 
 
 def of_type(keyspace, names, type_name):

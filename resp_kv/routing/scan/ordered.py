@@ -2,8 +2,8 @@
 
 They run at the leader like any other read, since a follower may show an entry that is not complete, and a
 node that is cut off shows old keys. But the leader runs a command without a pause. So it declines KEYS and
-DBSIZE of a database with many keys, and a replica then goes through them page by page (all_nodes.py). That
-shows all that was done before the command began, but no single instant.
+DBSIZE of a database with many keys, and a replica that has all acknowledged writes then answers them from a
+snapshot (all_nodes.py).
 """
 
 from collections.abc import Callable

@@ -188,14 +188,17 @@ cdef class EngineStore(Store):
         """Countings hold for those who waited for them, not for whoever comes later."""
         self.counts.clear()
 
-    def page(self, bytes start, bytes end, limit, database, now_ms):
+    def page(self, bytes start, bytes end, limit, database, now_ms, snapshot=None):
         try:
             return self.engine.page_names(start, end, limit, DATABASE_OFFSET, database, now_ms,
-                                          BUCKET_PREFIX_BYTES, PREFIX_BYTES, WINNER_DEADLINES)
+                                          BUCKET_PREFIX_BYTES, PREFIX_BYTES, WINNER_DEADLINES, snapshot)
         except engine_errors.NeedsDisk:
             raise NeedsDisk from None
         except (engine_errors.EngineError, OSError) as error:
             raise DamagedStore(f"IOERR {error}") from None
+
+    def snapshot(self):
+        return self.engine.snapshot()
 
     def versions(self, bytes start, bytes end, limit):
         try:

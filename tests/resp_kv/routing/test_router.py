@@ -2,12 +2,14 @@
 
 import gc
 from types import SimpleNamespace
+from unittest.mock import patch
 
 import pytest
 
 from cluster.bus.wire import frame_of
 from cluster.errors import StoreError
 from cluster.placement.keys import stored_key
+from resp_kv.commands.messages import report
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_commands, encoded_reply
@@ -368,8 +370,9 @@ def test_damaged_jobs_end_alone(nodes, body):
 
 def run_for_another(nodes, words, head=(0, 100, 5000, 0, 0)):
     ended = []
-    nodes[1].coordinator.execute(0, KEY, body_of(*words, head=head), 100, 2000, 0, Told(ended))
-    nodes.run()
+    with patch.object(report, "REPORTS_TIMES", False):
+        nodes[1].coordinator.execute(0, KEY, body_of(*words, head=head), 100, 2000, 0, Told(ended))
+        nodes.run()
     return ended[0]
 
 

@@ -82,6 +82,31 @@ def test_keys(rig):
     assert sorted(rig.run("KEYS", "key:110?")) == [b"key:110%d" % i for i in range(10)]
 
 
+@pytest.mark.parametrize("cold", [False, True])
+def test_keys_shows_one_instant_although_it_pauses(rig, cold):
+    names = fill(rig, 7000)
+    rig.run("PEXPIRE", names[-1], 10)
+    if cold:
+        rig.flush_to_tables()
+    steps = rig.node.commands[b"keys"].handler(rig.new_client().connection, [b"KEYS", b"*"])
+    pauses = 0
+    with pytest.raises(StopIteration) as stop:
+        while True:
+            next(steps)
+            rig.node.keyspaces[0].shared.store.load()
+            for name in names[pauses * 50:(pauses + 1) * 50]:
+                rig.run("DEL", name)
+                rig.run("SET", name + b":renamed", "v")
+            rig.advance(10)
+            pauses += 1
+            if pauses == 2:
+                rig.flush_to_tables()
+            elif pauses == 3:
+                rig.run("FLUSHALL")
+    assert pauses >= 3
+    assert sorted(stop.value.value) == sorted(names)
+
+
 def test_databases_are_apart(rig):
     fill(rig, 50)
     rig.run("SELECT", 3)

@@ -51,7 +51,7 @@ from cluster.versions.joining import over_text
 from cluster.versions.joining cimport join as join_heads
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
-    Dot, Input, below, fold, number_bytes, put_number, same, same_text, take_byte, take_count)
+    Dot, Input, below, fold, number_bytes, put_number, same, same_text, take_byte, take_count, take_dot)
 from cluster.versions.sibling cimport (
     SIBLING_BYTES_MIN, added_up, as_kept, dot_of, later, make_sibling, put_sibling, sibling_bytes,
     sibling_of, take_sibling)
@@ -459,9 +459,36 @@ cdef int check_rest(Context rest, Context own, list siblings) except -1:
 
 cdef int check_record(const Row* row) except -1:
     """Raises what `from_record` does. Most records are looked at in place."""
-    if row.actor & 1 and not (succeeds(NULL, row, 0) if is_head(row) else supersedes(NULL, row, 1)):
+    if row.actor & 1 and not (succeeds(NULL, row, 0) if is_head(row) else is_sound_and_lone(row)):
         state_of(row)
     return 0
+
+
+cdef bint is_sound_and_lone(const Row* row) except -1:
+    """Return whether a record is well formed, with one sibling and a context without single dots. Yes is
+    certain; no means that `state_of` has to say."""
+    cdef Input rest
+    cdef Unwrapped sibling
+    cdef Dot own = Dot(row.hlc, row.actor), horizon = Dot(0, 0), pair
+    cdef uint64_t last_actor = 0
+    cdef Py_ssize_t _i
+    cdef uint8_t has_horizon
+    try:
+        if not take_lone(row, &sibling, &rest) or (has_horizon := take_byte(&rest)) > 1:
+            return False
+        if has_horizon:
+            take_dot(&rest, &horizon)
+        if horizon.actor & 1 or not below(horizon, own):
+            return False
+        for _i in range(take_count(&rest, sizeof(Dot))):
+            take_dot(&rest, &pair)
+            if not (pair.actor & 1 and last_actor < pair.actor != own.actor and below(horizon, pair)
+                    and below(pair, own)):
+                return False
+            last_actor = pair.actor
+        return take_byte(&rest) == 0 and rest.at == rest.end
+    except Malformed:
+        return False
 
 
 cdef bint supersedes(const Row* there, const Row* row, Py_ssize_t entries_max) except -1:

@@ -105,7 +105,7 @@ cdef class LoggedExecution(Execution):
         if not self.locks.are_only(self.keys):
             return False
         for key in keys:
-            if not self.is_in_scope(key):
+            if key not in self.keys and not self.is_in_scope(key):
                 return False
         return True
 

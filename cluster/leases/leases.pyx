@@ -12,7 +12,8 @@ theirs names it; whoever counts them tells its client only when the holder has h
 That is about what is acknowledged from then on. Of what was before, the holder has all
 
     of a partition   where no replica knows of a write that another has missed (gaps.pyx), or that was
-                     proved to be the same on all replicas since (repair/watermarks.py)
+                     proved to be the same on all replicas since (repair/watermarks.py), or that it has caught
+                     up on from the others while a replica is down (standing/completeness.py)
     of a key         that it has read from most of those who had given it a lease, or written to them: `marks`
 
 and reads each other key from a quorum, once.
@@ -366,6 +367,19 @@ cdef class Leases:
         """Whether this node has all that a replica had acknowledged before its promise."""
         return promises.beats[position] <= self.gaps.accounts[partition].whole_beat or (
             promises.began_hlc[position] < self.replica.verified[partition])
+
+    def backdate(self, int partition, members, uint32_t beat):
+        """This node has all that these members had acknowledged at a beat. So their promises that had begun
+        by then count as if they had always held."""
+        cdef Plan plan = self.roster.plans[partition]
+        cdef Held* held = &self.held[partition]
+        cdef int i
+        for i in range(min(plan.count, <int>HOLDERS_MAX)):
+            if plan.members[i] in members and beat <= self.beat:
+                if held.alone.beats[i] <= beat:
+                    held.alone.beats[i] = 0
+                if held.beside.beats[i] <= beat:
+                    held.beside.beats[i] = 0
 
     cdef bint is_shareable(self, Plan plan) noexcept:
         """Whether writes may wait for all of its replicas: there are few, and none is far."""

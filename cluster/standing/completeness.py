@@ -169,6 +169,15 @@ class Completeness:
     def prove(self, partitions: int, finding: Finding) -> None:
         partitions &= sum(proof.partitions for proof in self.proofs)       # some may have left
         self.replace(partitions, Proof(partitions, finding.inquiry.settled_hlc, finding.witnesses))
+        self.extend_leases(partitions, finding.inquiry)
+
+    def extend_leases(self, partitions: int, inquiry: Inquiry) -> None:
+        """Let the read leases of complete partitions cover all their keys. The other proofs of a lease need
+        every replica, so without this one each key would be read from a quorum while a replica is down."""
+        for partition in numbers_in(partitions & inquiry.holdings.held_by(inquiry.absent)):
+            witnesses = [member for member, answer in inquiry.answers.items()
+                         if not answer.refilling >> partition & 1]
+            self.coordinator.leases.backdate(partition, witnesses, inquiry.lease_beat)
 
     def replace(self, partitions: int, new: Proof) -> None:
         kept = [proof._replace(partitions=proof.partitions & ~partitions) for proof in self.proofs]

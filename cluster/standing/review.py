@@ -30,6 +30,7 @@ class Reviews:
         self.welcomes: dict[int, Callable[[], None]] = {}
         self.due_ms = self.began_ms = self.fetch_ms = 0
         self.writes = self.written_hlc = 0     # the replica's count, and when it has last changed
+        self.marks = 0                         # the leases' count of keys that were read from a quorum
         self.unfetched = 0                     # the partitions that are left of a pass
 
     def start(self) -> None:
@@ -58,6 +59,9 @@ class Reviews:
     def tick(self, now_ms: int) -> None:
         if self.writes != self.coordinator.replica.writes:
             self.writes, self.written_hlc = self.coordinator.replica.writes, self.env.clock.now_ms << 16
+            self.request()
+        if self.marks != self.coordinator.leases.marked:       # a proof may spare the readers that
+            self.marks = self.coordinator.leases.marked
             self.request()
         if (now_ms >= self.due_ms or self.welcomes) and not self.is_inquiring and self.env.clock.agreed:
             welcomes, self.welcomes = list(self.welcomes.values()), {}

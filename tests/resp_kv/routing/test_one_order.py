@@ -124,6 +124,27 @@ def test_a_new_leader_does_not_repeat_a_script_for_each_large_collection(nodes, 
     assert nodes.ask(2, WHOLE, "HMGET h5 n 69") == [b"101", b"v"]
 
 
+@pytest.mark.parametrize("misses_a_write", [False, True])
+def test_a_script_runs_once_while_the_former_leader_stays_down(nodes, monkeypatch, misses_a_write):
+    """Each key names the next one, so no guess finds them."""
+    runs = []
+    nodes.ask(0, WHOLE, *[f"SET link:{number} {number + 1}" for number in range(200)])
+    if misses_a_write:
+        nodes.split([0, 2, 3], [1])
+    nodes.ask(0, WHOLE, "SET link:200 end")
+    nodes.split([1, 2, 3], [0])
+    for number in range(80):
+        assert nodes.ask(1, WHOLE, f"EXISTS other:{number}") == 0
+        for node in nodes:
+            node.whole.standings.tick()
+        nodes.wait_ms(100)
+    monkeypatch.setattr(load()[b"echo"], "handler", lambda client, args: runs.append(args) or b"")
+    script = """redis.call('echo', '') local at = 0
+                while tonumber(at) do at = redis.call('get', 'link:' .. at) end return at"""
+    assert nodes.ask(1, WHOLE, ("EVAL", script, 1, "key")) == b"end"
+    assert len(runs) == 1
+
+
 @pytest.mark.parametrize("through", [0, 1, 3])
 def test_long_replies_come_in_order_although_their_batch_ends_early(nodes, through):
     value = b"x" * 9000

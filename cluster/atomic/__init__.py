@@ -1,1 +1,1 @@
-"""Commands that read and then write, as their coordinator runs them."""
+"""Commands at the leader: what they see, their locks, and how their writes are committed."""

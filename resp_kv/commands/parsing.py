@@ -56,15 +56,6 @@ def clamped_range(start, end, length):
     return (start, end) if start <= end else None
 
 
-def clamped_indexes(start, stop, length):
-    """(first, last) index of a range over a list or a sorted set, None when nothing is left.
-
-    Other than in a string, a range that ends before the first one is empty."""
-    start = max(start + length if start < 0 else start, 0)
-    stop = min(stop + length if stop < 0 else stop, length - 1)
-    return (start, stop) if start <= stop else None
-
-
 def deadline(client, text, *, seconds, absolute, name):
     """The deadline in ms that EX, PX, EXAT, PXAT, SETEX or PSETEX mean; it must be positive."""
     number = integer(text)

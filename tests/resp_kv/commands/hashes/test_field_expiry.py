@@ -216,7 +216,7 @@ def test_a_field_that_expires_fails_a_transaction_that_watches_its_key(server, s
 
 
 def test_a_hash_without_deadlines_is_stored_as_before(tmp_path):
-    """Also after its last deadline has gone, so the compiled handlers serve it again."""
+    """Also after its last deadline has gone."""
     one = OneNode(tmp_path)
     one("HSET h a 1 b 2")
     before = one.node.keyspaces[0].record(b"h").stored_head

@@ -160,10 +160,12 @@ limits("max-pair-bytes", Memory(64, 32 * MIB), "16mb",
        "stores nothing.",
        mutable=True, ours=True)
 limits("collection-packed-items", Integer(1, 1024), "64",
-       "Items of a hash, set, sorted set, list or stream that may share one record; beyond it each has one.",
+       "Items of a hash, set, sorted set, list or stream that may share one record on a single node; beyond "
+       "it each has one. A cluster always takes 64.",
        mutable=True, ours=True)
 limits("collection-packed-bytes", Memory(0, MIB), "1kb",
-       "Bytes of the items that may share one record; with more each has its own.", mutable=True, ours=True)
+       "Bytes of the items that may share one record on a single node; with more each has its own. A cluster "
+       "always takes 16 KB.", mutable=True, ours=True)
 limits("proto-max-bulk-len", Memory(MIB, BULK_BYTES_MAX), "512mb",
        "Length of one argument of a command.", mutable=True)
 limits("max-reply-bytes", Memory(MIB, BULK_BYTES_MAX), "256mb",
@@ -203,8 +205,8 @@ memory("collection-cache-bytes", Memory(0), "256mb",
 memory("block-cache-bytes", Memory(MIB, ENGINE_BYTES_MAX), "256mb",
        "Memory for blocks of tables that were read, and for records that were read lately.", ours=True)
 memory("maxmemory", Only(Memory(), 0,
-       "data is on disk, memory is bounded by memtable-bytes and block-cache-bytes"),
-       "0", "Always 0: see memtable-bytes and block-cache-bytes.", mutable=True)
+       "data is on disk, memory is bounded by memtable-bytes, block-cache-bytes and collection-cache-bytes"),
+       "0", "Always 0: see memtable-bytes, block-cache-bytes and collection-cache-bytes.", mutable=True)
 memory("maxmemory-policy", Only(
        Enum("volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "allkeys-lru",
             "allkeys-lfu", "allkeys-random", "noeviction"), "noeviction",
@@ -314,7 +316,7 @@ cluster("cluster-whole-databases", Databases(), "1-15",
 cluster("cluster-standalone", YesNo(), "no",
         "Act as one Redis server, for applications that are not made for a cluster: all databases are whole, "
         "and INFO, HELLO and CLUSTER answer as on a standalone Redis. Set it on each node, before the "
-        "cluster is founded.", ours=True)
+        "cluster is founded, and before the first write of a single node that is to found it.", ours=True)
 cluster("node-dc", Label(), "dc1", "Data centre of this node.", ours=True)
 cluster("node-rack", Label(), "rack1",
         "Rack of this node; copies of a key are spread over racks.", ours=True)
@@ -390,7 +392,7 @@ copies("sloppy-quorum", YesNo(), "yes",
        "count.",
        mutable=True, ours=True)
 copies("lease-reads", YesNo(), "yes",
-       "Let the node that coordinates the writes of a key answer its reads alone: docs/consistency.md.",
+       "Let the leader or coordinator of a key answer its reads alone: docs/consistency.md.",
        mutable=True, ours=True)
 copies("leader-affinity-rate", Integer(0, INT_MAX), "1000",
        "Commands a second that need a leader, from which on a node that gets nine tenths of all commands "

@@ -292,8 +292,7 @@ admin_reading("slaves", since="3.0.0", deprecated_since="5.0.0",
 
 
 @reading("links", since="7.0.0", tips=CHANGING,
-         complexity="O(N) where N is the total number of Cluster nodes",
-         summary="The connections to other nodes: none.")
+         summary="Always an empty list; KV.NODES shows the other nodes.")
 def links(client, args):
     return []
 

@@ -19,6 +19,7 @@ SUM_TIPS = ("request_policy:multi_shard", "response_policy:agg_sum")
 NO_SUCH_KEY = "ERR no such key"
 SAME_OBJECT = "ERR source and destination objects are the same"
 PER_KEY = "O(N), N the number of keys"
+PER_ITEM = "O(1) for a string; O(N) for a collection, N the number of its items"
 
 key_command(
     "del", arity=-2, flags="write", keys=(1, -1, 1), args=[KEYS], tips=SUM_TIPS,
@@ -73,6 +74,7 @@ class CopyOptions:
 @key_command(
     "copy", arity=-3, flags="write denyoom", keys=(1, 2, 1), since="6.2.0",
     acl_categories=("@keyspace", "@write", "@slow"),
+    complexity=PER_ITEM,
     summary="Copies the value and the deadline of a key to another key.",
     args=[
         arg("source", "key", key_spec=0), arg("destination", "key", key_spec=1),
@@ -134,6 +136,7 @@ def renamenx(client, args):
 @key_command(
     "move", arity=3, flags="write fast", keys=(1, 1, 1), args=[KEY, arg("db", "integer")],
     acl_categories=("@keyspace", "@write", "@fast"),
+    complexity=PER_ITEM,
     summary="Moves a key to another database, unless it exists there.",
 )
 def move(client, args):

@@ -93,7 +93,8 @@ def test_match():
          "write-consistency 4 can never be met with replication-factor 3"),
         ("cluster-redirect", "perhaps", "argument(s) must be one of the following: auto, yes, no"),
         ("maxmemory", "100mb",
-         "data is on disk, memory is bounded by memtable-bytes and block-cache-bytes"),
+         "data is on disk, memory is bounded by memtable-bytes, block-cache-bytes and "
+         "collection-cache-bytes"),
     ],
 )
 def test_refused(name, text, reason):

@@ -185,7 +185,7 @@ cdef class Batch:
             end = at + pending.text_bytes
             while at < end:
                 line, at = at, behind_reply(at, end)
-                if at - line > len(MULTI_LINE) and memcmp(line, <const char*>MULTI_LINE, len(MULTI_LINE)) == 0:
+                if at - line > len(MULTI_LINE) and not memcmp(line, <char*>MULTI_LINE, len(MULTI_LINE)):
                     continue
                 if position in positions:
                     (command,) = next(commands_in(line[:at - line]))

@@ -258,7 +258,7 @@ cdef uint64_t record_deadline_ms(const Draft* draft) noexcept:
     if head.deadline_ms == 0 or not is_timed(head, has_live_item(draft)):
         return 0
     for i in range(draft.size):
-        if draft.items[i].dot.hlc >= head.deadline_ms << 16 and is_live(head, &draft.items[i]):
+        if draft.items[i].dot.hlc >> 16 >= head.deadline_ms and is_live(head, &draft.items[i]):
             return 0
     return head.deadline_ms
 

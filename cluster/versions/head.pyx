@@ -354,7 +354,7 @@ cpdef uint64_t key_deadline_ms(Head head) except? 0:
         for item in items_in(head).values():
             if not item.gone and not is_covered(head.cover, item.hlc, item.actor):
                 last = max(last, item.hlc)
-        if last < head.deadline_ms << 16:
+        if last >> 16 < head.deadline_ms:          # a far deadline is beyond all timestamps
             return head.deadline_ms
     return 0
 

@@ -355,7 +355,7 @@ cdef bytes timed_packed(bytes value, uint64_t hlc, uint64_t actor, uint64_t dead
         return None
     birth.at = <const uint8_t*>old + TAG_AT + 1
     birth.end = packed.end
-    if deadline_ms and take_u64(&birth) >= deadline_ms << 16:
+    if deadline_ms and take_u64(&birth) >> 16 >= deadline_ms:
         return None
     behind += TTL_BYTES * ((old[1] & HAS_TTL) != 0)
     cdef Py_ssize_t left = PyBytes_GET_SIZE(value) - behind

@@ -160,7 +160,7 @@ cdef bint succeeds(const Row* there, const Row* row, uint64_t line_hlc) except -
             return False
         if new.ttl.hlc < line_hlc and not same(new.ttl, old.ttl):
             return False
-        if line_hlc and new.deadline_ms and new.deadline_ms << 16 <= line_hlc:
+        if line_hlc and new.deadline_ms and new.deadline_ms <= line_hlc >> 16:
             return False
         return is_within(&old.adds, &new.adds) and is_within(&old.cover, &new.cover) and (
             items_succeed(&old, &new, line_hlc))

@@ -74,3 +74,12 @@ def test_the_integers_of_a_small_set_ascend(client):
     numbers = [b"-100", b"-21", b"-12", b"0", b"9", b"10"]
     client.run("SADD", "s", *random.Random(3).sample(numbers, len(numbers)))
     assert client.run("SMEMBERS", "s") == numbers
+
+
+@pytest.mark.parametrize("deadline_ms", [1 << 48, (1 << 53) + 5, (1 << 63) - 1])
+@pytest.mark.parametrize("size", [2, 2 * ITEMS_MAX])
+def test_a_deadline_beyond_the_range_of_timestamps_is_kept(client, size, deadline_ms):
+    client.run("SADD", "s", *range(size))
+    assert (client.run("PEXPIREAT", "s", deadline_ms), client.run("PEXPIRETIME", "s")) == (1, deadline_ms)
+    assert (client.run("SADD", "s", "new"), client.run("PEXPIRETIME", "s")) == (1, deadline_ms)
+    assert (client.run("PERSIST", "s"), client.run("SCARD", "s")) == (1, size + 1)

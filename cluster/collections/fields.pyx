@@ -85,11 +85,12 @@ cdef class Fields:
 
     cdef bint remove(self, bytes name) except -1:
         """Whether it was there."""
+        if self.few is not None:
+            return self.few.pop(name, None) is not None
+        cdef bint was_there = self.many.remove(name_hash(name), name)      # first, as it may raise NeedsDisk
         if self.arrival is not None:
             self.arrival.pop(name, None)
-        if self.few is None:
-            return self.many.remove(name_hash(name), name)
-        return self.few.pop(name, None) is not None
+        return was_there
 
     cdef list items(self, int part):
         """All NAMES, all VALUES, or PAIRS of both."""

@@ -4,8 +4,11 @@ from random import Random
 
 import pytest
 
+from cluster.collections.hash import Hash
+from cluster.errors import NeedsDisk
+from engine.files.disk_faulty import FaultyDisk
 from tests.resp_kv.paged import PagedNode
-from tests.resp_kv.rig import encode
+from tests.resp_kv.rig import Rig, encode
 
 SCORES = ["-inf", -2, "-0", 0, 0.5, 1, "1e1", "+inf"]
 
@@ -55,3 +58,20 @@ def test_every_size_limit_gives_the_same_replies(tmp_path, command):
             node.rig.advance(step % 4 == 0)
     for node in nodes:
         node.rig.close()
+
+
+def test_a_removal_that_waits_for_the_disk_has_hidden_nothing(tmp_path):
+    disk = FaultyDisk()
+    disk.never_cached = True
+    rig = Rig(tmp_path, disk)
+    keys = rig.node.keyspaces[0]
+    keys.shared.packed_items_max = 1
+    keys.shared.residents.cache.bytes_max = 8000       # the hash stays open, but its segment is evicted
+    rig.run("HSET", "h", "a", "v" * 9000, "b", "v" * 9000)
+    rig.flush_to_tables()
+    assert rig.run("HLEN", "h") == 2
+    fields = keys.collection(b"h", Hash)
+    with pytest.raises(NeedsDisk):
+        fields.remove(b"a")
+    assert rig.run("HKEYS", "h") == [b"a", b"b"]
+    rig.close()

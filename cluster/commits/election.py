@@ -358,7 +358,8 @@ class Election:
         self.proceed()
 
     def meet_lease(self, plan: Any, voter: int, holder: int, left_ms: int) -> None:
-        is_hidden = holder in plan.replicas and not self.roster.is_responsive(holder)
+        is_hidden = holder in plan.replicas and not (
+            self.roster.is_responsive(holder) or self.roster.is_busy_with(holder, plan.partition))
         if is_hidden and holder != voter and left_ms > HEAD_START_MS:
             self.hidden_until_ms = self.env.monotonic_ms + min(left_ms, REDIRECT_MS)
         if (holder == voter or is_hidden) and plan.replicas.index(voter) < plan.readable:

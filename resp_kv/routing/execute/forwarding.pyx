@@ -146,7 +146,11 @@ cdef class RoutedJob(Task):
             return self.retry_moved()
         if request.result == DECLINED and not self.was_declined:
             self.was_declined = request.text.cause != Cause.STARTING
+            declining = self.member
             if self.try_next():
+                return 0
+            self.member = self.choose()    # the rank may have changed since, and put the other node last
+            if self.was_declined and self.member not in (-1, declining) and self.send_or_run():
                 return 0
         error = request.text
         if error is not None and error.cause == Cause.UNKNOWN_SCRIPT and not self.sends_texts:

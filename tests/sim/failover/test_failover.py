@@ -26,6 +26,10 @@ def test_a_history_passes(layout):
     assert sum(operation.result == OK for operation in world.operations) > 20
 
 
+def test_followers_wait_for_a_busy_leader_instead_of_relaying_to_each_other():
+    assert failure_of(failover(1097)) is None
+
+
 @pytest.mark.parametrize("canary, layout, changes, what", [
     ("no-tickets", "clean", struck("pause", 600), ""),
     ("no-cancelling", "clean", struck("pause", 500), "twice"),

@@ -27,6 +27,10 @@ def test_a_history_is_linearizable(layout):
     assert sum(operation.result == OK for operation in world.operations) > 40
 
 
+def test_a_command_goes_on_when_the_node_that_declines_it_has_been_demoted_meanwhile():
+    assert failure_of(whole(2234)) is None
+
+
 @pytest.mark.long
 def test_many_histories_are():
     assert not list(run_many(len(LAYOUTS), 200, "whole", processes=1))

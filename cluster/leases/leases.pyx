@@ -368,17 +368,18 @@ cdef class Leases:
         return promises.beats[position] <= self.gaps.accounts[partition].whole_beat or (
             promises.began_hlc[position] < self.replica.verified[partition])
 
-    def backdate(self, int partition, members, uint32_t beat):
-        """This node has all that these members had acknowledged at a beat. So their promises that had begun
-        by then count as if they had always held."""
+    def backdate(self, int partition, members, uint32_t beat, uint64_t settled_hlc):
+        """This node has all writes that had ended at a beat, and none from before `settled_hlc` was still
+        open then. So the promises of these members that began before both count as if they had always held.
+        A younger promise may have come after its replica had stored a write that is acknowledged later."""
         cdef Plan plan = self.roster.plans[partition]
         cdef Held* held = &self.held[partition]
         cdef int i
         for i in range(min(plan.count, <int>HOLDERS_MAX)):
             if plan.members[i] in members and beat <= self.beat:
-                if held.alone.beats[i] <= beat:
+                if held.alone.beats[i] <= beat and held.alone.began_hlc[i] < settled_hlc:
                     held.alone.beats[i] = 0
-                if held.beside.beats[i] <= beat:
+                if held.beside.beats[i] <= beat and held.beside.began_hlc[i] < settled_hlc:
                     held.beside.beats[i] = 0
 
     cdef bint is_shareable(self, Plan plan) noexcept:

@@ -174,10 +174,12 @@ class Completeness:
     def extend_leases(self, partitions: int, inquiry: Inquiry) -> None:
         """Let the read leases of complete partitions cover all their keys. The other proofs of a lease need
         every replica, so without this one each key would be read from a quorum while a replica is down."""
+        if len(inquiry.holdings.members) < len(inquiry.roster.dcs):
+            return                         # other data centres were not asked what they have acknowledged
         for partition in numbers_in(partitions & inquiry.holdings.held_by(inquiry.absent)):
             witnesses = [member for member, answer in inquiry.answers.items()
                          if not answer.refilling >> partition & 1]
-            self.coordinator.leases.backdate(partition, witnesses, inquiry.lease_beat)
+            self.coordinator.leases.backdate(partition, witnesses, inquiry.lease_beat, inquiry.settled_hlc)
 
     def replace(self, partitions: int, new: Proof) -> None:
         kept = [proof._replace(partitions=proof.partitions & ~partitions) for proof in self.proofs]

@@ -498,7 +498,7 @@ cdef class Replica(ChangedKeys):
         self.store.flush(database, hlc, actor)
         if self.may_have_items[database]:
             self.store.flush(items_database(database), hlc, actor)
-            self.may_have_items[database] = False
+            self.may_have_items[database] = self.store.greatest_hlc() > hlc    # later ones may be here
         self.store.keep(SWEPT + bytes([database]), hlc, actor.to_bytes(8, "little"))
         self.note_sweep(database, hlc, actor)
         self.make_dirty()

@@ -170,6 +170,19 @@ def test_a_replica_that_has_missed_a_flush_gets_it(nodes, hint_bytes):
     assert replies(nodes, 2, "KV.CONSISTENCY READ ONE", *AFTERWARDS)[1:] == list(AFTERWARDS.values())
 
 
+def test_items_that_arrive_before_an_older_flush_go_with_the_next_one(nodes):
+    ask(nodes, 0, "SET n 1")
+    nodes.split([0, 1, 3], [2])
+    ask(nodes, 0, "FLUSHDB")
+    nodes.heal()
+    nodes.wait_ms(500)
+    ask(nodes, 0, f"SADD large {MEMBERS}")
+    nodes.repair()
+    ask(nodes, 0, "FLUSHDB")
+    nodes.repair()
+    assert not [record for node in nodes for record in node.engine.scan() if b"large" in record.key]
+
+
 def test_a_new_leader_that_has_missed_the_flush_shows_nothing_older(nodes):
     ask(nodes, 0, *FILL)
     nodes.split([0, 2, 3], [1])

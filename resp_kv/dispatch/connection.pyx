@@ -35,7 +35,7 @@ from cluster.errors import DiskFull, NeedsDisk, Stalled, StoreError
 from cluster.quorum.levels import BadLevel
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from resp_kv.commands.call cimport DONE, MUST_WAIT, SHORT_REPLY_BYTES, check_written
-from resp_kv.commands.row cimport NO_KEYS, SCRIPT
+from resp_kv.commands.row cimport NO_KEYS, SCAN, SCRIPT
 from resp_kv.dispatch.lookahead cimport prefetch_pipeline
 from resp_kv.dispatch.replicated cimport start_at_replicas
 from resp_kv.dispatch.session cimport (
@@ -535,6 +535,13 @@ cdef class Connection(Session):
             self.reply.encode(value)
         return self.settle(
             self.generator_row, before, self.current_reply_mode, self.generator_args)
+
+    def mark_closed(self):
+        """Note that its socket has ended. A paused scan is dropped at once: it may hold a snapshot of the
+        engine, and the garbage collector seldom runs."""
+        self.closed = self.closing = True
+        if self.generator is not None and self.generator_row.route == SCAN:
+            self.generator = None
 
     def resume_line(self):
         """Replies have come from replicas: write them, and go on if that was waited for."""

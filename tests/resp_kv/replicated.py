@@ -66,7 +66,7 @@ class Client:
 
     def close(self):
         """As the driver does when the socket ends."""
-        self.connection.closed = self.connection.closing = True
+        self.connection.mark_closed()
         self.connection.pipeline.close()
 
 

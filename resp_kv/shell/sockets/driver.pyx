@@ -404,7 +404,7 @@ cdef class Driver(Links):
         """End a connection now; unsent replies are dropped."""
         if connection.closed:
             return 0
-        connection.closed = connection.closing = True
+        connection.mark_closed()
         self.connections.pop(connection.fd, None)
         self.node.leave(connection)
         connection.replies.forget()

@@ -2,6 +2,10 @@ from collections import Counter
 
 import pytest
 
+from cluster.storage import key_pages
+from engine.errors import EngineClosed
+from tests.resp_kv.rig import encode
+
 
 def fill(rig, count, form="key:{}"):
     names = [form.format(number).encode() for number in range(count)]
@@ -105,6 +109,19 @@ def test_keys_shows_one_instant_although_it_pauses(rig, cold):
                 rig.run("FLUSHALL")
     assert pauses >= 3
     assert sorted(stop.value.value) == sorted(names)
+
+
+def test_keys_closes_its_snapshot_when_its_client_leaves(rig, monkeypatch):
+    fill(rig, 7000)
+    walks = []
+    frozen_keys = key_pages.FrozenKeys
+    monkeypatch.setattr(key_pages, "FrozenKeys", lambda *args: walks.append(frozen_keys(*args)) or walks[-1])
+    connection = rig.new_client().connection
+    connection.feed(encode("KEYS", "*"))
+    assert connection.waiting and walks[0].snapshot.count() == 7000
+    connection.mark_closed()
+    with pytest.raises(EngineClosed):
+        walks[0].snapshot.count()
 
 
 def test_databases_are_apart(rig):

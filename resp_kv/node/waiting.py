@@ -16,7 +16,7 @@ from functools import partial
 
 from resp_kv.errors import CommandError
 from resp_kv.messages.observers import places_of
-from resp_kv.node.wait_queues import Attempt, Demand, WaitQueues, kind_of, turns_of
+from resp_kv.node.wait_queues import CONSUMERS, Attempt, Demand, WaitQueues, kind_of, turns_of
 from resp_kv.resp.values import NULL_ARRAY
 
 WAITERS_MAX = 10_000
@@ -160,8 +160,16 @@ class Waiting:
         if row.name in ("swapdb", "flushdb", "flushall"):
             self.filled.update(dict.fromkeys(self.queues))
         for place in places_of(client, row, args):
-            if place in self.queues:
+            if place in self.queues and place not in self.filled and (
+                    client.may_wait or self.may_serve(client.node, place)):
                 self.filled[place] = None
+
+    def may_serve(self, node, place):
+        """Return whether a key exists, or has consumers who must hear that it is gone. Inside a transaction
+        or a script, a write that leaves a key empty must not put it before those that are filled later."""
+        keyspace = node.keyspaces[place[0]]
+        return keyspace.shared.on_the_spot(keyspace.type, place[1]) is not None or any(
+            kind == CONSUMERS for kind, _ in self.queues[place])
 
     def ignores_type(self, client, row, args):
         """Whether a client goes on waiting though a key has another type now. Not if it waits for the group

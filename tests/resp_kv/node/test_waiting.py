@@ -80,7 +80,7 @@ def test_who_waits_longest_is_served_first_and_only_as_far_as_it_goes(parts):
     waiting, node, _ = parts
     first, second, third = [Client(waiting, node, [b"a", b"b"]) for _ in range(3)]
     node.values[b"b"] = 2
-    pusher = SimpleNamespace(db=0, node=node)
+    pusher = SimpleNamespace(db=0, node=node, may_wait=True)
     row = SimpleNamespace(name="rpush", keys_of=list, blocks=False)
     waiting.wrote(pusher, row, [b"b", b"other"])
     waiting.serve(node)

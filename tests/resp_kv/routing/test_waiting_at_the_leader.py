@@ -86,6 +86,14 @@ def test_a_transaction_ends_before_anybody_is_served(nodes):
     assert [heard(worker) for worker in workers] == [[[b"high", b"1"]], [[b"high", b"2"]]]
 
 
+@pytest.mark.parametrize("before", [["RPUSH low 0"], ["RPUSH low 0", "DEL high low"]])
+@pytest.mark.parametrize("first", ["high", "low"])
+def test_earlier_commands_of_a_batch_do_not_change_which_key_was_filled_first(nodes, before, first):
+    workers = [block(nodes, number, "BLPOP high low 0") for number in (1, 2)]
+    nodes.ask(0, ONE, *before, "MULTI", f"RPUSH {first} 1", "RPUSH low 2", "RPUSH high 3", "EXEC")
+    assert [heard(worker) for worker in workers] == [[[b"low", b"0"]], [[first.encode(), b"1"]]]
+
+
 def test_a_pop_behind_a_transaction_or_a_script_does_not_overtake(nodes):
     worker = block(nodes, 1, "BLPOP q 0")
     assert nodes.ask(2, ONE, "MULTI", "RPUSH q a", "EXEC", "RPOP q") is None

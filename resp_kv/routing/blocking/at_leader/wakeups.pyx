@@ -8,6 +8,8 @@ A command that writes no awaited key costs one lookup for each key that is new i
 done by the job's Service (service.py).
 """
 
+from functools import partial
+
 from cluster.atomic.large cimport Draft, LargeCollections
 from cluster.bus.roster cimport Roster
 from cluster.environment cimport Environment
@@ -45,11 +47,13 @@ cdef class Wakeups:
     cpdef int after_command(self) except -1:
         """Run the waiting commands of the keys that have changed. Raises NeedsDisk and StoreError."""
         note_new_keys(self)
-        while self.marks and (key := next_changed(self)) is not None:
+        while self.marks and (keys := changed_keys(self)):
             if self.service is None:
                 self.service = self.queues.new_service()
-            self.service.serve(self.view, key)
-            self.marks[key] = self.written.get(key), changed_items(self.view, key)
+            for key in keys:
+                if key in self.awaited:
+                    self.service.serve(self.view, key)
+                self.marks[key] = self.written.get(key), changed_items(self.view, key)
             note_new_keys(self)            # BLMOVE fills another key
         return 0
 
@@ -76,13 +80,25 @@ cdef int note_new_keys(Wakeups wakeups) except -1:
     return 0
 
 
-cdef bytes next_changed(Wakeups wakeups):
+cdef list changed_keys(Wakeups wakeups):
+    """Return the awaited keys that have changed since they were served. Lists and sorted sets are in the
+    order of their creation, not in that of `marks`: an earlier command of the job may have written some."""
     cdef tuple mark
+    cdef list keys = []
     for key, mark in wakeups.marks.items():
         if key in wakeups.awaited and (mark is None or mark[0] is not wakeups.written.get(key)
                                        or mark[1] != changed_items(wakeups.view, key)):
-            return key
-    return None
+            keys.append(key)
+    if len(keys) > 1:
+        keys.sort(key=partial(birth_of, wakeups.view))
+    return keys
+
+
+def birth_of(View view, bytes key):
+    """Return when a stored key was created, or 0 for a stream, which may exist while its readers wait, and
+    for a key that is no collection. Raises NeedsDisk."""
+    head = view.state(key).head
+    return 0 if head is None or head.tag == ord("x") else head.birth_hlc
 
 
 cdef Py_ssize_t changed_items(View view, key) except -1:

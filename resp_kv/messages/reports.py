@@ -49,13 +49,14 @@ class Reports:
 
     # -- at the node that has run the job -----------------------------------------------------
 
-    def committed(self, lines: list[Line], origin: int, has_messages: bool) -> list[Line]:
+    def committed(self, lines: list[Line], origin: int, needs_fence: bool) -> list[Line]:
         """Tell the nodes other than the `origin` of the job's changes, and return the lines for that one."""
         changes = [line for line in lines if line[0] in CHANGES]
         if changes and self.observers.caching is not None:
             lines = [[STAMP, b"%d" % self.observers.caching.announce(changes, origin)], *lines]
-        lines = within_limit(lines)
-        if has_messages and origin >= 0:
+        if lines:
+            lines = within_limit(lines)
+        if needs_fence:
             lines += self.fences.send(origin)
         return lines
 

@@ -78,11 +78,12 @@ cdef class Report:
 
         `origin` is the member that has sent the job, or -1 for this node. `has_messages` says that the job
         has just published something, or answered a blocked client."""
-        if self.calls is None and self.counts is None and self.records is None and not has_messages:
+        cdef bint needs_fence = has_messages and origin >= 0
+        if self.calls is None and self.counts is None and self.records is None and not needs_fence:
             return reply
         cdef list lines = self.lines()
-        if self.records is not None or has_messages:
-            lines += self.observers.reports.committed(self.records or [], origin, has_messages)
+        if self.records is not None or needs_fence:
+            lines += self.observers.reports.committed(self.records or [], origin, needs_fence)
         return joined(lines, reply)
 
     cdef bytes for_receipt(self, bytes reply, Py_ssize_t bytes_max):

@@ -7,7 +7,6 @@ which the receipt makes safe to repeat (receipts.py). So they are delivered twic
 was cut off, between the reply and DELIVERED.
 """
 
-from contextlib import suppress
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
@@ -60,11 +59,13 @@ class HeldPops:
     def record(self, ticket: Ticket, key: bytes) -> None:
         """Announce a pop before its entry is proposed. A store that refuses this refuses the entry, too, and
         the next replica then leads."""
-        me, log_index = self.roster.me, None
+        me = self.roster.me
         settled = self.settled.pop(key[DATABASE_AT], None) if ticket[:2] == (me, self.session) else None
         frame = frame_for(Message.HELD, ticket, key, packed_numbers(settled) if settled else b"")
-        with suppress(StoreError):
+        try:
             log_index = self.log.add(frame)
+        except StoreError:
+            log_index = None
         self.hold(ticket, key, log_index)
         for member in self.roster.plan_for(key).replicas:
             if member != me and member != ticket.origin:
@@ -101,9 +102,10 @@ class HeldPops:
             self.forget(delivered)
 
     def hold(self, ticket: Ticket, key: bytes, log_index: int | None) -> None:
-        if log_index is None and ticket in self.pops:
-            log_index = self.pops.pop(ticket).log_index
-        self.forget(ticket)
+        if ticket in self.pops and log_index is None:
+            log_index = self.pops[ticket].log_index
+        elif ticket in self.pops:
+            self.forget(ticket)
         now_ms = self.env.monotonic_ms
         self.pops[ticket] = HeldPop(key, now_ms, now_ms + ASK_MS, log_index)
 

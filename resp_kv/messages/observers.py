@@ -278,9 +278,8 @@ class Observers:
     def note_change(self, client, db, key, is_visible):
         report = self.report_of(client)
         if report is not None:
-            # The context of a blocked client that the job serves has no RunConditions.
             report.add(CHANGED if is_visible else REWRITTEN, [b"%d" % self.node.keyspaces[db].database, key],
-                       client.instant is not None)
+                       not getattr(client, "serves_other", False))
         elif is_visible:
             self.tracking.changed(key, getattr(client, "home", client))
 

@@ -318,9 +318,11 @@ def by_unit(keys: list[bytes]) -> dict[Any, list[bytes]]:
 
 
 class DryRunContext(CommandContext):  # type: ignore[misc]
-    """The client of a DryRun. `memo` is what the handler wants to remember while the command waits."""
+    """The client of a DryRun. `memo` is what the handler wants to remember while the command waits.
 
-    memo = None
+    A leader runs blocked commands in it, too. It `serves_other` unless the command is its job's own."""
+
+    memo, serves_other = None, True
 
     def wait_for(self, keys: list[bytes], timeout_ms: int, otherwise: Any, memo: Any = None) -> Any:
         self.memo = memo

@@ -70,6 +70,18 @@ def test_noloop_spares_only_the_writer_of_a_shared_batch(nodes, number, mode):
 
 
 @pytest.mark.parametrize("number", [LEADER, FOLLOWER])
+@pytest.mark.parametrize("pop", ["BLPOP q 0", "BLMOVE q q LEFT RIGHT 0"])
+def test_noloop_spares_a_blocking_pop_that_finds_an_element(nodes, number, pop):
+    nodes.pass_ms(50)
+    client, other = tracker(nodes, number, "NOLOOP", "BCAST"), tracker(nodes, number, "NOLOOP", "BCAST")
+    assert client.pipeline(pop) == []
+    nodes.clients[OTHER].run("RPUSH", "q", "a", "b")
+    assert told(nodes, client) and told(nodes, other)
+    assert len(client.pipeline(pop)) == 1
+    assert (told(nodes, client), told(nodes, other)) == ([], [[b"q"]])
+
+
+@pytest.mark.parametrize("number", [LEADER, FOLLOWER])
 def test_own_writes_and_reads_count_in_their_order(nodes, number):
     client = tracker(nodes, number)
     assert client.pipeline("SET a 1", "GET a", "MULTI", "SET b 1", "GET b", "EXEC")[-1] == [b"OK", b"1"]

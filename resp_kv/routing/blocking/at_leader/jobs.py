@@ -49,6 +49,8 @@ class WaitJob(Job):
     """`words` are the command of an ATTEMPT. `rank` is its place in the queue if it has waited before, and
     else 0. `timeout_ms` is 0 for none. `encodings` counts how often the job has left this node."""
 
+    client: Any = None               # of an ATTEMPT, at its own node
+
     def __init__(self, router: Any, operation: Operation, ticket: Ticket, database: int, words: list[bytes],
                  levels: Any, resp: int = 2, rank: int = 0, timeout_ms: int = 0) -> None:
         self.queues = router.node.waiting.at_leader
@@ -84,6 +86,9 @@ class WaitJob(Job):
                    Levels(command.level, command.level, command.timeout_ms, command.timeout_ms),
                    3 if command.flags & RESP3 else 2, rank, timeout_ms)
 
+    def senders(self) -> list[Any]:
+        return [(self.client, [] if self.command is None else [(self.command, self.words)])]
+
     def encoded(self, scripts: Any = None, with_texts: bool = False) -> bytes:
         self.encodings += 1
         head = HEAD.pack(WAIT_REQUEST, self.operation, *self.ticket, self.rank, self.timeout_ms)
@@ -113,6 +118,7 @@ class WaitJob(Job):
         is_new = waiter is None
         waiter = waiter or Waiter(self.ticket, self.stored[0], self.command, self.words, self.resp)
         context = self.queues.new_context(view, self.stored[0], self.resp)
+        context.serves_other = False
         reply = run_waiter(context, waiter, waiter.args, has_waited=self.rank != 0)
         if isinstance(reply, bytes):
             self.queues.remove(waiter)

@@ -125,6 +125,7 @@ class LeaderWait:
             left_ms = self.due_ms and max(1, self.due_ms - origin.env.monotonic_ms)
             self.job = WaitJob(origin.router, Operation.ATTEMPT, self.ticket, self.key[DATABASE_AT],
                                self.args, self.levels, self.resp, rank, left_ms)
+            self.job.client = self.client
         self.is_dismissed = False
         origin.router.run(self.job, self.job_ended)
 

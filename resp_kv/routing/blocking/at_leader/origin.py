@@ -188,9 +188,11 @@ class Origin:
 
 
 def signature_of(client: Any, command: Any, args: list[bytes], levels: Any) -> Hashable:
-    """Return what commands have in common that may go by one Hint, or None for stream readers. Sidekiq
+    """Return what commands have in common that may go by one Hint, or None for stream readers. A client
+    with NOLOOP gets None, too: only a job of its own can tell its pop from the writes of others. Sidekiq
     shuffles the order of its keys."""
-    if command.name in READING:
+    if command.name in READING or (
+            client.tracked and client.node.observers.tracking.trackers[client].no_loop):
         return None
     words = tuple(args[2:]) if command.movable_keys else (
         frozenset(args[1:-1]) if command.last_key < 0 else tuple(args[1:-1]))

@@ -15,7 +15,6 @@ cdef bint open_packed(const Row* row, uint64_t now_ms, Packed* packed) except -1
 cdef bint next_item(Packed* packed, Input* subkey, Input* value) except -1
 cdef Py_ssize_t count_items(Packed* packed) except -1
 cdef bint find_item(Packed* packed, const char* subkey, Py_ssize_t subkey_bytes, Input* value) except -1
-cdef bint find_end(Packed* packed, bint greatest, Input* subkey, Input* value) except -1
 cdef list packed_items(Packed* packed)
 
 cdef bytes changed_packed(const Row* row, dict changes, Py_ssize_t items_max, Py_ssize_t bytes_max)

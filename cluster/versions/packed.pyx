@@ -27,7 +27,7 @@ from cluster.versions.summary cimport is_summarized
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.object cimport PyObject
 from libc.stdint cimport uint32_t
-from libc.string cimport memcmp, memcpy, memmove
+from libc.string cimport memcpy, memmove
 
 cdef extern from "Python.h":
     void Py_SET_SIZE(object text, Py_ssize_t size)
@@ -108,19 +108,6 @@ cdef bint find_item(Packed* packed, const char* subkey, Py_ssize_t subkey_bytes,
     return False
 
 
-cdef bint find_end(Packed* packed, bint greatest, Input* subkey, Input* value) except -1:
-    """Give the item with the least or the greatest subkey, or return False if there is none."""
-    cdef Item item
-    cdef bint found = False
-    rewind(packed)
-    while packed.head.size:
-        take_item(&packed.head, &item)
-        if is_live(&packed.head, &item) and (not found or is_after(item.subkey, subkey[0]) == greatest):
-            subkey[0], value[0] = item.subkey, item.value
-            found = True
-    return found
-
-
 cdef list packed_items(Packed* packed):
     """Return [(subkey, value), ...]."""
     cdef Input subkey, value
@@ -167,11 +154,6 @@ cdef int take_unusual_item(Opened* head, Item* item) except -1:
         return take_any_item(head, item)
     except Malformed as error:
         raise DamagedHead(error) from None
-
-
-cdef inline bint is_after(Input one, Input other) noexcept:
-    cdef int order = memcmp(one.at, other.at, min(one.end - one.at, other.end - other.at))
-    return order > 0 or (order == 0 and one.end - one.at > other.end - other.at)
 
 
 # -- writing on a node without others ----------------------------------------------------------------

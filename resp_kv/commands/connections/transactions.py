@@ -32,6 +32,7 @@ transaction_command = partial(command, group="transactions")
 WATCHED_AT_ONCE = 1000       # keys between two pauses of WATCH
 # `client.watched` is this very object after a cluster has refused a WATCH: no key is watched, yet EXEC fails.
 WATCH_REFUSED: dict = {}
+NO_SUCH_DOT = 0, 0, 0, False
 
 
 @transaction_command(
@@ -134,6 +135,17 @@ def unchanged(client):
     for db, keys in by_database(client.watched).items():
         keyspaces[db].need(keys)
     return all(keyspaces[db].dot(key) == dot for (db, key), dot in client.watched.items())
+
+
+def break_watches_of_created_keys(node):
+    """Call it before a flush, after which a key that was created since its WATCH would look absent again."""
+    if node.traffic.replicated:            # there a flush changes the dots of absent keys
+        return
+    for client in node.clients.values():
+        for db, key in [place for place, dot in client.watched.items() if dot is None]:
+            keyspace = node.keyspaces[db]
+            if keyspace.shared.on_the_spot(keyspace.dot, key) is not None:
+                client.watched[db, key] = NO_SUCH_DOT
 
 
 def are_together(client, queued):

@@ -7,6 +7,7 @@ number of keys, and ASYNC and SYNC mean the same.
 from functools import partial
 
 from resp_kv.commands import parsing
+from resp_kv.commands.connections.transactions import break_watches_of_created_keys
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK
@@ -32,6 +33,7 @@ def _check_flush_type(args):
 @database_command("flushdb", summary="Deletes every key of the selected database.", **FLUSHING)
 def flushdb(client, args):
     _check_flush_type(args)
+    break_watches_of_created_keys(client.node)
     client.keyspace.flush()
     client.node.host.forget_key_counts()
     return OK
@@ -42,6 +44,7 @@ def flushall(client, args):
     _check_flush_type(args)
     if client.node.traffic.replicated:     # only a script comes here then: see routing/flush.py
         raise CommandError("ERR 'flushall' is not possible in a script on a cluster: use FLUSHDB")
+    break_watches_of_created_keys(client.node)
     for keyspace in client.node.keyspaces:
         keyspace.flush()
     client.node.host.forget_key_counts()

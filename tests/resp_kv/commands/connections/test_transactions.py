@@ -100,6 +100,14 @@ def test_watch_sees_every_kind_of_change(rig):
         assert run_all(rig, "MULTI", "SET b 1", "EXEC")[-1] is None, what
 
 
+def test_watch_sees_a_key_that_was_created_and_flushed(rig):
+    for flush in "FLUSHDB", "FLUSHALL":
+        for created, reply in ("a", None), ("other", [b"OK"]):
+            run_all(rig, "WATCH a")
+            run_all(rig.new_client(), f"SET {created} 1", flush)
+            assert run_all(rig, "MULTI", "SET b 1", "EXEC")[-1] == reply
+
+
 def test_watch_does_not_mind_reads_and_other_keys(rig):
     run_all(rig, "SET a 1", "WATCH a nokey")
     run_all(rig.new_client(), "GET a", "SET c 1", "EXISTS nokey", "DEL nokey2")

@@ -213,7 +213,7 @@ cdef class Connection(Session):
                 outcome = start_at_replicas(self, row)
             else:
                 if row.is_write:
-                    if self.keyspace.shared.store.room() == 0:
+                    if self.traffic.slow_links or self.keyspace.shared.store.room() == 0:
                         return self.wait(WAIT_ROOM)
                     self.wrote = True
                 outcome = call_body(self, row, before)

@@ -47,7 +47,9 @@ def record(cluster):
     for node in cluster.nodes:         # only a spread database forwards a plain SET as such
         for number in range(20):
             node.client().set(f"fuzzed {number}", "1")
-    cluster[0].client(db=SWEPT).flushdb()
+    flushing = cluster[0].client(db=SWEPT, single_connection_client=True)
+    flushing.execute_command("KV.CONSISTENCY", "WRITE", "ONE")         # a flush outside the log is a sweep
+    flushing.flushdb()
     cluster.kill(2)
     cluster.wait_for_loss(2)
     for number in range(100):

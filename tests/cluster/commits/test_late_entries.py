@@ -25,6 +25,8 @@ def leave_in_the_log(nodes, *commands):
     while not nodes[0].logs.stats()["commit_log_entries"]:
         assert not pending.is_done()
         nodes.wait_ms(200)
+        for node in nodes:                 # a copy waits while the memtable is full
+            node.rig.run_steps()
         bundles, nodes.lost = [lost for lost in nodes.lost if lost[3][8:9] == b"T"], []
         nodes.deliver_late(bundles)
     nodes.lose_frames(lambda frame: frame.kind in LOG_FRAMES)

@@ -122,12 +122,22 @@ class Hints:
             return self.drop(target, versions)
         tally.count += len(versions)
         tally.bytes += size
-        for version in versions:
-            tally.date(version.newest_hlc)
-            tally.partitions[self.partition_of(version.key)] += 1
+        if versions:
+            self.note_kept(tally, versions)
         if target in self.replays:
             self.replays[target].overtaken = True
         return True
+
+    def note_kept(self, tally, versions):
+        """A partition is a range of keys, and the hundreds of versions of a log entry all lie in one."""
+        hlcs, keys = [version.newest_hlc for version in versions], [version.key for version in versions]
+        tally.date(min(hlcs))
+        tally.date(max(hlcs))
+        partition = self.partition_of(min(keys))
+        if partition == self.partition_of(max(keys)):
+            tally.partitions[partition] += len(keys)
+        else:
+            tally.partitions.update(map(self.partition_of, keys))
 
     def partition_of(self, key):
         return self.coordinator.roster.plan_for(key).partition

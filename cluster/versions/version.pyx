@@ -31,10 +31,13 @@ cdef class Version:
         row.value, row.value_bytes = PyBytes_AS_STRING(self.value), <uint32_t>PyBytes_GET_SIZE(self.value)
         return 0
 
-    def under(self, bytes key):
+    def under(self, bytes key not None):
         """The same version under another stored key."""
-        return Version(key, self.hlc, self.actor, self.deadline_ms, self.annotation, self.tombstone,
-                       self.value)
+        cdef Version other = Version.__new__(Version)
+        other.key, other.value, other.tombstone = key, self.value, self.tombstone
+        other.hlc, other.actor = self.hlc, self.actor
+        other.deadline_ms, other.annotation = self.deadline_ms, self.annotation
+        return other
 
     def stamped(self, uint64_t hlc, uint64_t actor):
         """The same under another dot."""

@@ -350,8 +350,10 @@ cdef class Execution(Proposer):
             return
         if error is None:
             self.step()
+        elif not_begun or (self.leader is not None and as_failure(error).code == "NOQUORUM"):
+            self.end(error, RETRY_ELSEWHERE)               # the next replica may still reach a majority
         else:
-            self.end(error, RETRY_ELSEWHERE if not_begun else NO_RETRY)
+            self.end(error)
 
     def forget_read(self):
         self.view.forget_read()

@@ -27,8 +27,10 @@ def test_a_history_is_linearizable(layout):
     assert sum(operation.result == OK for operation in world.operations) > 40
 
 
-def test_a_command_goes_on_when_the_node_that_declines_it_has_been_demoted_meanwhile():
-    assert failure_of(whole(2234)) is None
+@pytest.mark.parametrize("seed", [2234, 54002176])
+def test_a_command_goes_on_elsewhere_when_its_leader_has_been_cut_off(seed):
+    """In the first history that node is demoted meanwhile. In the second it is reading the command's key."""
+    assert failure_of(whole(seed)) is None
 
 
 @pytest.mark.long

@@ -146,13 +146,11 @@ cdef class RoutedJob(Task):
             return self.retry_moved()
         if request.result == DECLINED and not self.was_declined:
             self.was_declined = request.text.cause != Cause.STARTING
-            declining = self.member
             if self.try_next():
                 return 0
-            self.member = self.choose()    # the rank may have changed since, and put the other node last
-            if self.was_declined and self.member not in (-1, declining) and self.send_or_run():
-                return 0
         error = request.text
+        if request.result == DECLINED and self.knows_better(error) and self.recover(request):
+            return 0
         if error is not None and error.cause == Cause.UNKNOWN_SCRIPT and not self.sends_texts:
             self.sends_texts = True
             return self.start()
@@ -163,6 +161,14 @@ cdef class RoutedJob(Task):
             return 0
         reply, error = outcome_of(request)
         return self.answer(reply, error)
+
+    def knows_better(self, error):
+        """Return whether another node lacks a majority that this one has. It was cut off, and will soon meet
+        the others again or lose its lease."""
+        cdef Roster roster = self.coordinator.roster
+        return error.definite and error.code == "NOQUORUM" and error.cause != Cause.NOT_MERGEABLE and (
+            roster.can_meet(self.plan, self.job.levels.read, False)
+            and roster.can_meet(self.plan, self.job.levels.write, True))
 
     cdef int recover(self, Request request) except -1:
         """Go on after an attempt that has given no reply. Return False if there is no time or no way."""

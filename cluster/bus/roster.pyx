@@ -236,7 +236,13 @@ cdef class Roster:
         cdef Plan plan = self.plan_of(key)
         return plan.near == plan.everywhere and (
             level == QUORUM or level == LOCAL_QUORUM or levels.is_majority(level, max(plan.set_sizes()))
-        ) and plan.need(QUORUM, True).possible(0, self.expected(plan))
+        ) and (plan.need(QUORUM, True).possible(0, self.expected(plan)) or self.can_only_read(plan))
+
+    def can_only_read(self, Plan plan):
+        """Return whether a quorum can be read but not written, as on one side of a split during a move. Such
+        a read could miss an entry that the log has yet to finish."""
+        return plan.need(QUORUM, False).possible(0, self.expected(plan)) and (
+            not self.can_meet(plan, QUORUM, True))
 
     def plan_for(self, bytes key):
         return self.plan_of(PyBytes_AS_STRING(key))

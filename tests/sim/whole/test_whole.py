@@ -33,6 +33,10 @@ def test_a_command_goes_on_elsewhere_when_its_leader_has_been_cut_off(seed):
     assert failure_of(whole(seed)) is None
 
 
+def test_no_read_goes_around_the_log_where_a_moving_partition_has_only_a_read_quorum():
+    assert failure_of(whole(54003428)) is None
+
+
 @pytest.mark.long
 def test_many_histories_are():
     assert not list(run_many(len(LAYOUTS), 200, "whole", processes=1))

@@ -138,7 +138,8 @@ class RemoteScripts:
             self.node.host.call_later(0, partial(
                 self.shell.coordinator.remote.withdrawn, member, message.first, message.second,
                 Failure(BUSY % killer_of(script.state), True)))
-        elif self.is_running(script) and State.OVERDUE in script.state:
+        elif self.is_running(script) and State.OVERDUE in script.state and message.kind == Kind.BUSY:
+            # Only the busy signal names the script's partition, whose commands must get BUSY.
             channel.send(Kind.WITHDRAW, self.shell.coordinator.requests.next_id)
         self.update()
 

@@ -323,6 +323,25 @@ cdef class Requests:
             self.queues = {ms: queue for ms, queue in self.queues.items()
                            if (<Queue>queue).first is not None or queue is self.last_queue}
 
+    def discount_pause(self, uint64_t pause_ms):
+        """Take a time for which this node has stood still out of the time-outs and of the others' silence.
+
+        Their answers may wait unread, or they have stood still, too, as when a shared disk or machine stalls.
+        A client that has chosen a short time-out keeps it."""
+        cdef Queue queue
+        cdef Request request
+        cdef int member
+        cdef uint64_t now_ms = self.env.monotonic_ms
+        for timeout_ms, queue in self.queues.items():
+            request = queue.first if 2 * timeout_ms >= self.defaults.write_timeout_ms else None
+            while request is not None:
+                request.expires_ms = min(request.expires_ms + pause_ms, now_ms + timeout_ms)
+                request = request.later
+        for member in range(len(self.roster.members)):
+            if self.roster.silence.since_ms[member]:
+                self.roster.silence.since_ms[member] = min(
+                    self.roster.silence.since_ms[member] + pause_ms, now_ms)
+
     def expire(self, Request request):
         """A client in a hurry is told sooner than answers are given up: who has not answered yet may be far
         away, and need no hint."""

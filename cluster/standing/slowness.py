@@ -4,8 +4,9 @@ While the cluster has clients, each node pings the others of its data centre. A 
 round trip of the last seconds is long, and many times that of the others. Three things keep an overloaded
 cluster from rotating its leaders:
 
-    work       a wait does not count if the member has used its processor meanwhile, or signals that it is
-               busy. The next leader would have the same work
+    work       a wait does not count against a member that has used its processor meanwhile, or signals that
+               it is busy: the next leader would have the same work. It still counts as what is usual, since
+               part of it may be this node's own delay
     one stall  the longest round trip is left out
     a hold     the verdict stands for a while, twice as long each time that it comes back, and a node holds it
                against few members at once
@@ -14,7 +15,7 @@ This is one node's opinion. It takes two to demote a member (standings.py), so o
 """
 
 from collections import deque
-from statistics import median_low
+from statistics import fmean, median_low
 from typing import Any, NamedTuple
 
 from cluster.standing.format import Kind, send, set_of
@@ -32,6 +33,7 @@ HAS_CLIENTS = 1                # the flag of a ping
 class Sample(NamedTuple):
     sent_ms: int
     waited_ms: int
+    has_worked: bool
 
 
 class Peer:
@@ -46,17 +48,17 @@ class Peer:
 
     def take(self, now_ms: int, sent_ms: int, cpu_ms: int) -> None:
         has_worked = self.was_busy or cpu_ms - self.cpu_ms >= WORKING_SHARE * (now_ms - self.heard_ms) > 0
-        self.samples.append(Sample(sent_ms, 0 if has_worked else now_ms - sent_ms))
+        self.samples.append(Sample(sent_ms, now_ms - sent_ms, has_worked))
         self.sent_ms, self.heard_ms, self.cpu_ms = None, now_ms, cpu_ms
 
-    def waits(self, now_ms: int) -> list[int]:
-        """Return the recent round trips in ascending order, or none if they are too few to judge by."""
+    def recent(self, now_ms: int) -> list[Sample]:
+        """Return the samples of the last seconds, or none if they are too few to judge by."""
         samples = self.samples
         while samples and samples[0].sent_ms + samples[0].waited_ms < now_ms - WINDOW_MS:
             samples.popleft()
         if len(samples) < SAMPLES_MIN or self.heard_ms - samples[0].sent_ms < SPAN_MS_MIN:
             return []
-        return sorted(sample.waited_ms for sample in samples)
+        return list(samples)
 
     def hold(self, now_ms: int) -> None:
         if now_ms >= self.slow_until_ms:
@@ -117,13 +119,15 @@ class Slowness:
             peer.take(self.env.monotonic_ms, header["request"], header["annotation"])
 
     def judge(self, living: dict[int, Peer], now_ms: int) -> None:
-        waits = {member: found for member, peer in living.items() if (found := peer.waits(now_ms))}
+        recent = {member: found for member, peer in living.items() if (found := peer.recent(now_ms))}
         held = {member for member, peer in living.items() if now_ms < peer.slow_until_ms}
-        for member, own in waits.items():
-            mean_ms = sum(own[:-1]) / (len(own) - 1)
+        for member, own in recent.items():
+            idle_waits = sorted(0 if sample.has_worked else sample.waited_ms for sample in own)
+            mean_ms = fmean(idle_waits[:-1])
             if mean_ms < SLOW_MS or (member not in held and len(held) >= max(1, len(self.peers) // 3)):
                 continue
-            others = [sum(found) / len(found) for other, found in waits.items() if other != member]
+            others = [fmean(sample.waited_ms for sample in found)
+                      for other, found in recent.items() if other != member]
             if others and mean_ms >= SLOW_FACTOR * median_low(others):
                 living[member].hold(now_ms)
                 held.add(member)

@@ -123,6 +123,7 @@ class ClusterShell(Events):
         self.node.watchdog = Watchdog(self.router)
         self.loop.set_exception_handler(self.on_exception)
         self.driver.coordinator = self.coordinator
+        self.driver.after_pause = self.coordinator.requests.discount_pause
         self.server.background.garbage = self.cluster_node.garbage
         self.server.reclaimer.hasten_repair = self.cluster_node.repairer.hasten
         self.node.traffic.replicated = True

@@ -7,6 +7,7 @@ from resp_kv.node.traffic cimport monotonic_ns
 cdef enum:
     READINGS_MAX = 10
     APART_NS_MAX = 5_000_000
+    PAUSE_MS_MIN = 250         # a node with requests under way reads the clocks far more often
 
 
 cdef class Turns:
@@ -18,7 +19,7 @@ cdef class Turns:
 
         The same between the two clocks: read far apart they look as if the system clock had been set."""
         cdef timespec now
-        cdef uint64_t monotonic
+        cdef uint64_t monotonic, before_ms = self.told_monotonic_ms
         cdef int _
         for _ in range(READINGS_MAX):
             monotonic = monotonic_ns()
@@ -33,6 +34,8 @@ cdef class Turns:
             self.node.monotonic_ms = self.told_monotonic_ms = monotonic // 1000000
         if self.environment is not None:
             self.environment.monotonic_ms = monotonic // 1000000
+        if self.told_monotonic_ms >= before_ms + PAUSE_MS_MIN and self.after_pause is not None:
+            self.after_pause(self.told_monotonic_ms - before_ms)
         if self.has_stalled:
             self.has_stalled = False
             self.after_stall()

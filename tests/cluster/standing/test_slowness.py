@@ -72,6 +72,11 @@ def test_a_member_that_works_or_signals_is_not_slow(observer):
     assert observer.run(8000, {1: lambda _: 300}) == []
 
 
+def test_a_member_is_not_slow_beside_one_that_works_and_is_as_late(observer):
+    observer.busy = (2,)
+    assert observer.run(8000, {1: lambda _: 200, 2: lambda _: 200}) == []
+
+
 def test_nobody_is_slow_where_all_are(observer):
     assert observer.run(20_000, {1: lambda _: 300, 2: lambda _: 100}) == []
 

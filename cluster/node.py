@@ -28,6 +28,7 @@ from cluster.members import membership
 from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
 from cluster.members.timekeeper import Timekeeper
+from cluster.placement.cluster_version import OLDEST
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.placement.member import GONE
 from cluster.quorum import levels
@@ -44,6 +45,7 @@ from cluster.requests.journal import Journal
 from cluster.standing.standings import Standings
 from cluster.topology.admission import Admission
 from cluster.topology.register import Register
+from cluster.topology.upgrade import Upgrade
 from cluster.topology.upkeep import Upkeep
 from cluster.versions.dating import start_of_run
 from cluster.versions.hlc import actor_of
@@ -73,12 +75,13 @@ class ClusterNode(membership.Events):
     """`me` is the Member that this node is, `generation` that of this process; `document` what it was a
     member by before. Without one it founds a cluster with the others at `seeds`, or is let in (Membership).
 
-    `votes` is what it had written down as a voter (cluster/topology/voter.py).
+    `votes` is what it had written down as a voter (cluster/topology/voter.py), and `promised` the
+    cluster version (upgrade.py there).
 
     `events` (membership.Events) hears of all that the membership tells, after the parts here have."""
 
     def __init__(self, env, me, generation, options=None, *, document=None, votes=b"", seeds=(),
-                 founding=None, gossip=None, events=None):
+                 founding=None, gossip=None, events=None, promised=OLDEST):
         self.env, self.events = env, events or membership.Events()
         self.is_sure, self.is_asking = document is not None, False
         self.timekeeper = Timekeeper(0, -1, env.clock.drift_ms_max)
@@ -110,6 +113,7 @@ class ClusterNode(membership.Events):
         self.membership.founding.was_member = document is not None or was_member(env.store)
         self.register = Register(env, self.membership, votes)
         self.admission = Admission(env, self.membership, self.register)
+        self.upgrade = Upgrade(env, self.membership, self.register, promised, self.events.on_promise)
         self.upkeep = Upkeep(env, self.membership, self.register, self.has_handed_over)
         self.use_options(options or Options())
         if document is not None:

@@ -35,6 +35,7 @@ from typing import NamedTuple
 
 from cluster.members.gossip_format import Newcomer
 from cluster.placement.claim import claim
+from cluster.placement.cluster_version import NEWEST
 from cluster.placement.databases import SPREAD
 from cluster.placement.document import check_member, found
 from cluster.placement.moving import copied_from
@@ -54,6 +55,7 @@ class Settings(NamedTuple):
     replication: int | dict = 3
     distinct_servers: bool = True
     databases: tuple = SPREAD      # physical numbers: placement/databases.py
+    cluster_version: int = NEWEST
 
 
 def hash_of(value):
@@ -120,7 +122,7 @@ class Founding:
             if word.plan != self.plan:
                 return (f"the node at {host}:{port} has other cluster-seeds, cluster-partitions, "
                         "replication-factor or cluster-whole-databases than this one: they must be the same "
-                        "on every founder")
+                        "on every founder, and so must the release or cluster-version")
         names = sorted(f"{place.ip}:{place.port}" for place in self.with_data())
         if len(names) > 1:
             return (f"{len(names)} founders have data ({', '.join(names[:NAMED_MAX])}), and only one may. "
@@ -156,7 +158,7 @@ class Founding:
             return None
         if self.is_listening or self.claimed_by or (self.with_data() and not self.has_data):
             return None
-        partitions, replication, distinct, databases = self.settings
+        partitions, replication, distinct, databases, cluster_version = self.settings
         document = found(self.members(), partitions, replication, self.place, distinct,
-                         self.databases if self.has_data else databases)
+                         self.databases if self.has_data else databases, cluster_version)
         return copied_from(document, document.indices[self.me.node_id]) if self.has_data else document

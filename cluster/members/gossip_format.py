@@ -7,6 +7,7 @@
     D  document member u16 | generation u32 | the document as JSON, compressed (zlib)
     N  refusal  a sentence in UTF-8
     V  a question to a voter, v: its answer; see cluster/topology/format.py
+    U  a question about the cluster version, u: its answer; see cluster/topology/upgrade.py
 
     marks    = n u16, if n: four columns (members, generations, heartbeats, versions)
     column   = least u32 | width u8 (0, 1, 2 or 4) | width*n bytes: how much each number exceeds it
@@ -40,7 +41,8 @@ from cluster.placement.member import MEMBERS_MAX
 FORMAT = 2
 ROUND, ANSWER, FOUNDING, FOUNDING_ANSWER, DOCUMENT, REFUSAL = b"G", b"g", b"F", b"f", b"D", b"N"
 VOTE, VOTED = b"V", b"v"
-KINDS = (ROUND, ANSWER, FOUNDING, FOUNDING_ANSWER, DOCUMENT, REFUSAL, VOTE, VOTED)
+UPGRADE, UPGRADED = b"U", b"u"
+KINDS = (ROUND, ANSWER, FOUNDING, FOUNDING_ANSWER, DOCUMENT, REFUSAL, VOTE, VOTED, UPGRADE, UPGRADED)
 WITH_DOCUMENT = (DOCUMENT, VOTE, VOTED)
 BEFORE_DOCUMENT_MAX = 64             # bytes
 MESSAGE_BYTES_MAX = 1 << 16          # of a message that brings no document

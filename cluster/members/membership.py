@@ -93,6 +93,9 @@ class Events:
     def on_removed(self, document):
         """This node is no member any more, by this document. Write it down, and stop."""
 
+    def on_promise(self):
+        """This node has promised a cluster version: end the connections to nodes that do not know it."""
+
     def on_refusal(self, sentence):
         """A node does not want this one, or this one does not want that; for the log."""
 

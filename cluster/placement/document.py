@@ -6,7 +6,8 @@
      "voters": [[number, disk], ...],            who decides about the next document
      "assignments": [[since, stage, [replica, ...], [new replica, ...]], ...],     where partitions are
      "target": {partition: [replica, ...]},      where they shall be, if that is elsewhere
-     "databases": [number, ...]}                 as databases.py has them; only if some are whole, in format 3
+     "databases": [number, ...],                 as databases.py has them; only if some are whole, in format 3
+     "cluster_version": 2}                       only if it is above 1, in format 4
 
 It is one immutable value; a change makes another one with the next epoch. The first document is computed
 by each founder for itself (`found`), so it must come out equal from the same members in any order:
@@ -31,6 +32,7 @@ from mmh3 import hash64
 
 from cluster.placement.assignment import AT_REST, FILLED, Assignment, at_rest
 from cluster.placement.claim import claim
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.copies import machines_of, shortage
 from cluster.placement.databases import SPREAD, check_databases
 from cluster.placement.errors import DocumentError, need
@@ -51,7 +53,8 @@ from cluster.placement.voters import VOTERS_MAX, choose_voters
 
 __all__ = ["Document", "DocumentError", "Member", "check_member", "found", "from_json", "from_wire", "is_id"]
 
-FORMAT, FORMAT_WITH_DATABASES = 2, 3
+FORMAT, FORMAT_WITH_DATABASES, FORMAT_WITH_VERSION = 2, 3, 4
+FIRST_CLUSTER_VERSION = 1      # of the documents that name none
 DOCUMENT_FILE = "cluster.json"
 EPOCH_MAX = (1 << 32) - 1
 REPLICATION_MAX = 100
@@ -72,13 +75,16 @@ class Document:
     assignments: tuple       # an Assignment for each partition
     target: tuple            # member numbers, for each partition
     databases: tuple = SPREAD          # the physical number of each
+    cluster_version: int = FIRST_CLUSTER_VERSION
 
     @cached_property
     def json(self):
         """Bytes; equal documents have equal bytes."""
         databases = {"format": FORMAT} if self.databases == SPREAD else {
             "format": FORMAT_WITH_DATABASES, "databases": self.databases}
-        return json.dumps(databases | {
+        version = {} if self.cluster_version == FIRST_CLUSTER_VERSION else {
+            "format": FORMAT_WITH_VERSION, "cluster_version": self.cluster_version}
+        return json.dumps(databases | version | {
             "epoch": self.epoch, "cluster_id": self.cluster_id, "partitions": self.partitions,
             "replication": self.replication, "distinct_servers": self.distinct_servers, "voters": self.voters,
             "members": [fields_of(member) | standing._asdict()
@@ -163,7 +169,8 @@ def cluster_id_of(members):
     return sha1(",".join(sorted(member.node_id for member in members)).encode()).hexdigest()
 
 
-def found(members, partitions, replication, place=claim, distinct_servers=True, databases=SPREAD):
+def found(members, partitions, replication, place=claim, distinct_servers=True, databases=SPREAD,
+          cluster_version=NEWEST):
     """The first document of a cluster of these members, in any order.
 
     `place` is called as `claim` is; tests give simpler ones. Raises DocumentError where the members
@@ -187,7 +194,7 @@ def found(members, partitions, replication, place=claim, distinct_servers=True, 
         replication=dict(replication) if isinstance(replication, dict) else replication,
         distinct_servers=distinct_servers, members=members, standings=standings,
         voters=choose_voters(members, standings), assignments=tuple(map(at_rest, target)), target=target,
-        databases=databases))
+        databases=databases, cluster_version=cluster_version))
 
 
 def from_json(text):
@@ -202,10 +209,9 @@ def from_json(text):
     if fields["format"] == 1:
         raise DocumentError("the topology document is that of an earlier release: start its node once, which "
                             "converts it")
-    if fields["format"] not in (FORMAT, FORMAT_WITH_DATABASES):
+    if fields["format"] not in (FORMAT, FORMAT_WITH_DATABASES, FORMAT_WITH_VERSION):
         raise DocumentError(f"the topology document has format {fields['format']!r}, this version of resp-kv "
-                            f"reads formats {FORMAT} and {FORMAT_WITH_DATABASES}: run the version that wrote "
-                            "it")
+                            f"reads formats {FORMAT} to {FORMAT_WITH_VERSION}: run the version that wrote it")
     try:
         return checked(document_in(fields))
     except (KeyError, TypeError, ValueError, AttributeError) as error:
@@ -230,7 +236,8 @@ def document_in(fields):
         replication=fields["replication"], distinct_servers=fields["distinct_servers"],
         members=tuple([Member(**row) for row in rows]), standings=standings,
         voters=tuple([(number, disk) for number, disk in fields["voters"]]), assignments=assignments,
-        target=target, databases=tuple(fields.get("databases", SPREAD)))
+        target=target, databases=tuple(fields.get("databases", SPREAD)),
+        cluster_version=fields.get("cluster_version", FIRST_CLUSTER_VERSION))
 
 
 def placements_in(rows, wishes):
@@ -255,6 +262,8 @@ def checked(document):
     """The same document, if every part of it is what it should be."""
     need(is_number(document.epoch, 1, EPOCH_MAX), "epoch")
     need(is_id(document.cluster_id), "cluster_id")
+    need(is_number(document.cluster_version, OLDEST, NEWEST),
+         f"this release knows the cluster versions {OLDEST} to {NEWEST}")
     need(is_number(document.partitions, 1, SLOTS) and not document.partitions & (document.partitions - 1),
          f"partitions must be a power of two, 1 to {SLOTS}")
     need(type(document.distinct_servers) is bool, "distinct_servers")

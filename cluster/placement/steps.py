@@ -24,6 +24,7 @@ def check_follows(newer, older):
         demand(then.node_id == now.node_id or older.standings[number].state == GONE
                or newer.standings[number].joined > older.epoch, f"member {number} is another node in it")
     if newer.epoch == older.epoch + 1:
+        demand(newer.cluster_version >= older.cluster_version, "its cluster version is lower")
         for partition, (then, now) in enumerate(zip(older.assignments, newer.assignments)):
             # The complaint takes far longer to write than the step to check.
             if then != now and not (now.since == newer.epoch and is_step(then, now)):

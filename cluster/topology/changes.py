@@ -193,6 +193,16 @@ def aborted(document):
     return following_of(document, assignments=assignments, standings=standings, target=target)
 
 
+def upgraded(document, version, promisers):
+    """With a higher cluster version, which the nodes with the ids in `promisers` have on their disks."""
+    if document.cluster_version >= version:
+        return None
+    for member, standing in zip(document.members, document.standings):
+        if standing.state in (IN, LEAVING) and member.node_id not in promisers:
+            raise Refused(f"{member.ip}:{member.port} has joined meanwhile: try again")
+    return following_of(document, cluster_version=version)
+
+
 def recovered(document, dead):
     """For somebody who knows that these members never come back, most of the voters among them: nobody has
     decided this. The epoch leaves room for what they may have decided last."""

@@ -22,6 +22,8 @@ def news(before, after):
             yield from news_of_member(before, after, number)
         if before.replication != after.replication:
             yield f"the replication factor is now {shown(after.replication)}, was {shown(before.replication)}"
+        if before.cluster_version != after.cluster_version:
+            yield f"the cluster version is now {after.cluster_version}, was {before.cluster_version}"
     were_in_place = before is None or is_in_place(before)
     if were_in_place and not is_in_place(after):
         yield "partitions have to move, see resp-kv cluster status"

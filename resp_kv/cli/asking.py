@@ -46,7 +46,7 @@ class Fields(dict):
 
 
 def too_old(address, lack):
-    return Unsupported(f"{address} runs an older resp-kv, which {lack}: update it (docs/operations.md), or "
+    return Unsupported(f"{address} runs an older resp-kv, which {lack}: update it (docs/upgrading.md), or "
                        "use the tools of its own version")
 
 

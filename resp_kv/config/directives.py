@@ -8,6 +8,7 @@ come from, or are checked against, these rows.
 
 from dataclasses import dataclass
 
+from cluster.placement.cluster_version import NEWEST
 from resp_kv.config.kinds import (
     ENGINE_BYTES_MAX,
     INT_MAX,
@@ -313,6 +314,9 @@ cluster("cluster-whole-databases", Databases(), "1-15",
         "Databases of which all keys lie on the same nodes: there every command, transaction and script may "
         "touch any keys, as on a single Redis. The others are spread over all nodes, key by key. Fixed with "
         "the first write, and once the cluster is founded.", ours=True)
+cluster("cluster-version", Integer(0, NEWEST), "0",
+        "The cluster version with which a new cluster is founded; 0 is the newest. An older "
+        "one lets nodes of the release before join. It has no effect on a cluster that exists.", ours=True)
 cluster("cluster-standalone", YesNo(), "no",
         "Act as one Redis server, for applications that are not made for a cluster: all databases are whole, "
         "and INFO, HELLO and CLUSTER answer as on a standalone Redis. Set it on each node, before the "

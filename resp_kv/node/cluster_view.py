@@ -11,6 +11,7 @@ DBSIZE show a cluster client follows, so that the nodes of one data centre show 
 
 from typing import NamedTuple
 
+from cluster.placement.cluster_version import OLDEST
 from cluster.placement.keys import SLOTS
 from cluster.topology.relocation import misplacement
 from resp_kv.config.kinds import Copies
@@ -41,6 +42,7 @@ class ClusterView:
     """A node that is on its own, or still waits for the others."""
 
     ready = False
+    version = OLDEST               # the cluster version
 
     @property
     def collection_copies(self):
@@ -91,7 +93,7 @@ class LiveView(ClusterView):
         self.membership, self.coordinator = cluster_node.membership, cluster_node.coordinator
         self.trust_clock, self.register = cluster_node.trust_clock, cluster_node.register
         self.timekeeper, self.shared, self.peers = cluster_node.timekeeper, shared, peers
-        self.cluster_node = cluster_node
+        self.cluster_node, self.upgrade = cluster_node, cluster_node.upgrade
         self.refresh()
 
     @property
@@ -106,6 +108,10 @@ class LiveView(ClusterView):
     @property
     def epoch(self):
         return self.document.epoch
+
+    @property
+    def version(self):
+        return self.document.cluster_version
 
     @property
     def members(self):

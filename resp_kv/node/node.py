@@ -8,6 +8,7 @@ goes through `host` (host.py). So a node runs the same in a test on a virtual cl
 import time
 
 import resp_kv
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from resp_kv.config.addresses import bus_port, client_port, cluster_client_port
 from resp_kv.messages.observers import Observers
 from resp_kv.node.consistency import usual_flags
@@ -144,6 +145,13 @@ class Node:
     @property
     def cluster_enabled(self):
         return self.config.get("cluster-enabled")
+
+    @property
+    def cluster_version(self):
+        """The cluster version that it goes by. A single node has all features."""
+        if self.cluster is not None:
+            return self.cluster.version
+        return OLDEST if self.cluster_enabled else NEWEST
 
     @property
     def mode(self):

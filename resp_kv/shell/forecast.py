@@ -13,6 +13,7 @@ from functools import partial
 from resp_kv import commands
 from resp_kv.config.config import Config
 from resp_kv.shell import preflight
+from resp_kv.shell.folder_version import too_new
 from resp_kv.shell.tls import contexts
 from resp_kv.shell.user_file import read_users
 from resp_kv.users.users import Users, UsersError
@@ -29,6 +30,8 @@ def obstacles(config: Config) -> Iterator[str]:
     except ValueError as error:
         yield str(error)
     yield from _paths(config)
+    if reason := too_new(config.get("dir")):
+        yield reason
     yield from (str(error) for error in _listening(config) if not isinstance(error, preflight.PortInUse))
 
 

@@ -20,6 +20,7 @@ from resp_kv.config.addresses import (
     is_optional,
     plain_address,
 )
+from resp_kv.shell.folder_version import too_new
 from resp_kv.shell.tls import contexts
 from resp_kv.shell.user_file import read_users
 from resp_kv.users.users import Users, UsersError
@@ -41,6 +42,8 @@ class PortInUse(CannotStart):
 def check(config):
     """Users, certificates, ports and folder; CannotStart."""
     check_files(config)
+    if reason := too_new(config.get("dir")):
+        raise CannotStart(reason)
     if config.get("cluster-enabled"):
         from resp_kv.shell.cluster.announcing import doubts  # a single node does without it
 

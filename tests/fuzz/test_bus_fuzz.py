@@ -141,6 +141,7 @@ class Shell:
     """As much of a ClusterShell as the handshake needs."""
 
     cluster_id, node_id, generation, now_ms = "", "0" * 40, 1, 1_700_000_000_000
+    oldest_version = 1
 
     def link_ready(self, link):
         raise AssertionError("a stranger without the secret was taken in")

@@ -15,6 +15,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
 from resp_kv.cli.running.advice import NO_NODE
 from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
+from resp_kv.cli.running.upgrade import next_step
 from resp_kv.cli.running.users import of_users
 from resp_kv.config import addresses
 
@@ -39,6 +40,7 @@ def doctor(at, password, as_json):
         findings += of_nodes(nodes, bool(password or os.environ.get("REDISCLI_AUTH")), sight.adviser)
         findings += of_seeds(nodes, sight.members)
         recommendations += for_cluster_clients(nodes)
+        recommendations += filter(None, [next_step(sight.told, sight.adviser)])
         findings += of_users(sight.members, password, all(
             "cluster_standalone" in info for info in sight.told.values()))
     except Failure as failure:

@@ -10,6 +10,7 @@ from resp_kv.cli.asking import Connection, Unsupported, is_refused_login
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import progress, tell
 from resp_kv.cli.running.status import Sight, info_of, look
+from resp_kv.cli.running.upgrade import next_step
 from resp_kv.shell import rehearsal
 
 LOOK_S = 0.2
@@ -30,6 +31,9 @@ def restart(at, password, as_json=False):
         tell(as_json, {"restarted": address, "seconds": took_s, "version": version},
              f"{number} of {len(nodes)}: {address} is back after {took_s:.1f} s, version {version}")
     wait_until_well(at, password, as_json)
+    sight = look(at, password)
+    if step := next_step(sight.told, sight.adviser):
+        tell(as_json, {"next_step": step}, step)
 
 
 def wait_until_well(at, password, as_json):

@@ -13,13 +13,14 @@ from resp_kv.cli.asking import Connection, Fields, Unsupported, not_ours
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say
 from resp_kv.cli.running.advice import NO_NODE, Adviser
+from resp_kv.cli.running.upgrade import next_step, version_of
 
 ASK_S = 5.0
 WATCH_S = 1.0
 ATTENTION = 2
 SECTIONS = ("server", "clients", "memory", "stats", "cluster", "engine", "loop", "resp_kv")
 DISK_FULL = 0.9
-COLUMNS = ("node", "dc", "state", "up", "commands/s", "clients", "memory", "disk")
+COLUMNS = ("node", "dc", "state", "up", "commands/s", "clients", "memory", "disk", "version")
 
 
 class NoSight(Failure):
@@ -62,7 +63,9 @@ def status(at, password, as_json, watch):
         if as_json:
             print(json.dumps({"healthy": not wants, "attention": wants,
                               "nodes": [row_of(sight, address) for address in sight.members],
-                              "copies": sight.adviser.topology.get("copies")}), flush=True)
+                              "copies": sight.adviser.topology.get("copies"),
+                              "cluster_version": version_of(sight.told),
+                              "next_step": next_step(sight.told, sight.adviser) or None}), flush=True)
         else:
             show(sight, wants, clear=watch)
         if not watch:
@@ -191,7 +194,8 @@ def row_of(sight, address):
             "up_seconds": int(info["uptime_in_seconds"]),
             "commands_a_second": int(info["instantaneous_ops_per_sec"]),
             "clients": int(info["connected_clients"]), "memory_bytes": int(info["used_memory_rss"]),
-            "disk_bytes": int(info["table_bytes"]) + int(info["log_bytes"])}
+            "disk_bytes": int(info["table_bytes"]) + int(info["log_bytes"]),
+            "version": info["resp_kv_version"]}
     return row
 
 
@@ -200,6 +204,9 @@ def show(sight, wants, clear):
         console().clear()
     print_table(COLUMNS, [cells_of(row_of(sight, address)) for address in sight.members],
                 right=COLUMNS[3:], unwrapped=("node",))
+    if version := version_of(sight.told):
+        step = next_step(sight.told, sight.adviser)
+        say(f"cluster version {version}{': ' * bool(step)}{escape(step)}")
     for want in wants:
         say(f"! {escape(want)}")
     if not wants:
@@ -209,7 +216,8 @@ def show(sight, wants, clear):
 def cells_of(row):
     return row["node"], row["dc"], row["state"], *([
         age(row["up_seconds"]), f"{row['commands_a_second']:,}", f"{row['clients']:,}",
-        size(row["memory_bytes"]), size(row["disk_bytes"])] if "up_seconds" in row else ["-"] * 5)
+        size(row["memory_bytes"]), size(row["disk_bytes"]), row["version"],
+    ] if "up_seconds" in row else ["-"] * 6)
 
 
 def age(seconds):

@@ -16,6 +16,7 @@ from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say, tell
 from resp_kv.cli.running import restart as restarts
+from resp_kv.cli.running import upgrade as upgrades
 from resp_kv.cli.running.advice import Adviser
 from resp_kv.cli.running.status import size
 from resp_kv.config.kinds import Copies
@@ -98,6 +99,12 @@ def replication(copies: str, at: At = HERE, password: Password = "", plan: Plan 
 def restart(at: At = HERE, password: Password = "", as_json: Json = False) -> None:
     """Restart the nodes one at a time, without downtime, to apply a new version or configuration."""
     restarts.restart(at, password, as_json)
+
+
+@app.command()
+def upgrade(at: At = HERE, password: Password = "", as_json: Json = False) -> None:
+    """Raise the cluster version once all nodes run the new release. There is no way back afterwards."""
+    upgrades.upgrade(at, password, as_json)
 
 
 @app.command()

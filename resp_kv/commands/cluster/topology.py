@@ -8,6 +8,7 @@
     KV.TOPOLOGY STATUS            who is there, what moves, what is in the way
     KV.TOPOLOGY PLAN change ...   what one of the above would move, without doing it: PLAN LEAVE node
     KV.TOPOLOGY ABORT             nothing more moves than what is nearly done
+    KV.TOPOLOGY UPGRADE           raise the cluster version to the newest that all members know, and return it
 
 A node is named by its address, its id, or the beginning of its id. Each answers when the voters have decided
 (cluster/topology/register.py); the data moves afterwards, while clients go on.
@@ -52,13 +53,18 @@ def cluster_of(client):
 
 def decide(client, change):
     """Have a change of the topology decided, and wait for that."""
+    yield from wait_for(partial(cluster_of(client).register.change, change))
+    return OK
+
+
+def wait_for(begin):
+    """`begin(done)` starts work that ends with `done(sentence)`, which is empty unless it has failed."""
     ended = []
-    cluster_of(client).register.change(change, ended.append)
+    begin(ended.append)
     while not ended:
         yield POLL_MS
     if ended[0]:
         raise CommandError(f"ERR {ended[0]}")
-    return OK
 
 
 def number_of(client, word):
@@ -179,16 +185,21 @@ PLANNED = {b"LEAVE": leaving, b"REMOVE": removing, b"REPLACE": replacing, b"WEIG
     acl_categories=("@admin", "@slow", "@dangerous"), tips=("nondeterministic_output",),
     args=[arg("action", "oneof", args=[
         arg("status", "pure-token", "STATUS"), arg("abort", "pure-token", "ABORT"),
+        arg("upgrade", "pure-token", "UPGRADE"),
         arg("plan", "block", args=[arg("plan", "pure-token", "PLAN"),
                                    arg("change", "string", flags=["multiple"])])])],
     complexity="O(N), N the number of partitions",
-    summary="Shows what moves in the cluster, tells what a change would move, or gives moves up.")
+    summary="Shows what moves in the cluster or what a change would move, gives moves up, or raises the "
+            "cluster version.")
 def topology(client, args):
     action, words = args[1].upper(), args[2:]
     if action == b"STATUS" and not words:
         return status(client)
     if action == b"ABORT" and not words:
         return (yield from decide(client, changes.aborted))
+    if action == b"UPGRADE" and not words:
+        yield from wait_for(cluster_of(client).upgrade.raise_version)
+        return client.node.cluster_version
     if action == b"PLAN" and words and words[0].upper() in PLANNED:
         return plan(client, PLANNED[words[0].upper()](client, words[1:]))
     raise SyntaxFault()
@@ -224,7 +235,7 @@ def status(client):
         "copies": redundancy.copies, "copies-wanted": redundancy.wanted, "shortage": redundancy.shortage,
         # The processes of one `serve` share their machine on purpose.
         "shared-machines": [] if client.node.config.get("shared-port") else list(redundancy.shared),
-        "misplaced": cluster.misplaced(), "refused": strangers,
+        "misplaced": cluster.misplaced(), "refused": strangers, "cluster-version": document.cluster_version,
     }
 
 

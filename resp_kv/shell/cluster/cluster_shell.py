@@ -20,6 +20,7 @@ from cluster.members.gossip_format import BadGossip
 from cluster.members.membership import Events
 from cluster.members.membership import Options as GossipOptions
 from cluster.node import ClusterNode, Options
+from cluster.placement.cluster_version import NEWEST
 from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
@@ -52,6 +53,7 @@ from resp_kv.shell.cluster.ticker import Ticker
 from resp_kv.shell.cluster.upgrade import upgrade_document
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.expiry.votes import ExpiryVotes
+from resp_kv.shell.folder_version import promised_version
 from resp_kv.shell.preflight import cannot_listen
 from resp_kv.shell.sentinel.heartbeats import Heartbeats
 from resp_kv.shell.sockets.link import Link
@@ -100,8 +102,10 @@ class ClusterShell(Events):
             document=self.stored_document(), votes=votes, seeds=seeds_of(config),
             founding=Settings(config.get("cluster-partitions"), config.get("replication-factor"), True,
                               numbers_of(config.get("cluster-whole-databases"),
-                                         config.get("cluster-partitions"))),
-            gossip=GossipOptions(period_ms=period_of(config.get("cluster-node-timeout"))), events=self)
+                                         config.get("cluster-partitions")),
+                              config.get("cluster-version") or NEWEST),
+            gossip=GossipOptions(period_ms=period_of(config.get("cluster-node-timeout"))), events=self,
+            promised=promised_version(self.directory))
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
         self.callers = Callers(self.server, self.membership)
@@ -310,7 +314,12 @@ class ClusterShell(Events):
         else:
             self.refresh_masters()
         self.heartbeats.update_soon()
+        if self.told is None or self.told.cluster_version != document.cluster_version:
+            self.on_promise()
         self.tell(document)
+
+    def on_promise(self):
+        self.loop.call_soon(self.environment.as_turn, self.peers.close_older)
 
     def on_unprepared(self):
         self.founder.prepare()
@@ -394,6 +403,10 @@ class ClusterShell(Events):
     @property
     def generation(self):
         return self.identity.generation
+
+    @property
+    def oldest_version(self):
+        return self.cluster_node.upgrade.oldest
 
     def member_id_at(self, address):
         """Return the id of the member whose bus address this is, or ""."""

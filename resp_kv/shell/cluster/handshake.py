@@ -1,6 +1,6 @@
 """How two nodes prove to each other that they know the cluster's secret, before either believes a word.
 
-    opener    H  {"protocol": 11, "newest": 11, "nonce": a, ...}   ->
+    opener    H  {"protocol": 15, "newest": 15, "nonce": a, ...}   ->
               <- I  nonce b                                            acceptor: that, and no more
               C  proof of the opener, then who it is               ->
               <- J  proof of the acceptor, then who it is      from here on both send other frames
@@ -9,14 +9,15 @@
     nonce  := 32 hexadecimal digits, drawn anew for each connection by each side
     proof  := HMAC-SHA256 under the secret, as 64 hexadecimal digits, over
               role | nonce a | nonce b | the proof before it, if there is one | who it is
-    who    := {"cluster", "node", "generation", "clock_ms", "expects"} as JSON
+    who    := {"cluster", "node", "generation", "clock_ms", "expects", "oldest", "newest"} as JSON
 
 So nobody who does not know the secret learns more than a random number and the version of the protocol, and
 of what he says nothing but that version is read. A proof is good for one connection (both nonces are in it),
 for one side of it (the role) and for one node (who it is), so it can be neither sent back nor used again.
 
-The opener names the oldest and the newest version of the protocol that it speaks, and the acceptor refuses it
-unless they have one in common. docs/wire-format.md lists the versions.
+`protocol` is the version of this handshake. What follows it depends on the cluster version
+(cluster/placement/cluster_version.py): each side proves the oldest and the newest that it can speak, and the
+link has the newest that both have. Fields that a later release adds to `who` are proved, and ignored.
 
 An opener whose hello has `"channel": true` wants a channel (shell/busy/channels.py) instead of a link. The
 roles in both proofs then say so, and each side derives the keys of the channel like a proof.
@@ -33,10 +34,13 @@ import secrets
 import time
 from typing import NamedTuple
 
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.document import is_id
+from cluster.placement.member import is_number
 
-PROTOCOL, PROTOCOL_MIN = 14, 14
+PROTOCOL, PROTOCOL_MIN = 15, 15
 NONCE = re.compile(rb"[0-9a-f]{32}")
+VERSION_MAX = 999
 PROOF_BYTES = 64
 OPENER, ACCEPTOR = b"opener", b"acceptor"
 CHANNEL_KEY_BYTES = 16
@@ -66,20 +70,23 @@ class Identity(NamedTuple):
     generation: int
     clock_ms: int
     expects: str = ""      # of an opener: the id of the member that it knows at this address, if any
+    oldest: int = OLDEST   # of the cluster versions that it can speak
+    newest: int = NEWEST
 
     def encoded(self):
         return json.dumps(self._asdict()).encode()
 
 
 class Greeting:
-    """One side of one connection: how far its handshake is. `other` is who is there, once that is proved."""
+    """One side of one connection: how far its handshake is. `other` is who is there, once that is proved,
+    and `version` the one of the link."""
 
     def __init__(self, secret, opens, is_channel=False):
         self.secret, self.opens, self.is_channel = secret, opens, is_channel
         self.nonce, self.other_nonce = secrets.token_hex(16).encode(), b""
         self.expected = "I" if opens else "H"
         self.proof = b""                      # the opener's
-        self.other = None
+        self.other, self.version = None, 0
         self.began_ms = self.ready_ms = time.monotonic_ns() // 1_000_000
 
     def hello(self):
@@ -103,11 +110,20 @@ class Greeting:
         if kind == "C":
             text = self.believe(OPENER, body)
             self.proof = body[:PROOF_BYTES]
-            self.other = identity_of(text, me)
+            self.meet(identity_of(text, me), me)
             text = me.encoded()
             return "J", self.prove(ACCEPTOR, text) + text
-        self.other = identity_of(self.believe(ACCEPTOR, body), me)
+        self.meet(identity_of(self.believe(ACCEPTOR, body), me), me)
         return None
+
+    def meet(self, other, me):
+        """Raise a Refusal that says which side to update, unless both speak one cluster version."""
+        version, needed = min(me.newest, other.newest), max(me.oldest, other.oldest)
+        if version < needed:
+            older = me if me.newest < other.newest else other
+            raise Refusal(f"cluster version {needed} is needed, and node {older.node[:8]} knows up to "
+                          f"{version}: install the newer release there")
+        self.other, self.version = other, version
 
     def believe(self, role, body):
         """Who the other side says it is, proved."""
@@ -160,10 +176,11 @@ def identity_of(text, me):
     """The node that has proved itself, if it may talk to this one."""
     try:
         words = json.loads(text)
-        other = Identity(**words)
-    except (ValueError, TypeError, RecursionError):
+        other = Identity(*[words[name] for name in Identity._fields])
+    except (ValueError, KeyError, TypeError, RecursionError):
         raise BadGreeting("a damaged greeting") from None
     if not (type(other.generation) is type(other.clock_ms) is int and is_id(other.node)
+            and is_number(other.oldest, 1, VERSION_MAX) and is_number(other.newest, other.oldest, VERSION_MAX)
             and 0 <= other.generation < 1 << 32 and 0 <= other.clock_ms < 1 << 47
             and all(name == "" or is_id(name) for name in (other.cluster, other.expects))):
         raise BadGreeting("a greeting of nobody")

@@ -146,6 +146,12 @@ class Peers:
             self.driver.close_link(link, reason)
         self.retries.clear()
 
+    def close_older(self):
+        """End the links whose version is too old by now. The next handshake says why."""
+        for link in [*self.outgoing.values(), *self.incoming]:
+            if link.ready and link.state.version < self.shell.oldest_version:
+                self.driver.close_link(link, "the cluster version has been raised")
+
     # -- opening ------------------------------------------------------------------------------
 
     @property
@@ -336,7 +342,7 @@ class Peers:
     def identity_for(self, link):
         shell = self.shell
         return Identity(shell.cluster_id, shell.node_id, shell.generation, shell.now_ms,
-                        shell.member_id_at(link.address) if link.outgoing else "")
+                        shell.member_id_at(link.address) if link.outgoing else "", shell.oldest_version)
 
     def greeted(self, link, kind, body):
         """A frame of the handshake. Raises BadFrame."""

@@ -8,6 +8,7 @@ import contextlib
 from pathlib import Path
 
 from cluster.placement.document import DOCUMENT_FILE
+from cluster.topology.upgrade import FILE as PROMISE_FILE
 from cluster.topology.voter import FILE as VOTES_FILE
 from engine.files.disk import Disk
 from engine.files.disk_reserve import FILE as RESERVE_FILE
@@ -31,7 +32,7 @@ def is_own(path: Path) -> bool:
         return name in FOLDERS
     if number_of(name.removesuffix(".cut")):
         return name.endswith((".sst", ".cut")) or has_own_header(Disk(), str(path))
-    return name in (*SMALL_FILES, USERS_FILE, CONFLICT_FILE, RESERVE_FILE, CURRENT, LOCK)
+    return name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, CONFLICT_FILE, RESERVE_FILE, CURRENT, LOCK)
 
 
 def remove_own(path: Path) -> None:

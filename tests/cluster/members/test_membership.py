@@ -77,7 +77,8 @@ def test_founders_of_different_mind_say_so():
     assert one.document is None
     assert one.status() == (
         "the node at 10.0.0.1:17000 has other cluster-seeds, cluster-partitions, replication-factor or "
-        "cluster-whole-databases than this one: they must be the same on every founder")
+        "cluster-whole-databases than this one: they must be the same on every founder, and so must the "
+        "release or cluster-version")
 
 
 def test_a_founder_that_missed_the_founding_is_given_the_document():

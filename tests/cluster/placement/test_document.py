@@ -132,8 +132,8 @@ def test_who_leaves_stands_in_until_it_has_left():
 
 
 def test_an_unknown_format_says_what_to_do():
-    with pytest.raises(DocumentError, match="format 4, this version of resp-kv reads formats 2 and 3"):
-        from_json(changed(format=4))
+    with pytest.raises(DocumentError, match="format 5, this version of resp-kv reads formats 2 to 4"):
+        from_json(changed(format=5))
     with pytest.raises(DocumentError, match="earlier release: start its node once"):
         from_json(changed(format=1))
 
@@ -141,9 +141,9 @@ def test_an_unknown_format_says_what_to_do():
 def test_databases_are_told_of_where_some_are_whole():
     """Documents of clusters without any are read by earlier versions, too, and those of these are as
     before."""
-    spread = found(MEMBERS, 8, 3, place_in_turn)
+    spread = found(MEMBERS, 8, 3, place_in_turn, cluster_version=1)
     assert json.loads(spread.json)["format"] == 2 and b"databases" not in spread.json
-    whole = found(MEMBERS, 8, 3, place_in_turn, databases=numbers_of([1, 2], 8))
+    whole = found(MEMBERS, 8, 3, place_in_turn, databases=numbers_of([1, 2], 8), cluster_version=1)
     assert json.loads(whole.json)["format"] == 3 and from_json(whole.json) == whole
     assert whole_in(from_json(whole.json).databases) == (1, 2)
     with pytest.raises(DocumentError, match="of another cluster"):

@@ -9,10 +9,12 @@ document" is looked at whenever a node goes by another one.
 """
 
 from cluster.members.membership import Options
+from cluster.placement.cluster_version import NEWEST, OLDEST
 from cluster.placement.document import found
 from cluster.placement.steps import check_follows
 from cluster.topology.admission import Admission
 from cluster.topology.register import Register
+from cluster.topology.upgrade import FILE, Upgrade
 from cluster.topology.upkeep import Upkeep
 from tests.cluster.gossip_rig import Network, place_in_turn
 from tests.cluster.topology import member_of
@@ -28,10 +30,10 @@ class Disk:
 
 
 class Voting(Network):
-    def __init__(self, count, **network_options):
+    def __init__(self, count, cluster_version=NEWEST, **network_options):
         super().__init__(**network_options)
         self.members = [member_of(number, disk=f"{number + 1:016x}") for number in range(count)]
-        self.first = found(self.members, 4, 3, place_in_turn)
+        self.first = found(self.members, 4, 3, place_in_turn, cluster_version=cluster_version)
         self.known = {1: self.first}
         self.disks = [Disk(member.disk, {"cluster.json": self.first}) for member in self.members]
         self.generations, self.voting, self.removed = [0] * count, [None] * count, []
@@ -59,6 +61,7 @@ class Voting(Network):
         node.env.keep = lambda name, content, then: self.keep(disk, address, node, name, content, then)
         node.register = Register(node.env, node, disk.files.get("votes", b""))
         node.admission = Admission(node.env, node, node.register)
+        node.upgrade = Upgrade(node.env, node, node.register, int(disk.files.get(FILE, OLDEST)))
         node.upkeep = Upkeep(node.env, node, node.register, lambda: True)
         node.events.on_document = lambda document: self.learnt(node, document)
         node.events.on_removed = lambda document: self.removed.append(number)

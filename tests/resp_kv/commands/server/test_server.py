@@ -11,7 +11,8 @@ def test_time(rig, monkeypatch):
 
 def test_lolwut(rig):
     for words in ((), ("VERSION", "5"), ("VERSION", "5", "1", "2")):
-        assert rig.run("LOLWUT", *words).endswith(b"Redis ver. 7.2.5 (resp-kv 0.1.0)\n")
+        assert rig.run("LOLWUT", *words).endswith(
+            f"Redis ver. 7.2.5 (resp-kv {rig.node.version})\n".encode())
     assert is_error(rig.run("LOLWUT", "VERSION", "x"),
                     "ERR value is not an integer or out of range")
 

@@ -124,7 +124,8 @@ def test_damaged_greetings(body):
 
 @pytest.mark.parametrize("words", [
     {}, {"node": "a"}, {"node": "\n" * 40}, {"generation": -1}, {"generation": 1 << 32}, {"generation": True},
-    {"clock_ms": "now"}, {"clock_ms": 1 << 60}, {"cluster": "x"}, {"more": 1}])
+    {"clock_ms": "now"}, {"clock_ms": 1 << 60}, {"cluster": "x"}, {"oldest": 0}, {"oldest": 9},
+    {"newest": "2"}, {"newest": 10**30}])
 def test_who_proves_to_be_nobody(words):
     opener, acceptor = pair()
     opener.take(*acceptor.take(*opener.hello(), BEN), ANNE)
@@ -145,3 +146,33 @@ def test_out_of_turn(kind):
 def test_a_later_version_that_speaks_this_one_is_let_in():
     words = {"protocol": PROTOCOL, "newest": PROTOCOL + 1, "nonce": "0" * 32}
     assert Greeting(SECRET, opens=False).take("H", json.dumps(words).encode(), BEN)[0] == "I"
+
+
+@pytest.mark.parametrize(("annes", "bens", "version"), [
+    ((1, 1), (1, 2), 1), ((1, 2), (1, 2), 2), ((2, 3), (1, 2), 2), ((2, 2), (1, 2), 2)])
+def test_a_link_has_the_newest_version_that_both_speak(annes, bens, version):
+    opener, acceptor = pair()
+    greet(opener, acceptor, Identity(*ANNE[:5], *annes), Identity(*BEN[:5], *bens))
+    assert opener.version == acceptor.version == version
+
+
+@pytest.mark.parametrize(("annes", "bens", "older"), [((1, 1), (2, 2), "a"), ((2, 3), (1, 1), "b")])
+def test_without_a_common_version_the_older_node_is_named(annes, bens, older):
+    with pytest.raises(Refusal, match=f"cluster version 2 is needed, and node {older * 8} knows up to 1"):
+        greet(*pair(), Identity(*ANNE[:5], *annes), Identity(*BEN[:5], *bens))
+
+
+def test_nobody_in_between_can_lower_the_version():
+    opener, acceptor = pair()
+    kind, body = opener.take(*acceptor.take(*opener.hello(), BEN), ANNE._replace(newest=2))
+    with pytest.raises(Refusal, match="the cluster-secret differs"):
+        acceptor.take(kind, body.replace(b'"newest": 2', b'"newest": 1'), BEN)
+
+
+def test_fields_of_a_later_release_are_ignored():
+    opener, acceptor = pair()
+    opener.take(*acceptor.take(*opener.hello(), BEN), ANNE)
+    opener.proof = b""
+    text = json.dumps(ANNE._asdict() | {"more": 1}).encode()
+    assert acceptor.take("C", opener.prove(b"opener", text) + text, BEN)[0] == "J"
+    assert acceptor.other == ANNE

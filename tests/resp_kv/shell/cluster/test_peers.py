@@ -21,6 +21,8 @@ from resp_kv.shell.sockets.link import Link
 
 
 class Shell:
+    oldest_version = 1
+
     def __init__(self, node_id, cluster_id="", generation=7):
         self.node_id, self.cluster_id, self.generation = node_id, cluster_id, generation
         self.ready, self.lost, self.gossip, self.clocks = [], [], [], []

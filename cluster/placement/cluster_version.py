@@ -1,0 +1,13 @@
+"""The cluster version: which frames, records and files the members may send and store.
+
+Nodes of two releases share a cluster while it is upgraded. What one of them writes is stored and passed on by
+the others, so a version for each link would not be enough. The topology document has one for the whole
+cluster, and an operator raises it when every member runs a release that knows it (topology/upgrade.py).
+
+Whoever adds something that the release before cannot read gives it a constant here, and sends or stores it
+only if `document.cluster_version` has reached that. A node reads everything up to NEWEST at all times,
+because the members learn of a new document one after the other. Decision 0048 has the reasons.
+"""
+
+OLDEST = 1                     # that this release can share a cluster in
+NEWEST = 1                     # with which new clusters begin

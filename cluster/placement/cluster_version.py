@@ -10,4 +10,9 @@ because the members learn of a new document one after the other. Decision 0048 h
 """
 
 OLDEST = 1                     # that this release can share a cluster in
-NEWEST = 1                     # with which new clusters begin
+NEWEST = 2                     # with which new clusters begin
+
+# What waits for version 2 (release 0.3.0). docs/upgrading.md has the list for operators.
+TABLE_TRANSFER = 2
+REDIS_7_4 = 2
+SECOND_SECRET = 2

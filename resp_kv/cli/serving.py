@@ -71,7 +71,7 @@ def serve(arguments: list[str]) -> None:
 
 
 def _try_files(config):
-    if problems := list(forecast.obstacles(config)):
+    if problems := [*forecast.obstacles(config), *rehearsal.lost_secrets(config)]:
         raise Failure("\n".join(problems))
     say("the configuration is valid")
 

@@ -36,6 +36,10 @@ def contradictions(values):
         yield "cluster-whole-databases", "cannot leave out a database with cluster-standalone yes: remove it"
     if values["cluster-enabled"]:
         yield from _strangers(values["cluster-secret"], values["bind"])
+    if 0 < len(values["cluster-old-secret"]) < SECRET_CHARACTERS_MIN:
+        yield "cluster-old-secret", f"must have {SECRET_CHARACTERS_MIN} characters or more, like every secret"
+    elif values["cluster-old-secret"] and not values["cluster-secret"]:
+        yield "cluster-old-secret", f"needs a new cluster-secret beside it: {MAKE_A_SECRET}"
 
 
 def _levels(values):

@@ -4,8 +4,8 @@ Those of Redis count as well: what somebody tries in vain is as secret as what w
 """
 
 SECRET = frozenset(
-    "cluster-secret masterauth primaryauth requirepass sentinel-requirepass tls-client-key-file-pass "
-    "tls-key-file-pass user".split())
+    "cluster-old-secret cluster-secret masterauth primaryauth requirepass sentinel-requirepass "
+    "tls-client-key-file-pass tls-key-file-pass user".split())
 REDACTED = "(redacted)"
 
 

@@ -213,7 +213,9 @@ class ServerHost(Host):
         os._exit(0)
 
     def rehearse_restart(self):
-        return self.begin(rehearse(self.server.piped))
+        cluster = self.server.cluster
+        secrets = () if cluster is None else cluster.peers.secrets_in_use()
+        return self.begin(rehearse(self.server.piped, secrets))
 
     def restart(self):
         self.server.status = RESTART

@@ -4,18 +4,25 @@ Else a mistyped directive, or half an upgrade, would be found out when nobody is
 """
 
 import asyncio
+import hashlib
 import os
 import sys
 from subprocess import DEVNULL, PIPE
 
 OPTION = "--test-config"
 TIMEOUT_S = 60
+SECRETS_VARIABLE = "RESP_KV_SECRETS_IN_USE"        # their digests, for the trial
+CUT_OFF = ("other nodes still use a cluster-secret that this configuration lacks, so they would refuse this "
+           "node. Keep it as cluster-old-secret until all nodes have the new one, which needs cluster "
+           "version 2 (docs/security.md)")
 
 
-async def rehearse(piped):
-    """`piped`: the configuration that came on standard input, or None. Raises OSError, with the reason."""
+async def rehearse(piped, secrets=()):
+    """`piped`: the configuration that came on standard input, or None. `secrets`: those that the node's
+    links rest on. Raises OSError, with the reason."""
     trial = await asyncio.create_subprocess_exec(
-        sys.executable, *sys.orig_argv[1:], OPTION, stdin=PIPE, stdout=DEVNULL, stderr=PIPE)
+        sys.executable, *sys.orig_argv[1:], OPTION, stdin=PIPE, stdout=DEVNULL, stderr=PIPE,
+        env=os.environ | {SECRETS_VARIABLE: " ".join(map(digest_of, secrets))})
     try:
         _, said = await asyncio.wait_for(trial.communicate(os.fsencode(piped or "")), TIMEOUT_S)
     except TimeoutError:
@@ -24,3 +31,15 @@ async def rehearse(piped):
     if trial.returncode:
         reason = " ".join(said.decode(errors="replace").split()).removeprefix("resp-kv: ")
         raise OSError(reason or f"the program ends with status {trial.returncode}")
+
+
+def lost_secrets(config):
+    """In the trial: yield a sentence if the node would lose a secret that it needs."""
+    secrets = [config.get("cluster-secret"), *filter(None, [config.get("cluster-old-secret")])]
+    kept = {digest_of(secret.encode()) for secret in secrets}
+    if not kept.issuperset(os.environ.get(SECRETS_VARIABLE, "").split()):
+        yield CUT_OFF
+
+
+def digest_of(secret):
+    return hashlib.sha256(b"trial of " + secret).hexdigest()

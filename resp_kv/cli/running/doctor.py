@@ -21,7 +21,7 @@ from resp_kv.config import addresses
 
 APART_MS = 100
 SWAPPINESS_MAX = 10
-ABOUT_ACCESS = ("bind", "protected-mode", "cluster-enabled", "cluster-secret")
+ABOUT_ACCESS = ("bind", "protected-mode", "cluster-enabled", "cluster-secret", "cluster-old-secret")
 SAME_EVERYWHERE = ("read-consistency", "write-consistency", "sloppy-quorum", "hint-window", "siblings-max",
                    "max-pair-bytes", "appendfsync", "cluster-node-timeout", "max-clock-drift", "databases",
                    "read-request-timeout", "write-request-timeout", "cluster-scan", "cluster-standalone",
@@ -141,6 +141,9 @@ def of_one(node, has_password):
     if node["settings"].get("cluster-enabled") == "yes" and not node["settings"].get("cluster-secret"):
         yield (f"{address} has no cluster-secret, so any process on its machine can join the cluster: "
                "give all nodes the same one, from `openssl rand -hex 32`")
+    if node["settings"].get("cluster-old-secret"):
+        yield (f"{address} still lets in whoever has the old cluster secret: once all nodes have the new "
+               "one, remove cluster-old-secret and restart them")
 
 
 def is_exposed(settings):

@@ -16,6 +16,7 @@ from resp_kv.shell import rehearsal
 LOOK_S = 0.2
 WELL_S_MAX = 3600.0            # a node that was away copies what it has missed
 BACK_S_MAX = 600.0
+REFUSED_S_MAX = 3.0            # a refusal that lasts is no accident of the start
 
 
 def restart(at, password, as_json=False):
@@ -27,6 +28,7 @@ def restart(at, password, as_json=False):
         began = time.monotonic()
         with progress(f"restarting {address}"):
             version = restart_one(address, password)
+            wait_until_let_in(address, password)
         took_s = time.monotonic() - began
         tell(as_json, {"restarted": address, "seconds": took_s, "version": version},
              f"{number} of {len(nodes)}: {address} is back after {took_s:.1f} s, version {version}")
@@ -34,6 +36,21 @@ def restart(at, password, as_json=False):
     sight = look(at, password)
     if step := next_step(sight.told, sight.adviser):
         tell(as_json, {"next_step": step}, step)
+
+
+def wait_until_let_in(address, password):
+    """A node that answers clients is not back before it can serve them. Raises Failure."""
+    began, refused_since = time.monotonic(), None
+    while not (sight := look(address, password)).serves:
+        now = time.monotonic()
+        refusals = [f"{other}: {member['refusal']}" for other, member in sight.members.items()
+                    if member.get("refusal")]
+        refused_since = (refused_since or now) if refusals else None
+        if now > began + BACK_S_MAX or now > (refused_since or now) + REFUSED_S_MAX:
+            why = refusals[0] if refusals else "look at its log"
+            raise Failure(f"{address} runs, but is cut off from the cluster ({why}). Correct that, and "
+                          "restart it. The other nodes were left alone")
+        time.sleep(LOOK_S)
 
 
 def wait_until_well(at, password, as_json):

@@ -80,7 +80,8 @@ class ClusterShell(Events):
         self.environment.driver = self.driver
         self.environment.walker = Walker(self.driver, self.loop)
         self.peers = Peers(self, self.driver, self.loop, self.config.get("cluster-secret"),
-                           server.tls if self.config.get("tls-cluster") else None)
+                           server.tls if self.config.get("tls-cluster") else None,
+                           self.config.get("cluster-old-secret"))
         self.environment.peers = self.driver.peers = self.peers
         self.driver.environment = self.environment
         self.relay = self.node.relay = Relay(self.node.channels, self.send_to)

@@ -19,6 +19,9 @@ for one side of it (the role) and for one node (who it is), so it can be neither
 (cluster/placement/cluster_version.py): each side proves the oldest and the newest that it can speak, and the
 link has the newest that both have. Fields that a later release adds to `who` are proved, and ignored.
 
+While the secret is being replaced, a node has two. As an opener it sends a proof under each, and the acceptor
+goes on with the newer one that fits. Before cluster version 2 it sends only that under the old secret.
+
 An opener whose hello has `"channel": true` wants a channel (shell/busy/channels.py) instead of a link. The
 roles in both proofs then say so, and each side derives the keys of the channel like a proof.
 
@@ -34,7 +37,7 @@ import secrets
 import time
 from typing import NamedTuple
 
-from cluster.placement.cluster_version import NEWEST, OLDEST
+from cluster.placement.cluster_version import NEWEST, OLDEST, SECOND_SECRET
 from cluster.placement.document import is_id
 from cluster.placement.member import is_number
 
@@ -79,9 +82,10 @@ class Identity(NamedTuple):
 
 class Greeting:
     """One side of one connection: how far its handshake is. `other` is who is there, once that is proved,
-    and `version` the one of the link."""
+    and `version` the one of the link. `secret` is the one that both sides have by then."""
 
-    def __init__(self, secret, opens, is_channel=False):
+    def __init__(self, secret, opens, is_channel=False, old_secret=b""):
+        self.secrets = (secret, old_secret) if old_secret else (secret,)
         self.secret, self.opens, self.is_channel = secret, opens, is_channel
         self.nonce, self.other_nonce = secrets.token_hex(16).encode(), b""
         self.expected = "I" if opens else "H"
@@ -104,12 +108,14 @@ class Greeting:
         if kind == "I":
             self.other_nonce, self.expected = nonce_of(body), "J"
             text = me.encoded()
-            self.proof = self.prove(OPENER, text)
+            is_older = me.cluster and me.oldest < SECOND_SECRET
+            offered = self.secrets[-1:] if is_older else self.secrets
+            self.proof = b"".join([self.prove(OPENER, text, secret) for secret in offered])
             return "C", self.proof + text
         self.expected = ""
         if kind == "C":
             text = self.believe(OPENER, body)
-            self.proof = body[:PROOF_BYTES]
+            self.proof = body.removesuffix(text)
             self.meet(identity_of(text, me), me)
             text = me.encoded()
             return "J", self.prove(ACCEPTOR, text) + text
@@ -127,10 +133,14 @@ class Greeting:
 
     def believe(self, role, body):
         """Who the other side says it is, proved."""
-        text = body[PROOF_BYTES:]
-        if not hmac.compare_digest(body[:PROOF_BYTES], self.prove(role, text)):
-            raise Refusal("the cluster-secret differs")
-        return text
+        count = 2 if role == OPENER and body[PROOF_BYTES:PROOF_BYTES + 1].isalnum() else 1
+        text = body[count * PROOF_BYTES:]
+        proofs = [body[number * PROOF_BYTES:][:PROOF_BYTES] for number in range(count)]
+        for secret in self.secrets:
+            if any(hmac.compare_digest(proof, self.prove(role, text, secret)) for proof in proofs):
+                self.secret = secret
+                return text
+        raise Refusal("the cluster-secret differs")
 
     def channel_keys(self):
         """Return this side's keys for sending and for receiving, once the handshake is done."""
@@ -138,10 +148,11 @@ class Greeting:
                 for role in (OPENER, ACCEPTOR)]
         return tuple(keys if self.opens else reversed(keys))
 
-    def prove(self, role, text):
+    def prove(self, role, text, secret=None):
+        secret = self.secret if secret is None else secret
         role += b" of a channel" if self.is_channel else b""
         nonces = (self.nonce, self.other_nonce) if self.opens else (self.other_nonce, self.nonce)
-        return hmac.digest(self.secret, b"|".join((role, *nonces, self.proof, text)), "sha256").hex().encode()
+        return hmac.digest(secret, b"|".join((role, *nonces, self.proof, text)), "sha256").hex().encode()
 
 
 def read_hello(body):

@@ -57,9 +57,9 @@ REFUSALS_SHOWN_MAX = 5
 class Peers:
     """`shell` is the ClusterShell; `driver` owns the sockets."""
 
-    def __init__(self, shell, driver, loop, secret, tls=None):
+    def __init__(self, shell, driver, loop, secret, tls=None, old_secret=""):
         self.shell, self.driver, self.loop, self.tls = shell, driver, loop, tls
-        self.secret = secret.encode()
+        self.secret, self.old_secret = secret.encode(), old_secret.encode()
         self.outgoing = {}           # (host, bus port) -> Link
         self.retries = {}            # (host, bus port) -> [next try ms, wait ms]
         self.incoming = {}           # Link -> when it came, ms
@@ -114,7 +114,7 @@ class Peers:
             self.driver.close_link(self.least_welcome(), "others wait")
         prepare(sock)
         link = self.shell.new_link(False, address)
-        link.state = Greeting(self.secret, opens=False)
+        link.state = Greeting(self.secret, opens=False, old_secret=self.old_secret)
         self.incoming[link] = self.now_ms
         self.strangers[link] = None
         self.driver.add_link(link, sock)
@@ -145,6 +145,11 @@ class Peers:
         for link in [*self.outgoing.values(), *self.incoming, *self.channels]:
             self.driver.close_link(link, reason)
         self.retries.clear()
+
+    def secrets_in_use(self):
+        """Return the secrets on which links to members rest."""
+        return {link.state.secret for link in [*self.outgoing.values(), *self.incoming]
+                if link.ready and link.member >= 0}
 
     def close_older(self):
         """End the links whose version is too old by now. The next handshake says why."""
@@ -209,7 +214,9 @@ class Peers:
             return None
         prepare(sock)
         link = self.shell.new_link(True, address)
-        link.connecting, link.state = True, Greeting(self.secret, opens=True, is_channel=beside is not None)
+        link.connecting = True
+        link.state = Greeting(self.secret, opens=True, is_channel=beside is not None,
+                              old_secret=self.old_secret)
         if beside is None:
             self.outgoing[address] = link
         else:

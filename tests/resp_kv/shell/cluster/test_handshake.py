@@ -176,3 +176,33 @@ def test_fields_of_a_later_release_are_ignored():
     text = json.dumps(ANNE._asdict() | {"more": 1}).encode()
     assert acceptor.take("C", opener.prove(b"opener", text) + text, BEN)[0] == "J"
     assert acceptor.other == ANNE
+
+
+OLD, NEW, OTHER = SECRET, b"n" * 32, b"o" * 32
+
+
+def with_secrets(opener, acceptor):
+    return [Greeting(secrets[0], opens, old_secret=b"".join(secrets[1:]))
+            for secrets, opens in ((opener, True), (acceptor, False))]
+
+
+@pytest.mark.parametrize(("one", "other", "used"), [
+    ((NEW, OLD), (OLD,), OLD), ((NEW, OLD), (NEW,), NEW), ((NEW, OLD), (NEW, OLD), NEW),
+    ((NEW, OLD), (OTHER, NEW), NEW)])
+def test_nodes_meet_while_they_share_a_secret(one, other, used):
+    for opener, acceptor in with_secrets(one, other), with_secrets(other, one):
+        greet(opener, acceptor)
+        assert opener.secret == acceptor.secret == used
+        assert opener.channel_keys() == acceptor.channel_keys()[::-1]
+
+
+def test_two_secrets_let_nobody_in_who_has_neither():
+    for opener, acceptor in with_secrets((NEW, OLD), (OTHER,)), with_secrets((b"",), (NEW, OLD)):
+        with pytest.raises(Refusal, match="the cluster-secret differs"):
+            greet(opener, acceptor)
+
+
+def test_a_cluster_of_version_1_hears_one_proof_under_the_old_secret():
+    opener, acceptor = with_secrets((NEW, OLD), (NEW, OLD))
+    _, _, (_, body), _ = greet(opener, acceptor, ANNE._replace(cluster="c" * 40, oldest=1))
+    assert body.index(b"{") == 64 and acceptor.secret == OLD

@@ -36,7 +36,7 @@ INSTALL := RESP_KV_MODULES=no $(BIN)/python -m pip install -q --disable-pip-vers
 ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
-.PHONY: help build serve cluster test test-fast test-e2e test-lowest sim property-long crash-long lint lint-deploy types format docs bench bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
+.PHONY: help build serve cluster test test-fast test-e2e test-lowest sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
 	differential cluster-clients check clean distclean $(LEFT_OVER)
 
 help:  ## print the targets
@@ -115,6 +115,9 @@ docs: $(READY)  ## write docs/commands.md and docs/configuration.md again, and a
 	$(BIN)/python -m docs.generate
 	$(BIN)/python -m sphinx -W --keep-going -q -c docs . build/site
 	@echo "open build/site/docs/index.html"
+
+bench-summary: $(READY)  ## the tables of docs/performance.md: one node and three, beside Redis and Kvrocks
+	$(BIN)/python -m benchmarks.summary $(ARGS)
 
 bench: $(READY)  ## side by side with redis-server
 	$(BIN)/python -m benchmarks.server $(ARGS)

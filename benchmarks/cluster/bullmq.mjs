@@ -1,4 +1,4 @@
-// BullMQ end to end: node bullmq.mjs PORT JOBS QUEUE prints {"seconds", "failed"} once all jobs are finished.
+// BullMQ end to end: node bullmq.mjs PORT JOBS QUEUE [DATABASE] prints {"seconds", "failed"} once all jobs are done.
 // Twenty producers add one job at a time, beside one worker with a concurrency of 50.
 import { createRequire } from 'node:module';
 
@@ -9,7 +9,8 @@ const PRODUCERS = 20;
 const CONCURRENCY = 50;
 const [port, jobs] = process.argv.slice(2, 4).map(Number);
 const name = process.argv[4];
-const connection = { host: '127.0.0.1', port, db: 1, maxRetriesPerRequest: null };
+const db = Number(process.argv[5] ?? 1);
+const connection = { host: '127.0.0.1', port, db, maxRetriesPerRequest: null };
 
 const queue = new Queue(name, { connection, defaultJobOptions: { removeOnComplete: true } });
 const worker = new Worker(name, async (job) => 2 * job.data.n, { connection, concurrency: CONCURRENCY });

@@ -102,12 +102,8 @@ class Load:
                       store.errors() - errors, None, percentiles(done.stdout))
 
     def bullmq(self, store, jobs):
-        command = ["node", BULLMQ_PROGRAM, str(store.port), str(jobs), f"queue{self.runs}"]
         cpu = generator_cpu()
-        done = subprocess.run(command, capture_output=True, text=True, timeout=BULLMQ_S_MAX)
-        if done.returncode:
-            raise RuntimeError(f"{' '.join(command)}: {done.stderr[-1000:]}")
-        found = json.loads(done.stdout)
+        found = run_bullmq(store.port, jobs, f"queue{self.runs}")
         return Result(jobs, found["seconds"], generator_cpu() - cpu, found["failed"], None, {})
 
     def generator(self, case, store, operations):
@@ -124,6 +120,15 @@ class Load:
         return Result(found["operations"], found["seconds"], found["cpu_seconds"], found["errors"],
                       found["misses"], {share: found["latency_ms"][f"{share}"]
                                         for share in PERCENTILES})
+
+
+def run_bullmq(port, jobs, queue, database=1):
+    """Return {"seconds", "failed"} once all jobs are done. Raises RuntimeError when the program fails."""
+    command = ["node", BULLMQ_PROGRAM, str(port), str(jobs), queue, str(database)]
+    done = subprocess.run(command, capture_output=True, text=True, timeout=BULLMQ_S_MAX)
+    if done.returncode:
+        raise RuntimeError(f"{' '.join(command)}: {done.stderr[-1000:]}")
+    return json.loads(done.stdout)
 
 
 def has_bullmq():

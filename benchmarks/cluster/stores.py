@@ -7,6 +7,7 @@ synchronization is measured; `check` makes sure that there was none).
 """
 
 import contextlib
+import functools
 import re
 import subprocess
 import time
@@ -131,13 +132,16 @@ class Kvrocks(Store):
             raise RuntimeError("a replica of Kvrocks lost its primary")
 
 
-@contextlib.contextmanager
-def kvrocks(program, port):
-    """A running Kvrocks on port to port + 2, with its defaults: a write-ahead log that is never synced."""
-    def command(*options):
-        return lambda port, directory: [program, "--bind", "127.0.0.1", "--port", str(port),
-                                        "--dir", directory, *options]
+def kvrocks_command(program, *options):
+    """A command that starts one Kvrocks. By default it has a write-ahead log that is never synced."""
+    return lambda port, directory: [program, "--bind", "127.0.0.1", "--port", str(port),
+                                    "--dir", directory, *options]
 
+
+@contextlib.contextmanager
+def kvrocks(program, port, options=()):
+    """A running Kvrocks on port to port + 2."""
+    command = functools.partial(kvrocks_command, program, *options)
     with contextlib.ExitStack() as running:
         store = Kvrocks("kvrocks", [running.enter_context(Server(
             f"kvrocks-{i}", command(*(("--slaveof", f"127.0.0.1 {port}") if i else ())), port + i))

@@ -6,8 +6,8 @@ from itertools import pairwise
 from statistics import median
 from typing import Any, NamedTuple, TypedDict
 
-HEADING = (f"{'store':16}{'client':12}{'fault':7}{'median s':>9}{'most s':>8}{'goal s':>8}{'lost':>6}"
-           f"{'closed':>8}{'errors':>8}{'repeated':>10}")
+HEADING = ("| store | client | fault | pause s, median | longest | lost | closed | errors | ran twice |\n"
+           "| --- | --- | --- |" + " ---: |" * 6)
 HARMS = {"closed": "connections closed", "errors": "errors", "repeated": "commands ran twice"}
 
 
@@ -50,10 +50,10 @@ def summed(rounds: list[Round], store: str, client: str, fault: str, goal_s: flo
 
 
 def line(row: Failover) -> str:
-    closed, errors, repeated = (row["harms"].get(name, "") for name in HARMS)
-    return (f"{row['store']:16}{row['client']:12}{row['fault']:7}{median(row['pauses_s']):9.2f}"
-            f"{max(row['pauses_s']):8.2f}{row['goal_s'] or '':>8}{row['lost']:6}"
-            f"{closed:>8}{errors:>8}{repeated:>10}")
+    """Return a row of the Markdown table that HEADING begins."""
+    cells = [row["store"], row["client"], row["fault"], f"{median(row['pauses_s']):.2f}",
+             f"{max(row['pauses_s']):.2f}", row["lost"], *(row["harms"].get(name, "") for name in HARMS)]
+    return f"| {' | '.join(map(str, cells))} |"
 
 
 def missed_goals(row: Failover) -> list[str]:

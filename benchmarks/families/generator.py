@@ -1,6 +1,7 @@
 """Compile templates.c, and run the loads of rows.py with it."""
 
 import json
+import math
 import os
 import shlex
 import subprocess
@@ -19,6 +20,8 @@ class Result(NamedTuple):
     errors: int
     first_error: str
     misses: int
+    p50_ms: float = math.nan           # of a pipeline
+    p99_ms: float = math.nan
 
 
 class Generator:
@@ -33,7 +36,8 @@ class Generator:
         for commands, count in ((row.once, 1), (row.setup, row.keys)):
             if not commands:
                 continue
-            result = self.run(commands, p=port, c=SETUP_CLIENTS, P=SETUP_PIPELINE, r=count, n=count, o=0)
+            result = self.run(commands, p=port, c=SETUP_CLIENTS, P=SETUP_PIPELINE, r=count, n=count, o=0,
+                              d=row.value_bytes)
             if result.errors:
                 raise RuntimeError(f"the setup of {row.title!r} failed on port {port}: {result.first_error}")
 
@@ -42,7 +46,7 @@ class Generator:
         share = max(1, row.keys // turns)
         order = {"o": turn * share, "n": share} if row.situation is Situation.COLD_KEYS else {}
         return self.run(row.operation, p=port, c=row.clients, P=row.pipeline, r=row.keys, t=seconds,
-                        s=turn + 1, w=row.workers, u=row.subscribers, **order)
+                        s=turn + 1, d=row.value_bytes, w=row.workers, u=row.subscribers, **order)
 
     def run(self, commands: str, **options: float) -> Result:
         """Run the program with these options, which are named by their letters."""

@@ -37,6 +37,7 @@ class Row:
     keys: int = 10_000
     pipeline: int = 16
     clients: int = 50
+    value_bytes: int = 100
     workers: int = 0
     subscribers: int = 0
     situation: Situation = Situation.AT_LEADER

@@ -3,11 +3,11 @@
  * until `-t` seconds have passed or `-n` operations were sent.
  *
  *     templates -p PORT [-c CONNECTIONS] [-P PIPELINE] [-t SECONDS] [-n OPERATIONS] [-r KEYS] [-s SEED]
- *               [-o FIRST] [-w WORKERS | -u SUBSCRIBERS] -- WORD... [";" WORD...]... ["&" WORD...]
+ *               [-d BYTES] [-o FIRST] [-w WORKERS | -u SUBSCRIBERS] -- WORD... [";" WORD...]... ["&" WORD...]
  *
  *     <key>       a number below KEYS, the same in all commands of an operation
  *     <1000>      a random number below 1000, drawn anew at each place
- *     <value>     100 random bytes
+ *     <value>     BYTES random bytes, by default 100
  *
  * Keys are drawn at random. With -o they are taken in a fixed, scattered order that has each key once,
  * beginning at its place FIRST.
@@ -17,7 +17,8 @@
  * in flight until it was received, so no queue grows.
  *
  * Prints one JSON object. `errors` counts error replies, also inside arrays, and `misses` the replies that
- * are nil or an empty array. Anything that is not RESP2 ends the program with status 1 and a sentence.
+ * are nil or an empty array. `p50_ms` and `p99_ms` are of the time from sending a pipeline to its last reply.
+ * Anything that is not RESP2 ends the program with status 1 and a sentence.
  */
 #include <arpa/inet.h>
 #include <errno.h>
@@ -34,7 +35,7 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { VALUE_BYTES = 100, NOISE_BYTES = 1 << 20, READ_BYTES = 65536, EVENTS = 256, SILENCE_MS_MAX = 60000,
+enum { NOISE_BYTES = 1 << 20, READ_BYTES = 65536, EVENTS = 256, SILENCE_MS_MAX = 60000,
        WORKERS_BLOCK_USEC = 20000 };
 static const uint64_t STRIDE = 2147483647;         /* a prime, so its multiples reach each key */
 
@@ -51,17 +52,19 @@ typedef struct {
 typedef struct {
     int fd, is_receiver, waits_to_write;
     long replies_due;
+    double sent_seconds;
     Buffer out, in;
     size_t out_sent;
 } Connection;
 
 static Template operation, receiving;
 static int port, connections = 50, pipeline = 1, workers, subscribers, epoll, idle_count;
-static long operations_max = LONG_MAX, keys = 1, first = -1;
+static long operations_max = LONG_MAX, keys = 1, first = -1, value_bytes = 100;
 static long sent, received, replies_due, errors, misses;
 static double seconds_max = 1e9;
 static uint64_t state;
 static char noise[NOISE_BYTES], first_error[200];
+static Buffer latencies;                           /* a double for each pipeline, in seconds */
 static Connection **idle;                          /* senders that have all their replies */
 
 static void fail(const char *format, ...) {
@@ -118,7 +121,7 @@ static const char *append_placeholder(Buffer *word, const char *at, long key) {
         return at + 5;
     }
     if (!strncmp(at, "<value>", 7)) {
-        append(word, noise + draw() % (NOISE_BYTES - VALUE_BYTES), VALUE_BYTES);
+        append(word, noise + draw() % (NOISE_BYTES - value_bytes), value_bytes);
         return at + 7;
     }
     char *end;
@@ -175,7 +178,27 @@ static void send_batch(Connection *client) {
         client->replies_due += operation.command_count;
     }
     replies_due += client->replies_due;
+    client->sent_seconds = now_seconds();
     flush(client);
+}
+
+static void finish_batch(Connection *client) {
+    double seconds = now_seconds() - client->sent_seconds;
+    append(&latencies, (const char *)&seconds, sizeof seconds);
+    idle[idle_count++] = client;
+}
+
+static int compare_seconds(const void *left, const void *right) {
+    double a = *(const double *)left, b = *(const double *)right;
+    return (a > b) - (a < b);
+}
+
+/* Return the latency that this share of the pipelines did not exceed. */
+static double percentile_ms(double share) {
+    double *seconds = (double *)latencies.bytes;
+    size_t count = latencies.size / sizeof *seconds;
+    qsort(seconds, count, sizeof *seconds, compare_seconds);
+    return 1000 * seconds[(size_t)(share * count)];
 }
 
 static void send_receiving(Connection *client) {
@@ -203,7 +226,7 @@ static void take_reply(Connection *client, const char *reply, const char *error)
     if (error && (workers || subscribers)) fail("an operation will not be received: %s", first_error);
     if (client->replies_due) {
         replies_due--;
-        if (!--client->replies_due && !client->is_receiver) idle[idle_count++] = client;
+        if (!--client->replies_due && !client->is_receiver) finish_batch(client);
     } else if (client->is_receiver) {
         received++;
         if (workers) send_receiving(client);
@@ -277,7 +300,7 @@ static Template template_at(char **words) {
 }
 
 static void parse(int count, char **words) {
-    for (int option; (option = getopt(count, words, "p:c:P:t:n:r:s:o:w:u:")) != -1;)
+    for (int option; (option = getopt(count, words, "p:c:P:t:n:r:s:d:o:w:u:")) != -1;)
         switch (option) {
         case 'p': port = atoi(optarg); break;
         case 'c': connections = atoi(optarg); break;
@@ -286,13 +309,14 @@ static void parse(int count, char **words) {
         case 'n': operations_max = atol(optarg); break;
         case 'r': keys = atol(optarg); break;
         case 's': state = strtoull(optarg, NULL, 10); break;
+        case 'd': value_bytes = atol(optarg); break;
         case 'o': first = atol(optarg); break;
         case 'w': workers = atoi(optarg); break;
         case 'u': subscribers = atoi(optarg); break;
         default: exit(1);
         }
     if (port < 1 || connections < 1 || pipeline < 1 || seconds_max <= 0 || operations_max < 1 || keys < 1 ||
-        workers < 0 || subscribers < 0)
+        workers < 0 || subscribers < 0 || value_bytes < 1 || value_bytes >= NOISE_BYTES)
         fail("a number is out of range");
     operation = template_at(words + optind);
     char **rest = words + optind + operation.word_count;
@@ -318,7 +342,9 @@ int main(int count, char **words) {
         if (!replies_due && operations_not_received() <= 0) break;
         poll_once();
     }
+    double seconds = now_seconds() - began;
     printf("{\"operations\": %ld, \"seconds\": %.6f, \"errors\": %ld, \"first_error\": \"%s\", "
-           "\"misses\": %ld}\n", sent, now_seconds() - began, errors, first_error, misses);
+           "\"misses\": %ld, \"p50_ms\": %.4f, \"p99_ms\": %.4f}\n",
+           sent, seconds, errors, first_error, misses, percentile_ms(0.5), percentile_ms(0.99));
     return 0;
 }

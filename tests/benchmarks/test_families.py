@@ -75,3 +75,11 @@ def test_each_goal_is_judged_by_its_own_figure():
     assert [(line[:8].strip(), line.split(": ")[1][:4]) for line in lines] == [
         ("met", "1.26"), ("NOT MET", "3.20"), ("NOT MET", "3.20"), ("met", "1.00")]
     assert not any(line.startswith("met") for line in goals({read: samples_of(5, errors=1)}))
+
+
+def test_values_have_the_size_of_their_row_and_pipelines_are_timed(generator, port, client):
+    row = Row("large", "SET k <value>", "SET first <value>", keys=1, value_bytes=10_000)
+    generator.set_up(row, port)
+    result = generator.load(row, port, 0.001, 0, 1)
+    assert client.strlen("k") == client.strlen("first") == 10_000
+    assert 0 < result.p50_ms <= result.p99_ms <= 1000 * result.seconds

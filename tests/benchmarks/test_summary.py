@@ -1,39 +1,34 @@
-"""The table and the picture of the applications benchmark show what was measured."""
+"""The tables of the summary show what was measured, and no figure for turns that had errors."""
 
-import json
-import xml.etree.ElementTree as xml
-
-import pytest
-
-from benchmarks.cluster.applications import groups
-from benchmarks.cluster.picture import COLORS, LEFT, LONGEST_BAR
-from benchmarks.cluster.summary import main
-
-CPU_USEC = {"redis": 10, "resp-kv": 40, "kvrocks": 20}
+from benchmarks.families.generator import Result
+from benchmarks.families.rows import Row
+from benchmarks.summary.tables import REDIS, RESP_KV, Column, Sample, tables
 
 
-def run_of(stores, errors=0):
-    return {"groups": {
-        title: {case.name: [{"cpu_usec": CPU_USEC[case.store], "rate": 1 / CPU_USEC[case.store],
-                             "errors": errors, "misses": None}] for case in cases if case.store in stores}
-        for title, cases in groups().items()}}
+def turns(*rates, errors=0, latency=(0.25, 12.4)):
+    return [Sample.of(Result(rate, 1, errors, "", 0, *latency), 0.5) for rate in rates]
 
 
-@pytest.mark.parametrize("stores, cell", [(CPU_USEC, "40 / 10 / 20"), (["redis", "resp-kv"], "40 / 10")])
-def test_the_last_run_is_shown(tmp_path, capsys, stores, cell):
-    (runs := tmp_path / "runs").write_text(f"{{}}\n{json.dumps(run_of(stores))}\n")
-    main([str(runs), "--picture", str(tmp_path / "picture")])
-    printed = capsys.readouterr().out
-    assert f"| INCR | {cell} |" in printed and "| BullMQ's jobs a second | 0.25 |" in printed
-    bars = [(rect.get("fill"), float(rect.get("width"))) for rect in xml.parse(tmp_path / "picture").iter()
-            if rect.tag.endswith("rect") and float(rect.get("x", 0)) >= LEFT]
-    assert bars.count((COLORS["resp-kv"], LONGEST_BAR)) == 37
-    assert bars.count((COLORS["Kvrocks"], LONGEST_BAR / 2)) == (36 if "kvrocks" in stores else 0)
+def printed(**rows):
+    return list(tables({Row(name, ""): {Column(REDIS, 3): theirs, Column(RESP_KV, 3): ours}
+                        for name, (ours, theirs) in rows.items()}))
 
 
-@pytest.mark.parametrize("run, reason", [({}, "--only applications"), (run_of(CPU_USEC, 1), "error replies")])
-def test_an_incomplete_or_failed_run_is_refused(tmp_path, capsys, run, reason):
-    (runs := tmp_path / "runs").write_text(json.dumps(run))
-    with pytest.raises(SystemExit, match="1"):
-        main([str(runs), "--picture", str(tmp_path / "picture")])
-    assert reason in capsys.readouterr().err and not (tmp_path / "picture").exists()
+def test_each_figure_is_the_median_of_its_rounds():
+    lines = printed(GET=(turns(1000, 50_000, 90_000), turns(100_000)), SET=(turns(8000), turns(1000)))
+    assert "| thousands a second | 3 resp-kv | 3 Redis |" in lines
+    assert [line for line in lines if line.startswith("| GET")] == [
+        "| GET | 50 | 100 |", "| GET | 0.25/12 | 0.25/12 |", "| GET | 10 | 5.0 |"]
+    assert lines[-1] == "| three nodes | 2.0 | 8.0 (SET) | 0.50 (GET) |"
+
+
+def test_a_cell_with_errors_has_no_figure_and_is_in_no_mean():
+    lines = printed(GET=(turns(1000), turns(1000)), SET=(turns(9000) + turns(9000, errors=1), turns(1000)))
+    assert sum(line.startswith("| SET | failed |") for line in lines) == 3
+    assert lines[-1] == "| three nodes | 1.0 | 1.0 (GET) | 1.0 (GET) |"
+
+
+def test_a_load_without_latencies_has_no_row_for_them():
+    lines = printed(jobs=(turns(1000, latency=()), turns(2000, latency=())))
+    assert [line for line in lines if line.startswith("| jobs")] == [
+        "| jobs | 1.0 | 2.0 |", "| jobs | 500 | 250 |"]

@@ -399,7 +399,7 @@ copies("sloppy-quorum", YesNo(), "yes",
        "count.",
        mutable=True, ours=True)
 copies("lease-reads", YesNo(), "yes",
-       "Let the leader or coordinator of a key answer its reads alone: docs/consistency.md.",
+       "Let the leader or coordinator of a key answer its reads alone: docs/spread-databases.md.",
        mutable=True, ours=True)
 copies("leader-affinity-rate", Integer(0, INT_MAX), "1000",
        "Commands a second that need a leader, from which on a node that gets nine tenths of all commands "

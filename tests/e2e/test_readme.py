@@ -14,13 +14,13 @@ ROOT = Path(__file__).parents[2]
 SCRIPTS = {page.name: "".join(blocks) for page in sorted((ROOT / "docs").glob("*.md"))
            if (blocks := re.findall(r"```sh\n(.*?)```", page.read_text(), re.DOTALL))}
 ABOUT_THE_MACHINE = ("status", "doctor")           # they may find its disk full, or its swap on
-PROMPT = "127.0.0.1:6379> "
 
 
-def session(page):
+def session(page, port=6379):
     """(command line, expected output) in order."""
-    block = re.search(r"```\n\$ redis-cli\n(.*?)```", (ROOT / page).read_text(), re.DOTALL)[1]
-    for part in block.split(PROMPT)[1:]:
+    prompt = f"127.0.0.1:{port}> "
+    block = re.search(rf"```\n\$ redis-cli[^\n]*\n({prompt}.*?)```", (ROOT / page).read_text(), re.DOTALL)[1]
+    for part in block.split(prompt)[1:]:
         command, _, expected = part.partition("\n")
         yield command, expected
 
@@ -45,6 +45,18 @@ def test_the_session(page, redis_cli, node):
                 assert (command, done.stdout) == (command, later(command, expected, done.stdout))
         finally:
             client.config_set("appendfsync", policy)
+
+
+@pytest.mark.slow
+def test_the_session_with_two_nodes_killed(redis_cli, cluster):
+    cluster[0].client().set("before", "the nodes have agreed on the time")
+    for number in 1, 2:
+        cluster.kill(number)
+    cluster.wait_for_loss(1, 2)
+    commands, expected = zip(*session("README.md", 7001), strict=True)
+    done = subprocess.run([redis_cli, "-p", str(cluster[0].port), "--no-raw"], input="\n".join(commands),
+                          capture_output=True, text=True, timeout=120)
+    assert re.sub(r"(?m)^\([\d.]+s\)\n", "", done.stdout) == "".join(expected)      # it times slow replies
 
 
 @pytest.mark.parametrize("page", SCRIPTS)

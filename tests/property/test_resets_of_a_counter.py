@@ -2,7 +2,7 @@
 
 Each SET begins an *era* of a million numbers, so the reply of an INCR names the SET that it has built on.
 A stall is shorter than a read lease, and SETs overlap each other only under a leader that holds one;
-docs/consistency.md has the limits beyond that.
+docs/decisions/0041-failover.md has the limits beyond that.
 """
 
 import os

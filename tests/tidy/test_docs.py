@@ -5,7 +5,7 @@ import re
 from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
-PAGES = [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")]
+PAGES = [*ROOT.glob("*.md"), ROOT / "benchmarks/README.md", *(ROOT / "docs").rglob("*.md")]
 FILE = re.compile(r"(?<![\w/.*{}-])(?:[\w-]+/)*[\w-]+\.(?:pyx|pxd|pyi|py|md)\b")
 PATH = re.compile(r"(?<![\w/.\"-])(?:resp_kv|cluster|engine|conf|tests|benchmarks|docs)/"
                   r"[\w/.-]*\w(?![\w/.]*[*{])")
@@ -69,9 +69,13 @@ def test_tests_named_in_the_docs_exist():
 
 
 def test_every_guarantee_names_a_test():
-    tables = re.findall(r"\| shown by \|\n.*\n((?:\|.*\n)+)", (ROOT / "docs/guarantees.md").read_text())
-    assert tables
-    assert [row for table in tables for row in table.splitlines() if ".py::test_" not in row] == []
+    def rows(column):
+        tables = re.findall(rf"\| promise \| {column} \|\n.*\n((?:\|.*\n)+)", page)
+        return "".join(tables).splitlines()
+
+    page = (ROOT / "docs/guarantees.md").read_text()
+    assert len(rows("details")) == len(rows("shown by")) > 0
+    assert [row for row in rows("shown by") if ".py::test_" not in row] == []
 
 
 def test_every_decision_is_in_the_index_under_a_number_of_its_own():

@@ -22,7 +22,8 @@ from resp_kv.commands import load
 from resp_kv.config import config
 
 ROOT = Path(__file__).parents[2]
-PAGES = [page for page in [*ROOT.glob("*.md"), *(ROOT / "docs").rglob("*.md")] if page.name != "CHANGELOG.md"]
+PAGES = [page for page in [*ROOT.glob("*.md"), ROOT / "benchmarks/README.md", *(ROOT / "docs").rglob("*.md")]
+         if page.name != "CHANGELOG.md"]
 CLI = get_command(app)
 PLACEHOLDERS = {"COMMAND": "status", "SHELL": "bash", "SECRET": "0123456789abcdef" * 4}
 

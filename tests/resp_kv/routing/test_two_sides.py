@@ -1,5 +1,5 @@
 """What two sides of a cut have done to one collection, after they have met: the examples of
-docs/consistency.md, and queues and streams that grow and run empty meanwhile."""
+docs/levels.md, and queues and streams that grow and run empty meanwhile."""
 
 from contextlib import contextmanager
 

@@ -163,6 +163,7 @@ class ClusterNode(membership.Events):
         gone = [member for member, standing in enumerate(document.standings) if standing.state == GONE]
         self.hints.use_members(count, gone)
         self.repairer.use_plans(plans, document.assignments, document.dead)
+        self.repairer.transfers.use_document(document, me)
         self.logs.use_plans(plans, self.repairer.marks.lost)
         self.moves.use_document(document, me)
         self.standings.use_members(list(document.present))

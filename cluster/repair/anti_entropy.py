@@ -44,6 +44,7 @@ from cluster.repair.questions import Questions
 from cluster.repair.rate import Rate
 from cluster.repair.round import OTHER_REPLICAS, Round
 from cluster.repair.tenures import Tenures
+from cluster.repair.transfers import Transfers
 from cluster.repair.watermarks import Watermarks
 
 SCHEDULE_MS = 200
@@ -85,7 +86,7 @@ class Repairer:
         self.marks, self.parts, self.assignments, self.dead = None, {}, (), frozenset()
         self.rate = Rate(coordinator, self.options.rate_bytes)
         self.questions, self.answers = Questions(self), Answers(self)
-        self.tenures = Tenures(self)
+        self.tenures, self.transfers = Tenures(self), Transfers(self)
         self.saved_epoch = 0                    # of the topology document that is on the disk
         self.runs_commands = lambda partition: False
         self.settles_centre = lambda partition, since: False
@@ -228,6 +229,7 @@ class Repairer:
             self.look_for_returned(now_ms)
             self.look_at_gaps(now_ms)
             self.tenures.tick(now_ms)
+            self.transfers.tick(now_ms)
             self.schedule(now_ms)
 
     def begin_to_repair(self):

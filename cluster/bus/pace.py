@@ -9,6 +9,8 @@ A record is up to RECORD_BYTES of key and value. What a message has beyond BULK_
 values, which are copied and not looked at one by one: it counts by BULK_RECORD_BYTES.
 """
 
+import math
+
 FULL, LEAST = 30_000.0, 1000.0     # records a second: what an idle node can do, and what is always done
 SHARE = 0.04                       # of the requests besides, when nothing is left
 BUSY = 0.5                         # of the time; with more of it whoever asks waits in a queue
@@ -60,9 +62,10 @@ class Pace:
             factor = MORE if busy_share < BUSY and is_wanted else LESS
             self.rate = min(FULL, max(self.rate * factor, SHARE * self.load + LEAST))
 
-    def spend(self, records):
-        """Milliseconds until these are paid for; 0: now."""
-        self.tokens -= records
+    def spend(self, records, patience_ms=math.inf):
+        """Milliseconds until these are paid for; 0: now. The caller waits for `patience_ms` at the most. What
+        it does not wait for is not owed either, or the debt would grow until nobody else gets a turn."""
+        self.tokens = max(self.tokens - records, min(self.tokens, -self.rate * patience_ms / 1000))
         return 0.0 if self.tokens >= 0 or not self.rate else -self.tokens * 1000 / self.rate
 
 

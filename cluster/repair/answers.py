@@ -45,6 +45,7 @@ from cluster.repair.format import (
 from cluster.repair.merkle import Gather
 
 PARCEL_BYTES = 64 << 10
+SOURCE_SHARE = 1 / 8       # of a parcel's cost beside clients: a thread packs it, and a copy is missing
 FOUND_MAX = 1 << 16        # records that are looked at for one question
 IS_REFILLED = "is being refilled"
 NO_MEMBER = "does not know this node as a member"
@@ -142,7 +143,7 @@ class Answers:
         is_offered = question.message.status == PARTING       # who leaves needs nothing
         gather = Gather(ranges, question.part.line_hlc, known=digests, holds_back=not full,
                         parcel_bytes_max=0 if is_offered else PARCEL_BYTES, digests_max=FOUND_MAX,
-                        since_hlc=since_hlc)
+                        since_hlc=since_hlc, young_hlc=self.repairer.settled_hlc())
         self.repairer.env.walk(gather, lambda _: self.gathered(question, gather))
 
     def gathered(self, question, gather):
@@ -212,7 +213,8 @@ class Question:
         if self.message.step in (FETCH, LINES):        # commands depend on it
             self.repairer.reply(self.link, frame)
         else:
-            self.repairer.rate.spend(len(frame), lambda: self.repairer.reply(self.link, frame))
+            self.repairer.rate.spend(len(frame), lambda: self.repairer.reply(self.link, frame),
+                                     SOURCE_SHARE if self.message.status == REFILLING else 1.0)
 
     def refuse(self, sentence):
         self.answer(REFUSED, sentence.encode())

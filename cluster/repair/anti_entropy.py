@@ -55,7 +55,6 @@ ASKED_RETRY_MS = 1000      # the same, while an operator waits ...
 ASKED_TRIES = 10           # ... for so many rounds: a replica may be back in a moment
 COMING_RETRY_MS = 200      # of a partition on its way here: the other side hears of that in a moment
 SOURCE_TRIES = 8           # with one group of sources, then with the next
-REFILL_SHARE = 1 / 4       # of its cost beside clients: who sends it has paid, and a copy is missing
 RETURN_MS = 2_000          # within which partitions of a member that came back are looked at
 FIRST_MS = 10_000          # after the start; scans of everything should not meet the clients' rush
 SPREAD_MS = 60_000
@@ -418,7 +417,7 @@ class Repairer:
     def absorb(self, part, parcel, before_hlc, trusted, then):
         """Store a parcel's records as the rate permits; `then` as Absorption has it."""
         self.rate.spend(len(parcel), Absorption(self, part, parcel, before_hlc, trusted, then).go_on,
-                        REFILL_SHARE if part.refilling else 1.0)
+                        part.share)
 
     def check_past(self, *timestamps):
         """Raise BadRepair for a watermark that is yet to come: who followed it would refuse all writes."""

@@ -23,9 +23,13 @@ All items of a large collection lie in one leaf, which differs whenever a write 
 session leaves out the items below the line, which only a damaged store can lack. It compares these as well if
 the others were equal, and now and then by chance.
 
-A leaf that one side lacks is not compared but sent. An exchange is cut at DIGESTS_MAX digests and
-PARCEL_BYTES of records; ranges that were cut on the other side are gone over once more at the end if
-this side had something there, since what the other lacks is known only of whole ranges.
+A leaf that one side lacks is not compared but sent. An exchange is cut at a window of digests (windows.py)
+and at a parcel of records. What the other side lacks is known only of whole ranges, so those that it has cut
+are gone over again if this side had something there. In the last pass it pushes what it has there instead.
+
+**Writes do not prolong a session.** The other side sends whatever the digests lack, and so all that was
+written since they were taken. Therefore they leave at once, and the rate is waited for afterwards. And a push
+has only the keys that the digests named.
 """
 
 from cluster.errors import StoreError
@@ -33,13 +37,12 @@ from cluster.repair.absorption import burials
 from cluster.repair.format import (
     ALL,
     DIFFERENT,
-    DIGESTS_MAX,
+    ENDLESS,
     EXCHANGE,
     FULL,
     HELD,
     LEAVES,
     PUSH,
-    RANGES_MAX,
     ROOT,
     SLOTS_MAX,
     SOME,
@@ -53,27 +56,31 @@ from cluster.repair.format import (
     encode_slots,
     split_ranges,
 )
-from cluster.repair.merkle import LEAVES_OF_SLOT, Gather, leaf_start
+from cluster.repair.merkle import LEAVES_OF_SLOT, Gather
+from cluster.repair.windows import Forecast, Windows
 
 PARCEL_BYTES = 64 << 10
 FEW = 8                    # digests in a range, on average: listing them twice costs less than a record
 RESTARTS_MAX = 3
-PASSES_MAX = 4
+PUSHES_MANY = 8            # of one window; each of them sorts its digests anew
 THOROUGH_SHARE = 1 / 16    # of the routine sessions
 
 
 class Session:
-    """`then(session)` is called once, at the end; `error` says what went wrong, None: nothing."""
+    """`then(session)` is called once, at the end; `error` says what went wrong, None: nothing.
 
-    def __init__(self, repairer, part, member, before_hlc, then):
+    A session that `only_copies` promises nothing about what the other side has afterwards."""
+
+    def __init__(self, repairer, part, member, before_hlc, then, only_copies=False):
         self.repairer, self.part, self.member = repairer, part, member
-        self.before_hlc, self.then = before_hlc, then
+        self.before_hlc, self.then, self.only_copies = before_hlc, then, only_copies
         self.error, self.ended = None, False
-        self.restarts = self.passes = self.changed = 0
+        self.restarts = self.changed = 0
         self.records_in = self.records_out = self.disbelieved = 0
         self.their_verified = self.their_limit = 0
-        self.todo, self.owed, self.sent = [], [], []
-        self.since_hlc = 0
+        self.began_hlc = repairer.clock.now_ms << 16
+        self.since_hlc = 0                 # older items are left out ...
+        self.owed_hlc = ENDLESS            # ... and in later passes those older than this, too
         self.has_met_full_disk = False     # it goes on for the sake of the deletes, but proves nothing
 
     def start(self):
@@ -86,6 +93,7 @@ class Session:
             self.ended, self.error = True, error
             if error is None:
                 self.part.differing = 0
+                self.repairer.transfers.finish(self.part, self.member)
             self.then(self)
 
     def ask(self, step, content, then):
@@ -148,9 +156,8 @@ class Session:
     def next_slots(self):
         if not self.slots:
             self.part.differing = sum([count for _, count in self.leaves])
-            self.todo = runs(sorted(self.leaves))
-            self.since_hlc = self.part.line_hlc if self.is_routine() else 0
-            self.next_ranges()
+            self.leaves.sort()
+            self.begin_passes(self.part.line_hlc if self.is_routine() else 0)
             return
         self.asked, self.slots = self.slots[:SLOTS_MAX], self.slots[SLOTS_MAX:]
         self.ask(LEAVES, encode_slots(self.asked), self.leaves_came)
@@ -167,49 +174,72 @@ class Session:
 
     # -- making it go away --------------------------------------------------------------------
 
-    def next_ranges(self):
-        if not self.todo:
-            self.todo, self.owed = self.owed, []
-            self.passes += 1
-            if not self.todo and self.since_hlc and not self.records_in + self.records_out:
-                self.todo, self.since_hlc, self.passes = runs(sorted(self.leaves)), 0, 0
-            if not self.todo:
-                self.end()
-                return
-            if self.passes > PASSES_MAX:
-                self.end("the partition changes too fast")
-                return
-        batch, self.todo = self.todo[:RANGES_MAX], self.todo[RANGES_MAX:]
-        gather = Gather(batch, self.part.line_hlc, digests_max=DIGESTS_MAX, since_hlc=self.since_hlc)
-        self.repairer.env.walk(gather, self.gathered)
+    def begin_passes(self, since_hlc):
+        self.windows, self.since_hlc = Windows(self.leaves), since_hlc
+        self.incoming, self.outgoing = Forecast(self.leaves), Forecast(self.leaves)
+        self.next_window()
+
+    def next_window(self):
+        ranges = self.windows.take()
+        if ranges:
+            self.window_since_hlc = max(self.since_hlc, self.owed_hlc if self.windows.pass_number else 0)
+            gather = Gather(ranges, self.part.line_hlc, digests_max=self.windows.size,
+                            since_hlc=self.window_since_hlc)
+            self.repairer.env.walk(gather, self.gathered)
+        elif self.since_hlc and not self.records_in + self.records_out:
+            self.begin_passes(0)
+        else:
+            self.end()
 
     def gathered(self, gather):
         if gather.error is not None:
             self.end(str(gather.error))
             return
-        self.sent = gather.ranges
-        if gather.stopped_at is not None:
-            self.sent, rest = split_ranges(gather.ranges, gather.stopped_at)
-            self.todo = rest + self.todo
-        self.had_some = len(gather.digests) > 0
-        full = self.passes > 0 or len(gather.digests) > 8 * FEW * len(self.sent)
-        self.ask(EXCHANGE, encode_exchange(full, self.sent, gather.digests, self.since_hlc),
-                 self.records_came)
+        self.digests, self.oldest_hlc, self.pushes = gather.digests, gather.oldest_hlc, 0
+        self.is_cut = gather.stopped_at is not None
+        self.sent = self.windows.cut(gather.ranges, gather.stopped_at) if self.is_cut else gather.ranges
+        if self.is_cut and self.oldest_hlc >= self.began_hlc and self.windows.defer(self.sent):
+            self.windows.widen()
+            self.next_window()
+        elif self.part.parting and not self.digests:
+            self.next_window()             # it has nothing to offer there
+        else:
+            self.is_full = (self.windows.pass_number > 0 or self.part.refilling
+                            or len(self.digests) > 8 * FEW * len(self.sent))
+            self.ask(EXCHANGE, encode_exchange(self.is_full, self.sent, self.digests, self.window_since_hlc),
+                     self.records_came)
 
     def records_came(self, message):
-        self.everything = message.status == ALL
-        self.wanted = b""
         if message.status == STOPPED:
             stop, parcel = decode_stopped(message.content, self.sent)
-            done, rest = split_ranges(self.sent, stop)
-            self.todo = rest + self.todo
-            if self.had_some:
-                self.owed += done
+            self.sent = self.windows.cut(self.sent, stop)
+            self.wanted = self.digests if self.windows.is_last_pass else b""
+            self.windows.narrow()
         else:
-            self.wanted, parcel = decode_records(message.content)
-            if message.status == HELD:
-                self.owed += self.sent
+            wanted, parcel = decode_records(message.content)
+            self.wanted = self.digests if message.status == ALL else wanted
+            if self.is_cut:
+                self.windows.widen()
+        if message.status in (STOPPED, HELD) and self.needs_another_pass():
+            self.windows.owed += self.sent
+            # Unless some of their records were held back, all that is open is whether they have this side's.
+            self.owed_hlc = min(self.owed_hlc, self.oldest_hlc if self.is_full else 0)
+        self.report(self.incoming, len(parcel), self.sent[-1][1], self.part.me)
         self.repairer.absorb(self.part, parcel, self.before_hlc, self.trusted, self.absorbed)
+
+    def needs_another_pass(self):
+        """Of a window that was not answered in full. What lies below the line may have to be buried."""
+        if not self.digests or self.windows.is_last_pass:
+            return False
+        return not (self.only_copies and self.is_full) or self.oldest_hlc < self.part.line_hlc
+
+    def report(self, forecast, count, key, target):
+        transfers = self.repairer.transfers
+        if count:
+            transfers.advance(self.part.partition, count, target)
+        left_bytes = forecast.left_bytes(count, key)
+        if count and left_bytes is not None:
+            transfers.expect(self.part.partition, left_bytes, target)
 
     def absorbed(self, error, taken):
         self.records_in += taken.records
@@ -222,11 +252,11 @@ class Session:
             self.push(self.sent)
 
     def push(self, ranges):
-        if not self.wanted and not self.everything:
-            self.next_ranges()
+        if not self.wanted:
+            self.next_window()
             return
         gather = Gather(ranges, self.part.line_hlc, known=self.wanted, wants_known=True,
-                        wants_all=self.everything, parcel_bytes_max=PARCEL_BYTES, since_hlc=self.since_hlc)
+                        parcel_bytes_max=PARCEL_BYTES, since_hlc=self.window_since_hlc)
         self.repairer.env.walk(gather, self.packed)
 
     def packed(self, gather):
@@ -237,7 +267,11 @@ class Session:
         if gather.stopped_at is not None:
             _, rest = split_ranges(gather.ranges, gather.stopped_at)
         self.records_out += gather.packed
+        self.pushes += 1
+        if self.pushes == PUSHES_MANY:
+            self.windows.narrow()
         parcel = gather.parcel
+        self.report(self.outgoing, len(parcel), gather.stopped_at or gather.ranges[-1][1], self.member)
         if parcel:
             self.ask(PUSH, parcel, lambda message: self.push_came(rest, message))
         else:
@@ -266,18 +300,4 @@ class Session:
         if rest:
             self.push(rest)
         else:
-            self.next_ranges()
-
-
-def runs(leaves):
-    """Ranges of stored keys; leaves in a row are one. `leaves`: ascending (first, how many)."""
-    ranges, first, last = [], None, None
-    for leaf, count in leaves:
-        if first is None or leaf != last + 1:
-            if first is not None:
-                ranges.append((leaf_start(first), leaf_start(last + 1)))
-            first = leaf
-        last = leaf + count - 1
-    if first is not None:
-        ranges.append((leaf_start(first), leaf_start(last + 1)))
-    return ranges
+            self.next_window()

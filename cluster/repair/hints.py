@@ -32,6 +32,7 @@ from collections import Counter, deque
 from cluster.bus.pace import records_in
 from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys import (
+    DATABASE_AT,
     HINT_PREFIX_BYTES,
     HINTS_FIRST,
     KEY_BYTES_MAX,
@@ -42,6 +43,7 @@ from cluster.placement.keys import (
 )
 from cluster.quorum.levels import ALL, QUORUM
 from cluster.quorum.plan import Plan
+from cluster.repair.transfers import HINTS, Report, Throughput
 from cluster.requests.request import Sink
 from cluster.storage.replica import COLD
 from cluster.versions.state import DamagedState
@@ -63,11 +65,12 @@ class Tally:
     """What is kept for one target; exact for what came since the start, else as counted then."""
 
     __slots__ = ("count", "bytes", "oldest_hlc", "newest_hlc", "replayed", "dropped", "partitions",
-                 "dropped_hlcs", "loading")
+                 "databases", "dropped_hlcs", "loading")
 
     def __init__(self):
         self.count = self.bytes = self.oldest_hlc = self.newest_hlc = self.replayed = self.dropped = 0
         self.partitions = Counter()        # `count` by partition
+        self.databases = Counter()         # and by physical database, of which items have their own
         self.dropped_hlcs = {}             # partition -> when a write was last left without a hint
         self.loading = 0                   # writes that wait for the disk before they are kept
 
@@ -133,6 +136,7 @@ class Hints:
         hlcs, keys = [version.newest_hlc for version in versions], [version.key for version in versions]
         tally.date(min(hlcs))
         tally.date(max(hlcs))
+        tally.databases.update([key[DATABASE_AT] for key in keys])
         partition = self.partition_of(min(keys))
         if partition == self.partition_of(max(keys)):
             tally.partitions[partition] += len(keys)
@@ -198,6 +202,7 @@ class Hints:
                     tally.bytes += version.size - HINT_PREFIX_BYTES
                     tally.date(version.newest_hlc)
                     tally.partitions[self.partition_of(version.key[HINT_PREFIX_BYTES:])] += 1
+                    tally.databases[version.key[HINT_PREFIX_BYTES + DATABASE_AT]] += 1
             self.counting = following
 
     def is_empty(self):
@@ -223,6 +228,13 @@ class Hints:
                 for target, tally in enumerate(self.tallies)
                 if tally.count or tally.replayed or tally.dropped]
 
+    def reports(self) -> list[Report]:
+        """Return how far each replay is."""
+        return [replay.throughput.report(target, HINTS, len(self.tallies[target].partitions),
+                                         self.tallies[target].bytes, self.env.monotonic_ms)
+                for target, replay in sorted(self.replays.items())
+                if self.tallies[target].count and target not in self.gone]
+
     def rate_of(self, target):
         replay = self.replays.get(target)
         return replay.rate if replay is not None else 0.0
@@ -238,6 +250,7 @@ class Replay:
         self.failed, self.overtaken = False, False     # overtaken: some stay, or were kept meanwhile
         self.first_ms = self.began_ms = self.env.monotonic_ms
         self.wait_ms, self.done, self.batches = 0.0, 0, []
+        self.throughput = Throughput(self.first_ms)
         coordinator = hints.coordinator
         self.is_far = coordinator.roster.dcs[target] != coordinator.roster.dcs[coordinator.roster.me]
         self.way_ms = float("inf") if self.is_far else 0       # of what a batch takes, the way there and back
@@ -331,7 +344,7 @@ class Replay:
         coordinator, (plan, versions) = self.hints.coordinator, self.batches.pop()
         self.began_ms = self.env.monotonic_ms
         self.wait_ms = coordinator.pace.spend(HINT_RECORDS * len(versions) + records_in(
-            sum([len(version.value) for version in versions])))
+            sum([len(version.value) for version in versions])), REST_MS_MAX)
         coordinator.write_to(plan, [as_written(version) for version in versions], TIMEOUT_MS,
                              HandedOver(self, versions), ALL if plan.partition == SOME else QUORUM)
 
@@ -362,6 +375,8 @@ class Replay:
             return
         size = sum([version.size - HINT_PREFIX_BYTES for version in versions])
         self.done += len(versions)
+        self.throughput.add(size, self.env.monotonic_ms)
+        tally.databases -= Counter([version.key[HINT_PREFIX_BYTES + DATABASE_AT] for version in versions])
         tally.partitions -= Counter([self.hints.partition_of(version.key[HINT_PREFIX_BYTES:])
                                      for version in versions])
         tally.count, tally.bytes = max(0, tally.count - len(versions)), max(0, tally.bytes - size)
@@ -373,6 +388,7 @@ class Replay:
         elif not self.failed:
             tally.count = tally.bytes = tally.oldest_hlc = 0
             tally.partitions.clear()
+            tally.databases.clear()
         self.hints.ended(self.target)
 
 

@@ -34,6 +34,8 @@ cdef class Gather(Walk):
     cdef Py_ssize_t known_count
     cdef bint wants_known, wants_all, holds_back, packs
     cdef size_t parcel_bytes_max, digests_max
+    cdef size_t weight             # of the parcel: its bytes, with young records counted as less
+    cdef uint64_t young_hlc
     cdef Buffer found, parcel_buffer
-    cdef readonly uint64_t packed, held
+    cdef readonly uint64_t packed, held, oldest_hlc
     cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil

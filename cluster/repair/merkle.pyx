@@ -32,12 +32,15 @@ Sources: DeCandia et al., "Dynamo", 2007, section 4.7; Riak's hashtree (digests 
 from cluster.versions.digest cimport KEY_BITS, Digested, digest_row
 from cluster.versions.fields cimport fold
 from cluster.versions.parcels cimport pack, reserve
+from cluster.versions.row cimport newest_in
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdlib cimport calloc, free, malloc, qsort
 from libc.string cimport memcpy, memset
 
 cdef uint64_t NEVER = ~<uint64_t>0
 cdef uint64_t ALL_LEAVES = ~<uint64_t>0
+cdef enum:
+    YOUNG_BYTES = 16           # what a young record weighs in a parcel, and one byte more for each so many
 
 LEAVES_OF_SLOT = LEAVES
 GAP_LEAVES = 4                 # clean leaves with records that a walk rather reads than seeks over
@@ -306,12 +309,16 @@ cdef class Gather(Walk):
     holds_back         do not pack a record of whose key a version seems to be known: that one is asked for,
                        and shows which is the newer; `held` counts them
     parcel_bytes_max   the walk ends behind the record that reaches it; 0: nothing is packed
+    young_hlc          records from then on weigh little against that limit. The other side has most of them
+                       by now, and a parcel that ended among them would never get past the end of a busy queue
     digests_max        the walk ends after so many; `stopped_at` is where it would go on, else None
+
+    A walk with `oldest_hlc` as its `since_hlc` sees all of these records, or what has replaced them.
     """
 
     def __cinit__(self, ranges, uint64_t line_hlc, *, known=b"", bint wants_known=False,
                   bint wants_all=False, bint holds_back=False, parcel_bytes_max=0,
-                  digests_max=1 << 20, uint64_t since_hlc=0):
+                  digests_max=1 << 20, uint64_t since_hlc=0, uint64_t young_hlc=NEVER):
         cdef bytes text = known
         cdef Py_ssize_t i
         self.ranges, self.line_hlc, self.since_hlc, self.sees_items = ranges, line_hlc, since_hlc, True
@@ -319,7 +326,7 @@ cdef class Gather(Walk):
         self.packs = parcel_bytes_max > 0
         self.parcel_bytes_max, self.digests_max = parcel_bytes_max, digests_max
         self.known_count = PyBytes_GET_SIZE(text) // 8
-        self.holds_back = holds_back
+        self.holds_back, self.young_hlc, self.oldest_hlc = holds_back, young_hlc, NEVER
         self.known = <uint64_t*>malloc(self.known_count * 8 + 8)
         self.known_keys = <uint64_t*>malloc(self.known_count * 8 + 8)
         if self.known == NULL or self.known_keys == NULL:
@@ -339,10 +346,12 @@ cdef class Gather(Walk):
 
     cdef int take(self, const char* key, uint32_t key_bytes, const Row* row) except -1 nogil:
         cdef Digested it
+        cdef size_t size = self.parcel_buffer.used
         digest_row(key, key_bytes, row, self.line_hlc, &it)
         if it.ripe_hlc < self.line_hlc:
             return 1
         append(&self.found, it.digest)
+        self.oldest_hlc = min(self.oldest_hlc, row.hlc)
         if self.packs and (self.wants_all or (
                 is_among(self.known_keys, self.known_count, it.digest & KEY_BITS) if self.wants_known
                 else not is_among(self.known, self.known_count, it.digest))):
@@ -351,8 +360,9 @@ cdef class Gather(Walk):
             else:
                 pack(&self.parcel_buffer, key, key_bytes, row)
                 self.packed += 1
-        if (self.parcel_buffer.used >= self.parcel_bytes_max and self.packs) or (
-                self.found.used >= self.digests_max * 8):
+                size = self.parcel_buffer.used - size
+                self.weight += size if newest_in(row) < self.young_hlc else YOUNG_BYTES + size // YOUNG_BYTES
+        if (self.weight >= self.parcel_bytes_max and self.packs) or self.found.used >= self.digests_max * 8:
             return 0
         return 1
 

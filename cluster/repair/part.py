@@ -4,6 +4,8 @@ from cluster.placement.assignment import FILLING
 from cluster.placement.partitions import slots_of
 from cluster.repair.merkle import LEAVES_OF_SLOT, Tree, leaf_start
 
+REFILL_SHARE = 1 / 4       # of its cost beside clients: a copy is missing
+
 
 class Part:
     """`marks` are the node's Watermarks; `where` the Assignment, `me` this node's number; `others` the
@@ -23,6 +25,7 @@ class Part:
         self.next_gap_ms = 0           # before then no round is begun for the sake of readers
         self.asked = self.refilling    # for: by an operator, or because its data was lost
         self.tries = 0                 # rounds since it was asked for, all in vain
+        self.timeouts = 0              # since the last round that succeeded: the other's scan was too long
         self.round = None
         self.closed = False            # nothing comes in: a drop is under way, or the tenure is not stored
         self.source = 0                # which group of sources is next
@@ -66,6 +69,11 @@ class Part:
     @property
     def refilling(self):
         return not self.parting and self.marks.is_refilling(self.partition)
+
+    @property
+    def share(self) -> float:
+        """How much of this node's work for the partition counts beside clients."""
+        return REFILL_SHARE if self.refilling else 1.0
 
     @property
     def state(self):

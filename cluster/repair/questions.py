@@ -3,9 +3,10 @@
 Every question has a token: an answer that is late, or comes from a peer that restarted, finds nobody.
 """
 
-from cluster.repair.format import FETCH, PARTING, QUESTION, REFILLING, BadRepair
+from cluster.repair.format import EXCHANGE, FETCH, PARTING, QUESTION, REFILLING, ROOT, BadRepair
 
 ANSWER_MS = 60_000         # the other side may have to scan the partition first
+DOUBLINGS_MAX = 5          # of that time, where the scan has taken longer
 
 
 class Questions:
@@ -17,19 +18,25 @@ class Questions:
         self.next_token = self.env.random.getrandbits(62)
 
     def ask(self, member, part, step, content, then):
-        """`then(message or None, error or None)`, once."""
+        """`then(message or None, error or None)`, once. A question that describes this replica is not held
+        back, since each write makes it less true. Its session waits for the rate at its next step."""
         status = PARTING if part.parting else REFILLING if part.refilling else 0
-        token, frame = self.register(member, part.partition, step, status, content, then)
-        self.repairer.rate.spend(len(frame), lambda: self.send(token, member, frame))
+        token, frame = self.register(member, part.partition, step, status, content, then,
+                                     self.answer_ms << min(part.timeouts, DOUBLINGS_MAX))
+        if step in (ROOT, EXCHANGE):
+            self.repairer.rate.charge(len(frame), part.share)
+            self.send(token, member, frame)
+        else:
+            self.repairer.rate.spend(len(frame), lambda: self.send(token, member, frame), part.share)
 
     def ask_at_once(self, member, partition, step, content, then):
         """Ask for a command that waits, and therefore not at the pace of repair."""
-        token, frame = self.register(member, partition, step, 0, content, then)
+        token, frame = self.register(member, partition, step, 0, content, then, self.answer_ms)
         self.send(token, member, frame)
 
-    def register(self, member, partition, step, status, content, then):
+    def register(self, member, partition, step, status, content, then, answer_ms):
         self.next_token += 1
-        self.open[self.next_token] = (self.env.monotonic_ms + self.answer_ms, member, step, partition, then)
+        self.open[self.next_token] = (self.env.monotonic_ms + answer_ms, member, step, partition, then)
         token = self.next_token
         return token, self.repairer.frame(QUESTION, partition, token, step, status, content)
 
@@ -48,10 +55,13 @@ class Questions:
 
     def give_up(self, now_ms):
         """Tell those who have waited for too long, or for somebody who is gone."""
-        for token, (due_ms, member, *_) in list(self.open.items()):
+        for token, (due_ms, member, step, partition, _) in list(self.open.items()):
             if not self.repairer.coordinator.roster.is_alive(member):
                 self.fail(token, "cannot be reached any more")
             elif now_ms >= due_ms:
+                part = self.repairer.parts.get(partition)
+                if due_ms and step == ROOT and part is not None:
+                    part.timeouts += 1
                 self.fail(token, "does not answer")
 
     def answered(self, member, token, message):

@@ -27,14 +27,19 @@ class Rate:
 
     def spend(self, count, then, share=1.0):
         """`then()` now, or when so many bytes are paid for. Beside clients a `share` of them counts."""
-        wait_ms = self.coordinator.pace.spend(share * (MESSAGE_RECORDS + records_in(count)))
-        if self.bytes_a_second:
-            self.tokens -= count
-            wait_ms = max(wait_ms, -self.tokens * 1000 / self.bytes_a_second)
+        wait_ms = self.charge(count, share)
         if wait_ms <= 0:
             then()
         else:
             self.call_later(min(WAIT_MS_MAX, wait_ms), then)
+
+    def charge(self, count: int, share: float = 1.0) -> float:
+        """Count bytes that go at once. Return the milliseconds for which whoever spends next has to wait."""
+        wait_ms = self.coordinator.pace.spend(share * (MESSAGE_RECORDS + records_in(count)), WAIT_MS_MAX)
+        if self.bytes_a_second:
+            self.tokens -= count
+            wait_ms = max(wait_ms, -self.tokens * 1000 / self.bytes_a_second)
+        return wait_ms
 
     def call_later(self, delay_ms, action):
         self.order += 1

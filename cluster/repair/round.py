@@ -11,22 +11,28 @@ is *verified* up to there, if every replica took part.
 Something old may also come by a read repair, a hint or another session. The round would then find no
 difference where it came from, so it meets all replicas again.
 
+Once this node has met each replica, it has all that they had at the start, and one more session with each
+completes the proof. A hot key with an old sibling looks like old news every time, so the round goes back only
+a few times.
+
 What is younger is exchanged as well. If an operator waits, whoever was met before that was learnt is met once
 more; otherwise the next round will do, since most of it are writes under way.
 
-The round of a node that lost its data, or gets a partition, ends when it has met its sources (Part.sources):
-then it is *refilled*. Whoever starts a round, it is the same; usually it is the first replica that lives
-(anti_entropy.py).
+A node that lost its data, or gets a partition, is *refilled* as soon as it has met each of its sources
+(Part.sources) once. Its round goes on only if it can prove something. Whoever starts a round, it is the same;
+usually it is the first replica that lives (anti_entropy.py).
 
 A record from the future stays where it is (Replica), so its partition is not verified: nobody can say what
 older versions it holds.
 """
 
+from collections import Counter
+
 from cluster.errors import StoreError
 from cluster.repair.exchange import Session
 from cluster.repair.format import ENDLESS, MARK, encode_mark
 
-SESSIONS_MAX = 6           # with each replica on average, in one round
+MEETINGS_MAX = 3           # with one replica, for the sake of what is old
 SWEEPS = 2                 # for what is young
 OTHER_REPLICAS = "its replicas are other ones now"
 FROM_THE_FUTURE = ("records stay on one replica, as they are stamped in the future: `resp-kv clock` "
@@ -44,11 +50,12 @@ class Round:
         self.unmet = list(members)         # not met since something old was learnt from another
         self.again = []                    # not met since something young was
         self.asked = part.asked
-        self.sweeps = SWEEPS if part.asked else 0
+        self.sweeps = SWEEPS if part.asked and not part.refilling else 0
+        self.is_refill, self.can_prove = part.refilling, set(members) == set(part.others)
         self.failed = {}
         self.verified_hlcs = {}
         self.limit = ENDLESS
-        self.sessions_left = SESSIONS_MAX * max(1, len(self.members))
+        self.meetings = Counter()
         self.disbelieved = 0               # records from the future
         self.error = None
 
@@ -75,11 +82,10 @@ class Round:
         if not self.unmet:
             self.conclude()
             return
-        if self.sessions_left == 0:
-            self.end("the replicas change faster than they can be compared")
-            return
-        self.sessions_left -= 1
-        Session(self.repairer, self.part, self.unmet.pop(0), self.before_hlc, self.met).start()
+        member = self.unmet.pop(0)
+        self.meetings[member] += 1
+        Session(self.repairer, self.part, member, self.before_hlc, self.met,
+                only_copies=self.part.comes and self.is_refill and not self.can_prove).start()
 
     def met(self, session):
         member = session.member
@@ -91,31 +97,46 @@ class Round:
             self.verified_hlcs[member] = session.their_verified
             self.limit = min(self.limit, session.their_limit)
         others = [other for other in self.members if other != member and other not in self.failed]
-        if session.changed:
-            self.unmet += [other for other in others if other not in self.unmet]
+        if session.changed and (self.can_prove or not self.is_refill):
+            self.meet_again(others)
         elif session.records_in:
             self.again += [other for other in others if other not in self.again]
+        has_met_all = len(self.verified_hlcs) == len(self.members) and not self.failed and not self.missing
+        if self.is_refill and self.unmet and has_met_all and self.is_of_now() and not self.note_refilled():
+            return
         self.next_member()
+
+    def meet_again(self, members):
+        self.unmet += [member for member in members
+                       if member not in self.unmet and self.meetings[member] < MEETINGS_MAX]
+
+    def note_refilled(self):
+        """Return False if the store refuses that, which ends the round."""
+        self.is_refill = False
+        try:
+            if self.part.refilling:
+                self.repairer.marks.refilled(self.part.partition, min(self.verified_hlcs.values(), default=0))
+        except StoreError as error:
+            self.end(str(error))
+            return False
+        return True
 
     def conclude(self):
         part, repairer = self.part, self.repairer
         if self.failed or self.missing or not self.is_of_now():
             self.end(self.complaint())
             return
-        try:
-            if part.refilling:
-                repairer.marks.refilled(part.partition, min(self.verified_hlcs.values(), default=0))
-        except StoreError as error:
-            self.end(str(error))
+        if not self.note_refilled():
             return
-        if set(self.members) != set(part.others):
+        if not self.can_prove:
             self.end(None)                 # enough to be refilled, not to prove anything
             return
         if self.disbelieved:
             self.end(FROM_THE_FUTURE)
             return
         if len(self.members) > 1 and part.partition in repairer.replica.old_arrivals:
-            self.unmet = list(self.members)
+            self.meet_again(self.members)
+        if self.unmet:
             self.start()
             return
         self.before_hlc = min(self.before_hlc, self.limit)
@@ -154,4 +175,6 @@ class Round:
 
     def end(self, error):
         self.error = error
+        if error is None:
+            self.part.timeouts = 0
         self.then(self)

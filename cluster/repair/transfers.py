@@ -2,7 +2,7 @@
 
 Whatever copies a partition, as tables or as records, tells two things: how many bytes it still expects, as
 often as its estimate changes, and how many have arrived. Nothing has to be ended. A partition counts while it
-is refilled here or has a round, and for a moment after its last bytes.
+is refilled here or has a round, or while bytes are expected and keep coming.
 
 All partitions on their way to one replica form a *batch*, whose sums operators see. A partition whose size
 is not known yet is taken to be as large as the median of the others, since one whole database may be
@@ -26,7 +26,7 @@ CATCH_UP_BYTES_MIN = 4 << 20   # any round under writes exchanges a little, whic
 
 
 class Report(NamedTuple):
-    """One batch. `target` is a member's number. `total_bytes` and `seconds_left` are estimates, or UNKNOWN."""
+    """One batch. `target` is a member's number. The total and the time are estimates, or UNKNOWN."""
 
     target: int
     reason: str
@@ -69,8 +69,9 @@ class Throughput:
 
 
 class Batch(Throughput):
-    def __init__(self, now_ms: float) -> None:
+    def __init__(self, now_ms: float, is_catch_up: bool) -> None:
         super().__init__(now_ms)
+        self.is_catch_up = is_catch_up
         self.transfers: dict[int, Transfer] = {}           # by partition, the finished ones too
         self.heard_ms = now_ms
 
@@ -112,10 +113,16 @@ class Transfers:
         if transfer.left_bytes is not None:
             transfer.left_bytes = max(0, transfer.left_bytes - count)
 
+    def finish(self, part: Any, member: int) -> None:
+        """Note that a session has left nothing to copy in either direction, be the partition empty."""
+        for target in self.me, member:
+            if target in self.batches or (target == self.me and part.refilling):
+                self.expect(part.partition, 0, target)
+
     def batch(self, target: int | None) -> Batch:
         member = self.me if target is None else target
         if member not in self.batches:
-            self.batches[member] = Batch(self.env.monotonic_ms)
+            self.batches[member] = Batch(self.env.monotonic_ms, self.reason(member) == CATCH_UP)
         return self.batches[member]
 
     def transfer(self, partition: int, batch: Batch) -> Transfer:
@@ -129,7 +136,8 @@ class Transfers:
 
     def tick(self, now_ms: float) -> None:
         for target, batch in list(self.batches.items()):
-            if now_ms >= batch.heard_ms + LINGER_MS and not self.pending(target, batch):
+            if batch.is_catch_up != (self.reason(target) == CATCH_UP) or (
+                    now_ms >= batch.heard_ms + LINGER_MS and not self.pending(target, batch)):
                 del self.batches[target]
 
     # -- for operators ------------------------------------------------------------------------
@@ -137,28 +145,33 @@ class Transfers:
     def reports(self) -> list[Report]:
         """Return what is being copied now, by target."""
         now_ms, found = self.env.monotonic_ms, []
-        for target, batch in sorted(({self.me: Batch(now_ms)} | self.batches).items()):
+        self.tick(now_ms)
+        for target, batch in sorted(({self.me: Batch(now_ms, False)} | self.batches).items()):
             pending, reason = self.pending(target, batch), self.reason(target)
             report = batch.report(target, reason, len(pending), batch.left_bytes(pending), now_ms)
             if pending and (
                     reason != CATCH_UP or max(report.done_bytes, report.total_bytes) >= CATCH_UP_BYTES_MIN):
                 found.append(report)
-        return found
+        hints = self.repairer.coordinator.hints
+        return found if hints is None else [*found, *hints.reports()]
 
     def reason(self, target: int) -> str:
-        refilling = [part for part in self.repairer.parts.values() if part.refilling]
-        if target != self.me or not (refilling or self.planned):
+        if target != self.me or not (self.planned or self.refilling()):
             return CATCH_UP
-        return MOVE if all(part.comes for part in refilling) else REFILL
+        return MOVE if all(part.comes for part in self.refilling()) else REFILL
+
+    def refilling(self) -> list[Any]:
+        return [part for part in self.repairer.parts.values() if part.refilling]
 
     def pending(self, target: int, batch: Batch) -> set[int]:
         """Return the partitions that a target is receiving, or will receive next."""
         parts, now_ms = self.repairer.parts, self.env.monotonic_ms
         if self.reason(target) != CATCH_UP:
-            return {*self.planned, *[partition for partition, part in parts.items() if part.refilling]}
+            return {*self.planned, *[part.partition for part in self.refilling()]}
         running = {partition for partition, transfer in batch.transfers.items()
                    if partition in parts and transfer.left_bytes != 0 and (
-                       parts[partition].round is not None or now_ms < transfer.heard_ms + LINGER_MS)}
+                       parts[partition].round is not None
+                       or (transfer.left_bytes and now_ms < transfer.heard_ms + LINGER_MS))}
         return running | {partition for partition, part in parts.items()
                           if partition not in batch.transfers and part.due_ms <= now_ms
                           and (target == self.me or target in part.others)}

@@ -49,3 +49,11 @@ def test_a_clock_that_stands_still_or_goes_back_gives_nothing():
     pace.refill(1000, 10**9)
     pace.refill(500, 10**9)
     assert pace.load == 0 and pace.spend(0) == 0
+
+
+def test_a_spender_that_does_not_wait_leaves_no_debt_that_starves_the_others():
+    pace = Pace(lambda: 1.0)
+    for ms in range(0, 60_000, 1000):
+        pace.refill(ms, ms)
+        pace.spend(100 * LEAST, patience_ms=1000)
+    assert 1000 < pace.spend(10) < 1100

@@ -1,11 +1,12 @@
 """How many copies of each key really exist.
 
 The replication factor is a wish. Replicas on one machine fail together, so they count as one copy, and
-replicas on a member that was removed as dead do not count at all. A member that is merely down still counts.
+replicas on a member that was removed as dead do not count at all. A member that is merely down still counts,
+but not as *available*.
 """
 
 from collections import Counter
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable, Mapping
 from typing import NamedTuple
 
 from cluster.placement.copies import copies_in, machines_of
@@ -49,6 +50,16 @@ def redundancy_of(document: Document) -> Redundancy:
     shared = sorted(machine for machine, count in nodes.items() if count > 1 and planned < possible)
     return Redundancy(fewest_copies(document, document.placement), planned, copies_in(document.replication),
                       tuple(shared))
+
+
+def available_copies(document: Document, down: Collection[int], behind: Mapping[int, int]) -> int:
+    """Return the fewest copies that are up and lack nothing. `behind` has the partitions in which a member
+    lacks data, as bits."""
+    if not down and not behind:
+        return fewest_copies(document, document.placement)
+    return fewest_copies(document, [
+        tuple(number for number in row if number not in down and not behind.get(number, 0) >> partition & 1)
+        for partition, row in enumerate(document.placement)])
 
 
 def fewest_copies(document: Document, rows: Iterable[tuple[int, ...]]) -> int:

@@ -10,7 +10,8 @@ from prometheus_client import ProcessCollector
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily
 
 from cluster.quorum.levels import text_of
-from cluster.topology.redundancy import redundancy_of
+from cluster.repair.transfers import UNKNOWN
+from cluster.topology.redundancy import available_copies, redundancy_of
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.node.cluster_view import GONE
@@ -64,6 +65,12 @@ REPAIR_GAUGES = (
     ("partitions_refilling", "partitions_refilling", "Own partitions that lack data and are being copied."),
     ("partitions_unverified", "partitions_unverified",
      "Own partitions not compared with the other replicas since they last could have differed."),
+)
+TRANSFER_GAUGES = (
+    ("done_bytes", "transfer_done_bytes", "Bytes that a transfer under way has copied."),
+    ("total_bytes", "transfer_expected_bytes", "Its estimated size."),
+    ("bytes_per_second", "transfer_bytes_per_second", "Its rate in the last ten seconds."),
+    ("seconds_left", "transfer_remaining_seconds", "Its estimated time left."),
 )
 
 
@@ -205,6 +212,8 @@ def cluster(view):
     redundancy = redundancy_of(view.document)
     yield gauge("copies", "Machines that hold a copy of the keys with the fewest.", redundancy.copies)
     yield gauge("copies_wanted", "The replication factor, of all data centres together.", redundancy.wanted)
+    yield gauge("copies_available", "Copies that are neither down nor behind, of the keys with the fewest.",
+                available_copies(view.document, view.down, view.behind()))
     yield gauge("partitions_to_move", "Partitions of the cluster that still have to move.",
                 len(view.document.unsettled))
     yield gauge("clock_correction_seconds", "By how much the system clock differs from that of most nodes.",
@@ -233,6 +242,12 @@ def repair(repairer, node):
     yield gauge("repair_age_seconds", "Writes older than this are known to be on all their replicas.",
                 max([0, *ages_ms]) / 1000)
     yield counter("repair_sent_bytes", "Bytes sent for repair and moves.", progress["sent_bytes"])
+    yield counter("repair_received_bytes", "Bytes received for repair and moves.", progress["received_bytes"])
+    reports, lines = repairer.transfers.reports(), node.cluster.lines()
+    for field, name, text in TRANSFER_GAUGES:
+        yield labelled(GaugeMetricFamily(PREFIX + name, text, labels=("to", "reason")),
+                       {(address_of(lines[report.target]), report.reason): getattr(report, field)
+                        for report in reports if getattr(report, field) != UNKNOWN})
 
 
 def hints(kept, addresses):

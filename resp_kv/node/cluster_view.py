@@ -73,6 +73,10 @@ class ClusterView:
     def lines(self):
         return []
 
+    def behind(self):
+        """Return {member: the partitions in which it lacks data, as bits}."""
+        return {}
+
     def misplaced(self):
         """Return a sentence for each member whose new place has not reached the topology."""
         return []
@@ -164,6 +168,11 @@ class LiveView(ClusterView):
                 tuple(self.ranges[index]), self.coordinator.roster.is_alive(index),
                 place.cluster_client_port))
         return lines
+
+    def behind(self):
+        standings = self.cluster_node.standings
+        return {member: partitions for member, partitions in standings.demoted.items()
+                if not standings.slow >> member & 1}
 
     def misplaced(self):
         return [sentence for member, place in self.membership.places().items()

@@ -171,13 +171,25 @@ def test_the_page_while_a_node_dies_and_another_joins(browser, tmp_path):
             f"127.0.0.1:{led.port}", exact=True).wait_for()
         cluster.kill(2)
         page.get_by_text(f"127.0.0.1:{cluster[2].port} is down").wait_for(timeout=60_000)
+        page.locator("#copies").get_by_text("2 of 3 (1 is down or behind)").wait_for()
+        rates = page.evaluate("() => ['rate', 'own-rate'].map((id) => document.getElementById(id).innerText)")
+        assert rates[0] == f"{rates[1]} commands/s"
         for _ in range(3):
             ask("INCR", "missed")
         page.locator("#databases tr", has=page.get_by_text(re.compile("^1$"))).get_by_text(
-            re.compile("does not answer, and is [36] writes behind")).wait_for()    # 6 with receipts
+            re.compile("does not answer, and is 3 writes behind")).wait_for()
+        spread = cluster[0].client().pipeline(transaction=False)
+        for number in range(1000):
+            spread.set(f"spread:{number}", 1)
+        spread.execute()
+        page.locator("#databases tr", has=page.get_by_text(re.compile("^0$"))).get_by_text(
+            re.compile("does not answer, and is [0-9,]+ writes behind")).wait_for()
+        for node in cluster.running():
+            rows = node.client(protocol=3).execute_command("KV.LEADERS")
+            assert not any(row[b"hints"] for row in rows[2:])      # they share partitions with database 0
         with cluster.newcomer("fourth"):
             page.get_by_text("4 nodes").wait_for(timeout=60_000)
-            page.get_by_role("progressbar").wait_for(timeout=60_000)
+            page.locator("#progress").wait_for(timeout=60_000)
             cluster.start(2)
             page.get_by_text("healthy").wait_for(timeout=120_000)
         assert page.evaluate("() => document.documentElement.scrollWidth <= innerWidth")

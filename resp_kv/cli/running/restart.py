@@ -14,6 +14,7 @@ from resp_kv.cli.running.upgrade import next_step
 from resp_kv.shell import rehearsal
 
 LOOK_S = 0.2
+REPORT_S = 5.0                 # between two lines of progress
 WELL_S_MAX = 3600.0            # a node that was away copies what it has missed
 BACK_S_MAX = 600.0
 REFUSED_S_MAX = 3.0            # a refusal that lasts is no accident of the start
@@ -56,13 +57,19 @@ def wait_until_let_in(address, password):
 def wait_until_well(at, password, as_json):
     """All are up, and nobody has to be told anything more."""
     end, said = time.monotonic() + WELL_S_MAX, ""
+    report_s = time.monotonic() + REPORT_S
     while True:
-        why = hindrance(look(at, password))
+        sight = look(at, password)
+        why = hindrance(sight)
         if not why:
             return
         if why != said:
             tell(as_json, {"waiting": why}, f"waiting: {why}")
             said = why
+        if time.monotonic() >= report_s:
+            report_s = time.monotonic() + REPORT_S
+            for transfer in sight.transfers:
+                tell(as_json, {"waiting": why, "transfer": transfer._asdict()}, transfer.sentence)
         if time.monotonic() > end:
             raise Failure(f"{why}, for {WELL_S_MAX / 60:.0f} minutes; the other nodes were left alone")
         time.sleep(LOOK_S)

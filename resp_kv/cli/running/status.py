@@ -13,6 +13,7 @@ from resp_kv.cli.asking import Connection, Fields, Unsupported, not_ours
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say
 from resp_kv.cli.running.advice import NO_NODE, Adviser
+from resp_kv.cli.running.transfers import Transfer, transfers_in
 from resp_kv.cli.running.upgrade import next_step, version_of
 
 ASK_S = 5.0
@@ -50,6 +51,10 @@ class Sight(NamedTuple):
         return [address for address in self.members if address not in self.told]
 
     @property
+    def transfers(self) -> list[Transfer]:
+        return transfers_in(self.told.values())
+
+    @property
     def owed(self) -> int:
         """Writes that are kept for others."""
         return sum([row["count"] for _, row in self.hints])
@@ -65,7 +70,8 @@ def status(at, password, as_json, watch):
                               "nodes": [row_of(sight, address) for address in sight.members],
                               "copies": sight.adviser.topology.get("copies"),
                               "cluster_version": version_of(sight.told),
-                              "next_step": next_step(sight.told, sight.adviser) or None}), flush=True)
+                              "next_step": next_step(sight.told, sight.adviser) or None,
+                              "transfers": [each._asdict() for each in sight.transfers]}), flush=True)
         else:
             show(sight, wants, clear=watch)
         if not watch:
@@ -144,6 +150,8 @@ def complaints(sight):
                "until they have moved")
     for address, info in sight.told.items():
         yield from complaints_about(address, info)
+    for transfer in sight.transfers:
+        yield transfer.sentence
     if sight.hints:
         yield f"hints waiting for delivery: {sight.owed}, see {sight.adviser.command('hints')}"
     if sight.moving:
@@ -176,8 +184,9 @@ def complaints_about(address, info):
     total, free = int(info["disk_total_bytes"]), int(info["disk_free_bytes"])
     if free < (1 - DISK_FULL) * total and info.get("disk_full") != "1":
         yield f"{address} has {size(free)} of its disk left: add nodes, or a larger disk"
-    if int(info.get("repair_partitions_refilling", 0)):
-        yield f"{address} is copying {info['repair_partitions_refilling']} partitions from the others"
+    if int(info.get("repair_partitions_refilling", 0)) and "transfers" not in info:
+        yield (f"{address} is copying its data from the others (partitions left: "
+               f"{info['repair_partitions_refilling']})")
     if int(info.get("clock_correction_ms", 0)):
         yield (f"{address} has a system clock that is {-int(info['clock_correction_ms'])} ms off: check "
                "chrony or ntpd")

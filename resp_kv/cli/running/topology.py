@@ -19,9 +19,11 @@ from resp_kv.cli.running import restart as restarts
 from resp_kv.cli.running import upgrade as upgrades
 from resp_kv.cli.running.advice import Adviser
 from resp_kv.cli.running.status import size
+from resp_kv.cli.running.transfers import ask_for_transfers
 from resp_kv.config.kinds import Copies
 
 WATCH_S = 0.5
+REPORT_S = 5.0                 # between two lines of progress where there is no terminal
 COLUMNS = ("address", "dc", "server", "standing", "state", "weight", "votes", "partitions", "target")
 
 app = typer.Typer(no_args_is_help=True, help="Show and change which nodes a running cluster has.")
@@ -31,6 +33,7 @@ Password = Annotated[str, typer.Option("--password", envvar="REDISCLI_AUTH",
 Json = Annotated[bool, typer.Option("--json", help="Print the result as JSON.")]
 Force = Annotated[bool, typer.Option("--force", help="Even if replicas or data may be lost.")]
 Plan = Annotated[bool, typer.Option("--plan", help="Only show what would move.")]
+Watch = Annotated[bool, typer.Option("--watch", help="Show the progress until all moves are done.")]
 HERE = "127.0.0.1:6379"
 RECOVERY_WARNING = (
     "Acknowledged writes may be lost, and half a transaction may remain: the survivors may have been behind "
@@ -39,60 +42,56 @@ RECOVERY_WARNING = (
 
 
 @app.command()
-def status(
-    at: At = HERE, password: Password = "", as_json: Json = False,
-    watch: Annotated[bool, typer.Option("--watch", help="Wait until all moves are done.")] = False,
-) -> None:
+def status(at: At = HERE, password: Password = "", as_json: Json = False, watch: Watch = False) -> None:
     """Show the members, their partitions, and moves in progress."""
     with Connection(at, password) as node:
         shown = node.ask("KV.TOPOLOGY", "STATUS")
         if as_json:
-            print(json.dumps(shown), flush=True)
-            while watch and _left(shown):
-                time.sleep(WATCH_S)
-                shown = node.ask("KV.TOPOLOGY", "STATUS")
-                print(json.dumps(shown), flush=True)
+            _print_json(node, shown, password, watch)
             return
         _print_members(shown["members"], COLUMNS)
         if watch:
             shown = _watch(node, shown, at, password)
         _say_copies(shown)
+        for transfer in ask_for_transfers(shown, password):
+            say(transfer.sentence)
         _say_what_moves(Adviser(at, password, shown))
 
 
 @app.command()
 def leave(node: str = typer.Argument("", metavar="[NODE]"), at: At = HERE, password: Password = "",
-          force: Force = False, plan: Plan = False, as_json: Json = False) -> None:
+          force: Force = False, plan: Plan = False, as_json: Json = False, watch: Watch = False) -> None:
     """Decommission a node: it hands over its data and stops."""
-    _change(at, password, plan, as_json, "LEAVE", *([node] if node else ()), *(["FORCE"] if force else ()))
+    _change(at, password, plan, as_json, watch, "LEAVE", *([node] if node else ()),
+            *(["FORCE"] if force else ()))
 
 
 @app.command()
 def remove(node: str, at: At = HERE, password: Password = "", force: Force = False, plan: Plan = False,
-           as_json: Json = False) -> None:
+           as_json: Json = False, watch: Watch = False) -> None:
     """Remove a dead node. The others rebuild its replicas."""
-    _change(at, password, plan, as_json, "REMOVE", node, *(["FORCE"] if force else ()))
+    _change(at, password, plan, as_json, watch, "REMOVE", node, *(["FORCE"] if force else ()))
 
 
 @app.command()
 def replace(dead: str, new: str, at: At = HERE, password: Password = "", plan: Plan = False,
-            as_json: Json = False) -> None:
+            as_json: Json = False, watch: Watch = False) -> None:
     """Assign a dead node's partitions to a node that has just joined."""
-    _change(at, password, plan, as_json, "REPLACE", dead, new)
+    _change(at, password, plan, as_json, watch, "REPLACE", dead, new)
 
 
 @app.command()
 def weight(node: str, weight: float, at: At = HERE, password: Password = "", plan: Plan = False,
-           as_json: Json = False) -> None:
+           as_json: Json = False, watch: Watch = False) -> None:
     """Set the share of the data that a node holds."""
-    _change(at, password, plan, as_json, "WEIGHT", node, weight)
+    _change(at, password, plan, as_json, watch, "WEIGHT", node, weight)
 
 
 @app.command()
 def replication(copies: str, at: At = HERE, password: Password = "", plan: Plan = False,
-                as_json: Json = False) -> None:
+                as_json: Json = False, watch: Watch = False) -> None:
     """Set the number of copies of each key: 3, or dc1:3,dc2:2."""
-    _change(at, password, plan, as_json, "REPLICATION", copies)
+    _change(at, password, plan, as_json, watch, "REPLICATION", copies)
 
 
 @app.command()
@@ -169,24 +168,36 @@ def _unused(directory):
         lock.close()
 
 
-def _change(at, password, plan, as_json, name, *words):
+def _change(at, password, plan, as_json, watch, name, *words):
     with Connection(at, password) as node:
         try:
             planned = node.ask("KV.TOPOLOGY", "PLAN", name, *words)
             if not plan:
                 node.ask(f"KV.{name}", *words)
+            epoch = node.ask("KV.TOPOLOGY", "STATUS")["epoch"] if watch else 0
         except Failure as failure:
             raise Failure(Adviser(at, password).reworded(str(failure))) from None
-        if as_json:
-            print(json.dumps(planned))
-            return
+        staying = at if plan or (as_json and not watch) else _staying(node, name, planned)
+    if as_json:
+        print(json.dumps(planned), flush=True)
+    else:
         _print_members(planned["members"], ("address", "partitions", "target", "receives"))
         what = f"{planned['copies']} copies of partitions, about {size(planned['bytes'])},"
-        if plan:
-            say(f"{what} would move")
+        advice = "" if watch else f"; see {Adviser(staying, password).command('cluster status --watch')}"
+        say(f"{what} would move" if plan else f"{what} move now{advice}")
+    if watch and not plan:
+        _follow(staying, password, as_json, epoch)
+
+
+def _follow(at, password, as_json, epoch):
+    """Show the moves of a change until they are done. This node may not have heard of its epoch yet."""
+    with Connection(at, password) as node:
+        while (shown := node.ask("KV.TOPOLOGY", "STATUS"))["epoch"] < epoch:
+            time.sleep(WATCH_S)
+        if as_json:
+            _print_json(node, shown, password, True)
         else:
-            watch = Adviser(_staying(node, name, planned), password).command("cluster status --watch")
-            say(f"{what} move now; see {watch}")
+            _say_what_moves(Adviser(at, password, _watch(node, shown, at, password)))
 
 
 def _staying(node, name, planned):
@@ -210,6 +221,17 @@ def _print_members(members, columns):
                 unwrapped=("address",))
 
 
+def _print_json(node, shown, password, watch):
+    """Print the status with its transfers. With `watch`, do so until all partitions are in place."""
+    while True:
+        transfers = [transfer._asdict() for transfer in ask_for_transfers(shown, password)]
+        print(json.dumps({**shown, "transfers": transfers}), flush=True)
+        if not (watch and _left(shown)):
+            return
+        time.sleep(WATCH_S)
+        shown = node.ask("KV.TOPOLOGY", "STATUS")
+
+
 def _text(value: Any) -> str:
     return f"{value:g}" if isinstance(value, float) else str(value)
 
@@ -224,6 +246,8 @@ def _say_copies(shown):
         say(f"copies of each key: {factor}")
     else:
         say(f"copies of each key: {copies} (the replication factor is {factor})")
+    if shown.get("copies-available", copies) != copies:
+        say(f"! some keys have only {shown['copies-available']} available: a node is down or behind")
     for sentence in filter(None, [shown.get("shortage"), *shown.get("misplaced", ())]):
         say(f"! {escape(sentence)}")
 
@@ -241,22 +265,33 @@ def _say_what_moves(adviser):
 
 
 def _watch(node, shown, at, password):
-    """A bar until all partitions are in place; the status then."""
-    from rich.progress import BarColumn, Progress, TextColumn, TimeRemainingColumn
+    """A bar, and a line for each transfer, until all partitions are in place; the status then."""
+    from rich.console import Group
+    from rich.live import Live
+    from rich.progress import BarColumn, Progress, TextColumn
+    from rich.text import Text
 
-    total, said = _left(shown), []
-    columns = (TextColumn("{task.completed:.0f} of {task.total:.0f} partitions"), BarColumn(),
-               TimeRemainingColumn())
-    with Progress(*columns, console=console()) as progress:
-        task = progress.add_task("", total=total)
+    total, said, report_s = _left(shown), [], time.monotonic() + WATCH_S
+    bar = Progress(TextColumn("{task.completed:.0f} of {task.total:.0f} partitions"), BarColumn(),
+                   console=console())
+    task = bar.add_task("", total=total)
+    with Live(bar, console=bar.console) as live:
         while _left(shown):
             time.sleep(WATCH_S)
             shown = node.ask("KV.TOPOLOGY", "STATUS")
             total = max(total, _left(shown))
-            progress.update(task, total=total, completed=total - _left(shown))
+            bar.update(task, total=total, completed=total - _left(shown))
+            lines = [escape(transfer.sentence) for transfer in ask_for_transfers(shown, password)]
+            live.update(Group(bar, *map(Text, lines)))
+            if lines and not bar.console.is_terminal and time.monotonic() >= report_s:
+                report_s = time.monotonic() + REPORT_S
+                say("\n".join(lines))
             for sentence in shown["in-the-way"]:
                 if sentence not in said:
-                    progress.print(escape(Adviser(at, password, shown).for_obstacle(sentence)),
-                                   soft_wrap=True)
+                    bar.console.print(escape(Adviser(at, password, shown).for_obstacle(sentence)),
+                                      soft_wrap=True)
                     said.append(sentence)
+        live.update(bar)
+    if not bar.console.is_terminal:
+        say()                      # only a terminal ends the bar's line
     return shown

@@ -6,6 +6,7 @@ needs one, so an idle database may have none.
 
 A log keeps nothing for a follower that is away: what that misses becomes hints. So a follower is behind by
 the entries between its `last-index` and the leader's, plus the `hints` that all nodes keep for it.
+Those are of the database alone, whereas its log also has the entries of spread databases in that partition.
 Its `standing` says whether it ranks last as a leader, because it is behind or slow (cluster/standing).
 """
 
@@ -13,7 +14,7 @@ from typing import Any
 
 from cluster.commits.votes import MEMBER_BITS, Role
 from cluster.placement.databases import is_whole
-from cluster.placement.keys import run_of
+from cluster.placement.keys import can_have_items, items_database, run_of
 from cluster.quorum.levels import text_of
 from resp_kv.commands.cluster.servers import address_of, lines
 from resp_kv.commands.cluster.topology import cluster_of
@@ -29,13 +30,12 @@ def leaders(client: Any, args: list[bytes]) -> list[dict[str, Any]]:
     cluster = cluster_of(client)
     addresses, known = list(map(address_of, lines(client))), cluster.coordinator.logs.leaders
     tallies = list(zip(addresses, cluster.coordinator.hints.tallies))
-    spread = {"partitions-led": len({group >> 1 for group, leader in known.items()
-                                     if leader.role is Role.LEADER}),
-              "hints": {address: tally.count for address, tally in tallies if tally.count}}
+    led = len({group >> 1 for group, leader in known.items() if leader.role is Role.LEADER})
     rows = []
     for database, keyspace in enumerate(client.node.keyspaces):
+        hints = {address: count for address, tally in tallies if (count := hinted(tally, keyspace.database))}
         if not is_whole(keyspace.database):
-            rows.append({"database": database, "whole": "no", **spread})
+            rows.append({"database": database, "whole": "no", "partitions-led": led, "hints": hints})
             continue
         partition = cluster.partition_of(run_of(keyspace.database)[0])
         groups = 2 * partition, 2 * partition + 1
@@ -43,11 +43,16 @@ def leaders(client: Any, args: list[bytes]) -> list[dict[str, Any]]:
             "database": database, "whole": "yes", "partition": partition,
             "replicas": [addresses[member] for member in cluster.document.assignments[partition].written],
             "logs": [described(known[group]) for group in groups if group in known],
-            "hints": {address: count for address, tally in tallies if (count := tally.partitions[partition])},
+            "hints": hints,
             "standing": {addresses[member]: cluster.coordinator.standings.state_of(member, partition)
                          for member in cluster.document.assignments[partition].written},
         })
     return rows
+
+
+def hinted(tally: Any, physical: int) -> int:
+    items = tally.databases[items_database(physical)] if can_have_items(physical) else 0
+    return int(tally.databases[physical] + items)
 
 
 def described(leader: Any) -> dict[str, Any]:

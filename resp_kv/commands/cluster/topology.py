@@ -20,7 +20,7 @@ from cluster.placement.assignment import AT_REST
 from cluster.placement.member import GONE
 from cluster.topology import changes
 from cluster.topology.changes import Refused
-from cluster.topology.redundancy import redundancy_of
+from cluster.topology.redundancy import available_copies, redundancy_of
 from resp_kv.commands.cluster.servers import address_of, addresses_of, lines
 from resp_kv.commands.table import arg, command
 from resp_kv.config.kinds import Copies
@@ -236,6 +236,7 @@ def status(client):
         # The processes of one `serve` share their machine on purpose.
         "shared-machines": [] if client.node.config.get("shared-port") else list(redundancy.shared),
         "misplaced": cluster.misplaced(), "refused": strangers, "cluster-version": document.cluster_version,
+        "copies-available": available_copies(document, cluster.down, cluster.behind()),
     }
 
 

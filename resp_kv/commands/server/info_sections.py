@@ -13,6 +13,7 @@ import sys
 
 from resp_kv import REDIS_VERSION
 from resp_kv.commands.cluster.cluster import cluster_state
+from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.config.addresses import client_port
 
@@ -282,6 +283,19 @@ def cluster(node):
     lines += [*coordinator.stats().items(), ("clock_correction_ms", node.cluster.timekeeper.correction_ms)]
     if coordinator.repairer is not None:
         lines += [(f"repair_{name}", number) for name, number in coordinator.repairer.progress().items()]
+        lines += transfers(node.cluster)
+    return lines
+
+
+def transfers(view):
+    """One line for each batch of data that this node is copying, as Redis has one for each replica."""
+    reports = view.coordinator.repairer.transfers.reports()
+    lines, members = [("transfers", len(reports))], view.lines() if reports else []
+    for number, report in enumerate(reports):
+        fields = report._asdict()
+        ip, _, port = address_of(members[fields.pop("target")]).rpartition(":")
+        pairs = {"ip": ip, "port": port, **fields}.items()
+        lines.append((f"transfer{number}", ",".join(f"{name}={value}" for name, value in pairs)))
     return lines
 
 

@@ -2,6 +2,7 @@
 
 Samples are differences of the meter (node/meter.pyx), so latency is what clients see, including the wait for
 replicas. The meter's buckets are powers of two, and the 99th percentile is interpolated within its bucket.
+The rate is of commands as INFO counts them, so a script counts with all that it calls.
 """
 
 import asyncio
@@ -30,10 +31,11 @@ class Sample(NamedTuple):
 
 
 class Totals(NamedTuple):
-    """Requests since the start. Those that wait on purpose, such as BLPOP, are only in `requests`."""
+    """Since the start. Requests that wait on purpose, such as BLPOP, are not timed."""
 
     at_s: float
-    requests: int
+    processed: int
+    commands: int              # those of them that do not monitor
     nsec: int
     buckets: list[int]
 
@@ -55,26 +57,26 @@ class LoadHistory:
         self.before = now
         buckets = [count - earlier
                    for count, earlier in zip_longest(now.buckets, before.buckets, fillvalue=0)]
-        if now.requests < before.requests or min(buckets, default=0) < 0:
+        if now.processed < before.processed or min(buckets, default=0) < 0:
             return             # CONFIG RESETSTAT
         timed = sum(buckets)
         self.samples.append(Sample(
-            now_s, (now.requests - before.requests) / (now_s - before.at_s),
+            now_s, max(0, now.commands - before.commands) / (now_s - before.at_s),
             (now.nsec - before.nsec) / timed / 1000 if timed else None,
             percentile_us(buckets, 0.99) if timed else None))
 
     def totals(self, now_s: float) -> Totals:
-        count, nsec, histograms = 0, 0, []
+        processed, monitoring, nsec, histograms = self.node.stats.total_commands_processed, 0, 0, []
         for name, _, series in self.node.meter.series():
             command = name.partition("|")[0]
-            if command in MONITORING:
-                continue
             buckets = series.usec_buckets
-            count += sum(buckets)
-            if command not in WAITING and "blocking" not in self.node.commands[command.encode()].flags:
+            if command in MONITORING:
+                monitoring += sum(buckets)
+            elif command not in WAITING and "blocking" not in self.node.commands[command.encode()].flags:
                 nsec += series.nsec
                 histograms.append(buckets)
-        return Totals(now_s, count, nsec, [sum(column) for column in zip(*histograms)])
+        return Totals(now_s, processed, processed - monitoring, nsec,
+                      [sum(column) for column in zip(*histograms)])
 
     def report(self, now_s: float) -> dict[str, Any]:
         """Return the samples, oldest first. They carry their age, since a browser has another clock."""

@@ -4,7 +4,7 @@ const COLOURS = ["#0072b2", "#e69f00", "#009e73", "#cc79a7", "#56b4e9", "#d55e00
 const SECOND = 1000;
 const CELLS_MAX = 1024;
 const SVG = "http://www.w3.org/2000/svg";
-let firstMoves = null;
+let mostMoves = 0, ownRate = null;
 
 const at = (id) => document.getElementById(id);
 
@@ -90,6 +90,14 @@ function fieldsOf(info) {
 // -- nodes ---------------------------------------------------------------------------------------
 
 const SECTIONS = ["INFO", "server", "clients", "memory", "stats", "cluster", "engine", "resp_kv"];
+const RATE_COLUMN = 8;
+
+const whole = (value) => Math.round(value).toLocaleString("en");
+
+// This node's row has the chart's last sample: two samples of one rate would never agree.
+function showOwnRate() {
+  if (ownRate !== null && at("own-rate")) write(at("own-rate"), whole(ownRate));
+}
 
 async function lookAtNodes() {
   const [info, topology, nodes, state] = await ask([
@@ -116,17 +124,23 @@ async function lookAtNodes() {
       const info = told[number] ?? {};
       return [`${number + 1}`, member.address, member.dc, member.server, member.state,
         (suspects[member.id] ?? []).map((id) => numbers[id] ?? id).join(", ") || "nobody", `${member.partitions}`,
-        ...(info.run_id ? [age(info.uptime_in_seconds), info.instantaneous_ops_per_sec, size(info.used_memory_rss),
+        ...(info.run_id ? [age(info.uptime_in_seconds), whole(info.instantaneous_ops_per_sec), size(info.used_memory_rss),
           size(+info.table_bytes + +info.log_bytes)] : ["-", "-", "-", "-"])];
     }));
+  const ownRow = at("nodes").rows[1 + told.findIndex((info) => info?.run_id === own.run_id)];
+  if (ownRow.rowIndex) ownRow.cells[RATE_COLUMN].id = "own-rate";
+  showOwnRate();
   drawRing(members);
+  const transfers = transfersIn(told.filter(Boolean));
   showVerdict([
     ...((state.value ?? info.value).includes("cluster_state:ok") ? [] : ["not every key can be read and written"]),
     ...missingCopies(topology.value), ...topology.value.misplaced,
     ...members.flatMap((member, number) => member.refusal && told[number] ? [`${member.address}: ${member.refusal}`]
       : member.state === "down" ? [`${member.address} is down`]
-      : told[number] ? complaints(member.address, told[number]) : [`${member.address} does not answer from here`])]);
+      : told[number] ? complaints(member.address, told[number]) : [`${member.address} does not answer from here`]),
+    ...transfers.filter(({ reason }) => reason !== "hints").map(({ to, reason }) => `${to} ${doing(reason)}`)]);
   showCopies(topology.value);
+  showTransfers(transfers);
   showMoves(topology.value);
   await lookAtLeaders(members.map((member, number) => ({ ...member, info: told[number] })));
 }
@@ -135,9 +149,10 @@ function missingCopies({ copies, "copies-wanted": wanted, shortage }) {
   return shortage ? [shortage] : copies < wanted ? [`some keys have ${copies} of ${wanted} copies`] : [];
 }
 
-function showCopies({ copies, "copies-wanted": wanted }) {
-  write(at("copies"), `Copies of each key, on different machines: ${copies}${copies < wanted ? ` of ${wanted}` : ""}`);
-  at("copies").className = copies < wanted ? "bad" : "";
+function showCopies({ copies, "copies-wanted": wanted, "copies-available": available }) {
+  const away = copies - available, why = away > 0 ? ` (${away} ${away === 1 ? "is" : "are"} down or behind)` : "";
+  write(at("copies"), `Copies of each key, on different machines: ${available}${available < wanted ? ` of ${wanted}` : ""}${why}`);
+  at("copies").className = available < wanted ? "bad" : "";
 }
 
 function complaints(address, info) {
@@ -146,9 +161,7 @@ function complaints(address, info) {
   if (info.disk_free_bytes < 0.1 * info.disk_total_bytes) {
     found.push(`${address} has ${size(info.disk_free_bytes)} of its disk left`);
   }
-  if (+info.repair_partitions_refilling) {
-    found.push(`${address} is copying ${info.repair_partitions_refilling} partitions from the others`);
-  }
+  if (+info.repair_partitions_refilling && !info.transfers) found.push(`${address} ${doing("refill")}`);
   return found;
 }
 
@@ -185,6 +198,51 @@ function drawRing(members) {
   at("ring").replaceChildren(...parts, text);
 }
 
+// -- transfers -----------------------------------------------------------------------------------
+
+const UNKNOWN = -1;
+const DOINGS = { move: "is receiving partitions", refill: "is copying its data from the others",
+  "catch-up": "is catching up", hints: "is catching up from hints" };
+
+const doing = (reason) => DOINGS[reason] ?? "is receiving data";
+
+// The `transfer0:...` lines of all nodes, summed up by receiver and reason. A node of release 0.2.0 has none.
+function transfersIn(infos) {
+  const found = new Map();
+  for (const [name, line] of infos.flatMap(Object.entries)) {
+    if (!/^transfer\d+$/.test(name)) continue;
+    const { ip, port, reason, ...numbers } = Object.fromEntries(line.split(",").map((pair) => pair.split("=")));
+    const to = `${ip}:${port}`;
+    const sum = found.get(`${to} ${reason}`) ?? { to, reason, done: 0, total: 0, rate: 0, seconds: 0 };
+    const known = (text) => +text === UNKNOWN ? NaN : +text;
+    found.set(`${to} ${reason}`, { to, reason, done: sum.done + +numbers.done_bytes,
+      total: sum.total + known(numbers.total_bytes), rate: sum.rate + +numbers.bytes_per_second,
+      seconds: Math.max(sum.seconds, known(numbers.seconds_left)) });
+  }
+  return [...found.values()];
+}
+
+function amount(count) {
+  const power = Math.min(4, Math.floor(Math.log10(Math.max(1, count)) / 3));
+  return `${figure(count / 1000 ** power)} ${["bytes", "KB", "MB", "GB", "TB"][power]}`;
+}
+
+function span(seconds) {
+  const minutes = Math.round(seconds / 60);
+  return seconds < 120 ? `${seconds} s` : `${minutes < 60 ? "" : `${Math.floor(minutes / 60)} h `}${minutes % 60} min`;
+}
+
+function showTransfers(transfers) {
+  at("transfers").replaceChildren(...transfers.map(({ to, reason, done, total, rate, seconds }) => {
+    const figures = !done ? "no data yet" : [`${amount(done)} ${total ? `of about ${amount(total)}` : "so far"}`,
+      `${amount(rate)}/s`, seconds ? `${span(seconds)} left` : "time left not known yet"].join(", ");
+    const line = made("label", `${to} ${doing(reason)}: ${figures}`), bar = made("progress");
+    if (total) bar.value = done / total;
+    line.prepend(bar);
+    return line;
+  }));
+}
+
 // -- load ----------------------------------------------------------------------------------------
 
 const MARGIN = { left: 52, right: 16, top: 24, bottom: 22 };
@@ -203,7 +261,9 @@ function duration(usec) {
 async function lookAtLoad() {
   const { samples, span_s: span } = await request("load");
   const last = samples.at(-1);
-  write(at("rate"), last ? `${Math.round(last.per_second).toLocaleString("en")} commands/s` : "-");
+  write(at("rate"), last ? `${whole(last.per_second)} commands/s` : "-");
+  ownRate = last?.per_second ?? null;
+  showOwnRate();
   write(at("time"), duration(last?.mean_us));
   write(at("tail"), duration(last?.p99_us));
   const series = (name, scale) => samples.map((sample) => [sample.age_s, sample[name] === null ? null : sample[name] / scale]);
@@ -270,7 +330,7 @@ async function lookAtLeaders(members) {
   const isSlow = (database, address) =>
     Object.values(late).some((told) => told[database]?.standing?.[address] === "slow");
   const follower = (database, address, lag) => `${address} ${
-    standing(late[address] && byAddress[address]?.info, missed(database, address), lag)}${
+    standing(late[address] && byAddress[address]?.info, missed(database, address), lag, databases[database].partition)}${
     isSlow(database, address) ? ", slow" : ""}`;
   // Databases of which the same is to be said share a row.
   const add = (name, ...cells) => rows.set(`${cells}`, [[...rows.get(`${cells}`)?.[0] ?? [], name], ...cells]);
@@ -317,11 +377,12 @@ function leadersOf(database, told, members) {
 
 const counted = (count, noun) => `${count.toLocaleString("en")} ${noun}${count === 1 ? "" : "s"}`;
 
-function standing(info, writes, entries) {
-  const behind = [writes > 0 && counted(writes, "write"), entries > 0 && counted(entries, "commit")].filter(Boolean);
-  if (!info) return `does not answer${behind.length ? `, and is ${behind[0]} behind` : ""}`;
-  if (behind.length) return `is ${behind.join(" and ")} behind`;
-  return +info.repair_partitions_refilling ? "is copying partitions" : "is up to date";
+// Writes are those of one database. Commits are not: spread databases use the log of its partition, too.
+function standing(info, writes, entries, partition) {
+  const behind = writes > 0 && `is ${counted(writes, "write")} behind`;
+  if (!info) return `does not answer${behind ? `, and ${behind}` : ""}`;
+  const lags = [behind, entries > 0 && `lacks ${counted(entries, "commit")} of partition ${partition}`].filter(Boolean);
+  return lags.join(", and ") || (+info.repair_partitions_refilling ? "is copying data" : "is up to date");
 }
 
 // -- a key ---------------------------------------------------------------------------------------
@@ -380,21 +441,13 @@ function card(key, database, version, names, context) {
 
 // -- the rest ------------------------------------------------------------------------------------
 
-// The time left follows from the pace since the page first saw these moves.
 function showMoves(topology) {
   const left = topology.moving + topology.waiting;
+  mostMoves = left && Math.max(mostMoves, left);
   at("progress").hidden = !left;
-  if (!left) {
-    firstMoves = null;
-    write(at("moves"), "All partitions are in place.");
-    return;
-  }
-  if (!firstMoves || left > firstMoves.left) firstMoves = { left, at: performance.now() };
-  const done = firstMoves.left - left;
-  const estimate = done ? `about ${age((performance.now() - firstMoves.at) / SECOND * left / done)}` : "not known yet";
-  at("progress").value = done / firstMoves.left;
-  write(at("moves"), `${topology.moving} partitions are moving, ${topology.waiting} are queued. ${
-    topology["in-the-way"].join(" ") || `Time left: ${estimate}.`}`);
+  at("progress").value = left && 1 - left / mostMoves;
+  write(at("moves"), !left ? "All partitions are in place."
+    : [`Partitions moving: ${topology.moving}. Queued: ${topology.waiting}.`, ...topology["in-the-way"]].join(" "));
 }
 
 async function lookAtTheRest() {

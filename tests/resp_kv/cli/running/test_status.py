@@ -38,6 +38,36 @@ def test_each_node_is_asked_once_what_it_keeps(monkeypatch):
         "hints waiting for delivery: 7, see resp-kv hints --at 10.0.0.1:6379"]
 
 
+REFILLING = {"repair_partitions_refilling": "1"}
+
+
+def said_about(*fields):
+    """Return the complaints about nodes with these further fields of INFO."""
+    info = dict(line.split(":") for line in INFO.splitlines())
+    told = {node: info | more for node, more in zip(NODES, fields)}
+    return list(status.complaints(status.Sight({node: {} for node in told}, told)))
+
+
+def transfer(reason, done, total, rate, seconds):
+    return {"transfers": "1", "transfer0": (
+        f"ip=10.0.0.2,port=6379,reason={reason},partitions_left=1,done_bytes={done},total_bytes={total},"
+        f"bytes_per_second={rate},seconds_left={seconds},of_a_later_release=1")}
+
+
+@pytest.mark.parametrize(("fields", "said"), [
+    ([{}, transfer("refill", 1234 * 10**6, 4 * 10**9, 8 * 10**6, 346) | REFILLING],
+     "is copying its data from the others: 1.23 GB of about 4 GB, 8 MB/s, 6 min left"),
+    ([{}, transfer("move", 999_999, -1, 0, -1)],
+     "is receiving partitions: 1 MB so far, 0 bytes/s, time left not known yet"),
+    ([{}, transfer("move", 0, -1, 0, -1)], "is receiving partitions: no data yet"),
+    ([transfer("catch-up", 100, 1000, 10, 90), transfer("catch-up", 200, 8000, 1, 7800)],
+     "is catching up: 300 bytes of about 9 KB, 11 bytes/s, 2 h 10 min left"),
+    ([{}, REFILLING], "is copying its data from the others (partitions left: 1)"),
+])
+def test_transfers_show_their_progress_if_the_node_reports_it(fields, said):
+    assert said_about(*fields) == [f"10.0.0.2:6379 {said}"]
+
+
 TOO_FEW = "keys have 1 of 3 copies, because there are too few nodes"
 
 

@@ -77,6 +77,25 @@ def test_status(node):
     assert "all partitions are in place" in run(node, "status", "--watch")
 
 
+def test_status_asks_the_receivers_how_far_they_are(node):
+    receiver = MEMBERS[0] | {"address": node.address, "partitions": 0, "target": 3}
+    node.answers["KV.TOPOLOGY"] = shown(members=[receiver], moves=[], copies=3,
+                                        **{"copies-wanted": 3, "copies-available": 2})
+    node.answers["INFO"] = encoded(
+        "transfers:1\r\ntransfer0:ip=::1,port=7004,reason=move,partitions_left=2,done_bytes=120000000,"
+        "total_bytes=300000000,bytes_per_second=8000000,seconds_left=23\r\n")
+    text = run(node, "status")
+    assert "::1:7004 is receiving partitions: 120 MB of about 300 MB, 8 MB/s, 23 s left\n" in text
+    assert "some keys have only 2 available" in text
+    assert json.loads(run(node, "status", "--json"))["transfers"][0]["seconds_left"] == 23
+
+
+def test_a_change_can_be_watched(node):
+    staying = MEMBERS[0] | {"address": node.address, "target": 3}
+    node.answers["KV.TOPOLOGY"] = shown(members=[staying], moving=0, waiting=0, copies=3, bytes=1000)
+    assert "all partitions are in place" in run(node, "leave", "abab", "--watch")
+
+
 def test_a_change_and_its_plan(node):
     node.answers["KV.TOPOLOGY"] = encoded({"copies": 3, "bytes": 4_200_000, "members": MEMBERS})
     assert "3 copies of partitions, about 4 MB, would move" in run(node, "leave", "10.0.0.1:7000", "--plan")

@@ -124,6 +124,15 @@ def test_status_says_what_moves_and_what_is_in_the_way(cluster):
     assert states(cluster) == [IN] * 5
 
 
+def test_copies_that_are_down_or_behind_are_not_available(cluster):
+    view = cluster.node.cluster
+    first, second, _ = view.document.placement[5]
+    for down, behind, available in (set(), {}, 3), ({first}, {}, 2), ({first}, {second: 1 << 5}, 1):
+        view.down, view.behind = down, behind.copy
+        shown = cluster.run("KV.TOPOLOGY", "STATUS")
+        assert (shown[b"copies"], shown[b"copies-available"]) == (3, available)
+
+
 def test_a_partition_waits_for_those_that_have_it_where_most_of_them_are_down(cluster):
     view = cluster.node.cluster
     partition = 5

@@ -11,12 +11,14 @@ from resp_kv.shell.console.history import LoadHistory, percentile_us
 
 @pytest.fixture
 def node():
-    node = SimpleNamespace(commands=commands.load(), counted={})
+    node = SimpleNamespace(commands=commands.load(), counted={},
+                           stats=SimpleNamespace(total_commands_processed=0))
     node.meter = SimpleNamespace(series=lambda: [(name, 0, each) for name, each in node.counted.items()])
     return node
 
 
 def count(node, name, times, usec):
+    node.stats.total_commands_processed += times
     for _ in range(times):
         node.counted.setdefault(name, Series()).count(usec * 1000)
 
@@ -34,6 +36,14 @@ def test_a_sample_describes_its_own_period_without_waiting_and_monitoring(node):
     assert idle == {"age_s": 1, "per_second": 0, "mean_us": None, "p99_us": None}
 
 
+def test_the_rate_counts_the_commands_of_scripts_as_info_does(node):
+    history = LoadHistory(node)
+    count(node, "evalsha", 10, 50)
+    node.stats.total_commands_processed += 30
+    history.record(history.before.at_s + 2)
+    assert history.samples[-1].per_second == pytest.approx(20)
+
+
 def test_five_minutes_are_kept_and_a_reset_gives_no_negative_sample(node):
     history = LoadHistory(node)
     start_s = history.before.at_s
@@ -41,6 +51,7 @@ def test_five_minutes_are_kept_and_a_reset_gives_no_negative_sample(node):
         count(node, "get", 2, 10)
         if second == 900:
             node.counted.clear()
+            node.stats.total_commands_processed = 0
         history.record(start_s + second)
     samples = history.report(start_s + 999)["samples"]
     assert samples[0]["age_s"] == 299 and {round(sample["per_second"]) for sample in samples} == {1}

@@ -1,0 +1,98 @@
+"""The `transfer0:...` lines of INFO (cluster/repair/transfers.py), summed up over the nodes and put in words.
+
+A node of release 0.2.0 has no such lines. Its transfers are left out, and callers fall back on counts of
+partitions.
+"""
+
+import re
+from collections.abc import Iterable, Mapping
+from typing import Any, NamedTuple
+
+from resp_kv.cli.asking import Connection
+from resp_kv.cli.failure import Failure
+
+ASK_S = 2.0
+UNKNOWN = -1
+NUMBERS = ("partitions_left", "done_bytes", "total_bytes", "bytes_per_second", "seconds_left")
+DOINGS = {"move": "is receiving partitions", "refill": "is copying its data from the others",
+          "catch-up": "is catching up", "hints": "is catching up from hints"}
+
+
+class Transfer(NamedTuple):
+    """All that is on its way to one node for one reason."""
+
+    to: str
+    reason: str
+    partitions_left: int
+    done_bytes: int
+    total_bytes: int
+    bytes_per_second: int
+    seconds_left: int
+
+    @property
+    def figures(self) -> str:
+        if not self.done_bytes:
+            return "no data yet"
+        done = (f"{amount(self.done_bytes)} so far" if self.total_bytes == UNKNOWN
+                else f"{amount(self.done_bytes)} of about {amount(self.total_bytes)}")
+        left = f"{span(self.seconds_left)} left" if self.seconds_left > 0 else "time left not known yet"
+        return f"{done}, {amount(self.bytes_per_second)}/s, {left}"
+
+    @property
+    def sentence(self) -> str:
+        return f"{self.to} {DOINGS.get(self.reason, 'is receiving data')}: {self.figures}"
+
+    def plus(self, other: "Transfer") -> "Transfer":
+        """Return the sum of two that run side by side."""
+        totals, seconds = (self.total_bytes, other.total_bytes), (self.seconds_left, other.seconds_left)
+        return Transfer(self.to, self.reason, self.partitions_left + other.partitions_left,
+                        self.done_bytes + other.done_bytes, UNKNOWN if UNKNOWN in totals else sum(totals),
+                        self.bytes_per_second + other.bytes_per_second,
+                        UNKNOWN if UNKNOWN in seconds else max(seconds))
+
+
+def transfers_in(infos: Iterable[Mapping[str, str]]) -> list[Transfer]:
+    found: dict[tuple[str, str], Transfer] = {}
+    for line in [line for info in infos for name, line in info.items() if re.fullmatch(r"transfer\d+", name)]:
+        fields = dict(pair.partition("=")[::2] for pair in line.split(","))
+        one = Transfer(f"{fields['ip']}:{fields['port']}", fields["reason"],
+                       *[int(fields[name]) for name in NUMBERS])
+        key = one.to, one.reason
+        found[key] = found[key].plus(one) if key in found else one
+    return sorted(found.values())
+
+
+def ask_for_transfers(topology: Mapping[str, Any], password: str) -> list[Transfer]:
+    """Ask the members that may have some, going by a reply of KV.TOPOLOGY STATUS. Those that do not answer
+    are left out."""
+    if "copies-available" not in topology:
+        return []
+    receivers = {member for move in topology["moves"] for member in move["to"]}
+    is_anybody_behind = topology["copies-available"] < topology["copies"]
+    infos = []
+    for member in topology["members"]:
+        if member["state"] == "up" and (
+                is_anybody_behind or member["id"] in receivers or member["target"] > member["partitions"]):
+            try:
+                with Connection(member["address"], password, ASK_S) as node:
+                    lines = node.ask("INFO", "cluster").splitlines()
+            except Failure:
+                continue
+            infos.append(dict(line.partition(":")[::2] for line in lines))
+    return transfers_in(infos)
+
+
+def amount(count: float) -> str:
+    """Return bytes with three significant digits, so that progress shows within a gigabyte."""
+    for unit in ("bytes", "KB", "MB", "GB"):
+        if count < 999.5:
+            return f"{count:.3g} {unit}"
+        count /= 1000
+    return f"{count:,.2f} TB"
+
+
+def span(seconds: int) -> str:
+    if seconds < 120:
+        return f"{seconds} s"
+    hours, minutes = divmod(round(seconds / 60), 60)
+    return f"{hours} h {minutes} min" if hours else f"{minutes} min"

@@ -51,7 +51,7 @@ WITHOUT_NONE_CHECKS = (
     "engine.", "cluster.repair.merkle", "cluster.storage.ahead", "cluster.storage.due_hashes",
     "cluster.items.liveness", "cluster.items.listing", "resp_kv.shell.storage.cluster_items",
     "resp_kv.shell.storage.walking", "resp_kv.shell.expiry.", "resp_kv.shell.storage.dead_items",
-    "resp_kv.shell.sockets.driver")
+    "resp_kv.shell.sockets.driver", "resp_kv.shell.counting.")
 
 
 def extension(module, source):

@@ -470,7 +470,7 @@ cdef class KeyspaceView(Database):
             names += [name for name, lives in own.items() if lives and not self._was_there(name)]
         return cursor, names
 
-    def size(self, at_ms=0):
+    def size(self, at_ms=0, asker=None):
         if self.view.has_flushed(self.stored(b"")):
             return len(self._keys_since_flush())
         self._check_complete()

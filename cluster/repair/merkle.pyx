@@ -19,7 +19,8 @@ the least of its records, so that a new line makes only those slots dirty that h
 
 **Dirty leaves.** A blind write does not look at what it replaces, so it cannot take the old digest out of
 the sum; it sets the bit of its leaf (Replica), and before a comparison the dirty leaves are summed up
-anew, from a snapshot, in a thread. After a start everything is dirty.
+anew, from a snapshot, in a thread. After a start everything is dirty, unless the tree
+is loaded from an earlier process.
 
 **Memory**: 64 leaves a slot and 8 bytes each are 512 bytes a slot, 8 MiB for a node that holds every
 slot, whatever the number of keys. With 256 leaves it would be 32 MiB, and 1 % of a million differing keys
@@ -173,6 +174,36 @@ cdef class Tree:
             if self.ripe[slot] < line_hlc:
                 self.ripe[slot] = NEVER
                 self.dirty[slot] = ALL_LEAVES
+
+    # -- across a restart -----------------------------------------------------------------------
+
+    def dump(self, Summary walking):
+        """Return the tree for `load`. The leaves of the walk under way, if any, count as dirty."""
+        cdef int slot
+        slots = []
+        for slot in range(self.slots):
+            leaves = (<char*>(self.leaves + slot * LEAVES))[:LEAVES * 8] if self.sums[slot] else b""
+            slots.append((self.sums[slot], self.ripe[slot], leaves,
+                          self.dirty[slot] | (0 if walking is None else walking.covered[slot])))
+        return self.first_slot, self.line_hlc, slots
+
+    def load(self, dumped, bytes written not None):
+        """Make a new tree what an earlier one of this partition was, if that fits. `written` has the bits
+        of the leaves that may have changed since, for all slots of the node."""
+        cdef const uint64_t* written_bits = <const uint64_t*>PyBytes_AS_STRING(written) + self.first_slot
+        cdef uint64_t line_hlc = self.line_hlc
+        cdef bytes leaves
+        cdef int slot
+        first_slot, dumped_hlc, slots = dumped
+        if first_slot != self.first_slot or len(slots) != self.slots or dumped_hlc > line_hlc or (
+                len(written) < (self.first_slot + self.slots) * 8):
+            return
+        for slot in range(self.slots):
+            self.sums[slot], self.ripe[slot], leaves, self.dirty[slot] = slots[slot]
+            self.dirty[slot] |= written_bits[slot]
+            memcpy(self.leaves + slot * LEAVES, PyBytes_AS_STRING(leaves), min(len(leaves), LEAVES * 8))
+        self.line_hlc = dumped_hlc
+        self.use_line(line_hlc)
 
     # -- comparing ------------------------------------------------------------------------------
 

@@ -249,7 +249,7 @@ cdef class Database:
         whose commands never pause is its own."""
         return nullcontext(self)
 
-    def size(self, at_ms=0):
+    def size(self, at_ms=0, asker=None):
         """Exact number of this node's keys that are live at a time, or now."""
         raise NotImplementedError
 

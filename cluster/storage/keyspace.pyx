@@ -502,10 +502,11 @@ cdef class Keyspace(Database):
         """Number of live keys in a slot."""
         return len(self.slot_keys(slot, 1 << 62))
 
-    def size(self, at_ms=0):
-        """Exact number of keys that are live at a time, or now. Raises NeedsDisk while they are counted."""
+    def size(self, at_ms=0, asker=None):
+        """Exact number of keys that are live at a time, or now. Raises NeedsDisk while they are counted for
+        the `asker`."""
         at_ms = at_ms or self.shared.clock.now_ms
-        return self.settled(self.shared.store.count, self.database, at_ms, self.places)
+        return self.shared.store.count(self.database, at_ms, self.places, self.shared.synchronous, asker)
 
     def flush(self):
         """Delete every key of this database, in constant time."""

@@ -90,10 +90,11 @@ cdef class Store:
         """Call `callback()` once at the end of this turn, so that its writes are logged with the turn's."""
         raise NotImplementedError
 
-    def count(self, database, now_ms, ranges):
+    def count(self, database, now_ms, ranges, wait=False, asker=None):
         """Number of live records of a physical database in ranges of slots, (first, last) each.
 
-        Raises NeedsDisk while it is counted."""
+        Unless it may `wait`, it raises NeedsDisk while they are counted. That result is for the next call
+        with the same `asker`, since others may have seen later writes."""
         raise NotImplementedError
 
     def flush(self, database, hlc, actor):

@@ -57,6 +57,7 @@ from resp_kv.shell.storage.keeping_disk import KeepingDisk
 from resp_kv.shell.storage.options import engine_options
 from resp_kv.shell.storage.reclaimer import Reclaimer
 from resp_kv.shell.storage.store import EngineStore
+from resp_kv.shell.storage.summaries import Summaries
 from resp_kv.shell.tls import Tls
 
 log = logging.getLogger("resp_kv.server")
@@ -130,6 +131,7 @@ class Server:
         self.start(purger.search_forever(self.driver))
         self.start(self.shed_forever(self.node.keyspaces[0].shared.residents))
         self.start(self.reclaimer.run_forever())
+        self.start(self.summaries.save_forever(self.background, self.sync_log))
         self.start(self.space.watch_forever())
         self.start(self.space.reclaim_forever())
         self.background.step_soon()
@@ -184,7 +186,7 @@ class Server:
                              self.loop, self.background)
         self.background.driver = self.driver
         self.copies = Copies(disk, self.engine, self.background, self.node)
-        self.census = Census(self.engine, self.loop, shared)
+        self.census = Census(self.engine, self.loop, shared, lambda: self.node.paused_at_ms)
         self.reclaimer = Reclaimer(self.engine, self.background, shared)
         self.space = DiskSpace(disk, store, self.background, self.reclaimer)
         self.expiry = ExpiryService(self.loop, store.expiry, self.driver, self.node.observers)
@@ -195,6 +197,9 @@ class Server:
 
             self.cluster = ClusterShell(self, store, shared)
             self.cluster.open()
+        parts = {} if self.cluster is None else self.cluster.cluster_node.repairer.parts
+        self.summaries = Summaries(store, parts, self.census.now_ms)
+        self.summaries.load()
         self.follow_config(shared)
         log.info("data of %s opened in %.3f s", self.directory, time.monotonic() - began)
 
@@ -409,6 +414,7 @@ class Server:
         node = self.node
         node.stats.tick(now_ms)
         self.expiry.tick()
+        self.census.maintain()
         if node.pause_mode is not None and now_ms >= node.pause_until_ms:
             node.unpause()
         timeout_ms = self.config.get("timeout") * 1000
@@ -504,6 +510,7 @@ class Server:
             if self.save_at_stop is not False:
                 await self.loop.run_in_executor(None, self.engine.flush)
             await self.loop.run_in_executor(None, self.engine.sync)
+            self.summaries.save()
         except (EngineError, OSError) as error:
             log.error("could not flush everything: %s; the log keeps it for the next start", error)
             self.status = 1

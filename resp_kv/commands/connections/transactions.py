@@ -181,8 +181,8 @@ def preload(client, queued):
     missing = False
     for db, keys in by_database(pairs).items():
         missing |= waits(databases[db].need, keys)
-    for db in counted:
-        missing |= waits(databases[db].size)
+    for db in dict.fromkeys(counted):
+        missing |= waits(databases[db].size, client.node.paused_at_ms, client)
     if missing:
         raise NeedsDisk
 

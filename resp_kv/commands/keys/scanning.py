@@ -155,9 +155,9 @@ def random_cursor(places):
     "dbsize", arity=1, flags="readonly fast", group="server",
     acl_categories=("@keyspace", "@read", "@fast"),
     tips=("request_policy:all_shards", "response_policy:agg_sum"),
-    complexity="O(N), N the number of keys in the database: they are counted",
+    complexity="O(N), N the number of keys written or expired since the last count; at first, all keys",
     summary="Counts the keys of the database.",
 )
 def dbsize(client, args):
     check_complete(client)
-    return client.keyspace.size(client.node.paused_at_ms)
+    return client.keyspace.size(client.node.paused_at_ms, client)

@@ -102,6 +102,13 @@ cdef class ExpiryTracker:
         self.tracked = slots
         return 0
 
+    def scan_again(self, bytes slots):
+        """Records have come past `note` into the slots whose byte is 1."""
+        if self.queue is not None:
+            self.added_slots |= int.from_bytes(slots) & int.from_bytes(self.tracked)
+        if self.added_slots:
+            self.added_at = min(self.added_at, max(self.taken, self.unreported_rank() - 1))
+
     # -- writes -------------------------------------------------------------------------------
 
     cdef int note(self, const Entry* e) except -1:

@@ -1,9 +1,10 @@
 """How many keys each database has, for INFO and the metrics: counted off the loop.
 
-A plain write does not look whether its key exists, so nobody keeps a running count; to know it, every key has
-to be passed. DBSIZE always does that. INFO is asked every few seconds by whatever watches a server, so its
-counts are rationed to 2 % of one thread, with a reserve for bursts. A small store is counted at once. A large
-one is also counted when writes have stopped, so that a single INFO finds the number ready.
+A plain write does not look whether its key exists. So the first count passes every key, and later ones look
+up the keys that were written since (shell/counting/). INFO is asked every few seconds by whatever watches a
+server, so its counts are rationed to 2 % of one thread, with a reserve for bursts; beyond that it uses the
+credit that DBSIZE has left. A small store is counted at once. A large one is also counted when writes have
+stopped, so that a single INFO finds the number ready.
 
 Many clients send INFO as they connect and never look at the counts, so the thread has a lower priority than
 the loop that serves their commands.
@@ -11,11 +12,11 @@ the loop that serves their commands.
 
 import logging
 from concurrent.futures import ThreadPoolExecutor
-from itertools import pairwise
 
-from cluster.placement.keys import RECEIPTS, SLOTS
+from cluster.placement.keys import SLOTS
 from engine.errors import EngineError
 from resp_kv.node.host import Token
+from resp_kv.shell.counting.running import Base, RunningCount
 from resp_kv.shell.storage.background import step_back
 from resp_kv.shell.storage.visibility import WINNER_DEADLINES
 
@@ -23,26 +24,28 @@ log = logging.getLogger("resp_kv.census")
 
 DATABASE_OFFSET = 3             # where a stored key has its database number (cluster/placement/keys.pyx)
 COUNTED_AT_ONCE = 2_000         # entries that are counted on the loop
-PORTION_ENTRIES = 500_000       # about half a second
 LARGE_ENTRIES = 1_000_000
 REST = 50                       # times as long as a count took
 BURST_S = 2.0                   # of counting without a rest
-AWAITED_S_MAX = 1.0             # nobody waits for a count that took longer the last time
+AWAITED_S_MAX = 1.0             # nobody waits for a scan if the last one took longer
 QUIET_S = 10.0
 FRESH = 2                       # without writes, a count is used again for so many times as long as it took
+EVERY_SLOT = ((0, SLOTS - 1),)
 
 
 class Census:
     """`loop` is for the time and for coming back from the thread. `shared` has the wall clock, and the slots
-    that this node is the master of."""
+    that this node is the master of. `paused_at_ms()` is the time at which expiry stands still, or 0."""
 
-    def __init__(self, engine, loop, shared):
+    def __init__(self, engine, loop, shared, paused_at_ms=lambda: 0):
+        self.counter, self.paused_at_ms = shared.store.counter, paused_at_ms
         self.engine, self.loop, self.shared, self.clock = engine, loop, shared, shared.clock
         self.pool = ThreadPoolExecutor(1, "census", step_back)
         self.found = None                # (of all slots, of the shown ones)
         self.running = None              # the Token of the count under way
         self.stopping = False
-        self.rested_s = self.took_s = self.ended_s = 0.0
+        self.rested_s = self.took_s = self.scan_s = self.ended_s = 0.0
+        self.is_scanning = False         # the count under way
         self.counted = None              # the state of the store that was counted last
         self.outdated = False            # the count under way
         self.position, self.written_s = None, 0.0
@@ -53,8 +56,8 @@ class Census:
         None until the first count of a large store is done.
         """
         if self.entries() <= COUNTED_AT_ONCE:
-            with self.engine.snapshot() as snapshot:
-                return self.count(snapshot, self.clock.now_ms, SLOTS, self.shared.shown)[only_shown]
+            few = RunningCount(Base(self.engine), self.now_ms(), WINNER_DEADLINES, 0)
+            return few.count([self.shared.shown if only_shown else EVERY_SLOT])[0]
         return self.found and self.found[only_shown]
 
     def refresh(self):
@@ -64,7 +67,7 @@ class Census:
         is_outdated = (has_deadlines or self.state() != self.counted) and not self.is_fresh()
         if is_outdated and self.entries() > COUNTED_AT_ONCE:
             self.start()
-        return self.running if self.took_s <= AWAITED_S_MAX else None
+        return None if self.is_scanning and self.scan_s > AWAITED_S_MAX else self.running
 
     def is_fresh(self):
         """Return whether the last count has just ended, and only expiry can have changed it. Clients send
@@ -82,10 +85,18 @@ class Census:
             if self.entries() > LARGE_ENTRIES:
                 self.start()
 
+    def maintain(self):
+        """Call this several times a second: see KeyCounter.maintain."""
+        if not self.stopping and (running := self.counter.maintain(self.now_ms())) is not None:
+            self.pool.submit(running.catch_up)
+
+    def now_ms(self):
+        return self.paused_at_ms() or self.clock.now_ms
+
     def forget(self):
         """A database was emptied: no keys, until the next count, which begins when somebody asks."""
         self.found, self.counted, self.outdated = ({}, {}), None, self.running is not None
-        self.rested_s = self.took_s = 0.0
+        self.rested_s = self.took_s = self.scan_s = 0.0
 
     def state(self):
         return self.engine.written_position, self.engine.dirty(), self.shared.shown, self.shared.expired
@@ -98,38 +109,26 @@ class Census:
 
     def start(self):
         began_s = self.loop.time()
-        if self.running or self.stopping or began_s < self.rested_s - REST * BURST_S:
+        is_allowed = began_s >= self.rested_s - REST * BURST_S
+        if self.running or self.stopping or not (is_allowed or self.counter.is_cheap):
             return
-        self.running, self.counted, snapshot = Token(), self.state(), self.engine.snapshot()
-        portion_slots = max(1, SLOTS * PORTION_ENTRIES // self.entries())
-        future = self.pool.submit(self.count, snapshot, self.clock.now_ms, portion_slots, self.shared.shown)
+        self.running, self.counted, self.is_scanning = Token(), self.state(), not self.counter.is_cheap
+        count = (self.counter.begin if is_allowed else self.counter.update)(self.now_ms())
+        future = self.pool.submit(count.count, [EVERY_SLOT, self.shared.shown], lambda: self.stopping)
         future.add_done_callback(lambda done: self.loop.call_soon_threadsafe(
-            self.finish, done, snapshot, began_s))
+            self.finish, done, began_s, is_allowed))
 
-    def count(self, snapshot, now_ms, portion_slots, shown):
-        """Return the counts of all slots and of the shown ones. It goes portion by portion, so that a stop is
-        not held up; then the result is None."""
-        everything, own = {}, {}
-        for first, end, is_shown in portions(shown, portion_slots):
-            if self.stopping:
-                return None
-            portion = snapshot.census(DATABASE_OFFSET, slot_start(first), slot_start(end), now_ms,
-                                      WINNER_DEADLINES)
-            portion.pop(RECEIPTS, None)
-            for total in (everything, own) if is_shown else (everything,):
-                for database, counts in portion.items():
-                    total[database] = tuple(map(sum, zip(total.get(database, (0, 0, 0)), counts)))
-        return everything, own
-
-    def finish(self, done, snapshot, began_s):
-        snapshot.close()
+    def finish(self, done, began_s, is_rationed):
         self.running.done, self.running = True, None
         if self.outdated:
             self.outdated = False
             return
         self.ended_s = self.loop.time()
         self.took_s = self.ended_s - began_s
-        self.rested_s = max(self.rested_s, began_s) + REST * self.took_s
+        if self.is_scanning:
+            self.scan_s = self.took_s
+        if is_rationed:
+            self.rested_s = max(self.rested_s, began_s) + REST * self.took_s
         try:
             self.found = done.result() or self.found
         except (EngineError, OSError) as error:
@@ -139,14 +138,6 @@ class Census:
         """Wait for a count under way to come to an early end."""
         self.stopping = True
         self.pool.shutdown()
-
-
-def portions(shown, portion_slots):
-    """Yield (first slot, the one behind the last, whether they are shown) for all slots, ascending."""
-    edges = [0, *[edge for first, last in shown for edge in (first, last + 1)], SLOTS]
-    for number, (start, end) in enumerate(pairwise(edges)):
-        for first in range(start, end, portion_slots):
-            yield first, min(first + portion_slots, end), number % 2 == 1
 
 
 def slot_start(slot):

@@ -80,6 +80,7 @@ class Conversion:
                 yield
         if any(True for _ in self.engine.scan(*SWAP_AREA)):
             self.engine.drop(*SWAP_AREA)
+        self.store.note_replaced(b"", END_OF_SLOTS)
         mark_converted(self.store)
         self.store.commit()
         if self.collections:

@@ -2,8 +2,9 @@
 
 The work is done by the command KV.HPURGE, a few hundred fields at a time, so it is locked, replicated and
 observed like any other write. The node's FieldSchedule says for which hash it is time. Writes fill the
-schedule at the node that runs them, and so does each purge, for its next step. A walk over all keys fills it
-after a start, when the cluster's nodes or partitions have changed, and when it has overflowed.
+schedule at the node that runs them, and so does each purge, for its next step. A walk fills it after a start,
+when the cluster's nodes or partitions have changed, and when it has overflowed. It passes only the slots that
+may have such hashes.
 
 On a cluster a purge runs at the key's coordinator and never counts on fallbacks: a side of a split that
 lacks a quorum must not remove a field whose deadline the other side has extended.
@@ -185,7 +186,7 @@ class FieldPurger:
             walker.stop()
 
     async def search(self, walker: Any) -> None:
-        self.schedule.has_overflowed, walk, ended = False, DueHashes(), asyncio.Event()
+        self.schedule.has_overflowed, walk, ended = False, DueHashes(self.store.field_slots), asyncio.Event()
         walker.start(self.store.walk(walk), walk, lambda _: ended.set())
         await ended.wait()
         self.found = walk.found

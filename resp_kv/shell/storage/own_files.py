@@ -17,6 +17,7 @@ from engine.files.ownership import has_own_header
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.library_file import FILE as LIBRARY_FILE
 from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
+from resp_kv.shell.storage.summaries import FILE as SUMMARIES_FILE
 from resp_kv.shell.users.saved import FILE as USERS_FILE
 
 CONFLICT_FILE = "second-cluster"       # see shell/cluster/callers.py
@@ -32,7 +33,8 @@ def is_own(path: Path) -> bool:
         return name in FOLDERS
     if number_of(name.removesuffix(".cut")):
         return name.endswith((".sst", ".cut")) or has_own_header(Disk(), str(path))
-    return name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, CONFLICT_FILE, RESERVE_FILE, CURRENT, LOCK)
+    return name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, CONFLICT_FILE, RESERVE_FILE, SUMMARIES_FILE,
+                    CURRENT, LOCK)
 
 
 def remove_own(path: Path) -> None:

@@ -2,6 +2,7 @@ from cluster.storage.store cimport Store
 from cluster.versions.row cimport Row
 from engine.engine cimport Engine
 from libc.stdint cimport uint32_t
+from resp_kv.shell.counting.changes cimport KeyJournal
 from resp_kv.shell.expiry.tracker cimport ExpiryTracker
 
 
@@ -9,6 +10,9 @@ cdef class EngineStore(Store):
     cdef readonly Engine engine
     cdef readonly ExpiryTracker expiry
     cdef public object space       # the DiskSpace, which sets `is_full`; None where no reserve is kept
+    cdef readonly object counter   # the KeyCounter
+    cdef KeyJournal journal        # that of the counter
+    cdef readonly bytearray field_slots    # not 0 for each slot that may have a hash with field deadlines
     cdef dict counts
     cdef object ranges             # the RangeReader
     cdef list callbacks            # see `before_commit`

@@ -6,9 +6,14 @@ countings that DBSIZE asked for, into one piece of work for a reader thread.
 
 from cluster.placement.keys cimport BUCKET_PREFIX_BYTES, PREFIX_BYTES, SLOTS
 from cluster.storage.store cimport PREFETCH_MAX, Span
+from cluster.versions.head cimport is_head
+from cluster.versions.summary cimport is_summarized
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport DELETE, PUT, RANGE_DELETE, Entry
+from engine.memory.nodes cimport prefix_of
 from libc.stdint cimport uint32_t, uint64_t
+from resp_kv.shell.counting.changes cimport note_key
+from resp_kv.shell.expiry.scan cimport is_user_key
 from resp_kv.shell.storage.rows cimport give_row
 
 from cluster.errors import BeingCounted, DamagedStore, NeedsDisk, WriteRefused
@@ -17,6 +22,8 @@ from cluster.versions.version import Version
 from engine import errors as engine_errors
 from engine.entries.range_deletes import DROP
 from engine.short_ranges import RangeReader
+from resp_kv.shell.counting.counter import KeyCounter
+from resp_kv.shell.counting.running import ALL_SLOTS
 from resp_kv.shell.storage.visibility import WINNER_DEADLINES
 from resp_kv.shell.storage.walking import Walking
 
@@ -47,30 +54,32 @@ class Work:
 
 
 class Counting:
-    """Live keys of a database in ranges of slots, by a snapshot."""
+    """Live keys of a database in ranges of slots, by a RunningCount, for one `asker`."""
 
-    def __init__(self, snapshot, database, now_ms, ranges):
-        self.snapshot, self.database, self.now_ms = snapshot, database, now_ms
-        self.ranges, self.waiters = tuple(ranges), []
+    def __init__(self, running, database, ranges, asker):
+        self.running, self.database, self.ranges, self.asker = running, database, tuple(ranges), asker
+        self.waiters = []
         self.count = self.error = None
 
     def run(self):
         try:
-            self.count = sum([self.count_range(first, last) for first, last in self.ranges])
+            [totals] = self.running.count([self.ranges])
+            self.count = totals.get(self.database, (0, 0, 0))[0]
         except Exception as error:
             self.error = error
 
-    def count_range(self, first, last):
-        counts = self.snapshot.census(DATABASE_OFFSET, first.to_bytes(2, "big"),
-                                      (last + 1).to_bytes(2, "big"), self.now_ms, WINNER_DEADLINES)
-        return counts.get(self.database, (0, 0, 0))[0]
+    def result(self):
+        if self.error is not None:
+            raise DamagedStore(f"IOERR {self.error}")
+        return self.count
 
 
 cdef class EngineStore(Store):
     def __init__(self, Engine engine):
         self.engine, self.expiry = engine, ExpiryTracker(engine)
         self.counts, self.ranges, self.callbacks = {}, RangeReader(engine), []
-        self.counting = []
+        self.counting, self.counter = [], KeyCounter(engine, WINNER_DEADLINES)
+        self.journal, self.field_slots = self.counter.journal, bytearray(ALL_SLOTS)
 
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1:
         cdef Entry entry
@@ -95,6 +104,9 @@ cdef class EngineStore(Store):
         entry.deadline_ms, entry.annotation = row.deadline_ms, row.annotation
         entry.kind = DELETE if row.tombstone else PUT
         self.expiry.note(&entry)
+        note_key(self.journal, key, key_bytes)
+        if is_head(row) and is_summarized(row) and is_user_key(key, key_bytes):
+            self.field_slots[prefix_of(key, key_bytes)] = 1
         try:
             return self.engine.add(&entry)
         except engine_errors.EngineError as error:
@@ -179,8 +191,8 @@ cdef class EngineStore(Store):
         if work.loads is not None:
             self.engine.install(work.loads)
         for counting in work.countings:
-            counting.snapshot.close()
-            self.counts[counting.database, counting.ranges] = counting
+            counting.running = None
+            self.counts[id(counting.asker), counting.database, counting.ranges] = counting
             for wake in counting.waiters:
                 wake()
 
@@ -228,18 +240,27 @@ cdef class EngineStore(Store):
         except (engine_errors.EngineError, OSError) as error:
             raise DamagedStore(f"IOERR {error}") from None
 
-    def count(self, database, now_ms, ranges):
-        counted = self.counts.get((database, tuple(ranges)))
-        if counted is None:
-            counted = Counting(self.engine.snapshot(), database, now_ms, ranges)
-            if self.effort() > COUNTED_AT_ONCE:
-                self.counting.append(counted)
-                raise BeingCounted(counted.waiters)
-            counted.run()
-            counted.snapshot.close()
-        if counted.error is not None:
-            raise DamagedStore(f"IOERR {counted.error}")
-        return counted.count
+    def count(self, database, now_ms, ranges, wait=False, asker=None):
+        counted = self.counts.pop((id(asker), database, tuple(ranges)), None)
+        if counted is not None and not wait:
+            return counted.result()
+        if self.effort() <= COUNTED_AT_ONCE:
+            return self.count_few(database, now_ms, ranges)
+        counted = Counting(self.counter.begin(now_ms), database, ranges, asker)
+        if not wait:
+            self.counting.append(counted)
+            raise BeingCounted(counted.waiters)
+        counted.run()
+        return counted.result()
+
+    def count_few(self, database, now_ms, ranges):
+        try:
+            with self.engine.snapshot() as snapshot:
+                return sum([snapshot.census(
+                    DATABASE_OFFSET, first.to_bytes(2, "big"), (last + 1).to_bytes(2, "big"), now_ms,
+                    WINNER_DEADLINES).get(database, (0, 0, 0))[0] for first, last in ranges])
+        except (engine_errors.EngineError, OSError) as error:
+            raise DamagedStore(f"IOERR {error}") from None
 
     def effort(self):
         """Of counting all that the engine holds, in records."""
@@ -250,8 +271,17 @@ cdef class EngineStore(Store):
     def walk(self, walk):
         return Walking(self.engine.snapshot(), walk)
 
+    def note_replaced(self, bytes start, bytes end):
+        """Records with start <= key < end have changed past `write`. Call it in the same turn."""
+        first, behind = slots_between(start, end)
+        self.counter.note_replaced(first, behind)
+        self.field_slots[first:behind] = ALL_SLOTS[first:behind]
+        self.expiry.scan_again(bytes(first) + ALL_SLOTS[first:behind] + bytes(SLOTS - behind))
+
     def drop(self, ranges):
         *others, last = with_items(ranges)
+        for start, end in ranges:
+            self.counter.note_replaced(*slots_between(start, end))
         try:
             for start, end in others:
                 self.engine.delete_range(start, end, DROP, DROP)
@@ -283,6 +313,17 @@ cdef class EngineStore(Store):
             self.engine.put_range_delete(&entry, DATABASE_OFFSET, database)
         except engine_errors.EngineError as error:
             raise refused(error) from None
+        if not first and end == END_OF_SLOTS:
+            self.counter.note_flushed(database, hlc)
+        else:
+            self.counter.note_replaced(*slots_between(first, end))
+
+
+cdef tuple slots_between(bytes start, bytes end):
+    """Return the first slot with keys from `start` up to `end`, and the slot behind the last."""
+    cdef int first = min(prefix_of(start, len(start)), SLOTS)
+    cdef int behind = prefix_of(end, len(end)) + any(end[2:]) if end else SLOTS
+    return first, max(first, min(behind, SLOTS))
 
 
 cdef list with_items(ranges):

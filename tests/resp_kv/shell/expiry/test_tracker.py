@@ -4,7 +4,8 @@ import random
 
 import pytest
 
-from cluster.placement.keys import named_in, slot_of
+from cluster.placement.keys import named_in, slot_of, stored_key
+from engine.entries.record import PUT, Record
 from tests.resp_kv.rig import Rig
 
 HOUR_MS = 3_600_000
@@ -28,6 +29,16 @@ def test_expired_keys_counts_keys_and_not_reads(rig):
         rig.run("GET", "read")
         rig.expire_keys()
     assert rig.node.stats.expired_keys == 3
+
+
+def test_a_key_that_has_come_past_the_store_expires(rig):
+    rig.expire_keys()
+    key = stored_key(0, b"k")
+    rig.engine.put_record(Record(key, b"v", rig.clock.stamp(), 2, rig.clock.now_ms + 10, 0, PUT))
+    rig.store.note_replaced(key, key + b"\0")
+    rig.advance(10)
+    rig.expire_keys()
+    assert rig.node.stats.expired_keys == 1
 
 
 def test_during_a_pause_a_key_is_hidden_but_does_not_expire(rig):

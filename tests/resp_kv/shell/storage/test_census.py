@@ -3,6 +3,7 @@ import os
 
 import pytest
 
+from resp_kv.shell.counting import running
 from resp_kv.shell.storage import census as module
 from resp_kv.shell.storage.census import Census
 
@@ -26,7 +27,7 @@ def test_few_entries_are_counted_at_once(rig):
 async def census(rig, monkeypatch):
     """Of a store that is too large to be counted at once."""
     monkeypatch.setattr(module, "COUNTED_AT_ONCE", 50)
-    monkeypatch.setattr(module, "PORTION_ENTRIES", 64)
+    monkeypatch.setattr(running, "PORTION_RECORDS", 64)
     fill(rig, 1000)
     rig.flush_to_tables()
     made = Census(rig.engine, asyncio.get_running_loop(), rig.node.keyspaces[0].shared)
@@ -72,7 +73,10 @@ async def test_counts_are_rationed(rig, census, monkeypatch):
     census.refresh()
     await counted(census)
     rig.raw(b"DEL key:1\r\n")
-    assert census.refresh() is None and census.latest() == {0: (1000, 0, 0)}
+    assert census.refresh() is not None and await counted(census) == {0: (999, 0, 0)}      # on credit
+    census.counter.credit = 0
+    rig.raw(b"DEL key:2\r\n")
+    assert census.refresh() is None and census.latest() == {0: (999, 0, 0)}
 
 
 async def test_a_count_from_before_a_flush_is_not_shown(census):
@@ -112,7 +116,7 @@ async def test_info_waits_for_the_count(rig, census, monkeypatch):
 async def test_a_stop_does_not_wait_for_the_whole_count(rig, census):
     census.stopping = True
     assert census.refresh() is None and not census.running
-    assert census.count(rig.engine.snapshot(), 0, 64, ()) is None
+    assert census.counter.begin(0).count([module.EVERY_SLOT], lambda: census.stopping) is None
 
 
 @pytest.mark.skipif(os.nice(0) == 19, reason="there is no lower priority")

@@ -37,7 +37,7 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-fast test-e2e test-lowest sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	differential cluster-clients check clean distclean $(LEFT_OVER)
+	bench-scale differential cluster-clients check clean distclean $(LEFT_OVER)
 
 help:  ## print the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
@@ -127,6 +127,9 @@ bench-cluster: $(READY)  ## three nodes beside a redis-server and its two replic
 
 bench-failure: $(READY)  ## what clients see while a node dies, freezes, is cut off, loses its disk; 15 minutes
 	$(BIN)/python -m benchmarks.failure $(ARGS)
+
+bench-scale: $(READY)  ## DBSIZE, restarts, idling, backup and restore on 10 GB; ARGS="--gigabytes 1" for less
+	$(BIN)/python -m benchmarks.scale $(ARGS)
 
 demo-autoscale: $(READY)  ## a cluster that follows its load for 3 minutes, and docs/autoscale.svg of it
 	$(BIN)/python -m benchmarks.elastic.autoscale $(ARGS)

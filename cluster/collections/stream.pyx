@@ -39,6 +39,7 @@ UNKNOWN = -1
 cdef enum:
     RANK_STEP = 100_000
     RANKS_MAX = 100
+    TRIM_PORTION_MAX = 1024                # entries that are fetched at a time to see who refers to them
 
 
 cdef uint64_t own_counter(uint64_t counter, int rank) noexcept:
@@ -258,6 +259,41 @@ cdef class Stream(Collection):
             self.entries.tree.remove(number_in(id), id)
             self.changed[subkey_of(id)] = None
 
+    def trim_unreferenced(self, Py_ssize_t end, Py_ssize_t count):
+        """Remove up to `count` of the first `end` entries, those that no group refers to. Return how many."""
+        cdef Group group
+        cdef list chosen = []
+        cdef Py_ssize_t start = 0, portion = min(count, TRIM_PORTION_MAX)
+        for group in self.groups.values():
+            end = min(end, self.entries.rank(group.last_id, True))
+        while start < end and len(chosen) < count:
+            chosen += [id for id, _ in Ids.slice(self.entries, start, min(portion, end - start))
+                       if not has_reference(self, id)]
+            start += portion
+            portion = min(2 * portion, TRIM_PORTION_MAX)
+        del chosen[count:]
+        for id in chosen:
+            self.entries.remove(id)
+            self.changed[subkey_of(id)] = None
+        if chosen:
+            self.note_state()
+        return len(chosen)
+
+    def trim_with_references(self, Py_ssize_t count):
+        """Remove the first `count` entries, also from the pending ones of each group."""
+        for id, _ in Ids.slice(self.entries, 0, count):
+            self.drop_references(id)
+        self.trim(count)
+
+    def is_referenced(self, bytes id):
+        """Return whether some group has yet to read or to acknowledge an id, which need not be an entry's."""
+        return has_reference(self, id)
+
+    def drop_references(self, bytes id):
+        """The entry is pending in no group any more. It has to be removed, or the groups have missed it."""
+        for group in self.groups.values():
+            self.acknowledge(group, id)
+
     def set_id(self, last_id, entries_added=None, deleted_id=None):
         for group in self.groups.values():
             if max(group.floor, last_id) < group.last_id:      # as in Redis, it skips what is added there
@@ -418,3 +454,16 @@ cdef class Stream(Collection):
         pending.consumer.pending.remove(id)
         self.changed[b"p" + group.prefix + id] = None
         return True
+
+
+cdef bint has_reference(Stream stream, bytes id) except -1:
+    cdef Group group
+    for group in stream.groups.values():
+        if id > group.last_id or group.pending.get(id) is not None:
+            return True
+        if group.floor < id:
+            if group.missed is None:
+                stream.missed(group, 1)
+            if group.missed.get(id) is not None and id in stream.entries:
+                return True
+    return False

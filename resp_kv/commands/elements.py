@@ -5,6 +5,7 @@ import random
 from resp_kv.commands import parsing
 from resp_kv.commands.scan_words import ScanOptions, scan_cursor
 from resp_kv.commands.table import KEY, arg
+from resp_kv.commands.version_gate import NO_VALUES, require
 from resp_kv.errors import CommandError, SyntaxFault
 
 SCANNING = [
@@ -22,8 +23,11 @@ def scan(client, args, kind):
     collection = client.keyspace.collection(args[1], kind)
     if not collection:
         return b"0", []
-    options = ScanOptions(args[3:], of_keys=False)
+    options = ScanOptions(args[3:], of_keys=False, of_hash=kind.name == "hash")
     cursor, found = collection.scan(cursor, options.count)
+    if not options.has_values:
+        require(client, NO_VALUES)
+        found = [(field,) for field, _ in found]
     return b"%d" % cursor, options.chosen(found, lambda element: element
                                           if isinstance(element, bytes) else element[0])
 

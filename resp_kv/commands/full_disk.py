@@ -14,7 +14,7 @@ REMOVALS = frozenset("""
     hdel hgetdel kv.hpurge spop srem
     blmpop blpop brpop lmpop lpop lrem ltrim rpop
     bzmpop bzpopmax bzpopmin zmpop zpopmax zpopmin zrem zremrangebylex zremrangebyrank zremrangebyscore
-    xack xdel xgroup|delconsumer xgroup|destroy xtrim
+    xack xackdel xdel xdelex xgroup|delconsumer xgroup|destroy xtrim
 """.split())
 FLUSHES = frozenset(("flushall", "flushdb"))       # these write so little that they are never refused
 

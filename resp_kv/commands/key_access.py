@@ -52,21 +52,22 @@ def places_of(option, args, start, words_behind=WORDS_BEHIND):
 
 
 class CountedKeys(NamedTuple):
-    """Keys behind the word at `at`, which says how many there are."""
+    """Keys behind the word at `at`, which says how many there are. Each takes `step` words."""
 
     flags: tuple
     at: int
+    step: int = 1
 
     def keys_of(self, args):
         count = args[self.at]
-        if not count.isdigit() or int(count) > len(args) - self.at - 1:
+        if not count.isdigit() or int(count) * self.step > len(args) - self.at - 1:
             return []                   # the command will say what is wrong
-        return args[self.at + 1:self.at + 1 + int(count)]
+        return args[self.at + 1:self.at + 1 + int(count) * self.step:self.step]
 
     def as_reply(self):
         return {
             "begin_search": {"type": "index", "spec": {"index": self.at}},
-            "find_keys": {"type": "keynum", "spec": {"keynumidx": 0, "firstkey": 1, "keystep": 1}},
+            "find_keys": {"type": "keynum", "spec": {"keynumidx": 0, "firstkey": 1, "keystep": self.step}},
         }
 
 
@@ -158,10 +159,10 @@ SEVERAL = {
     "migrate": (KeysOfMigrate(SOURCE, False), KeysOfMigrate((*SOURCE, "incomplete"), True)),
     "rename": (KeySpec(SOURCE, 1, 1, 1), KeySpec(TARGET, 2, 2, 1)),
     "renamenx": (KeySpec(SOURCE, 1, 1, 1), KeySpec(("OW", "insert"), 2, 2, 1)),
-    "sinterstore": (KeySpec(("RW", "update"), 1, 1, 1), KeySpec(READ, 2, -1, 1)),
+    "msetex": (CountedKeys(TARGET, 1, 2),),
     **dict.fromkeys(("zrangestore", "geosearchstore"), (KeySpec(TARGET, 1, 1, 1), KeySpec(READ, 2, 2, 1))),
     **dict.fromkeys(("lmove", "rpoplpush", "smove"), FROM_ONE_TO_ANOTHER),
-    **dict.fromkeys(("sunionstore", "sdiffstore"), STORED),
+    **dict.fromkeys(("sinterstore", "sunionstore", "sdiffstore"), STORED),
     **dict.fromkeys(("zunionstore", "zinterstore", "zdiffstore"), STORED_COUNTED),
     "georadius": (KeySpec(READ, 1, 1, 1), KeyBehind(TARGET, "STORE", 6), KeyBehind(TARGET, "STOREDIST", 6)),
     "georadiusbymember": (
@@ -198,6 +199,7 @@ ONE = {
         "hdel", "lrem", "ltrim", "srem", "zrem", "zremrangebyrank", "zremrangebyscore",
         "zremrangebylex", "xautoclaim", "xdel", "xtrim", "xgroup|destroy", "xgroup|delconsumer", "kv.hpurge"),
         ("RW", "delete")),
+    "xdelex": ("RW", "delete"), "xackdel": ("RW", "update", "delete"),
     **dict.fromkeys(("blpop", "brpop", "bzpopmin", "bzpopmax"), SOURCE),
     **dict.fromkeys(("getdel", "hgetdel", "lpop", "rpop", "spop", "zpopmin", "zpopmax"), SOURCE),
     **dict.fromkeys(("pfcount", "pfdebug"), ("RW", "access")),

@@ -23,6 +23,7 @@ from typing import Any
 
 from resp_kv.commands.row import Route as Route
 from resp_kv.commands.row import Trait
+from resp_kv.commands.version_gate import NEW_COMMANDS, NEW_OPTIONS
 
 ROUTES = {
     Route.SCATTER: "del exists mget mset touch unlink",
@@ -40,11 +41,12 @@ ROUTES = {
 TRAITS = {
     Trait.BLIND: "del mset psetex set setex unlink",
     Trait.DECIDES: "delex delifeq hsetnx msetnx renamenx setnx watch",
-    Trait.CONDITIONAL: "hsetex set",
+    Trait.CONDITIONAL: "hsetex msetex set",
     Trait.QUICK: "del mset psetex set setex",
     Trait.KEY_BY_KEY: "exists mget",
     Trait.KEYLESS: "dbsize echo keys ping publish randomkey scan select spublish time unwatch wait waitaof",
     Trait.BY_SHA: "evalsha evalsha_ro",
+    Trait.GATED: " ".join([*NEW_COMMANDS, *NEW_OPTIONS]),
 }
 ROUTE_BY_NAME = {name: route for route, names in ROUTES.items() for name in names.split()}
 TRAIT_NAMES = {trait: frozenset(names.split()) for trait, names in TRAITS.items()}

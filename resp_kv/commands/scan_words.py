@@ -1,4 +1,4 @@
-"""The words of SCAN, HSCAN, SSCAN and ZSCAN: cursor, MATCH, COUNT, and TYPE among keys."""
+"""The words of SCAN, HSCAN, SSCAN and ZSCAN: cursor, MATCH, COUNT, TYPE among keys, NOVALUES in a hash."""
 
 import re
 
@@ -13,13 +13,20 @@ CURSOR = re.compile(rb"([+-]?)(\d+)")
 class ScanOptions:
     """`type`: a name as TYPE gives it, None for every type."""
 
-    __slots__ = ("count", "pattern", "type")
+    __slots__ = ("count", "pattern", "type", "has_values")
 
-    def __init__(self, words, *, of_keys=True):
+    def __init__(self, words, *, of_keys=True, of_hash=False):
         self.count, self.pattern, self.type = SCAN_COUNT, None, None
+        self.has_values = True
         words = iter(words)
         for word in words:
-            token, text = word.upper(), next(words, None)
+            token = word.upper()
+            if token == b"NOVALUES":
+                if not of_hash:
+                    raise CommandError("ERR NOVALUES option can only be used in HSCAN")
+                self.has_values = False
+                continue
+            text = next(words, None)
             if text is None:
                 raise SyntaxFault()
             if token == b"COUNT":

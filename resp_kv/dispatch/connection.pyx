@@ -132,6 +132,7 @@ cdef class Connection(Session):
                         "(directive client-query-buffer-limit), closing the connection"
                         if self.parser.trusted else
                         "ERR too long for a client without a password, closing the connection")
+        self.node.stats.client_query_buffer_limit_disconnections += 1
         self.closing = True
         self.unread.use(self.unread.left(), 0)
         return 0

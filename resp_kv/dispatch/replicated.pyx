@@ -11,8 +11,8 @@ from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, key_slot
 from cluster.storage.database cimport Database
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from posix.strings cimport strncasecmp
-from resp_kv.commands.call cimport DONE, MUST_WAIT
-from resp_kv.commands.row cimport BLIND, KEYS, ONE_KEY, PLAIN_GET, PLAIN_SET, SCATTER, SCRIPT
+from resp_kv.commands.call cimport DONE, MUST_WAIT, is_option
+from resp_kv.commands.row cimport BLIND, GATED, KEYS, ONE_KEY, PLAIN_GET, PLAIN_SET, SCATTER, SCRIPT
 from resp_kv.dispatch.connection cimport USE_HANDLER, Connection
 from resp_kv.dispatch.plain cimport plain_value
 from resp_kv.dispatch.session cimport WAIT_REPLICAS, WAIT_ROOM
@@ -26,6 +26,7 @@ from resp_kv.routing.route cimport (
 
 from cluster.errors import NeedsDisk
 from resp_kv.commands.reply_limit import check_reply
+from resp_kv.commands.version_gate import check_command
 from resp_kv.resp.sizes import is_short
 
 
@@ -51,6 +52,8 @@ cdef inline int start(Connection c, Command row) except -1:
     cdef KeyWords keys
     if c.pipeline is None or not find_keys(c, row, &keys):
         return USE_HANDLER
+    if row.traits & GATED and (row.body == NULL or may_have_reference_option(c)):
+        check_command(c, row.name, c.arguments())
     cdef bint is_whole = c.keyspace.database >= WHOLE, has_one_key = keys.end - keys.first <= keys.step
     cdef const Arg* key = &c.argv[keys.first]
     cdef list stored = None
@@ -93,6 +96,15 @@ cdef inline bint find_keys(Connection c, Command row, KeyWords* keys) except -1:
         return False
     return row.handler is not None and not row.is_container and keys.first < keys.end <= c.argc and (
         c.argv[keys.first].size <= KEY_BYTES_MAX)
+
+
+cdef bint may_have_reference_option(Connection c) noexcept:
+    """Return False for the usual XADD or XTRIM, without making objects of its words."""
+    cdef Py_ssize_t at
+    for at in range(2, c.argc):
+        if is_option(c, at, b"keepref") or is_option(c, at, b"delref") or is_option(c, at, b"acked"):
+            return True
+    return False
 
 
 cdef inline Access access_of(Connection c, Command row, bint has_one_key) noexcept:

@@ -233,5 +233,6 @@ cdef int check_unsent(Session client, Py_ssize_t unsent_bytes) except -1:
             log.warning("client %d at %s is too slow for its replies: closed (directive "
                         "client-output-buffer-limit)", client.id, client.addr)
             client.closing = True
+            client.node.stats.client_output_buffer_limit_disconnections += 1
             client.node.host.call_later(0, client.kill)        # its channels are being walked just now
     return 0

@@ -17,7 +17,8 @@ from itertools import takewhile
 OF_GROUP = {"string": "$", "bitmap": "$", "hyperloglog": "$", "list": "l", "set": "s", "hash": "h",
             "sorted-set": "z", "geo": "z", "stream": "t"}
 NAMES = {
-    **dict.fromkeys(("mset", "msetnx", "setnx", "setex", "psetex", "getset", "bitop"), ("$", "set")),
+    **dict.fromkeys(("mset", "msetex", "msetnx", "setnx", "setex", "psetex", "getset", "bitop"),
+                    ("$", "set")),
     **dict.fromkeys(("incr", "decr", "incrby", "decrby"), ("$", "incrby")),
     **dict.fromkeys(("pfadd", "pfmerge"), ("$", "pfadd")),
     **dict.fromkeys(("unlink", "getdel", "delex", "delifeq", "kv.del"), ("g", "del")),
@@ -30,7 +31,7 @@ NAMES = {
     "xgroup|create": ("t", "xgroup-create"), "xgroup|destroy": ("t", "xgroup-destroy"),
     "xgroup|setid": ("t", "xgroup-setid"), "xgroup|createconsumer": ("t", "xgroup-createconsumer"),
     "xgroup|delconsumer": ("t", "xgroup-delconsumer"),
-    **dict.fromkeys(("xack", "xclaim", "xautoclaim", "xreadgroup", "migrate"), None),
+    **dict.fromkeys(("xack", "xclaim", "xautoclaim", "xreadgroup", "migrate", "xackdel", "xdelex"), None),
     "restore-asking": ("g", "restore"),
 }
 # What happens to the first and the second key of commands that do different things to them.
@@ -80,7 +81,7 @@ def events_of(row, args, place, existed, exists, has_deadline, field_events=None
     if name is not None and (exists or name[1] in LEAVING or not stores(row)):
         found.append(name)
     if exists and has_deadline and sets_deadline(row, args):
-        found.append(("g", "expire"))
+        found.insert(len(found) - (row.name == "msetex"), ("g", "expire"))     # MSETEX tells of it first
     if not exists and (name is None or name[1] not in LEAVING):
         found.append(("g", "del"))
     return found
@@ -112,6 +113,7 @@ def stores(row):
 
 
 def sets_deadline(row, args):
-    return row.name in ("setex", "psetex") or (
-        row.name in ("set", "kv.set") and any(
-            word.upper() in (b"EX", b"PX", b"EXAT", b"PXAT") for word in args[3:]))
+    if row.name not in ("set", "kv.set", "msetex"):
+        return row.name in ("setex", "psetex")
+    options = args[2 + 2 * int(args[1]):] if row.name == "msetex" else args[3:]
+    return any(word.upper() in (b"EX", b"PX", b"EXAT", b"PXAT") for word in options)

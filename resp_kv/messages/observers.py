@@ -26,7 +26,7 @@ MONITORED = b"monitored"                  # the key of an EVENTS_KIND frame of a
 WRITES, EVERYTHING = 1, 2                 # as node/traffic.pxd has them
 MAKE_CONSUMERS = frozenset(("xreadgroup", "xclaim", "xautoclaim"))
 LAST_FIRST = frozenset(("lmove", "blmove", "rpoplpush", "brpoplpush"))      # Redis tells of the push first
-EACH_MENTION = LAST_FIRST | {"mset", "msetnx"}       # write a key as often as they name it
+EACH_MENTION = LAST_FIRST | {"mset", "msetex", "msetnx"}     # write a key as often as they name it
 DATABASE_AT = 3                           # in a stored key
 EXPIRED_AT_ONCE, EXPIRED_BEFORE_COMMAND = 200, 20    # timers
 
@@ -346,8 +346,10 @@ def always_changes(row, args):
 
 def side_event_of(row, args):
     """What a command may do to a stream on the way, or None."""
-    if row.name == "xadd" and any(word.upper() in (b"MAXLEN", b"MINID") for word in args[2:6]):
+    if row.name == "xadd" and any(word.upper() in (b"MAXLEN", b"MINID") for word in args[2:7]):
         return "xtrim"
+    if row.name in ("xackdel", "xdelex"):
+        return "xdel"
     return "xgroup-createconsumer" if row.name in MAKE_CONSUMERS else None
 
 
@@ -355,7 +357,7 @@ def count_in(keyspace, key, side_event):
     if keyspace.type(key) != "stream":
         return 0
     stream = keyspace.collection(key, Stream)
-    if side_event == "xtrim":
+    if side_event in ("xtrim", "xdel"):
         return stream.entries_added - len(stream)
     return sum(len(group.consumers) for group in stream.groups.values())
 

@@ -8,7 +8,7 @@ goes through `host` (host.py). So a node runs the same in a test on a virtual cl
 import time
 
 import resp_kv
-from cluster.placement.cluster_version import NEWEST, OLDEST
+from cluster.placement.cluster_version import NEWEST, OLDEST, REDIS_7_4
 from resp_kv.config.addresses import bus_port, client_port, cluster_client_port
 from resp_kv.messages.observers import Observers
 from resp_kv.node.consistency import usual_flags
@@ -152,6 +152,12 @@ class Node:
         if self.cluster is not None:
             return self.cluster.version
         return OLDEST if self.cluster_enabled else NEWEST
+
+    @property
+    def redis_version(self):
+        """The version that clients are told, by which they choose features."""
+        is_upgraded = self.cluster_version >= REDIS_7_4
+        return resp_kv.REDIS_VERSION if is_upgraded else resp_kv.REDIS_VERSION_BEFORE_UPGRADE
 
     @property
     def mode(self):

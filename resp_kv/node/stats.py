@@ -64,7 +64,8 @@ class Stats:
                              "turns_usec")),
                 ("shared", ("hits", "misses", "expired")))
     COUNTED_HERE = ("total_connections_received", "rejected_connections", "evicted_clients",
-                    "unexpected_error_replies")
+                    "unexpected_error_replies", "evicted_scripts", "client_query_buffer_limit_disconnections",
+                    "client_output_buffer_limit_disconnections")
 
     def __init__(self, traffic, shared):
         self.traffic, self.shared = traffic, shared

@@ -1,7 +1,7 @@
 # The steps that every command and transaction of a client takes before it is routed.
 
 from resp_kv.commands.row cimport SCAN, SCRIPT, SORT, Command
-from resp_kv.routing.execute.command_keys cimport are_together, has_pattern, is_in_whole, is_on_the_map
+from resp_kv.routing.execute.command_keys cimport are_together, has_pattern, is_on_the_map
 from resp_kv.routing.execute.job cimport Job, make_job
 from resp_kv.routing.pipeline.pipeline cimport Pipeline, check_slot, slot_in
 
@@ -28,10 +28,9 @@ cdef inline int check_map(Pipeline pipeline, list stored, bint is_write) except 
     return 0
 
 
-cdef inline bint touches_others(Command row, list args, list stored) except -1:
+cdef inline bint touches_others(Command row, list args) except -1:
     """Return whether a command may touch keys that it does not name."""
-    return row.route == SCRIPT or row.route == SCAN or (
-        row.route == SORT and is_in_whole(stored[0]) and has_pattern(args))
+    return row.route == SCRIPT or row.route == SCAN or (row.route == SORT and has_pattern(args))
 
 
 cdef inline int note_writes(Pipeline pipeline, list stored, int level) except -1:

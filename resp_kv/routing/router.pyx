@@ -11,7 +11,8 @@ from cluster.requests.remote cimport IncomingCommand
 from cluster.storage.store cimport PENDING
 from cluster.versions.row cimport Row
 from resp_kv.commands.row cimport (
-    BLOCKING, EXEC, FLUSH, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, WATCH, Command)
+    BLOCKING, EXEC, FLUSH, GATED, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, WATCH,
+    Command)
 from resp_kv.routing.admission cimport check_map, job_of, note_writes, silent, touches_others
 from resp_kv.routing.execute.command_keys cimport are_together, is_crossing, locked_by, named_by
 from resp_kv.routing.execute.executor cimport execute_incoming
@@ -27,6 +28,7 @@ from cluster.placement.keys import slot_of
 from cluster.quorum.levels import BadLevel
 from resp_kv.commands.connections.transactions import WATCH_REFUSED
 from resp_kv.commands.scripts.scripts import scripts_of
+from resp_kv.commands.version_gate import check_command
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.causal_write import CausalWrite
@@ -145,7 +147,7 @@ class Router:
         if not crosses and not are_together(stored):
             return self.start_scattered(client, job, stored)
         job.stored = locked_by(row, stored)
-        others = touches_others(row, args, stored)
+        others = touches_others(row, args)
         if not (crosses or job.must_lock) and may_join(job) and (
                 pipeline.gathering or job.route(pipeline.coordinator.roster) != QUORUM_READ):
             return STARTED if enqueue(pipeline, job, others, silent(client)) else WAIT
@@ -263,6 +265,8 @@ cdef object route_or_fail(router, client, Pipeline pipeline, Command row, list a
 cdef object route(router, client, Pipeline pipeline, Command row, list args):
     if pipeline.alone and pipeline.exclusive is None:
         return WAIT                        # what is in flight may change the database, or what is watched
+    if row.traits & GATED:
+        check_command(client, row.name, args)
     stored = None
     if (pipeline.checked_slots or client.readonly) and client.transaction is None and not client.queued:
         stored = stored_keys(router, client, row, args)

@@ -53,7 +53,7 @@ cdef object start_transaction(router, client):
         raise
     if not job.stored:
         return LOCAL
-    others = any([touches_others(row, args, job.stored) for row, args in job.queued])
+    others = any([touches_others(row, args) for row, args in job.queued])
     if not job.watched and db == client.db and may_join(job):
         return join_batch(client, job, transaction, others)
     if transaction.writes:

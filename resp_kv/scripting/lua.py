@@ -7,7 +7,6 @@ import logging
 import struct
 from importlib.resources import files
 
-from resp_kv import REDIS_VERSION
 from resp_kv.scripting.patterns import BadPattern, Interrupted, matches
 from resp_kv.scripting.state import FIRST_STEPS, LuaFailed, ScriptFailed, State, TooMuch, as_text
 
@@ -25,7 +24,10 @@ def sha1(text):
 
 
 class Lua:
-    def __init__(self):
+    """`node` has the `redis_version`, which may rise. `clock` is behind os.clock."""
+
+    def __init__(self, node, clock):
+        self.node, self.clock = node, clock
         self.state = State(MEMORY_BYTES_MAX, ALL_MEMORY_BYTES_MAX, NO_MEMORY.encode())
         host = self.functions()
         libraries, = self.ran("libraries.lua", host)
@@ -68,9 +70,8 @@ class Lua:
     # -- what the files in Lua call -------------------------------------------------------------
 
     def functions(self):
-        major, minor, patch = map(int, REDIS_VERSION.split("."))
         return {
-            b"version": REDIS_VERSION.encode(), b"version_number": major << 16 | minor << 8 | patch,
+            b"version": self.version, b"clock": self.clock,
             b"memory_kb_max": MEMORY_BYTES_MAX >> 10, b"no_memory": NO_MEMORY.encode(),
             b"check": lambda: self.run.check(), b"matches": self.matches, b"setresp": self.setresp,
             b"allows": lambda *words: self.run.allows(list(words)), b"register": self.register,
@@ -79,6 +80,11 @@ class Lua:
             b"band": lambda a, b: int(a) & int(b), b"bor": lambda a, b: int(a) | int(b),
             b"bxor": lambda a, b: int(a) ^ int(b), b"float_bytes": float_bytes, b"bytes_float": bytes_float,
             **self.state.natives}
+
+    def version(self):
+        """Return the Redis version as text and as a number."""
+        major, minor, patch = map(int, self.node.redis_version.split("."))
+        return self.node.redis_version.encode(), major << 16 | minor << 8 | patch
 
     def matches(self, text, pattern, at, anchored, wanted):
         """What patterns.matches gives; or None, why not, and whether that ends the script."""

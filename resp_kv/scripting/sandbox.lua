@@ -2,7 +2,7 @@
 --
 -- Scripts share one state, so nothing that one of them can reach may be changed: each library is behind a proxy
 -- that reads through and refuses writes, and so are the globals. What could look behind it (debug, getfenv, bytecode,
--- io, os, package, python) is not there. The host's functions are upvalues of functions here and raise nothing:
+-- io, most of os, package, python) is not there. The host's functions are upvalues of functions here and raise nothing:
 -- so no object of the host comes into a script's hands.
 
 local host, libraries, bounded = ...
@@ -32,8 +32,10 @@ local function protect(shown, missing)
                               __sandbox = true})                -- for table.insert (guards.pyx)
 end
 
+local changing = {}             -- a table -> the function that gives those of its members which may change
+
 local function copy(shown)
-  local own = {}
+  local own = changing[shown] and changing[shown]() or {}
   for name, value in next, shown do own[name] = value end
   return own
 end
@@ -148,14 +150,27 @@ function globals.coroutine.wrap(body)
   return function(...) return passed_on(resume(thread, ...)) end
 end
 
+globals.os = {}
+function globals.os.clock()
+  local seconds, problem = host.clock()
+  if not seconds then error({err = problem}, 0) end
+  return seconds
+end
+
 -- redis ----------------------------------------------------------------------------------------------
 
 local redis = {
   LOG_DEBUG = 0, LOG_VERBOSE = 1, LOG_NOTICE = 2, LOG_WARNING = 3,
   REPL_NONE = 0, REPL_AOF = 1, REPL_SLAVE = 2, REPL_REPLICA = 2, REPL_ALL = 3,
-  REDIS_VERSION = host.version, REDIS_VERSION_NUM = host.version_number,
 }
-globals.redis = redis
+
+-- The version rises when a cluster is upgraded.
+local function version()
+  local text, number = host.version()
+  return {REDIS_VERSION = text, REDIS_VERSION_NUM = number}
+end
+changing[redis] = version
+globals.redis = protect(redis, function(_, name) return version()[name] end)
 
 local function words(...)
   local list = {...}
@@ -362,7 +377,7 @@ function located(problem)
 end
 
 for name, library in next, libraries do globals[name] = library end
-for _, name in ipairs {"string", "table", "math", "coroutine", "redis", "bit", "struct", "cjson", "cmsgpack"} do
+for _, name in ipairs {"string", "table", "math", "coroutine", "os", "bit", "struct", "cjson", "cmsgpack"} do
   globals[name] = protect(globals[name])
 end
 getmetatable("").__index = globals.string

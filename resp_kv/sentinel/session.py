@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
-from resp_kv import REDIS_VERSION, __version__
+from resp_kv import __version__
 from resp_kv.commands.connections.connection import (
     LOGIN_FIRST,
     NO_PASSWORD,
@@ -131,8 +131,8 @@ class Session:
         if not self.is_authenticated:
             raise CommandError(LOGIN_FIRST)
         self.resp, self.name = version, self.name if name is None else name
-        return {"server": "redis", "version": REDIS_VERSION, "proto": self.resp, "id": self.id,
-                "mode": "sentinel", "modules": [], "resp_kv_version": __version__}
+        return {"server": "redis", "version": self.server_info()["redis_version"], "proto": self.resp,
+                "id": self.id, "mode": "sentinel", "modules": [], "resp_kv_version": __version__}
 
     def client(self, args: list[bytes]) -> Any:
         match args[0].lower(), args[1:]:

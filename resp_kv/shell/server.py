@@ -425,6 +425,7 @@ class Server:
             elif client.output_bytes and node.host.output_too_large(client):
                 log.warning("client %d at %s is too slow for its replies: closed (directive "
                             "client-output-buffer-limit)", client.id, client.addr)
+                node.stats.client_output_buffer_limit_disconnections += 1
                 self.driver.close(client)
         # Without commands, only the passing of time gives the engine work that it was not told of.
         seen = node.activity, now_ms // (1000 * IDLE_PERIOD_S)

@@ -15,8 +15,8 @@ ABSENT = frozenset(
     argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
     client|capa client|import-source clusterscan cluster|cancelslotmigrations cluster|flushslot
     cluster|getslotmigrations cluster|migrateslots cluster|migration cluster|slot-stats cluster|syncslots
-    commandlog digest hotkeys increx msetex script|show trimslots vadd vcard vdim vemb vgetattr vinfo
-    vismember vlinks vrandmember vrange vrem vsetattr vsim xackdel xcfgset xdelex xidmprecord xnack
+    commandlog digest hotkeys increx script|show trimslots vadd vcard vdim vemb vgetattr vinfo vismember
+    vlinks vrandmember vrange vrem vsetattr vsim xcfgset xidmprecord xnack
     """.split()
 )
 MODULE_COMMANDS = (b"bf.", b"cf.", b"cms.", b"ft.", b"json.", b"tdigest.", b"topk.", b"ts.")

@@ -178,16 +178,19 @@ class Users:
     # -- files --------------------------------------------------------------------------------
 
     def load(self):
-        """ACL LOAD: the users of the file, and no others; all who are logged in by name are disconnected.
+        """ACL LOAD: the users of the file, and no others. Whoever is logged in as another is disconnected.
         Raises UsersError; then nothing has changed."""
         text = self.read()
         self.replace(files.from_file(text, self.config.get("aclfile"), self.new))
         self.loaded_text = text
 
     def replace(self, users):
-        self.become(self.default, users.get(DEFAULT) or self.first_default())
-        self.by_name = {**users, DEFAULT: self.default}
-        self.disconnect_named()
+        users = {DEFAULT: self.first_default()} | users
+        for name in self.by_name.keys() - users.keys():
+            self.delete(name)
+        for name, wanted in users.items():
+            if self.by_name.setdefault(name, wanted) is not wanted:
+                self.become(self.by_name[name], wanted)
 
     @property
     def lines(self):

@@ -2,7 +2,7 @@
 
 What these commands tell differs from server to server (ids, times, sizes), so a reply is compared
 by its *shape*: types, lengths where they are fixed, names of fields. Errors and statuses are
-compared as they are. The local Redis is 7.0; where 7.2 differs, the difference is listed here.
+compared as they are. The local Redis is 7.0; where 7.4 differs, the difference is listed here.
 """
 
 import shutil
@@ -16,17 +16,21 @@ from tests.e2e.two_servers import Link, redis_server, resp_kv_server
 pytestmark = pytest.mark.skipif(
     shutil.which("redis-server") is None, reason="redis-server is not installed")
 
-# New in 7.2, or ours.
+# New in 7.2 or 7.4, or ours.
 NEW_INFO_FIELDS = set(
     "resp_kv_version total_blocking_keys total_blocking_keys_on_nokey eventloop_cycles "
     "eventloop_duration_sum eventloop_duration_cmd_sum instantaneous_eventloop_cycles_per_sec "
     "instantaneous_eventloop_duration_usec acl_access_denied_auth acl_access_denied_cmd "
-    "acl_access_denied_key acl_access_denied_channel".split())
+    "acl_access_denied_key acl_access_denied_channel pubsub_clients watching_clients total_watched_keys "
+    "allocator_muzzy mem_overhead_db_hashtable_rehashing evicted_scripts "
+    "client_query_buffer_limit_disconnections client_output_buffer_limit_disconnections".split())
+NEW_MEMORY_FIELDS = {b"overhead.db.hashtable.lut", b"overhead.db.hashtable.rehashing",
+                     b"db.dict.rehashing.count", b"allocator.muzzy"}
 # Only there while Redis's append-only file is on, as ours always is.
 APPEND_ONLY_FIELDS = set(
     "aof_current_size aof_base_size aof_pending_rewrite aof_buffer_length aof_pending_bio_fsync "
     "aof_delayed_fsync".split())
-NEW_CLIENT_FIELDS = {b"lib-name", b"lib-ver"}
+NEW_CLIENT_FIELDS = {b"lib-name", b"lib-ver", b"watch"}
 NEW_FLAGS = {"wait", "cluster|slots", "cluster|shards"}
 # MONITOR shows scripts as it shows all commands, and shard channels are no keys that a coordinator runs.
 SCRIPTS = {"eval", "evalsha", "eval_ro", "evalsha_ro", "fcall", "fcall_ro"}
@@ -188,7 +192,7 @@ def test_fields_of_memory_stats(links):
     real, ours = (names_of(link.ask(b"MEMORY", b"STATS")) for link in links)
     per_database = {name for name in real if name.startswith(b"db.")}
     assert real - ours == per_database                 # sizes of hash tables, which we have none of
-    assert all(name.startswith(b"engine.") for name in ours - real)
+    assert all(name.startswith(b"engine.") for name in ours - real - NEW_MEMORY_FIELDS)
 
 
 def lines_of(reply):
@@ -234,7 +238,7 @@ def test_rows_of_the_command_table(links):
     for row in every_row(package.load()):
         info = real.parse(real.ask(b"COMMAND", b"INFO", row.name.encode()))[0]
         if info is None:
-            continue                                  # new in 7.2
+            continue                                  # newer than 7.0
         mine = mine_of(row)
         redis = {
             "arity": info[1], "flags": texts(info[2]), "keys": info[3:6],
@@ -242,7 +246,8 @@ def test_rows_of_the_command_table(links):
             "specs": [sorted(spec[spec.index(b"flags") + 1]) for spec in info[8]],
         }
         for what, names in (("flags", NEW_FLAGS | SCRIPTS), ("categories", NEW_FLAGS), ("arity", NEW_ARITY),
-                            ("tips", NEW_TIPS), ("keys", SHARD_CHANNELS), ("specs", SHARD_CHANNELS)):
+                            ("tips", NEW_TIPS), ("keys", SHARD_CHANNELS),
+                            ("specs", SHARD_CHANNELS | {"sinterstore"})):
             if row.name in names:
                 del mine[what], redis[what]
         wrong += [(row.name, what, mine[what], redis[what])

@@ -192,7 +192,7 @@ def test_info_parses(client):
     client.set("a", "1")
     eventually(lambda: client.info("keyspace").get("db0", {}).get("keys") == 1)
     info = client.info()
-    assert info["redis_version"].startswith("7.2.")
+    assert info["redis_version"].startswith("7.4.")
     assert info["redis_mode"] == "standalone"
     assert info["role"] == "master"
     assert info["connected_clients"] >= 1
@@ -234,7 +234,7 @@ def test_hello_tells_what_clients_look_for(node, protocol):
     if isinstance(reply, list):
         reply = dict(zip(reply[::2], reply[1::2]))
     assert reply[b"server"] == b"redis"
-    assert reply[b"version"].startswith(b"7.2.")
+    assert reply[b"version"].startswith(b"7.4.")
     assert reply[b"proto"] == protocol
     assert (reply[b"mode"], reply[b"role"], reply[b"modules"]) == (b"standalone", b"master", [])
 

@@ -86,7 +86,7 @@ def client_info(client, args):
         ("2.8.12", "`id`"), ("5.0.0", "TYPE"), ("6.0.0", "`user`"),
         ("6.2.0", "`argv-mem`, `tot-mem`, `laddr`, `redir`; ID"),
         ("7.0.0", "`resp`, `multi-mem`, `rbs`, `rbp`"), ("7.0.3", "`ssub`"),
-        ("7.2.0", "`lib-name`, `lib-ver`"),
+        ("7.2.0", "`lib-name`, `lib-ver`"), ("7.4.0", "`watch`"),
     ),
     args=[
         arg("client-type", "oneof", "TYPE", flags=["optional"], since="5.0.0",
@@ -141,11 +141,11 @@ def line_of(client):
     waiting_bytes = client.query_buffer_bytes + client.output_bytes + client.multi_bytes
     fields = (
         ("id", client.id), ("addr", client.addr), ("laddr", client.laddr), ("fd", client.fd),
-        ("name", client.name), ("age", max(0, node.monotonic_ms - client.created_ms) // 1000),
+        ("name", client.name), ("age", age_s(client)),
         ("idle", max(0, node.monotonic_ms - client.last_used_ms) // 1000), ("flags", marks(client)),
         ("db", client.db), ("sub", len(listens_to.get(PLAIN, ()))),
         ("psub", len(listens_to.get(PATTERN, ()))), ("ssub", len(listens_to.get(SHARD, ()))),
-        ("multi", queued),
+        ("multi", queued), ("watch", len(client.watched)),
         ("qbuf", client.query_buffer_bytes),
         ("qbuf-free", client.query_buffer_capacity - client.query_buffer_bytes),
         ("argv-mem", 0), ("multi-mem", client.multi_bytes), ("rbs", client.output_capacity),
@@ -156,6 +156,10 @@ def line_of(client):
         ("resp", client.resp), ("lib-name", client.lib_name), ("lib-ver", client.lib_ver),
     )
     return b" ".join(name.encode() + b"=" + as_bytes(value) for name, value in fields)
+
+
+def age_s(client):
+    return max(0, client.node.monotonic_ms - client.created_ms) // 1000
 
 
 def as_bytes(value):

@@ -2,11 +2,12 @@
 
 from functools import partial
 
-from resp_kv.commands.connections.client import TYPE_ARGUMENTS, type_given, type_of
+from resp_kv.commands.connections.client import TYPE_ARGUMENTS, age_s, type_given, type_of
 from resp_kv.commands.help import help_command, wrong_subcommand
 from resp_kv.commands.other_nodes import for_their_clients
 from resp_kv.commands.parsing import INT64_MAX, integer, integer_or_none
 from resp_kv.commands.table import arg, command
+from resp_kv.commands.version_gate import require
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.node.waiting import UNBLOCKED
 from resp_kv.resp.values import NULL_ARRAY, OK
@@ -23,6 +24,7 @@ admin_command = partial(command, group="connection", flags="admin noscript loadi
         ("3.2.0", "TYPE `master`."),
         ("5.0.0", "TYPE `replica`; `slave` still works."),
         ("6.2.0", "LADDR."),
+        ("7.4.0", "MAXAGE."),
     ),
     args=[arg("filter", "oneof", args=[
         arg("old-format", "string", display="ip:port"),
@@ -36,6 +38,7 @@ admin_command = partial(command, group="connection", flags="admin noscript loadi
                 display="ip:port"),
             arg("skipme", "oneof", "SKIPME", flags=["optional"], args=[
                 arg("yes", "pure-token", "YES"), arg("no", "pure-token", "NO")]),
+            arg("maxage", "integer", "MAXAGE", flags=["optional"], since="7.4.0"),
         ]),
     ])],
     summary="Closes the connection with this address, or all that match every filter.",
@@ -73,6 +76,9 @@ def kill_filters(client, words):
             filters[name.decode().lower()] = value
         elif name == b"USER":
             filters["user"] = known_user(client, value)
+        elif name == b"MAXAGE":
+            require(client, "CLIENT KILL with MAXAGE")
+            filters["maxage"] = positive_age(value)
         elif name == b"SKIPME" and value.lower() in (b"yes", b"no"):
             skip_me = value.lower() == b"yes"
         else:
@@ -85,6 +91,13 @@ def positive_id(word):
     if number is None or number < 1:
         raise CommandError("ERR client-id should be greater than 0")
     return number
+
+
+def positive_age(word):
+    seconds = integer(word, "ERR maxage is not an integer or out of range")
+    if seconds < 1:
+        raise CommandError("ERR maxage should be greater than 0")
+    return seconds
 
 
 def known_user(client, word):
@@ -111,7 +124,8 @@ def matches(client, filters):
         "id": client.id, "type": type_of(client), "user": client.user.name,
         "addr": client.addr.encode(), "laddr": client.laddr.encode(),
     }
-    return all(actual[what] == wanted for what, wanted in filters.items())
+    return all(age_s(client) >= wanted if what == "maxage" else actual[what] == wanted
+               for what, wanted in filters.items())
 
 
 @admin_command(

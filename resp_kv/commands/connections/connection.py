@@ -7,7 +7,6 @@ in `resp_kv_version`.
 
 from functools import partial
 
-from resp_kv import REDIS_VERSION
 from resp_kv.commands.connections import ping
 from resp_kv.commands.connections.transactions import end
 from resp_kv.commands.parsing import check_attribute, database_index, integer_or_none
@@ -134,7 +133,7 @@ def hello(client, args):
         client.resp = version
     return {
         "server": "redis",
-        "version": REDIS_VERSION,
+        "version": client.node.redis_version,
         "proto": client.resp,
         "id": client.id,
         "mode": client.node.mode,

@@ -1,8 +1,9 @@
 """The commands that a connection has queued between MULTI and EXEC (transactions.py)."""
 
-from resp_kv.commands.row cimport KEYS, ONE_KEY, SCATTER
+from resp_kv.commands.row cimport GATED, KEYS, ONE_KEY, SCATTER
 from resp_kv.node.traffic cimport Traffic
 
+from resp_kv.commands.version_gate import check_command
 from resp_kv.errors import CommandError
 
 cdef enum:
@@ -21,6 +22,8 @@ cdef class Transaction:
         if row.demand is not None and row.demand(args).named:
             raise CommandError("ERR LEVEL, R, W and TIMEOUT are not possible inside a transaction: it "
                                "has the levels of its connection (KV.CONSISTENCY)")
+        if row.traits & GATED:
+            check_command(client, row.name, args)
         self.queued.append((row, args))
         self.writes |= row.is_write
         self.selects |= row.name == "select"
@@ -29,6 +32,7 @@ cdef class Transaction:
             self.bytes += len(word) + ARGUMENT_OVERHEAD_BYTES
         if self.bytes > (<Traffic?>client.node.traffic).query_bytes_max:
             client.close_after_reply()
+            client.node.stats.client_query_buffer_limit_disconnections += 1
             raise CommandError("ERR the queued commands reach the client query buffer limit "
                                "(directive client-query-buffer-limit), closing the connection")
         return 0

@@ -10,16 +10,18 @@ from collections import Counter
 from cluster.collections.list import List
 from cluster.errors import WrongType
 from cluster.placement.databases import is_whole
-from cluster.placement.keys import KEY_BYTES_MAX
+from cluster.placement.keys import KEY_BYTES_MAX, slot_of
 from resp_kv.commands import elements, parsing
 from resp_kv.commands.doubles import bound
 from resp_kv.commands.permission import reads_all_keys
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.table import KEY, arg, family, row_of
+from resp_kv.commands.version_gate import is_upgraded, refusal_of
 from resp_kv.commands.whole_values import whole_value
 from resp_kv.errors import CommandError, SyntaxFault
 
-NOT_ON_A_CLUSTER = "ERR {} option of SORT denied in cluster mode."
+NOT_ON_A_CLUSTER = ("ERR {} option of SORT denied in Cluster mode when keys formed by the pattern may be in "
+                    "different slots.")
 NOT_ALLOWED = "ERR {} option of SORT denied due to insufficient ACL permissions."
 NO_NUMBER = "ERR One or more scores can't be converted into double"
 
@@ -52,9 +54,9 @@ class SortOptions:
         elif token == b"BY":
             self.by = value
             if b"*" in value:
-                check_elsewhere(client, "BY", self.args)
+                check_elsewhere(client, "BY", value, self.args)
         elif token == b"GET":
-            check_elsewhere(client, "GET", self.args, reads_keys=b"*" in value)
+            check_elsewhere(client, "GET", value, self.args)
             self.get.append(value)
         elif token == b"STORE" and storing:
             self.target = value
@@ -71,13 +73,23 @@ class SortOptions:
         return sorted_elements[start:] if self.count < 0 else sorted_elements[start:start + self.count]
 
 
-def check_elsewhere(client, option, args, *, reads_keys=True):
+def check_elsewhere(client, option, pattern, args):
     """Raises CommandError where keys must not be looked at that the command does not name: they may lie
-    anywhere, unless their database is whole."""
-    if reads_keys and client.node.cluster_enabled and not is_whole(client.keyspace.database):
-        raise CommandError(NOT_ON_A_CLUSTER.format(option))
+    anywhere, unless their database is whole or the pattern has the hash tag of the key."""
+    if b"*" in pattern and client.node.cluster_enabled and not is_whole(client.keyspace.database):
+        if not stays_in_slot(pattern, slot_of(args[1])):
+            raise CommandError(NOT_ON_A_CLUSTER.format(option))
+        if not is_upgraded(client.node):
+            raise CommandError(refusal_of(f"SORT with a {option} pattern in a spread database"))
     if not reads_all_keys(client, row_of(args), args):
         raise CommandError(NOT_ALLOWED.format(option))
+
+
+def stays_in_slot(pattern, slot):
+    """Return whether a pattern has a hash tag of that slot before its star."""
+    before = pattern.partition(b"*")[0]
+    tag, closing, _ = before.partition(b"{")[2].partition(b"}")
+    return bool(tag and closing) and slot_of(before) == slot
 
 
 def elements_of(client, key, options):

@@ -10,9 +10,13 @@ from resp_kv.commands.call cimport DONE, compiled, word, words
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.resp.parser cimport Arg
 
+import time
+from functools import partial
+
 from cluster.errors import NeedsDisk
 from resp_kv.commands.scripts.run import KILLED
 from resp_kv.commands.scripts.shelf import NO_SCRIPTS, shelf_of
+from resp_kv.commands.version_gate import is_upgraded, refusal_of
 from resp_kv.errors import CommandError, NotAnInteger, ScriptKilled
 from resp_kv.resp.values import Encoded
 from resp_kv.scripting.lua import Lua, ScriptFailed, sha1
@@ -41,7 +45,7 @@ cdef class Scripts:
     """`shelf` has the scripts of other nodes."""
 
     def __init__(self, shelf, Traffic traffic):
-        self.shelf, self.traffic, self.lua = shelf, traffic, Lua()
+        self.shelf, self.traffic, self.lua = shelf, traffic, Lua(shelf.node, partial(clock_of, shelf.node))
         self.execute_in_lua = self.lua.state.execute
         self.known = {}             # sha -> Script, the one that was not used for the longest time first
         self.by_text = {}           # the same
@@ -70,6 +74,7 @@ cdef class Scripts:
             raise CommandError(f"ERR Error compiling script (new function): {failure.text}") from None
         while len(self.known) >= SCRIPTS_MAX:
             del self.by_text[self.known.pop(next(iter(self.known))).text]
+            self.shelf.node.stats.evicted_scripts += 1
         self.known[script.sha] = self.by_text[text] = self.latest = script
         self.shelf.share_new(text)
         return script
@@ -170,6 +175,11 @@ cdef class Scripts:
         self.known.clear()
         self.by_text.clear()
         self.latest = None
+
+
+def clock_of(node):
+    """Return what os.clock gives, the seconds of processor time; or None, and why a script may not ask."""
+    return time.process_time() if is_upgraded(node) else (None, refusal_of("os.clock").encode())
 
 
 def scripts_of(node):

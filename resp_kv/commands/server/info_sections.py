@@ -1,6 +1,6 @@
 """The sections of INFO: each is a function of the node that gives (field, value) pairs.
 
-Names and order are Redis 7.2's, so that exporters and dashboards work unchanged. A field whose
+Names and order are Redis 7.4's, so that exporters and dashboards work unchanged. A field whose
 subject does not exist here (replicas, scripts, forks, eviction) is shown at rest. What only
 resp-kv has stands in the sections Engine, Loop and Resp_kv.
 """
@@ -11,7 +11,6 @@ import platform
 import resource
 import sys
 
-from resp_kv import REDIS_VERSION
 from resp_kv.commands.cluster.cluster import cluster_state
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.server.introspection import every_row
@@ -26,7 +25,7 @@ STATE_FIELDS = ("cluster_state", "cluster_slots_assigned", "cluster_known_nodes"
 def server(node):
     uptime_s = (node.monotonic_ms - node.started_ms) // 1000
     return [
-        ("redis_version", REDIS_VERSION), ("resp_kv_version", node.version),
+        ("redis_version", node.redis_version), ("resp_kv_version", node.version),
         ("redis_git_sha1", "00000000"), ("redis_git_dirty", 0), ("redis_build_id", "0"),
         ("redis_mode", node.mode),
         *process(), ("process_id", os.getpid()), ("process_supervised", "no"),
@@ -62,7 +61,10 @@ def clients(node):
          max((client.output_bytes for client in everybody), default=0)),
         ("blocked_clients", sum(client.blocked for client in everybody)),
         ("tracking_clients", len(node.observers.tracking.trackers)),
+        ("pubsub_clients", sum(bool(client.subscriptions) for client in everybody)),
+        ("watching_clients", sum(bool(client.watched) for client in everybody)),
         ("clients_in_timeout_table", node.waiting.count_with_timers()),
+        ("total_watched_keys", len({place for client in everybody for place in client.watched})),
         ("total_blocking_keys", node.waiting.count_keys()),
         ("total_blocking_keys_on_nokey", node.waiting.count_keys("xreadgroup")),
     ]
@@ -84,6 +86,7 @@ def memory(node):
         ("used_memory_dataset", dataset),
         ("used_memory_dataset_perc", f"{100 * dataset / max(1, used - startup):.2f}%"),
         ("allocator_allocated", used), ("allocator_active", used), ("allocator_resident", used),
+        ("allocator_muzzy", 0),
         ("total_system_memory", total), ("total_system_memory_human", human(total)),
         *scripts(node),
         *at_rest("used_memory_functions used_memory_scripts"), ("used_memory_scripts_human", "0B"),
@@ -96,7 +99,8 @@ def memory(node):
                  "mem_total_replication_buffers mem_clients_slaves"),
         ("mem_clients_normal", buffers),
         *at_rest("mem_cluster_links mem_aof_buffer"), ("mem_allocator", "libc"),
-        *at_rest("active_defrag_running lazyfree_pending_objects lazyfreed_objects"),
+        *at_rest("mem_overhead_db_hashtable_rehashing active_defrag_running lazyfree_pending_objects "
+                 "lazyfreed_objects"),
     ]
 
 
@@ -185,7 +189,7 @@ def stats(node):
         *at_rest("sync_full sync_partial_ok sync_partial_err"),
         ("expired_keys", counts.expired_keys), ("expired_stale_perc", "0.00"),
         *at_rest("expired_time_cap_reached_count expire_cycle_cpu_milliseconds evicted_keys"),
-        ("evicted_clients", counts.evicted_clients),
+        ("evicted_clients", counts.evicted_clients), ("evicted_scripts", counts.evicted_scripts),
         *at_rest("total_eviction_exceeded_time current_eviction_exceeded_time"),
         ("keyspace_hits", counts.keyspace_hits), ("keyspace_misses", counts.keyspace_misses),
         *messages(node),
@@ -198,8 +202,10 @@ def stats(node):
         ("total_error_replies", counts.total_error_replies), ("dump_payload_sanitizations", 0),
         ("total_reads_processed", counts.total_reads_processed),
         ("total_writes_processed", counts.total_writes_processed),
-        *at_rest("io_threaded_reads_processed io_threaded_writes_processed reply_buffer_shrinks "
-                 "reply_buffer_expands"),
+        *at_rest("io_threaded_reads_processed io_threaded_writes_processed"),
+        ("client_query_buffer_limit_disconnections", counts.client_query_buffer_limit_disconnections),
+        ("client_output_buffer_limit_disconnections", counts.client_output_buffer_limit_disconnections),
+        *at_rest("reply_buffer_shrinks reply_buffer_expands"),
         ("eventloop_cycles", counts.eventloop_cycles),
         ("eventloop_duration_sum", counts.eventloop_duration_sum),
         ("eventloop_duration_cmd_sum", sum(row.nsec for row in every_row(node.commands)) // 1000),

@@ -8,7 +8,6 @@ next start.
 
 from functools import partial
 
-from resp_kv import REDIS_VERSION
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
@@ -52,7 +51,7 @@ def time(client, args):
 def lolwut(client, args):
     if len(args) >= 3 and args[1].upper() == b"VERSION":
         integer(args[2])
-    return Verbatim(f"{RING}\nRedis ver. {REDIS_VERSION} (resp-kv {client.node.version})\n")
+    return Verbatim(f"{RING}\nRedis ver. {client.node.redis_version} (resp-kv {client.node.version})\n")
 
 
 @admin_command(

@@ -15,11 +15,12 @@ from resp_kv.commands.call cimport (
     DONE, Call, ReplyBudget, charge, compiled, count_lookups, integer_at, is_option, new_budget, word)
 from resp_kv.commands.streams.ids cimport (
     SHOWN_BYTES_MAX, bound, following, id_of, number_in, parsed, write_id)
-from resp_kv.commands.streams.packs cimport trimmed_roughly
+from resp_kv.commands.streams.packs cimport trimmed_roughly, within_limit
 
 from cluster.collections.stream import LEAST, MOST
 from cluster.errors import WrongType
 from resp_kv.commands.parsing import integer
+from resp_kv.commands.version_gate import require
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import NULL_ARRAY
 
@@ -29,8 +30,12 @@ UNBALANCED = "ERR Unbalanced '{}' list of streams: for each stream key an ID or 
 cdef enum Strategy:
     NO_TRIMMING, MAXLEN, MINID
 
+cdef enum References:              # of consumer groups to trimmed entries: see deleting.py
+    NOT_CHOSEN, KEEPREF, DELREF, ACKED
+
 cdef struct Options:               # of XADD and XTRIM
     Strategy strategy
+    References references
     Py_ssize_t threshold_at        # the position of its word
     int64_t limit                  # -1: none
     bint is_approximate, only_if_there
@@ -140,6 +145,8 @@ cdef Py_ssize_t surplus_of(Call call, StreamHandle handle, const Options* option
 
 cdef Py_ssize_t trim(Call call, StreamHandle handle, const Options* options, Py_ssize_t surplus) except -1:
     """Return how many entries it has removed. "~" leaves as many as in Redis, which clients' tests count."""
+    if surplus and options.references > KEEPREF:
+        return trim_with_regard_to_groups(call, handle.stream(), options, surplus)
     if surplus and options.is_approximate:
         surplus = trimmed_roughly(handle.stream(), surplus, options.limit, call.node.config)
     if surplus:
@@ -147,8 +154,21 @@ cdef Py_ssize_t trim(Call call, StreamHandle handle, const Options* options, Py_
     return surplus
 
 
+cdef Py_ssize_t trim_with_regard_to_groups(Call call, Stream stream, const Options* options,
+                                           Py_ssize_t surplus) except -1:
+    """`trim` with DELREF or ACKED. As in Redis, "~" then only bounds the work. ACKED with MAXLEN removes
+    later entries in place of those that have to stay."""
+    cdef Py_ssize_t end = len(stream) if options.strategy == MAXLEN else surplus
+    if options.is_approximate:
+        surplus = within_limit(stream, surplus, options.limit, call.node.config)
+    if options.references == ACKED:
+        return stream.trim_unreferenced(end, surplus)
+    stream.trim_with_references(surplus)
+    return surplus
+
+
 cdef Options options_of(Call call, bint is_adding) except *:
-    cdef Options options = Options(NO_TRIMMING, 0, -1, False, False, 0)
+    cdef Options options = Options(NO_TRIMMING, NOT_CHOSEN, 0, -1, False, False, 0)
     cdef Py_ssize_t at = 2
     while at < call.argc and not (is_adding and is_option(call, at, b"*")):
         if (is_option(call, at, b"maxlen") or is_option(call, at, b"minid")) and at + 1 < call.argc:
@@ -158,6 +178,9 @@ cdef Options options_of(Call call, bint is_adding) except *:
             options.limit = integer_at(call, at)
             if options.limit < 0:
                 raise CommandError("ERR The LIMIT argument must be >= 0.")
+        elif options.references == NOT_CHOSEN and references_named(call, at) != NOT_CHOSEN:
+            options.references = references_named(call, at)
+            require(call, f"the option {word(call, at).upper().decode()}")
         elif not is_adding:
             raise SyntaxFault()
         elif is_option(call, at, b"nomkstream"):
@@ -174,6 +197,14 @@ cdef Options options_of(Call call, bint is_adding) except *:
     if options.limit >= 0 and not options.is_approximate:
         raise CommandError("ERR syntax error, LIMIT cannot be used without the special ~ option")
     return options
+
+
+cdef References references_named(Call call, Py_ssize_t at) noexcept:
+    if is_option(call, at, b"keepref"):
+        return KEEPREF
+    if is_option(call, at, b"delref"):
+        return DELREF
+    return ACKED if is_option(call, at, b"acked") else NOT_CHOSEN
 
 
 cdef Py_ssize_t take_threshold(Call call, Py_ssize_t at, Options* options) except -1:

@@ -14,6 +14,12 @@ def read(client, args):
     return client.keyspace.collection(args[1], Stream)
 
 
+def reference_options(since=None):
+    return arg("condition", "oneof", flags=["optional"], since=since, args=[
+        arg(name.lower(), "pure-token", name) for name in ("KEEPREF", "DELREF", "ACKED")])
+
+
+REFERENCES, REFERENCES_HISTORY = reference_options("8.2.0"), ("8.2.0", "KEEPREF, DELREF and ACKED")
 TRIM = arg("trim", "block", flags=["optional"], args=[
     arg("strategy", "oneof", args=[
         arg("maxlen", "pure-token", "MAXLEN"), arg("minid", "pure-token", "MINID", since="6.2.0")]),
@@ -26,9 +32,11 @@ TRIM = arg("trim", "block", flags=["optional"], args=[
 stream_command(
     "xadd", arity=-5, flags="write denyoom fast", tips=("nondeterministic_output",),
     complexity="O(1), and O(N) for N entries that are trimmed",
-    history=(("6.2.0", "NOMKSTREAM, MINID and LIMIT"), ("7.0.0", "ids with a star for the counter")),
+    history=(("6.2.0", "NOMKSTREAM, MINID and LIMIT"), ("7.0.0", "ids with a star for the counter"),
+             REFERENCES_HISTORY),
     args=[
-        KEY, arg("nomkstream", "pure-token", "NOMKSTREAM", flags=["optional"], since="6.2.0"), TRIM,
+        KEY, arg("nomkstream", "pure-token", "NOMKSTREAM", flags=["optional"], since="6.2.0"),
+        REFERENCES, TRIM,
         arg("id-selector", "oneof", args=[
             arg("auto-id", "pure-token", "*"), arg("id", "string")]),
         arg("data", "block", flags=["multiple"], args=[
@@ -72,7 +80,8 @@ def xdel(client, args):
 
 stream_command("xtrim", arity=-4, flags="write", tips=("nondeterministic_output",),
                complexity="O(N), N the number of entries it removes",
-               args=[KEY, {**TRIM, "flags": ()}], history=(("6.2.0", "MINID and LIMIT"),),
+               args=[KEY, {**TRIM, "flags": ()}, REFERENCES],
+               history=(("6.2.0", "MINID and LIMIT"), REFERENCES_HISTORY),
                summary="Removes the oldest entries and tells how many.", body=bodies.XTRIM)
 
 

@@ -31,12 +31,27 @@ cdef struct Sizes:
 cdef Py_ssize_t trimmed_roughly(Stream stream, Py_ssize_t surplus, int64_t limit, config) except -1:
     """Return how many of the first `surplus` entries "~" removes. `limit` is that of the command, or -1."""
     cdef Py_ssize_t entries_max = config.get("stream-node-max-entries")
-    cdef Py_ssize_t most = limit if limit >= 0 else (
-        100 * entries_max if 0 < entries_max < TRIMMED_AT_ONCE // 100 else TRIMMED_AT_ONCE)
+    cdef Py_ssize_t most = limit_of(limit, entries_max)
     surplus = min(surplus, most or surplus)
     if not 0 < surplus < stream.entries.tree.size:
         return surplus
     return in_whole_packs(stream, surplus, entries_max, config.get("stream-node-max-bytes"))
+
+
+cdef Py_ssize_t within_limit(Stream stream, Py_ssize_t surplus, int64_t limit, config) except -1:
+    """Return how many of the first `surplus` entries lie in packs that "~" may work on."""
+    cdef Py_ssize_t entries_max = config.get("stream-node-max-entries")
+    cdef Py_ssize_t most = limit_of(limit, entries_max)
+    if not 0 < most < stream.entries.tree.size or 0 < entries_max <= most - surplus:
+        return surplus
+    return min(surplus, in_whole_packs(stream, most, entries_max, config.get("stream-node-max-bytes")))
+
+
+cdef Py_ssize_t limit_of(int64_t limit, Py_ssize_t entries_max) noexcept:
+    """Return the command's LIMIT, or the default for -1. 0 is none."""
+    if limit >= 0:
+        return limit
+    return 100 * entries_max if 0 < entries_max < TRIMMED_AT_ONCE // 100 else TRIMMED_AT_ONCE
 
 
 cdef Py_ssize_t in_whole_packs(Stream stream, Py_ssize_t surplus, Py_ssize_t entries_max,

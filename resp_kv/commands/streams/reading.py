@@ -2,7 +2,7 @@
 
 from collections import Counter, defaultdict
 
-from cluster.collections.stream import MOST, Stream
+from cluster.collections.stream import LEAST, MOST, Stream
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.streams import ids
@@ -11,6 +11,7 @@ from resp_kv.commands.streams.entries import shown_entry, stream_command
 from resp_kv.commands.streams.groups import counter, text
 from resp_kv.commands.streams.name_limit import check_copies, has_long_name
 from resp_kv.commands.table import KEYS, arg
+from resp_kv.commands.version_gate import LAST_ENTRY, require
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import NULL_ARRAY, MapOf
 
@@ -18,9 +19,9 @@ REPEATED_ENTRIES_MAX = 100_000
 TOO_MANY_REPEATS = (f"ERR streams that are named more than twice may give {REPEATED_ENTRIES_MAX} entries "
                     "at most: name each stream once")
 LAST_OF_GROUP = (
-    "ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer "
-    "by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty "
-    "result set.")
+    "ERR The {0} ID is meaningless in the context of XREADGROUP: you want to read the history of this "
+    "consumer by specifying a proper ID, or use the > ID to get new messages. The {0} ID would just return "
+    "an empty result set.")
 NEW_WITHOUT_GROUP = ("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> "
                      "<consumer> option.")
 SEEN_EVERY_MS = 1000
@@ -47,10 +48,13 @@ def opened(client, options):
         if options.group is not None and options.group not in streams[key].groups:
             raise CommandError(f"NOGROUP No such key '{text(key)}' or consumer group "
                                f"'{text(options.group)}' in XREADGROUP with GROUP option")
+        if options.group is not None and word in (b"$", b"+"):
+            raise CommandError(LAST_OF_GROUP.format(word.decode()))
         if word == b"$":
-            if options.group is not None:
-                raise CommandError(LAST_OF_GROUP)
             wanted.append(streams[key].last_id)
+        elif word == b"+":
+            require(client, LAST_ENTRY)
+            wanted.append(before_last_entry(streams[key]))
         elif word == b">":
             if options.group is None:
                 raise CommandError(NEW_WITHOUT_GROUP)
@@ -60,6 +64,11 @@ def opened(client, options):
     if len(streams) < len(wanted):
         check_repeats(client, options, streams, wanted)
     return streams, wanted
+
+
+def before_last_entry(stream):
+    """Return an id behind which only the last entry stands. An empty stream is read from its beginning."""
+    return stream.entries.slice(len(stream) - 2, 1)[0][0] if len(stream) > 1 else LEAST
 
 
 def check_repeats(client, options, streams, wanted):
@@ -108,12 +117,14 @@ STREAMS = arg("streams", "block", "STREAMS", args=[KEYS, arg("id", "string", fla
 
 @stream_command("xread", arity=-4, flags="readonly blocking movablekeys", keys=(0, 0, 0),
                 args=[COUNT, BLOCK, STREAMS], complexity="O(N), N the number of entries it gives",
+                history=(("7.4.0", "the id + for the last entry"),),
                 summary="Gives the entries behind an id, from several streams.")
 def xread(client, args):
     options = ReadOptions(args, "xread")
     streams, wanted = opened(client, options)
-    # (What $ stands for is settled when it begins to wait.)
-    wanted, found = client.waits_with or wanted, []
+    if settled := client.waits_with:       # what $ stands for is settled when it begins to wait
+        wanted = [old if word == b"$" else new for word, old, new in zip(options.ids, settled, wanted)]
+    found = []
     for key, id in zip(options.keys, wanted, strict=True):
         entries = entries_behind(streams[key], id, options.count)
         if entries:

@@ -1,6 +1,6 @@
 """The bodies of SETBIT, GETBIT and BITCOUNT. Their rows are in bits.py."""
 
-from cluster.storage.store cimport ABSENT, PENDING
+from cluster.storage.store cimport PENDING
 from cluster.versions.sibling cimport Unwrapped
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t, uint8_t, uint64_t
@@ -50,10 +50,7 @@ cdef int getbit(Call call) except -1:
 cdef int bitcount(Call call) except -1:
     cdef Unwrapped string
     cdef int64_t start = 0, end = -1, unit_bits = 8, count = 0
-    cdef int answer = read_string(call, &string)
-    if answer == PENDING:
-        return MUST_WAIT
-    if answer != ABSENT and call.argc > 2:
+    if call.argc > 2:
         if call.argc not in (4, 5):
             raise SyntaxFault
         start = integer_at(call, 2)
@@ -62,6 +59,8 @@ cdef int bitcount(Call call) except -1:
             unit_bits = 1
         elif call.argc == 5 and not is_option(call, 4, b"byte"):
             raise SyntaxFault
+    if read_string(call, &string) == PENDING:
+        return MUST_WAIT
     if clamp_range(&start, &end, 8 * <int64_t>string.value_bytes // unit_bits):
         count = count_ones(<const uint8_t*>string.value, start * unit_bits, (end + 1) * unit_bits - 1)
     call.reply.integer(count)

@@ -86,9 +86,7 @@ def bitpos(client, args):
     bit = parsing.integer(args[2])
     if bit not in (0, 1):
         raise CommandError("ERR The bit argument must be 1 or 0.")
-    record, start, end, in_bits = client.keyspace.get(args[1]), 0, -1, False
-    if record is None:
-        return -bit
+    start, end, in_bits = 0, -1, False
     if len(args) > 6:
         raise SyntaxFault()
     if len(args) > 3:
@@ -96,6 +94,9 @@ def bitpos(client, args):
         in_bits = len(args) == 6 and _unit_is_bit(args[5])
     if len(args) > 4:
         end = parsing.integer(args[4])
+    record = client.keyspace.get(args[1])
+    if record is None:
+        return -bit
     within = _bits_within(record.value, start, end, in_bits)
     if within is None:
         return -1

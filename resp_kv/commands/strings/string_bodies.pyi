@@ -9,6 +9,7 @@ SETEX: CompiledHandler
 PSETEX: CompiledHandler
 SETNX: CompiledHandler
 MSET: CompiledHandler
+MSETEX: CompiledHandler
 GETSET: CompiledHandler
 GETDEL: CompiledHandler
 GETEX: CompiledHandler

@@ -14,7 +14,7 @@ from cluster.versions.head cimport is_head
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport take_shown
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
-from libc.stdint cimport INT64_MAX, INT64_MIN, uint8_t, uint32_t
+from libc.stdint cimport INT32_MAX, INT64_MAX, INT64_MIN, uint8_t, uint32_t
 from libc.string cimport memcpy
 from resp_kv.commands.call cimport (
     DONE, MUST_WAIT, SHORT_REPLY_BYTES, ReplyBudget, charge, compiled, count_lookups, integer_at, is_option,
@@ -27,6 +27,7 @@ from cluster.errors import WrongType
 from resp_kv.commands.parsing import invalid_expire_time
 from resp_kv.commands.strings import long_double
 from resp_kv.commands.strings.comparing import holds
+from resp_kv.commands.version_gate import require
 from resp_kv.errors import CommandError, NotAFloat, NotAnInteger, SyntaxFault
 
 cdef enum:
@@ -40,7 +41,7 @@ cdef enum Lifetime:
 cdef enum Condition:
     ALWAYS, NX, XX, IFEQ, IFNE, IFDEQ, IFDNE
 
-cdef struct Options:                       # of SET and GETEX
+cdef struct Options:                       # of SET, MSETEX and GETEX
     Lifetime lifetime
     Py_ssize_t time_at                     # the word behind EX, PX, EXAT or PXAT; else 0
     Condition condition
@@ -200,17 +201,62 @@ cdef int setnx(Call call) except -1:
 cdef int mset(Call call) except -1:
     """Either all pairs are stored or none."""
     cdef Arg* argv = call.argv
-    cdef Py_ssize_t i, text_bytes = 0
+    cdef Py_ssize_t i
     if call.argc % 2 == 0:
         raise CommandError("ERR wrong number of arguments for 'mset' command")
-    for i in range(1, call.argc, 2):
-        call.keyspace.check_pair(argv[i].size, argv[i + 1].size)
-        text_bytes += argv[i].size + argv[i + 1].size
-    call.keyspace.reserve(call.argc // 2, text_bytes)
+    reserve_pairs(call, 1, call.argc)
     for i in range(1, call.argc, 2):
         call.keyspace.blind(argv[i].text, argv[i].size, argv[i + 1].text, argv[i + 1].size, 0)
     call.reply.ok()
     return DONE
+
+
+cdef int msetex(Call call) except -1:
+    """Either all pairs are stored or none. NX and XX have to hold for every key."""
+    cdef Options options
+    cdef Unwrapped old
+    cdef Arg* argv = call.argv
+    cdef int64_t count = 0
+    cdef Py_ssize_t i
+    cdef int answer
+    cdef bint is_pending = False, is_refused = False
+    require(call, "MSETEX")
+    if not parse_integer(argv[1].text, argv[1].size, &count) or not 1 <= count <= INT32_MAX:
+        raise CommandError("ERR invalid numkeys value")
+    cdef Py_ssize_t end = 2 + 2 * count
+    if end > call.argc:
+        raise CommandError("ERR wrong number of key-value pairs")
+    parse_options(call, end, True, &options)
+    if options.returns_old or options.operand_at:
+        raise SyntaxFault
+    cdef list deadlines_ms = [deadline_in(call, options.time_at, options.lifetime, "msetex")] * count
+    if options.condition != ALWAYS or options.lifetime == KEEPTTL:
+        for i in range(2, end, 2):
+            answer = find_in_any_type(call, i, &old)
+            is_pending |= answer == PENDING
+            if answer != PENDING:
+                is_refused |= not is_allowed(call, &options, answer, &old)
+                if options.lifetime == KEEPTTL:
+                    deadlines_ms[i // 2 - 1] = old.deadline_ms
+    if is_pending:
+        return MUST_WAIT
+    if not is_refused:
+        reserve_pairs(call, 2, end)
+        for i in range(2, end, 2):
+            call.keyspace.blind(argv[i].text, argv[i].size, argv[i + 1].text, argv[i + 1].size,
+                                deadlines_ms[i // 2 - 1])
+    call.reply.integer(not is_refused)
+    return DONE
+
+
+cdef int reserve_pairs(Call call, Py_ssize_t start, Py_ssize_t end) except -1:
+    """Raise StoreError unless all the keys and values among these words can be stored."""
+    cdef Py_ssize_t i, text_bytes = 0
+    for i in range(start, end, 2):
+        call.keyspace.check_pair(call.argv[i].size, call.argv[i + 1].size)
+        text_bytes += call.argv[i].size + call.argv[i + 1].size
+    call.keyspace.reserve((end - start) // 2, text_bytes)
+    return 0
 
 
 cdef int getset(Call call) except -1:
@@ -450,6 +496,7 @@ SETEX = compiled(setex)
 PSETEX = compiled(psetex)
 SETNX = compiled(setnx)
 MSET = compiled(mset)
+MSETEX = compiled(msetex)
 GETSET = compiled(getset)
 GETDEL = compiled(getdel)
 GETEX = compiled(getex)

@@ -119,6 +119,19 @@ string_command(
     summary="Stores several values at once.",
     body=string_bodies.MSET,
 )
+string_command(
+    "msetex", arity=-4, flags="write denyoom movablekeys", since="8.4.0",
+    args=[
+        arg("numkeys", "integer"), PAIRS,
+        arg("condition", "oneof", flags=["optional"], args=[
+            arg("nx", "pure-token", "NX"), arg("xx", "pure-token", "XX")]),
+        expiration(arg("keepttl", "pure-token", "KEEPTTL")),
+    ],
+    acl_categories=("@write", "@string", "@slow"), complexity="O(N), N the number of keys",
+    tips=("request_policy:multi_shard", "response_policy:all_succeeded"),
+    summary="Stores several values at once with one deadline; NX or XX must hold for all keys.",
+    body=string_bodies.MSETEX,
+)
 
 
 @string_command(

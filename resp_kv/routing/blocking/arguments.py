@@ -7,8 +7,10 @@ their commands apart here.
 from hashlib import blake2b
 from typing import Any
 
+from cluster.collections.stream import LEAST
 from resp_kv.commands.lists.moving import is_left, several
 from resp_kv.commands.permission import check
+from resp_kv.commands.streams.ids import parsed
 from resp_kv.commands.streams.reading import ReadOptions
 from resp_kv.commands.waiting.popping import timeout_ms
 from resp_kv.errors import CommandError
@@ -77,6 +79,11 @@ def with_ids(args: list[bytes], last_ids: list[bytes]) -> list[bytes]:
     at = len(args) - len(last_ids)
     pairs = zip(args[at:], last_ids, strict=True)
     return [*args[:at], *[last if word == b"$" else word for word, last in pairs]]
+
+
+def position_of(word: bytes) -> bytes:
+    """Return the id behind which an XREAD waits. With `+` it waits only while the stream is empty."""
+    return LEAST if word == b"+" else parsed(word)
 
 
 def denial_of(client: Any, command: Any, args: list[bytes]) -> CommandError | None:

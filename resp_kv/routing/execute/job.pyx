@@ -39,7 +39,7 @@ NOBODY = -1, 0
 PUBLISHING = frozenset(("publish", "spublish"))
 OF_ALL_KEYS = frozenset(("keys", "dbsize"))
 PAGES_MAX = 16                     # that such a command reads in one run
-FIELD_CONDITIONS = frozenset((b"FNX", b"FXX"))
+CONDITIONS = {"hsetex": frozenset((b"FNX", b"FXX")), "msetex": frozenset((b"NX", b"XX"))}
 cdef dict NOTHING_WATCHED = {}
 
 
@@ -338,7 +338,7 @@ cdef int traits_of(Command row, list args) except -1:
     if not row.traits & CONDITIONAL:
         return row.traits
     if not row.traits & BLIND:
-        return 0 if FIELD_CONDITIONS.isdisjoint([word.upper() for word in args[2:]]) else DECIDES
+        return 0 if CONDITIONS[row.name].isdisjoint([word.upper() for word in args[2:]]) else DECIDES
     while at < len(args):
         word = args[at]
         if not (strcasecmp(word, b"get") and strcasecmp(word, b"keepttl")):

@@ -133,7 +133,7 @@ class CollectionCommands(Commands):
         return self.of(b"hash", *self.draws(b"WITHVALUES"))
 
     def make_hscan(self):
-        return self.of(b"hash", *self.scan_words())
+        return self.of(b"hash", *self.scan_words(), *self.some([b"NOVALUES"]))
 
     def draws(self, token):
         self.may_spoil = False             # a large negative count would keep Redis busy for years
@@ -491,7 +491,7 @@ class CollectionCommands(Commands):
         return [self.id() for _ in range(self.random.randrange(1, 4))]
 
     def make_xadd(self):
-        options = self.some([b"NOMKSTREAM"], self.trimming()) if self.chance(0.3) else []
+        options = self.some([b"NOMKSTREAM"], self.trimming(), self.references()) if self.chance(0.3) else []
         id = self.id() if self.chance(0.9) else b"%d-*" % self.random.randrange(40)
         return self.of(b"stream", *options, id, b"f", self.value(), *self.some([self.member(), b"h"]))
 
@@ -504,13 +504,27 @@ class CollectionCommands(Commands):
                 *self.some([b"LIMIT", b"10"] if self.chance(0.2) else [])]
 
     def make_xtrim(self):
-        return self.of(b"stream", *self.trimming())
+        return self.of(b"stream", *self.trimming(), *self.references())
+
+    def references(self):
+        return self.pick([[], [b"KEEPREF"], [b"DELREF"], [b"ACKED"], [b"acked"]])
 
     def make_xlen(self):
         return self.of(b"stream")
 
     def make_xdel(self):
         return self.of(b"stream", *self.ids())
+
+    def counted_ids(self):
+        ids = self.ids()
+        counted = [b"IDS", b"%d" % len(ids), *ids]
+        return [*self.references(), *counted] if self.chance(0.8) else [*counted, *self.references()]
+
+    def make_xdelex(self):
+        return self.of(b"stream", *self.counted_ids())
+
+    def make_xackdel(self):
+        return self.of(b"stream", self.member_of_group()[0], *self.counted_ids())
 
     def interval(self):
         return [self.pick([b"-", b"0", self.id(), b"(" + self.id()]),
@@ -528,7 +542,7 @@ class CollectionCommands(Commands):
 
     def make_xread(self):
         self.kind = b"stream"
-        return [*self.some([b"COUNT", self.count()]), *self.streams(b"$")]
+        return [*self.some([b"COUNT", self.count()]), *self.streams(b"$", b"+")]
 
     def make_xreadgroup(self):
         self.kind = b"stream"

@@ -31,13 +31,10 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         lambda it: it.reply.startswith(b"-ERR on a cluster one command, transaction or script writes at "),
     "A cluster refuses SWAPDB.":
         lambda it: it.name == "swapdb" and len(it.server.ports) > 1,
-    "As in Redis Cluster, the patterns of SORT may not read other keys in a spread database.":
-        lambda it: b"of SORT denied in cluster mode" in it.reply and not it.server.setting.is_whole
+    "As in Redis Cluster, the patterns of SORT may not leave its slot in a spread database.":
+        lambda it: b"of SORT denied in Cluster mode" in it.reply and not it.server.setting.is_whole
         and any(b"*" in word for word in it.words[2:]),
-    # We answer as Redis 7.2, and programs may rely on what it accepts.
-    "BITCOUNT and BITPOS look at the key before they check the range.":
-        lambda it: it.name in ("bitcount", "bitpos") and it.expected.startswith(b"-ERR ")
-        and it.reply.startswith((b":0\r", b":-1\r", b"-WRONGTYPE")),
+    # We answer as Redis 7.4, and programs may rely on what it accepts.
     "A cursor may be empty or negative.":
         lambda it: it.expected == b"-ERR invalid cursor\r\n"
         and it.words[1 if it.name == "scan" else 2][:1] in (b"", b"-"),
@@ -45,10 +42,8 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         lambda it: b"scores can't be converted" in it.expected and (
             b"BY" in map(bytes.upper, it.words)
             or b"" in it.server.links[0].value(b"SORT_RO", it.words[1], b"ALPHA")),
-    "XREAD does not have the id + of Redis 7.4.":
-        lambda it: it.name.startswith("xread") and (
-            (b"+" in it.words and b"Invalid stream ID" in it.reply)
-            or it.expected.replace(b", '+',", b"") == it.reply),
+    "The error for unbalanced streams does not mention the id +.":
+        lambda it: it.name == "xread" and it.expected.replace(b", '+',", b"") == it.reply,
     # Redis has these for reasons of its own.
     "PFCOUNT writes nothing here, so a read-only script may call it.":
         lambda it: it.name == "pfcount" and b"not allowed from read-only scripts" in it.expected,

@@ -91,7 +91,8 @@ def walked(words, value, link):
         cursor = b"%.14g" % int(cursor)            # as a script passes it on that makes a number of it
         cursor, more = link.value(*words[:at], cursor, *words[at + 1:])
         found += more
-    return as_dict(found) if name_of(words) in ("hscan", "zscan") else set(found)
+    has_pairs = name_of(words) in ("hscan", "zscan") and b"NOVALUES" not in map(bytes.upper, words[3::2])
+    return as_dict(found) if has_pairs else set(found)
 
 
 # -- chance -----------------------------------------------------------------------------------------

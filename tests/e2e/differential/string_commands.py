@@ -176,6 +176,11 @@ class Commands:
 
     make_msetnx = make_mset
 
+    def make_msetex(self):
+        pairs = self.make_mset()
+        return [b"%d" % (len(pairs) // 2), *pairs, *self.some(
+            *self.random.sample(self.expiration(), 1), self.pick([[b"NX"], [b"XX"]]), [b"KEEPTTL"])]
+
     def make_setrange(self):
         return [self.key(), self.offset(self.pick([3000, 70_000])), self.value()]
 

@@ -55,7 +55,7 @@ def test_a_function_is_registered_with_words_and_flags_alone(rig, field):
 
 
 @pytest.mark.parametrize("script", [
-    "return python", "return debug", "return package", "return io", "return os", "return getfenv",
+    "return python", "return debug", "return package", "return io", "os.exit()", "return getfenv",
     "return dofile", "return loadstring(string.dump(function() return 1 end))()", "table.x = 1",
     "string.format = nil", "KEYS.x.y = 1",
     "getmetatable('').__index.upper = nil", "rawset(redis, 'call', 1)", "setmetatable(math, {})",

@@ -27,7 +27,8 @@ class Directory:
 
 def session_of(password="", local_host="10.0.0.9", **masters):
     discovery = Discovery(Directory(**masters or {"mymaster": FIRST}), "d" * 40, local_host)
-    return Session(5, discovery, password and sha256(password.encode()).hexdigest(), lambda: {"hz": 10})
+    return Session(5, discovery, password and sha256(password.encode()).hexdigest(),
+                   lambda: {"redis_version": "7.4.7"})
 
 
 def ask(session, line):

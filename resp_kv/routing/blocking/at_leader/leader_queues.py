@@ -20,7 +20,7 @@ from cluster.placement.databases import is_whole
 from resp_kv.commands.streams import ids
 from resp_kv.errors import CommandError
 from resp_kv.node.wait_queues import CONSUMERS, Attempt, Demand, Turn, WaitQueues, kind_of, turns_of
-from resp_kv.routing.blocking.arguments import READING, with_ids
+from resp_kv.routing.blocking.arguments import READING, position_of, with_ids
 from resp_kv.routing.blocking.at_leader.held_pops import HeldPops
 from resp_kv.routing.blocking.at_leader.jobs import blocking_row
 from resp_kv.routing.blocking.at_leader.messages import (
@@ -109,7 +109,7 @@ class LeaderQueues:
         """Let a command wait that has run in a view. `positions` are those of a stream reader."""
         kind = kind_of(waiter.row.name)
         if waiter.row.name == "xread":
-            positions = positions or [ids.parsed(word) for word in waiter.args[-len(keys):]]
+            positions = positions or list(map(position_of, waiter.args[-len(keys):]))
             waiter.args = with_ids(waiter.args, list(map(ids.shown, positions)))
         signature = kind, frozenset(keys if positions is None else zip(keys, positions, strict=True))
         demand = self.queues.demands.get(signature)

@@ -242,10 +242,12 @@ def test_users_of_a_file(with_file):
     assert rig.run("AUTH", "d") == b"OK" and rig.run("ACL", "USERS") == [b"bob", b"default"]
     bob = client_as(rig, "bob")
     rig.run("ACL", "SETUSER", "eve", "on", "nopass")
+    eve = client_as(rig, "eve")
     assert rig.run("ACL", "SAVE") == b"OK" and files.text.count(b"\n") == 3 and b">" not in files.text
-    files.text = files.text.replace(b"user eve", b"user ann")
+    files.text = files.text.replace(b"user eve", b"user ann").replace(b"~b*", b"~c*")
     assert rig.run("ACL", "LOAD") == b"OK" and rig.run("ACL", "USERS") == [b"ann", b"bob", b"default"]
-    assert bob.connection.closing or bob.connection.closed
+    assert eve.connection.closing and not bob.connection.closing
+    assert bob.run("GET", "c") is None and str(bob.run("GET", "b")).startswith("NOPERM")
     files.text = b"user bob on +nosuch\nnobody\n"
     told = str(rig.run("ACL", "LOAD"))
     assert "users.acl:1: Error in applying operation '+nosuch'" in told and "users.acl:2 should start" in told

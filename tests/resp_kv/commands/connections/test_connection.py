@@ -28,10 +28,10 @@ def test_ping_and_echo(rig):
 
 def test_hello_tells_what_clients_look_for(rig):
     assert rig.run("HELLO", "3") == {
-        b"server": b"redis", b"version": b"7.2.5", b"proto": 3, b"id": 1, b"mode": b"standalone",
+        b"server": b"redis", b"version": b"7.4.7", b"proto": 3, b"id": 1, b"mode": b"standalone",
         b"role": b"master", b"modules": [], b"resp_kv_version": rig.node.version.encode()}
     assert rig.run("HELLO")[b"proto"] == 3
-    assert rig.run("HELLO", "2")[:6] == [b"server", b"redis", b"version", b"7.2.5", b"proto", 2]
+    assert rig.run("HELLO", "2")[:6] == [b"server", b"redis", b"version", b"7.4.7", b"proto", 2]
 
 
 def test_hello_switches_the_protocol_of_its_own_reply(rig):

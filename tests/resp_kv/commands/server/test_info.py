@@ -29,7 +29,7 @@ def test_chosen_sections_come_once_and_in_order(rig):
 
 def test_form(rig):
     text = rig.run("INFO", "server", "cluster")
-    assert text.startswith(b"# Server\r\nredis_version:7.2.5\r\n")
+    assert text.startswith(b"# Server\r\nredis_version:7.4.7\r\n")
     assert text.endswith(b"\r\n\r\n# Cluster\r\ncluster_enabled:0\r\n")
     rig.run("HELLO", "3")
     assert rig.send("INFO", "cluster") == b"=34\r\ntxt:# Cluster\r\ncluster_enabled:0\r\n\r\n"
@@ -38,7 +38,7 @@ def test_form(rig):
 def test_versions_and_times(rig):
     rig.advance(90_061_000)
     shown = fields(rig.run("INFO", "server"))
-    assert shown["redis_version"] == "7.2.5"
+    assert shown["redis_version"] == "7.4.7"
     assert shown["resp_kv_version"] == rig.node.version
     assert (shown["uptime_in_seconds"], shown["uptime_in_days"]) == ("90061", "1")
     assert shown["run_id"] == rig.node.run_id

@@ -12,7 +12,7 @@ def test_time(rig, monkeypatch):
 def test_lolwut(rig):
     for words in ((), ("VERSION", "5"), ("VERSION", "5", "1", "2")):
         assert rig.run("LOLWUT", *words).endswith(
-            f"Redis ver. 7.2.5 (resp-kv {rig.node.version})\n".encode())
+            f"Redis ver. 7.4.7 (resp-kv {rig.node.version})\n".encode())
     assert is_error(rig.run("LOLWUT", "VERSION", "x"),
                     "ERR value is not an integer or out of range")
 

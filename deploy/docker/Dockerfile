@@ -11,7 +11,7 @@ COPY --from=build /installed /usr/local
 RUN useradd --uid 1000 --home-dir /data resp-kv && install -d -o resp-kv -m 700 /data
 USER 1000
 VOLUME /data
-EXPOSE 6379 7379 16379 26379 9479
+EXPOSE 6379 7379 8379 16379 26379 9479
 # Any answer will do, also that a password is wanted.
 HEALTHCHECK --interval=10s --timeout=3s --start-period=60s \
     CMD ["bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/6379; printf 'PING\r\n' >&3; timeout 2 head -c1 <&3 | grep -q ."]

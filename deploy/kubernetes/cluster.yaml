@@ -25,6 +25,7 @@ spec:
   ports:
   - {name: redis, port: 6379}
   - {name: cluster-clients, port: 7379}
+  - {name: read, port: 8379}
   - {name: bus, port: 16379}
   - {name: sentinel, port: 26379}
 ---
@@ -127,10 +128,12 @@ spec:
           --cluster-announce-ip, $(POD_IP), --cluster-announce-hostname, $(POD_NAME).kv,
           --node-dc, dc1, --node-rack, $(MACHINE),
           --node-server, $(MACHINE),             # copies of a key never share a machine
-          --sentinel-port, "26379", --metrics-port, "9479", --metrics-bind, 0.0.0.0]
+          --sentinel-port, "26379", --sentinel-read-port, "8379",
+          --metrics-port, "9479", --metrics-bind, 0.0.0.0]
         ports:
         - {name: redis, containerPort: 6379}
         - {name: cluster-clients, containerPort: 7379}
+        - {name: read, containerPort: 8379}
         - {name: bus, containerPort: 16379}
         - {name: sentinel, containerPort: 26379}
         - {name: metrics, containerPort: 9479}

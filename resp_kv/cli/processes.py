@@ -193,7 +193,7 @@ def changes(config, folder, number, count):
     if number > 1:
         own["unixsocket"], own["console-port"] = "", "0"
         for name in ("metrics-port", "sentinel-port", "sentinel-announce-port", "cluster-client-port",
-                     "cluster-announce-client-port"):
+                     "cluster-announce-client-port", "sentinel-read-port", "sentinel-announce-read-port"):
             if config.get(name):
                 own[name] = str(config.get(name) + number - 1)
     return own

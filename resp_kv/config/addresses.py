@@ -26,6 +26,14 @@ def cluster_client_port(get):
     return get("cluster-client-port") if get("cluster-enabled") and not get("cluster-standalone") else 0
 
 
+def speaks_tls(get, directive):
+    """Whether the port of a directive takes only clients with TLS. A client of a Sentinel has one setting for
+    master and replicas, so the read port is like the port that the Sentinel names for the master."""
+    if directive == "sentinel-read-port":
+        return bool(get("tls-port") and (get("sentinel-tls") or not get("port")))
+    return directive in ("tls-port", "cluster-client-port") and bool(get("tls-port"))
+
+
 def bus_port(get):
     """The port for other nodes."""
     return get("cluster-port") or client_port(get) + BUS_PORT_OFFSET

@@ -29,6 +29,7 @@ def contradictions(values):
     yield from _ports(values)
     yield from _tls(values)
     yield from _sentinel(values)
+    yield from _read_port(values)
     yield from _cluster_clients(values)
     if values["requirepass"] == Password().parse_word(PLACEHOLDER):
         yield "requirepass", "is still the one of the sample file: choose a password"
@@ -98,6 +99,20 @@ def _sentinel(values):
     for database in values["sentinel-master"].values():
         if database is not None and database >= values["databases"]:
             yield "sentinel-master", f"names database {database}, but databases is {values['databases']}"
+
+
+def _read_port(values):
+    port = values["sentinel-read-port"]
+    if not port:
+        return
+    if not client_port(values.get) or not values["bind"]:
+        yield "sentinel-read-port", "needs a TCP port for the master: set port and bind"
+    others = {name: values[name] for name in (
+        "port", "tls-port", "shared-port", "sentinel-port", "metrics-port", "console-port")}
+    others["cluster-port"] = values["cluster-enabled"] and bus_port(values.get)
+    others["cluster-client-port"] = cluster_client_port(values.get)
+    for name in [name for name, other in others.items() if other == port]:
+        yield "sentinel-read-port", f"{port} is this node's {name}, too"
 
 
 def _cluster_clients(values):

@@ -383,6 +383,11 @@ sentinel("sentinel-tls", YesNo(), "no",
          "Whether the Sentinel port speaks TLS, and names the master's tls-port.", ours=True)
 sentinel("sentinel-announce-port", Integer(0, 65535), "0",
          "Sentinel port that clients of other Sentinels are told; 0: the real one.", ours=True)
+sentinel("sentinel-read-port", Integer(0, 65535), "0",
+         "Port on which this node acts as a read-only Redis replica, and which Sentinels name for it while "
+         "it is a follower; 0: none.", ours=True)
+sentinel("sentinel-announce-read-port", Integer(0, 65535), "0",
+         "Port that is told in place of sentinel-read-port; 0: the real one.", ours=True)
 
 copies = _group("Replication and consistency")
 copies("replication-factor", Copies(), "3",

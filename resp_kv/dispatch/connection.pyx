@@ -53,6 +53,7 @@ from resp_kv.resp.unread cimport Unread
 
 from resp_kv.commands.full_disk import has_room_for
 from resp_kv.commands.permission import check
+from resp_kv.commands.read_port import READ_ONLY, as_read_only
 from resp_kv.commands.reply_limit import check_reply, is_short
 from resp_kv.commands.scripts.pausing import busy_error, is_paused_as_write
 from resp_kv.errors import CommandError, ProtocolError
@@ -86,9 +87,10 @@ cdef class ColdRead(Reply):
 cdef class Connection(Session):
     """`node`: the Node; `index`: the command names; `id`: counts up over the life of the process."""
 
-    def __init__(self, node, CommandIndex index, Traffic traffic, id, on_cluster_port=False, has_tls=False):
+    def __init__(self, node, CommandIndex index, Traffic traffic, id, on_cluster_port=False, has_tls=False,
+                 on_read_port=False):
         self.node, self.index, self.traffic, self.id = node, index, traffic, id
-        self.on_cluster_port, self.has_tls = on_cluster_port, has_tls
+        self.on_cluster_port, self.has_tls, self.on_read_port = on_cluster_port, has_tls, on_read_port
         self.parser = Parser(node.config.get("proto-max-bulk-len"))
         self.replies, self.unread = ReplyQueue(), Unread()
         self.out = self.reply = self.replies.out
@@ -314,6 +316,8 @@ cdef class Connection(Session):
                     return 0
                 value = QUEUED
             else:
+                if self.on_read_port and row.route == SCRIPT:
+                    row = as_read_only(row, args)
                 if row.is_write or (self.current_transaction is not None and row.name == "exec"):
                     if not self.may_write(row):
                         return self.wait(WAIT_ROOM)
@@ -414,6 +418,9 @@ cdef class Connection(Session):
         if self.restricted and not self.may_pass(row):
             self.last_row = row            # as ACL LOG shows it
             check(self, row, args)
+        if self.on_read_port and row.is_write and row.route != SCRIPT:
+            row.rejected_calls += 1
+            raise CommandError(READ_ONLY)
         if self.traffic.paused == BUSY and (error := busy_error(self, row)) is not None:
             row.rejected_calls += 1
             raise error
@@ -423,6 +430,8 @@ cdef class Connection(Session):
         if self.current_transaction is not None and row.name not in RUN_AT_ONCE:
             if self.on_cluster_port and self.pipeline is not None:
                 self.node.router.check_queued(self, row, args)
+            if self.on_read_port and row.route == SCRIPT:
+                row = as_read_only(row, args)
             self.current_transaction.queue(self, row, args)
             return 1
         if self.traffic.paused == ALL_PAUSED or (

@@ -30,7 +30,7 @@ cdef class Session(Call):
     cdef public bint closed
     cdef bint gated                # something beside the plain path has to be looked at
     cdef readonly bint restricted  # its user may not do everything
-    cdef bint only_restricted      # and nothing else gates it
+    cdef bint only_restricted      # nothing else gates it than that, or its port
     cdef object own_user
     cdef list rights               # selectors of its user
     cdef Command last_row
@@ -45,6 +45,7 @@ cdef class Session(Call):
     cdef public bint no_evict, no_touch, readonly, asking
     cdef public bint reads_one_replica     # READONLY applies to the command under way
     cdef readonly bint on_cluster_port     # it came by cluster-client-port
+    cdef readonly bint on_read_port        # it came by sentinel-read-port: commands/read_port.py
     cdef readonly bint has_tls
     cdef object current_transaction
     cdef str current_reply_mode

@@ -3,7 +3,7 @@
 import logging
 
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
-from resp_kv.commands.row cimport PLAIN_SET
+from resp_kv.commands.row cimport PLAIN_SET, SCRIPT
 from resp_kv.resp.parser cimport Arg
 from resp_kv.routing.pipeline.reply_queue cimport Reply
 from resp_kv.users.rights cimport WRITE, allowed
@@ -100,17 +100,19 @@ cdef class Session(Call):
     cdef void regate(self) noexcept:
         cdef bint otherwise = (not self.parser.trusted or self.current_transaction is not None
                                or self.current_reply_mode != "on" or self.listening or self.tracked)
-        self.gated = otherwise or self.restricted
-        self.only_restricted = self.restricted and not otherwise
+        self.gated = otherwise or self.restricted or self.on_read_port
+        self.only_restricted = self.gated and not otherwise
 
     cdef bint may_pass(self, Command row) except -1:
-        """Of a gated client: whether only its user's rules are in the way, and plainly allow the command that
-        was parsed last."""
+        """Of a gated client: whether only its user's rules or its port are in the way, and plainly allow the
+        command that was parsed last."""
         cdef Arg* words = self.parser.argv
         cdef Py_ssize_t count = self.parser.argc
         cdef int need = row.need
-        if not self.only_restricted:
+        if not self.only_restricted or (self.on_read_port and (row.is_write or row.route == SCRIPT)):
             return False
+        if not self.restricted:
+            return True
         if need < 0:                  # SET with a value, or with EX or PX and a number as well, reads nothing
             if row.plain != PLAIN_SET or not (count == 3 or (
                     count == 5 and words[3].size == 2 and words[4].size and words[4].text[0] <= c"9")):

@@ -56,6 +56,7 @@ class Node:
         self.router = None          # where commands with keys go while traffic.replicated
         self.watchdog = None            # of a cluster's replies: routing/pipeline/faults.py
         self.cluster = None             # what CLUSTER and KV commands know: see cluster_view.py
+        self.sentinel_directory = None  # with a Sentinel port or a read port: sentinel/directory.py
         self.observers = Observers(self)
         self.channels = self.observers.channels
         self.users = Users(config, commands, self.clients, self.host.read_users)

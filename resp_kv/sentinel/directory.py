@@ -3,20 +3,29 @@
 from collections.abc import Mapping, Sequence
 from typing import NamedTuple, Protocol
 
+from resp_kv.config.addresses import is_loopback
+
 
 class Instance(NamedTuple):
-    """A node's client port or Sentinel port. An empty host means the address that the client came to."""
+    """One of a node's ports. An empty host means the address that the client came to."""
 
     node_id: str
     host: str
     port: int
     is_up: bool = True
 
+    def host_for(self, local_host: str) -> str:
+        """Return the host for a client that came to `local_host`. A node with a loopback address is on this
+        machine, which a remote client knows by another one."""
+        is_here = not self.host or (is_loopback(self.host) and not is_loopback(local_host))
+        return local_host if is_here else self.host
+
 
 class Master(NamedTuple):
     instance: Instance
     epoch: int
     quorum: int
+    followers: tuple[Instance, ...] = ()       # the read ports of the database's other replicas
 
 
 class Directory(Protocol):

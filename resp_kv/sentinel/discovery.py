@@ -1,13 +1,12 @@
-"""The command SENTINEL, and the events of a switch: how clients find the master.
+"""The command SENTINEL, and its events: how clients find the master and its replicas.
 
-No replicas are listed. They would answer `master` to ROLE, which several clients reject, while all clients
-read from the master when the list is empty. In entries, Predis finds name, ip and port by their position.
+A follower is listed as a replica only with its read port. On its ordinary port it answers `master` to ROLE,
+which clients reject. In entries, Predis finds name, ip and port by their position.
 """
 
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from resp_kv.config.addresses import is_loopback
 from resp_kv.errors import CommandError
 from resp_kv.printable import printable
 from resp_kv.resp.values import NULL_ARRAY, Simple
@@ -21,7 +20,7 @@ HELP = ("SENTINEL <subcommand> [<arg>]. Subcommands are:",
         "MASTER <master-name>", "    Show one master.",
         "MASTERS", "    Show all masters.",
         "MYID", "    Return the id of this node.",
-        "REPLICAS <master-name>", "    Return an empty list: the master also serves all reads.",
+        "REPLICAS <master-name>", "    Show the read ports of the master's followers.",
         "SENTINELS <master-name>", "    Show the Sentinels of the other nodes.",
         "HELP", "    Print this help.")
 
@@ -59,15 +58,21 @@ class Discovery:
     def master(self, name: bytes) -> dict[str, str | bytes]:
         master = self.find(name)
         return self.entry(name, master.instance, "master") | {
-            "role-reported": "master", "config-epoch": str(master.epoch), "num-slaves": "0",
+            "role-reported": "master", "config-epoch": str(master.epoch),
+            "num-slaves": str(len(master.followers)),
             "num-other-sentinels": str(len(self.directory.sentinels())), "quorum": str(master.quorum)}
 
     def masters(self) -> list[dict[str, str | bytes]]:
         return [self.master(name) for name in self.known_names()]
 
-    def replicas(self, name: bytes) -> list[Any]:
-        self.find(name)
-        return []
+    def replicas(self, name: bytes) -> list[dict[str, str | bytes]]:
+        master = self.find(name)
+        return [self.entry(self.address_of(follower), follower, "slave") | {
+            "role-reported": "slave", "master-link-down-time": "0",
+            "master-link-status": "ok" if follower.is_up else "err",
+            "master-host": self.host_of(master.instance), "master-port": str(master.instance.port),
+            "slave-priority": "100", "slave-repl-offset": "0", "replica-announced": "1",
+        } for follower in master.followers]
 
     def sentinels(self, name: bytes) -> list[dict[str, str | bytes]]:
         self.find(name)
@@ -87,11 +92,15 @@ class Discovery:
     def help(self) -> list[Simple]:
         return [Simple(line) for line in HELP]
 
-    def switch_events(self, name: bytes, old: Instance, new: Instance) -> Iterator[tuple[bytes, bytes]]:
+    def events(self, name: bytes, old: Master, new: Master) -> Iterator[tuple[bytes, bytes]]:
         """Yield (channel, message). node-redis does not hear +switch-master, so +sdown goes with it."""
-        before, after = [f"{self.host_of(instance)} {instance.port}".encode() for instance in (old, new)]
-        yield b"+sdown", b"master %s %s" % (name, before)
-        yield b"+switch-master", b"%s %s %s" % (name, before, after)
+        before, after = self.words_of(old.instance), self.words_of(new.instance)
+        if old.instance != new.instance:
+            yield b"+sdown", b"master %s %s" % (name, before)
+            yield b"+switch-master", b"%s %s %s" % (name, before, after)
+        for channel, follower in follower_events(old, new):
+            yield channel, b"slave %s %s @ %s %s" % (
+                self.address_of(follower).encode(), self.words_of(follower), name, after)
 
     def known_names(self) -> list[bytes]:
         """Return the names that have a master. Raises NoQuorum if none has."""
@@ -114,9 +123,28 @@ class Discovery:
                 "runid": instance.node_id, "flags": role if instance.is_up else f"s_down,{role},disconnected"}
 
     def host_of(self, instance: Instance) -> str:
-        """A node with a loopback address is on this machine, which a remote client knows by another one."""
-        is_here = not instance.host or (is_loopback(instance.host) and not is_loopback(self.local_host))
-        return self.local_host if is_here else instance.host
+        return instance.host_for(self.local_host)
+
+    def address_of(self, instance: Instance) -> str:
+        host = self.host_of(instance)
+        return f"[{host}]:{instance.port}" if ":" in host else f"{host}:{instance.port}"
+
+    def words_of(self, instance: Instance) -> bytes:
+        return f"{self.host_of(instance)} {instance.port}".encode()
+
+
+def follower_events(old: Master, new: Master) -> Iterator[tuple[bytes, Instance]]:
+    """Yield (channel, follower). One that no longer holds the database is announced as down."""
+    was_up = {follower._replace(is_up=True): follower.is_up for follower in old.followers}
+    for follower in new.followers:
+        before = was_up.pop(follower._replace(is_up=True), None)
+        if before is None:
+            yield b"+slave", follower
+        if follower.is_up != (before is None or before):
+            yield b"-sdown" if follower.is_up else b"+sdown", follower
+    for follower, is_up in was_up.items():
+        if is_up and follower.node_id != new.instance.node_id:
+            yield b"+sdown", follower
 
 
 SUBCOMMANDS: dict[bytes, tuple[Callable[..., Any], int]] = {       # the handler, and how many arguments

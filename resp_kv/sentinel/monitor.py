@@ -111,6 +111,12 @@ class Monitor:
         """There is a new connection to a member."""
         self.cluster.send(member, self.own.encoded())
 
+    def tell_read_port(self, port: int) -> None:
+        if port != self.own.read_port:
+            self.own = self.own._replace(read_port=port)
+            for member in self.cluster.others():
+                self.greet(member)
+
     def receive(self, member: int, status: Status, now_ms: int) -> bool:
         """Take a member's status. Return whether it is news, which an ordinary heartbeat is not."""
         self.advance(now_ms)
@@ -199,6 +205,12 @@ class Monitor:
         """Return the reports of those members whose heartbeats arrive."""
         return {member: self.statuses[member].reports[database] for member in members
                 if self.is_heard(member) and database in self.statuses[member].reports}
+
+    def is_eligible(self, member: int, database: int) -> bool:
+        """Return whether a replica can serve a database, as this node knows at first hand."""
+        report = (self.own.reports.get(database) if member == self.cluster.me
+                  else self.reports_of(database, [member]).get(member))
+        return report is not None and member in report.eligible
 
     def is_heard(self, member: int) -> bool:
         return member in self.heard_ms and self.clock_ms < self.heard_ms[member] + self.cluster.silence_ms

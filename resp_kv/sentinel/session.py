@@ -24,7 +24,7 @@ from resp_kv.printable import printable
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.resp.parser import Parser
 from resp_kv.resp.values import OK, Push, Several, Simple, Verbatim
-from resp_kv.sentinel.directory import Instance
+from resp_kv.sentinel.directory import Master
 from resp_kv.sentinel.discovery import Discovery, NoQuorum
 from resp_kv.users.user import digest_of
 
@@ -62,10 +62,10 @@ class Session:
             self.is_closing = True
         return b"".join(replies)
 
-    def announce_switch(self, name: bytes, old: Instance, new: Instance) -> bytes:
-        """Return the messages that this client gets when a name has another master."""
+    def announce(self, name: bytes, old: Master, new: Master) -> bytes:
+        """Return the messages that this client gets when a name has another master, or other followers."""
         pushes = []
-        for channel, message in self.discovery.switch_events(name, old, new):
+        for channel, message in self.discovery.events(name, old, new):
             if channel in self.channels:
                 pushes.append(Push([b"message", channel, message]))
             pushes += [Push([b"pmessage", pattern, channel, message])
@@ -172,7 +172,9 @@ class Session:
         for number, (name, master) in enumerate(masters.items()):
             state = "sdown,address=?:0" if master is None else (
                 f"ok,address={self.discovery.host_of(master.instance)}:{master.instance.port}")
-            fields[f"master{number}"] = f"name={name.decode()},status={state},slaves=0,sentinels={count}"
+            followers = 0 if master is None else len(master.followers)
+            fields[f"master{number}"] = (
+                f"name={name.decode()},status={state},slaves={followers},sentinels={count}")
         return fields
 
     # -- subscriptions ------------------------------------------------------------------------

@@ -1,4 +1,7 @@
-"""What members tell each other about their Sentinels. On the bus it is JSON, as the body of a frame `s`."""
+"""What members tell each other about their Sentinels. On the bus it is JSON, as the body of a frame `s`.
+
+Release 0.2.0 refuses a status with a read port, so that is told only from cluster version 2 on.
+"""
 
 import json
 from collections.abc import Mapping
@@ -32,20 +35,23 @@ class Status(NamedTuple):
     tls_port: int                      # 0: it has none beside the port that the topology names
     monitored: tuple[int, ...]         # the databases that its Sentinel is asked about
     reports: Mapping[int, Report]      # by database, for those of which it is a replica
+    read_port: int = 0                 # 0: it has none, or may not tell it yet
 
     def encoded(self) -> bytes:
-        return json.dumps([self.sentinel_port, self.tls_port, self.monitored,
-                           list(self.reports.items())]).encode()
+        parts = [self.sentinel_port, self.tls_port, self.monitored, list(self.reports.items())]
+        return json.dumps([*parts, self.read_port] if self.read_port else parts).encode()
 
 
 @lru_cache(maxsize=64)                 # most heartbeats repeat the last one
 def decoded(body: bytes) -> Status:
     """Return the Status in a frame's body. Raises ValueError."""
     try:
-        sentinel_port, tls_port, monitored, reports = json.loads(body)
+        sentinel_port, tls_port, monitored, reports, *rest = json.loads(body)
+        [read_port] = rest or [0]
         return Status(_below(PORT_END, sentinel_port), _below(PORT_END, tls_port),
                       tuple([_below(DATABASE_COUNT, database) for database in monitored]),
-                      {_below(DATABASE_COUNT, database): _report(*report) for database, report in reports})
+                      {_below(DATABASE_COUNT, database): _report(*report) for database, report in reports},
+                      _below(PORT_END, read_port))
     except (ValueError, TypeError, RecursionError):
         raise ValueError("a damaged status of a Sentinel") from None
 

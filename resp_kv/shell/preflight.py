@@ -80,7 +80,7 @@ def ports(config):
         yield "tls-port", config.get("tls-port"), addresses
     if cluster_client_port(config.get):
         yield "cluster-client-port", config.get("cluster-client-port"), addresses
-    for name in ("shared-port", "sentinel-port"):
+    for name in ("shared-port", "sentinel-port", "sentinel-read-port"):
         if config.get(name):
             yield name, config.get(name), addresses
     if config.get("cluster-enabled"):

@@ -27,7 +27,7 @@ from engine.errors import EngineError
 from resp_kv import __version__, commands
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.index import CommandIndex
-from resp_kv.config.addresses import cluster_client_port, plain_address
+from resp_kv.config.addresses import cluster_client_port, plain_address, speaks_tls
 from resp_kv.node.cluster_view import GONE
 from resp_kv.node.node import Node
 from resp_kv.node.stats import RATE_SAMPLES
@@ -72,6 +72,7 @@ IDLE_PERIOD_S = 0.5            # between two looks for background work where the
 GARBAGE_COLLECTION = (100_000, 20, 100)
 # For so long the loop waits for the GIL while a flush or a compaction runs Python; by itself for 5 ms.
 SWITCH_INTERVAL_S = 0.0003
+CLIENTS_AT = {"cluster-client-port": "cluster clients", "sentinel-read-port": "read-only clients"}
 
 
 def run(config, piped=None):
@@ -275,19 +276,18 @@ class Server:
     def listen_on_port(self, directive):
         port = self.config.get(directive)
         backlog = self.config.get("tcp-backlog")
-        for_cluster_clients = directive == "cluster-client-port"
-        has_tls = directive == "tls-port" or (for_cluster_clients and self.config.get("tls-port"))
+        has_tls = speaks_tls(self.config.get, directive)
         for address in self.config.get("bind") if port else ():
             sock = bound(address, port, directive)
             if sock is None:
                 continue
             host = sock.getsockname()[0]
             try:
-                self.listen_on(sock, backlog, self.tls if has_tls else None, for_cluster_clients)
+                self.listen_on(sock, backlog, self.tls if has_tls else None, directive)
             except OSError as error:
                 raise cannot_listen(error, host, port, directive) from None
-            log.info("ready to accept %s on %s port %d%s", "cluster clients" if for_cluster_clients
-                     else "clients", host, port, " with TLS" if has_tls else "")
+            log.info("ready to accept %s on %s port %d%s", CLIENTS_AT.get(directive, "clients"), host, port,
+                     " with TLS" if has_tls else "")
 
     def listen(self):
         self.listen_on_port("port")
@@ -301,6 +301,11 @@ class Server:
             raise CannotStart(f"cannot listen on {path} (unixsocket): {error.strerror or error}") from None
 
     def answer_as_sentinel(self):
+        if self.config.get("sentinel-port") or self.config.get("sentinel-read-port"):
+            from resp_kv.shell.sentinel.directories import directory_of
+
+            self.node.sentinel_directory = directory_of(self)
+            self.listen_on_port("sentinel-read-port")
         if self.config.get("sentinel-port"):
             from resp_kv.shell.sentinel.listener import SentinelListener  # it takes memory
 
@@ -352,14 +357,14 @@ class Server:
             return "waits for other nodes to learn the users"
         return "" if self.clock.agreed else "waits for other nodes to learn the time"
 
-    def listen_on(self, sock, backlog, tls=None, for_cluster_clients=False):
+    def listen_on(self, sock, backlog, tls=None, directive=None):
         set_client_options(sock, self.config.get("tcp-keepalive"))
         sock.listen(backlog)
         sock.setblocking(False)
         if self.doors is None:
-            self.driver.listeners.add(sock, tls, for_cluster_clients)
+            self.driver.listeners.add(sock, tls, directive)
             return
-        self.doors.append((sock, tls, for_cluster_clients))
+        self.doors.append((sock, tls, directive))
 
     async def open_doors(self):
         """Let clients in; those of a member that comes back when it knows the time, without which it does

@@ -17,7 +17,7 @@ from tests.e2e.server import Node
 OWN = {"bind", "port", "dir", "logfile", "pidfile", "unixsocket", "cluster-port", "cluster-enabled",
        "cluster-seeds", "requirepass", "cluster-secret", "aclfile", "processes", "shared-port",
        "metrics-port", "metrics-bind", "console-port", "console-bind", "sentinel-port", "sentinel-tls",
-       "sentinel-requirepass",
+       "sentinel-requirepass", "sentinel-read-port",
        *[name for name in DIRECTIVES if name.startswith("tls-")]}
 TURNS_AWAY = {"maxclients"}               # at its least, one client is all there is
 LONGEST_LABEL = "x" * kinds.LABEL_BYTES_MAX

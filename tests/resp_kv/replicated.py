@@ -22,11 +22,11 @@ WAIT_DISK, WAIT_TURN, WAIT_SHARE = 1, 4, 6          # as dispatch/session.pxd ha
 
 
 class Client:
-    def __init__(self, nodes, node, on_cluster_port=False):
+    def __init__(self, nodes, node, on_cluster_port=False, on_read_port=False):
         self.nodes, self.node = nodes, node
         node.clients_made += 1
         self.connection = Connection(node.rig.node, node.rig.index, node.rig.node.traffic,
-                                     1000 + node.clients_made, on_cluster_port)
+                                     1000 + node.clients_made, on_cluster_port, on_read_port=on_read_port)
         node.rig.node.clients[self.connection.id] = self.connection
 
     def send(self, *words, go=True):

@@ -41,9 +41,7 @@ def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -
             missing = [node for node in nodes if not node.find()]
             for node in missing:
                 node.check_ports()
-                if (port := layout.cluster_client_port(node.number)) != node.cluster_client_port:
-                    say(f"node {node.number} gets no cluster-client-port, since {port} is in use; choose "
-                        "another first one with --set 'cluster-client-port PORT'")
+                _say_lacking_ports(node, layout, say)
             local_layout.write(folder, layout)      # not before: other ports may be asked for next
             until_stopped.callback(_stop, missing, signals, say)
             for node in missing:
@@ -171,6 +169,15 @@ def _wait_for_ends(running, signals, seconds, is_enough, say):
     return running
 
 
+def _say_lacking_ports(node, layout, say):
+    for name, usual, port in (
+            ("cluster-client-port", layout.cluster_client_port(node.number), node.cluster_client_port),
+            ("sentinel-read-port", layout.read_port(node.number), node.read_port)):
+        if port != usual:
+            say(f"node {node.number} gets no {name}, since {usual} is in use; choose another first one with "
+                f"--set '{name} PORT'")
+
+
 def _say_sentinels(nodes, layout, say):
     """Print a URL as Celery writes it. Other clients take the same addresses as a list."""
     nodes = [node for node in nodes if node.sentinel_port]
@@ -191,7 +198,8 @@ def _print_json(nodes, started):
     rows = [{"node": node.number, "address": f"{ADDRESS}:{node.place.port}", "bus_port": node.place.bus_port,
              "dc": node.place.dc, "weight": float(node.place.weight), "pid": node.pid,
              "started": node in started, "dir": str(node.folder), "log": str(node.log),
-             "sentinel_port": node.sentinel_port, "cluster_client_port": node.cluster_client_port}
+             "sentinel_port": node.sentinel_port, "cluster_client_port": node.cluster_client_port,
+             "sentinel_read_port": node.read_port}
             for node in nodes]
     print(json.dumps({"ready": True, "nodes": rows}), flush=True)
 

@@ -34,6 +34,7 @@ NODES, PORT, DC = 3, 7001, "dc1"              # of a new cluster, where no optio
 NODES_MAX = 100
 BUS_OFFSET = 10_000
 CLUSTER_CLIENT_OFFSET = 5_000
+READ_OFFSET = 6_000
 SENTINEL_OFFSET = 20_000
 OWN = frozenset(                              # each node has its own value of these
     """bind cluster-enabled cluster-port cluster-secret cluster-seeds daemonize dir logfile node-dc node-rack
@@ -105,6 +106,12 @@ class Layout:
         if not first and self.sentinel:
             first = self.places[0].port
             first += SENTINEL_OFFSET if first + SENTINEL_OFFSET + NODES_MAX <= 65_535 else -SENTINEL_OFFSET
+        return first and first + number - 1
+
+    def read_port(self, number):
+        """Return a node's sentinel-read-port, or 0. --set may name that of the first node, or 0."""
+        usual = self.places[0].port + READ_OFFSET if self.sentinel_port(1) else 0
+        first = int(self.value_of("sentinel-read-port") or usual)
         return first and first + number - 1
 
     def cluster_client_port(self, number):

@@ -39,6 +39,7 @@ class NodeProcess:
         self.place = layout.places[number - 1]
         self.sentinel_port = layout.sentinel_port(number)
         self.cluster_client_port = layout.cluster_client_port(number)
+        self.read_port = layout.read_port(number)
         self.layout = layout
         self.folder = folder
         self.log = folder / "node.log"
@@ -62,8 +63,8 @@ class NodeProcess:
         return has_left(self.folder)
 
     def check_ports(self) -> None:
-        """Failure when another program has one of them. The node does without a port for cluster clients that
-        nobody has asked for, so that a cluster made by an earlier release still starts."""
+        """Failure when another program has one of them. The node does without a port for cluster clients or a
+        read port that nobody has asked for, so that a cluster made by an earlier release still starts."""
         ports = {"port": self.place.port, "bus port": self.place.bus_port}
         if self.sentinel_port:
             ports["Sentinel port"] = self.sentinel_port
@@ -71,6 +72,10 @@ class NodeProcess:
             ports["cluster-client-port"] = self.cluster_client_port
         elif why_unavailable(self.cluster_client_port):
             self.cluster_client_port = 0
+        if self.layout.value_of("sentinel-read-port"):
+            ports["sentinel-read-port"] = self.read_port
+        elif why_unavailable(self.read_port):
+            self.read_port = 0
         for what, port in ports.items():
             if reason := why_unavailable(port):
                 raise Failure(
@@ -119,6 +124,8 @@ class NodeProcess:
             yield from ("--sentinel-port", str(self.sentinel_port))
         if self.cluster_client_port:
             yield from ("--cluster-client-port", str(self.cluster_client_port))
+        if self.read_port:
+            yield from ("--sentinel-read-port", str(self.read_port))
 
     # -- the process --------------------------------------------------------------------------
 

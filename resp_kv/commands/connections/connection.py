@@ -11,6 +11,7 @@ from resp_kv.commands.connections import ping
 from resp_kv.commands.connections.transactions import end
 from resp_kv.commands.parsing import check_attribute, database_index, integer_or_none
 from resp_kv.commands.permission import note
+from resp_kv.commands.read_port import is_on_read_port
 from resp_kv.commands.table import arg, command
 from resp_kv.commands.versions.consistency import follow_defaults
 from resp_kv.errors import CommandError, SyntaxFault
@@ -137,7 +138,7 @@ def hello(client, args):
         "proto": client.resp,
         "id": client.id,
         "mode": client.node.mode,
-        "role": "master",
+        "role": "replica" if is_on_read_port(client) else "master",
         "modules": [],
         "resp_kv_version": client.node.version,
     }

@@ -1,6 +1,7 @@
 """INFO: which sections, in which order. What stands in them is in info_sections.py."""
 
 from resp_kv.commands.other_nodes import is_on_cluster_port
+from resp_kv.commands.read_port import info_fields, is_on_read_port
 from resp_kv.commands.server import info_sections
 from resp_kv.commands.table import arg, command
 from resp_kv.printable import printable
@@ -58,6 +59,8 @@ def section_text(name, client):
     reserved = RESERVED_IN.get(name, RESERVED)
     is_share = name == "keyspace" and is_on_cluster_port(client)
     fields = info_sections.keyspace(client.node, only_shown=True) if is_share else SECTIONS[name](client.node)
+    if name == "replication" and is_on_read_port(client):
+        fields = [*info_fields(client), *[field for field in fields if field[0] != "role"]]
     lines = "".join(f"{field}:{value if type(value) is int else printable(value, reserved)}\r\n"
                     for field, value in fields)
     return f"# {title}\r\n{lines}"

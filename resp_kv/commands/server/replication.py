@@ -8,6 +8,7 @@ from functools import partial
 
 from resp_kv.commands.connections.client_control import timeout_ms
 from resp_kv.commands.parsing import integer
+from resp_kv.commands.read_port import is_on_read_port, role_reply
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK
@@ -83,9 +84,9 @@ def waitaof(client, args):
 
 @command("role", arity=1, flags="noscript loading stale fast", group="server", since="2.8.12",
          acl_categories=("@admin", "@fast", "@dangerous"),
-         summary="The role in Redis's replication: a master without replicas.")
+         summary="The role in Redis's replication: a master, or a replica on sentinel-read-port.")
 def role(client, args):
-    return ["master", 0, []]
+    return role_reply(client) if is_on_read_port(client) else ["master", 0, []]
 
 
 def follow(name, since, **documentation):

@@ -77,6 +77,11 @@ def doubts(config: Any) -> Iterator[str]:
                    "a NAT, set cluster-announce-client-port as well")
     elif config.get("cluster-announce-client-port"):
         yield "cluster-announce-client-port has no effect, since this node has no cluster-client-port"
+    if port := config.get("sentinel-read-port"):
+        yield from unheard_port(config, ip, "sentinel-announce-read-port", port)
+        if config.get("cluster-announce-port") and not config.get("sentinel-announce-read-port"):
+            yield (f"cluster-announce-port is set, but Sentinels name the real read port {port}: behind a "
+                   "NAT, set sentinel-announce-read-port as well")
 
 
 def unheard_port(config: Any, ip: str, directive: str, real: int) -> Iterator[str]:

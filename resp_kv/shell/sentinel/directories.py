@@ -4,8 +4,12 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from resp_kv.config.sentinel import databases_by_name
-from resp_kv.sentinel.directory import Instance, Master
+from resp_kv.sentinel.directory import Directory, Instance, Master
 from resp_kv.shell.sentinel.heartbeats import Heartbeats, separate_tls_port
+
+
+def directory_of(server: Any) -> Directory:
+    return SingleNode(server.node) if server.cluster is None else ClusterMember(server.cluster.heartbeats)
 
 
 class SingleNode:
@@ -45,7 +49,16 @@ class ClusterMember:
             return None
         status = self.monitor.own if member == self.heartbeats.me else self.monitor.statuses.get(member)
         tls_port = status.tls_port if status is not None and self.shell.config.get("sentinel-tls") else 0
-        return Master(self.instance(member, tls_port), epoch, group.quorum)
+        return Master(self.instance(member, tls_port), epoch, group.quorum, self.followers(database, member))
+
+    def followers(self, database: int, master: int) -> tuple[Instance, ...]:
+        """Return the read ports of the other replicas. At cluster version 1 only this node's is known."""
+        ports = {member: status.read_port for member, status in self.monitor.statuses.items()}
+        ports[self.heartbeats.me] = self.heartbeats.read_port
+        return tuple(
+            self.instance(member, ports[member])._replace(is_up=self.monitor.is_eligible(member, database))
+            for member in self.heartbeats.replicas(database).candidates
+            if member != master and ports.get(member))
 
     def sentinels(self) -> Sequence[Instance]:
         """Those of another data centre are left out where each one has its own master."""

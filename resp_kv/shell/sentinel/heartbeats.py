@@ -4,7 +4,7 @@ Half of the Sentinel clients ask for the master again only when their connection
 a master and loses its quorum closes its client connections, or they would get NOQUORUM for as long as the cut
 lasts. That comes before their commands time out, and an error would end a Celery worker. It repeats this for
 a few seconds, because some clients come back before the other side has switched. Connections that have chosen
-their own consistency levels stay.
+their own consistency levels stay. Any other replica does the same with the connections to its read port.
 """
 
 import logging
@@ -12,6 +12,7 @@ from collections.abc import Callable, Sequence
 from typing import Any
 
 from cluster.bus.wire import BadFrame, frame_of
+from cluster.placement.cluster_version import READ_PORT
 from cluster.placement.keys import stored_key
 from cluster.quorum import levels
 from resp_kv.config.sentinel import databases_by_name
@@ -36,6 +37,8 @@ class Heartbeats:
         monitored = tuple(sorted(set(databases_by_name(get).values()))) if port else ()
         own = Status(port, separate_tls_port(get), monitored, {})
         self.monitor = Monitor(self, own, self.node.monotonic_ms)
+        self.read_port: int = get("sentinel-read-port") and (
+            get("sentinel-announce-read-port") or get("sentinel-read-port"))
         self.on_update: Callable[[], None] = lambda: None
         self.is_beating = self.is_update_due = False
         self.use_level(get("write-consistency"))
@@ -71,6 +74,7 @@ class Heartbeats:
         self.is_update_due = False
         if self.node.cluster is None:
             return
+        self.monitor.tell_read_port(self.read_port if self.node.cluster_version >= READ_PORT else 0)
         self.monitor.update(self.node.monotonic_ms, beat)
         if self.monitor.groups and not self.is_beating:
             self.is_beating = True
@@ -82,14 +86,14 @@ class Heartbeats:
         self.update(beat=True)
         if (left_ms := self.monitor.until_next_failure()) is not None:
             self.node.host.call_later(left_ms + 1, self.update)
-        if any(group.has_been_master and group.quorum_lost_ms is not None
-               and self.monitor.clock_ms <= group.quorum_lost_ms + SHED_MS
-               for group in self.monitor.groups.values()):
-            self.shed_clients()
+        lost = [group for group in self.monitor.groups.values() if group.quorum_lost_ms is not None
+                and self.monitor.clock_ms <= group.quorum_lost_ms + SHED_MS]
+        if lost:
+            self.shed_clients(any(group.has_been_master for group in lost))
 
-    def shed_clients(self) -> None:
-        clients = [client for client in self.node.clients.values()
-                   if client.pipeline is None or not client.pipeline.chosen]
+    def shed_clients(self, has_been_master: bool) -> None:
+        clients = [client for client in self.node.clients.values() if (has_been_master or client.on_read_port)
+                   and (client.pipeline is None or not client.pipeline.chosen)]
         if clients:
             log.warning("too few replicas are heard: closing %d client connections, so that their clients "
                         "ask a Sentinel for the master", len(clients))

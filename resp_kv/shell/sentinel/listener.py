@@ -9,11 +9,10 @@ from typing import Any, cast
 
 from cluster.placement.databases import is_whole
 from resp_kv.commands.server import info_sections
-from resp_kv.sentinel.directory import Directory, Instance
+from resp_kv.sentinel.directory import Directory, Master
 from resp_kv.sentinel.discovery import Discovery
 from resp_kv.sentinel.session import Session
 from resp_kv.shell.preflight import bound, cannot_listen
-from resp_kv.shell.sentinel.directories import ClusterMember, SingleNode
 from resp_kv.shell.sockets.listeners import ACCEPT_RETRY_S, set_client_options
 
 log = logging.getLogger("resp_kv.sentinel")
@@ -28,14 +27,13 @@ class SentinelListener:
 
     def __init__(self, server: Any) -> None:
         self.server, self.node, self.config = server, server.node, server.config
-        self.directory: Directory = SingleNode(self.node)
+        self.directory: Directory = self.node.sentinel_directory
         if server.cluster is not None:
-            self.directory = ClusterMember(server.cluster.heartbeats)
             server.cluster.heartbeats.on_update = self.announce_changes
         self.connections: set[Connection] = set()
         self.acceptors: list[asyncio.Task[None]] = []
         self.ids = itertools.count(1)
-        self.announced: dict[bytes, Instance] = {}         # the last master of each name
+        self.announced: dict[bytes, Master] = {}           # the last master of each name
         self.known: set[bytes] = set()                     # the names that have one now
 
     def listen(self) -> None:
@@ -99,19 +97,20 @@ class SentinelListener:
         return dict(info_sections.server(self.node), tcp_port=self.config.get("sentinel-port"))
 
     def announce_changes(self) -> None:
-        """Publish each switch. When the quorum is lost, send the clients to other Sentinels."""
+        """Publish each change. When the quorum is lost, send the clients to other Sentinels."""
         masters = self.directory.masters()
-        known = {name: master.instance for name, master in masters.items() if master is not None}
+        known = {name: master for name, master in masters.items() if master is not None}
         for name in self.known - known.keys():
             if not self.server.stopping.is_set():
                 log.warning("sentinel: too few replicas are heard to name the master of %s", name.decode())
             self.close_connections()
         for name, new in known.items():
             old = self.announced.get(name, new)
-            if old != new or name not in self.known:
-                log.info("sentinel: the master of %s is %s:%d", name.decode(), new.host, new.port)
+            if old.instance != new.instance or name not in self.known:
+                log.info("sentinel: the master of %s is %s:%d", name.decode(), new.instance.host,
+                         new.instance.port)
             for connection in list(self.connections) if old != new else ():
-                connection.write(connection.session.announce_switch(name, old, new))
+                connection.write(connection.session.announce(name, old, new))
         self.known = set(known)
         self.announced |= known
 

@@ -86,12 +86,14 @@ cdef class Driver(Links):
         """client-output-buffer-limit: replies may pile up so far that it can be met."""
         self.traffic.unsent_bytes_max = max(limit_bytes, UNSENT_BYTES_MAX)
 
-    def admit(self, sock, address, context=None, on_cluster_port=False):
-        """A new client on an open socket; `context`: the SSLContext of one that comes by TLS."""
+    def admit(self, sock, address, context=None, directive=None):
+        """A new client on an open socket; `context`: the SSLContext of one that comes by TLS.
+        `directive` is that of the port to which it has come."""
         self.next_id += 1
         sock.setblocking(False)
         connection = Connection(self.node, self.index, self.traffic, self.node.client_id_base + self.next_id,
-                                on_cluster_port, context is not None)
+                                directive == "cluster-client-port", context is not None,
+                                directive == "sentinel-read-port")
         connection.fd = sock.fileno()
         self.node.host.describe_client(connection, sock, address)
         connection.stream = accepted(self.epoll_fd, sock, connection.out, context)

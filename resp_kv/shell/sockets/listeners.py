@@ -19,16 +19,15 @@ class Listeners:
         self.driver, self.node, self.loop = driver, node, loop
         self.sockets = {}
         self.tls = {}                    # descriptor -> Tls, for those that take no other clients
-        self.for_cluster_clients = set()         # the descriptors of cluster-client-port
+        self.directives = {}             # descriptor -> the directive of its port, or None
         self.accepting = True
 
-    def add(self, sock, tls=None, for_cluster_clients=False):
+    def add(self, sock, tls=None, directive=None):
         """Accept clients from a listening socket (non-blocking)."""
         self.sockets[sock.fileno()] = sock
         if tls is not None:
             self.tls[sock.fileno()] = tls
-        if for_cluster_clients:
-            self.for_cluster_clients.add(sock.fileno())
+        self.directives[sock.fileno()] = directive
         self.driver.watch(sock.fileno())
 
     def use_keepalive(self, keepalive_s):
@@ -59,8 +58,7 @@ class Listeners:
                 self.turn_away(sock, refusal, tls)
                 continue
             with suppress(OSError):              # it has gone already
-                self.driver.admit(sock, address, None if tls is None else tls.server,
-                                  fd in self.for_cluster_clients)
+                self.driver.admit(sock, address, None if tls is None else tls.server, self.directives[fd])
 
     def turn_away(self, sock, refusal, tls):
         """With the reason, if that takes no handshake."""

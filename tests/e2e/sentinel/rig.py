@@ -26,13 +26,15 @@ PYTHON_CLIENTS, NODE_CLIENTS = ("redis-py", "celery"), ("ioredis", "node-redis",
 
 
 class SentinelCluster(Cluster):
-    """Each node has a `sentinel_port`. Unknown outcomes end the connection, as they do by default."""
+    """Each node has a `sentinel_port` and a `read_port`. Unknown outcomes end the connection, as they do by
+    default."""
 
     def make_node(self, place, number, options):
-        port = free_port()
+        port = free_port(2)
         node = super().make_node(place, number, (
-            "--sentinel-port", str(port), "--cluster-unknown-outcome", "disconnect", *options))
-        node.sentinel_port = port
+            "--sentinel-port", str(port), "--sentinel-read-port", str(port + 1),
+            "--cluster-unknown-outcome", "disconnect", *options))
+        node.sentinel_port, node.read_port = port, port + 1
         return node
 
     @property

@@ -14,9 +14,9 @@ pytestmark = pytest.mark.slow
 
 @needs_openssl
 def test_with_tls_and_two_passwords(make_node, tmp_path):
-    folder, tls_port, port = make_certificates(tmp_path), free_port(), free_port()
+    folder, tls_port, port = make_certificates(tmp_path), free_port(), free_port(2)
     make_node("--tls-port", str(tls_port), *tls_options(folder), "--requirepass", "for data",
-              "--sentinel-port", str(port), "--sentinel-tls", "yes",
+              "--sentinel-port", str(port), "--sentinel-tls", "yes", "--sentinel-read-port", str(port + 1),
               "--sentinel-requirepass", "for addresses")
     tls = {"ssl": True, "ssl_ca_certs": folder / "ca.crt", "ssl_certfile": folder / "client.crt",
            "ssl_keyfile": folder / "client.key", "retry": None}
@@ -28,6 +28,12 @@ def test_with_tls_and_two_passwords(make_node, tmp_path):
         redis.Redis("127.0.0.1", port, password="for data", **tls).ping()
     with pytest.raises(redis.ConnectionError):
         redis.Redis("127.0.0.1", port, retry=None).ping()
+    reader = redis.Redis("127.0.0.1", port + 1, password="for data", **tls)
+    assert reader.get("a") == b"1" and reader.role()[:3] == [b"slave", b"127.0.0.1", tls_port]
+    with pytest.raises(redis.AuthenticationError):
+        redis.Redis("127.0.0.1", port + 1, **tls).get("a")
+    with pytest.raises(redis.ConnectionError):
+        redis.Redis("127.0.0.1", port + 1, password="for data", retry=None).ping()
 
 
 def test_its_clients_have_their_own_limit_and_hear_nothing_of_the_client_port(make_node):

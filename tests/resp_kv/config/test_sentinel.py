@@ -28,6 +28,8 @@ def test_names_and_their_databases(line, databases, tmp_path):
     ("--sentinel-master mymaster 127.0.0.1 6379 2", "one database"),
     ("--sentinel-port 6379", "this node's port, too"),
     ("--sentinel-port 16379 --cluster-enabled yes", "this node's cluster-port, too"),
+    ("--sentinel-port 26379 --sentinel-read-port 26379", "this node's sentinel-port, too"),
+    ("--sentinel-read-port 8379 --port 0 --unixsocket s", "needs a TCP port"),
     ("--sentinel-port 26379 --sentinel-tls yes", "needs a tls-port"),
     ("--sentinel-port 26379 --port 0 --unixsocket s", "needs a TCP port"),
     ("--sentinel-port 26379 --sentinel-master a 4 --databases 4", "databases is 4"),

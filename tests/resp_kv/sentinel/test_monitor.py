@@ -258,12 +258,14 @@ def test_after_any_faults_all_agree_and_return_to_the_first_replica(seed):
 def test_a_status_survives_its_encoding():
     status = Status(26379, 6380, (0, 15), {0: Report(Claim(7, 2), (1, 2)), 15: Report(None, ())})
     assert decoded(status.encoded()) == status
+    assert status.encoded().endswith(b"[15, [null, []]]]]")        # as release 0.2.0 reads it
+    assert decoded(status._replace(read_port=8379).encoded()) == status._replace(read_port=8379)
 
 
 @pytest.mark.parametrize("body", [
     b"", b"\xff", b"{}", b"[1,2,3,4]", b"[70000,0,[],[]]", b"[1,0,[16],[]]", b"[true,0,[],[]]",
     b'[1,0,[1],[[1,[["a",0],[]]]]]', b"[1,0,[1],[[1,[null]]]]", b"[1,0,[1],[[1,[[1,1000],[]]]]]",
-    b"[" * 9999], ids=len)
+    b"[1,0,[],[],70000]", b"[1,0,[],[],1,1]", b"[" * 9999], ids=len)
 def test_a_damaged_status_is_refused(body):
     with pytest.raises(ValueError, match="damaged"):
         decoded(body)

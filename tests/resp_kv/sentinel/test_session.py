@@ -12,6 +12,7 @@ from tests.e2e.two_servers import Link, encoded
 
 FIRST, SECOND = Instance("a" * 40, "10.0.0.1", 6379), Instance("b" * 40, "10.0.0.2", 6379)
 OTHERS = [SECOND._replace(port=26379), Instance("c" * 40, "10.0.0.3", 26379, is_up=False)]
+READERS = SECOND._replace(port=8379), Instance("c" * 40, "fd00::3", 8379, is_up=False)
 
 
 class Directory:
@@ -111,13 +112,45 @@ def test_without_a_quorum_a_question_closes_the_connection(line):
 def test_a_switch_reaches_channels_and_patterns():
     session = session_of()
     session.feed(b"SUBSCRIBE +switch-master\r\nPSUBSCRIBE [-+]sdown\r\n")
-    assert Link.parse(b"*2\r\n" + session.announce_switch(b"mymaster", FIRST, SECOND)) == [
+    old, new = Master(FIRST, 1, 2), Master(SECOND, 2, 2)
+    assert Link.parse(b"*2\r\n" + session.announce(b"mymaster", old, new)) == [
         [b"pmessage", b"[-+]sdown", b"+sdown", b"master mymaster 10.0.0.1 6379"],
         [b"message", b"+switch-master", b"mymaster 10.0.0.1 6379 10.0.0.2 6379"]]
     assert ask(session, "PING") == [b"pong", b""]
     assert ask(session, "ROLE").startswith(b"ERR Can't execute 'role'")
     session.feed(b"UNSUBSCRIBE\r\nPUNSUBSCRIBE\r\n")
-    assert session.announce_switch(b"mymaster", SECOND, FIRST) == b""
+    assert session.announce(b"mymaster", new, old) == b""
+
+
+def test_followers_are_listed_as_replicas():
+    session = session_of()
+    session.discovery.directory.known[b"mymaster"] = Master(FIRST, 7, 2, READERS)
+    replicas = ask(session, "SENTINEL REPLICAS mymaster")
+    assert replicas == ask(session, "SENTINEL SLAVES mymaster")
+    assert replicas[0][:6] == [b"name", b"10.0.0.2:8379", b"ip", b"10.0.0.2", b"port", b"8379"]
+    assert [[fields(entry)[name] for name in (b"name", b"flags", b"master-link-status", b"master-host")]
+            for entry in replicas] == [[b"10.0.0.2:8379", b"slave", b"ok", b"10.0.0.1"],
+                                       [b"[fd00::3]:8379", b"s_down,slave,disconnected", b"err", b"10.0.0.1"]]
+    assert fields(ask(session, "SENTINEL MASTER mymaster"))[b"num-slaves"] == b"2"
+    assert b",slaves=2," in ask(session, "INFO sentinel")
+
+
+UP, DOWN = READERS[0], READERS[0]._replace(is_up=False)
+
+
+@pytest.mark.parametrize("old, new, channels", [
+    ((), (UP,), [b"+slave"]), ((), (DOWN,), [b"+slave", b"+sdown"]), ((UP,), (UP,), []),
+    ((UP,), (DOWN,), [b"+sdown"]), ((DOWN,), (UP,), [b"-sdown"]), ((UP,), (), [b"+sdown"]),
+    ((DOWN,), (), [])])
+def test_events_of_followers(old, new, channels):
+    events = session_of().discovery.events(b"mymaster", Master(FIRST, 1, 2, old), Master(FIRST, 1, 2, new))
+    assert list(events) == [(channel, b"slave 10.0.0.2:8379 10.0.0.2 8379 @ mymaster 10.0.0.1 6379")
+                            for channel in channels]
+
+
+def test_a_follower_that_becomes_the_master_is_not_announced_as_down():
+    events = session_of().discovery.events(b"mymaster", Master(FIRST, 1, 2, (UP,)), Master(SECOND, 2, 2))
+    assert [message.split()[0] for _, message in events] == [b"master", b"mymaster"]
 
 
 @pytest.mark.parametrize("login", ["AUTH secret", "AUTH default secret", "HELLO 2 AUTH default secret"])

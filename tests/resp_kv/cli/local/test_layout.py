@@ -160,3 +160,11 @@ def test_sentinel_ports_are_remembered(tmp_path, wish, ports):
     (Wish(settings=("cluster-client-port 0",)), [0, 0])])
 def test_ports_for_cluster_clients(tmp_path, wish, ports):
     assert list(map(settle(tmp_path, wish).cluster_client_port, (1, 2))) == ports
+
+
+@pytest.mark.parametrize("wish, ports", [
+    (Wish(), [0, 0]), (Wish(sentinel=True), [13001, 13002]),
+    (Wish(sentinel=True, settings=("sentinel-read-port 8379",)), [8379, 8380]),
+    (Wish(sentinel=True, settings=("sentinel-read-port 0",)), [0, 0])])
+def test_nodes_with_a_sentinel_have_a_read_port(tmp_path, wish, ports):
+    assert list(map(settle(tmp_path, wish).read_port, (1, 2))) == ports

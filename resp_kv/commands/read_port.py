@@ -1,0 +1,48 @@
+"""A connection to sentinel-read-port, which is treated as one to a Redis replica.
+
+Clients that ask a Sentinel for a replica check that the server calls itself one, while ordinary connections
+have to hear "master" at every node. So the port decides. Reads take the same way as on any port.
+
+A script may run at another node, which knows nothing of the port. It is therefore sent as its read-only form.
+"""
+
+from typing import Any
+
+from resp_kv.commands.table import COMMANDS
+
+READ_ONLY = "READONLY You can't write against a read only replica."
+
+
+def is_on_read_port(client: Any) -> bool:
+    """A script at another node does not know."""
+    return getattr(client, "on_read_port", False)
+
+
+def as_read_only(row: Any, args: list[bytes]) -> Any:
+    """Turn the words of EVAL, EVALSHA or FCALL into those of its read-only form, and return that row."""
+    args[0] = row.name.removesuffix("_ro").encode() + b"_ro"
+    return COMMANDS[args[0]]
+
+
+def role_reply(client: Any) -> list[Any]:
+    host, port = master_of(client)
+    return ["slave", host, port, "connected" if port else "connect", 0 if port else -1]
+
+
+def info_fields(client: Any) -> list[tuple[str, object]]:
+    """Return the fields with which a replica begins the section Replication."""
+    host, port = master_of(client)
+    return [("role", "slave"), ("master_host", host), ("master_port", port),
+            ("master_link_status", "up" if port else "down"),
+            ("master_last_io_seconds_ago", 0 if port else -1), ("master_sync_in_progress", 0),
+            ("slave_read_repl_offset", 0), ("slave_repl_offset", 0), ("slave_priority", 100),
+            ("slave_read_only", 1), ("replica_announced", 1)]
+
+
+def master_of(client: Any) -> tuple[str, int]:
+    """Return the host and port of the first master that a Sentinel names, or port 0 if there is none."""
+    for master in client.node.sentinel_directory.masters().values():
+        if master is not None:
+            local_host = client.laddr.rpartition(":")[0].strip("[]")
+            return master.instance.host_for(local_host), master.instance.port
+    return "?", 0

@@ -11,6 +11,7 @@ import resp_kv
 from cluster.placement.cluster_version import NEWEST, OLDEST, REDIS_7_4
 from resp_kv.config.addresses import bus_port, client_port, cluster_client_port
 from resp_kv.messages.observers import Observers
+from resp_kv.node.absent_keys import AbsentKeys
 from resp_kv.node.consistency import usual_flags
 from resp_kv.node.host import Host
 from resp_kv.node.latency import LatencyMonitor
@@ -67,6 +68,7 @@ class Node:
         self.is_holding_clients = False
         self.relay = None               # takes messages to other nodes (shell/cluster/relay.py)
         self.waiting = Waiting(self.traffic, self.host.call_after_timeout)
+        self.absent_keys = AbsentKeys()
         self.scripts = None             # commands/scripts/scripts.pyx, from the first script on
         self.shelf = None               # the code that it keeps: commands/scripts/shelf.py
         self.follow_config()

@@ -139,7 +139,7 @@ def unchanged(client):
 
 def break_watches_of_created_keys(node):
     """Call it before a flush, after which a key that was created since its WATCH would look absent again."""
-    if node.traffic.replicated:            # there a flush changes the dots of absent keys
+    if node.traffic.replicated:    # there a flush changes the dots of absent keys: node/absent_keys.py
         return
     for client in node.clients.values():
         for db, key in [place for place, dot in client.watched.items() if dot is None]:

@@ -34,7 +34,7 @@ def _check_flush_type(args):
 def flushdb(client, args):
     _check_flush_type(args)
     break_watches_of_created_keys(client.node)
-    client.keyspace.flush()
+    client.node.absent_keys.flush(client)
     client.node.host.forget_key_counts()
     return OK
 

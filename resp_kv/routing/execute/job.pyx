@@ -257,7 +257,10 @@ cdef class Job:
             context.keyspace.need(self.args[1:])
             for stored in self.stored:
                 view.commit_seen(stored)
-            return [b" ".join(dot_words(context.keyspace.dot(key))) for key in self.args[1:]]
+            dots = [context.keyspace.dot(key) for key in self.args[1:]]
+            for key, dot in zip(self.args[1:], dots):
+                context.node.absent_keys.note_watch(context, key, dot)
+            return [b" ".join(dot_words(dot)) for dot in dots]
         if self.row.route == TWO_DATABASES and len(self.stored) == 1 and self.row.name == "move":
             return copy_for_move(context, self.args[1], self.args[2])
         if self.row.name in OF_ALL_KEYS and has_many_keys(context.keyspace):
@@ -270,7 +273,8 @@ cdef class Job:
 
     def run_transaction(self, CommandContext context):
         keyspaces = context.node.keyspaces
-        if any([keyspaces[db].dot(key) != dot for (db, key), dot in self.watched.items()]):
+        if not all([context.node.absent_keys.is_unchanged((db, key), dot, keyspaces[db].dot(key))
+                    for (db, key), dot in self.watched.items()]):
             return NULL_ARRAY
         changes_functions = any([row.name in CHANGING_FUNCTIONS for row, _ in self.queued])
         with draft_functions(context) if changes_functions else nullcontext():

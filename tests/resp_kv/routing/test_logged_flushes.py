@@ -98,6 +98,20 @@ def test_a_flush_ends_a_watch_and_a_failed_watch_prevents_a_flush(nodes):
     assert ask(nodes, 0, "GET n") == b"1"
 
 
+@pytest.mark.parametrize("number", [0, 1, 3])
+@pytest.mark.parametrize("between, runs", [
+    (["FLUSHDB"], True), (["FLUSHALL", "SET other 1", ("EVAL", FLUSH_AND_COUNT, 0)], True),
+    (["MULTI", "FLUSHDB", "FLUSHDB", "EXEC"], True), (["SET key 1", "FLUSHDB"], False),
+    (["MULTI", "SADD key 1", "FLUSHDB", "EXEC"], False), (["FLUSHDB", "SET key 1"], False),
+    (["FLUSHDB", "SET key 1", "DEL key", "WATCH key", "FLUSHDB"], False)])
+def test_a_flush_does_not_end_the_watch_of_an_absent_key(nodes, number, between, runs):
+    client = nodes.new_client(number)
+    for _ in range(2):                     # the second time, the key has the dot of an earlier write
+        ask(nodes, client, "DEL key", "WATCH key")
+        ask(nodes, 2, *between, "UNWATCH")
+        assert nodes.ask(client, "MULTI", "SET key 2", "EXEC") == ([b"OK"] if runs else None)
+
+
 def test_nobody_sees_the_database_while_a_flush_is_in_flight(nodes):
     ask(nodes, 0, "SET old 1")
     warm_up(nodes)

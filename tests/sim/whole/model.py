@@ -31,7 +31,7 @@ class Stream(NamedTuple):
 
 
 class Watch(NamedTuple):
-    """A cluster cannot tell whether a missing key was there just before a FLUSHDB, so its transaction may
+    """A new leader cannot tell whether a missing key was there just before a FLUSHDB, so its transaction may
     abort, while that of Redis goes on. This is the model's only liberty."""
 
     keys: tuple

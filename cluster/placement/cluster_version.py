@@ -16,3 +16,4 @@ NEWEST = 2                     # with which new clusters begin
 TABLE_TRANSFER = 2
 REDIS_7_4 = 2
 SECOND_SECRET = 2
+READ_PORT = 2

@@ -27,7 +27,7 @@ no member has one, nothing is sent after the greeting.
 from collections.abc import Sequence
 from typing import NamedTuple, Protocol
 
-from resp_kv.sentinel.status import Claim, Report, Status
+from resp_kv.sentinel.status import READ_PORT_MARK, Claim, Report, Status
 
 HEARTBEAT_MS = 500
 SETTLE_MS = 15_000
@@ -103,6 +103,8 @@ class Monitor:
         self.cluster, self.own = cluster, own
         self.statuses: dict[int, Status] = {}      # the last of each other member
         self.heard_ms: dict[int, int] = {}         # when it came; no entry after a failure
+        self.read_port: int | None = None          # of this node; None while it may not be told
+        self.read_ports: dict[int, int] = {}       # of the other members
         self.groups: dict[int, Group] = {}         # by database
         self.updated_ms = now_ms
         self.clock_ms = 0                          # stands still with the node, so a pause accuses nobody
@@ -110,10 +112,13 @@ class Monitor:
     def greet(self, member: int) -> None:
         """There is a new connection to a member."""
         self.cluster.send(member, self.own.encoded())
+        if self.read_port is not None:
+            self.cluster.send(member, READ_PORT_MARK + b"%d" % self.read_port)
 
     def tell_read_port(self, port: int) -> None:
-        if port != self.own.read_port:
-            self.own = self.own._replace(read_port=port)
+        """From now on it is part of the greeting. 0 says that this node has none."""
+        if port != self.read_port:
+            self.read_port = port
             for member in self.cluster.others():
                 self.greet(member)
 

@@ -1,6 +1,6 @@
 """What members tell each other about their Sentinels. On the bus it is JSON, as the body of a frame `s`.
 
-Release 0.2.0 refuses a status with a read port, so that is told only from cluster version 2 on.
+From cluster version 2 on, such a frame may instead tell the sender's read port: "r" and its digits.
 """
 
 import json
@@ -12,6 +12,7 @@ from cluster.placement.databases import COUNT as DATABASE_COUNT
 from cluster.placement.member import MEMBERS_MAX
 
 PORT_END, EPOCH_END = 1 << 16, 1 << 62
+READ_PORT_MARK = b"r"
 
 
 class Claim(NamedTuple):
@@ -35,25 +36,30 @@ class Status(NamedTuple):
     tls_port: int                      # 0: it has none beside the port that the topology names
     monitored: tuple[int, ...]         # the databases that its Sentinel is asked about
     reports: Mapping[int, Report]      # by database, for those of which it is a replica
-    read_port: int = 0                 # 0: it has none, or may not tell it yet
 
     def encoded(self) -> bytes:
-        parts = [self.sentinel_port, self.tls_port, self.monitored, list(self.reports.items())]
-        return json.dumps([*parts, self.read_port] if self.read_port else parts).encode()
+        return json.dumps([self.sentinel_port, self.tls_port, self.monitored,
+                           list(self.reports.items())]).encode()
 
 
 @lru_cache(maxsize=64)                 # most heartbeats repeat the last one
 def decoded(body: bytes) -> Status:
     """Return the Status in a frame's body. Raises ValueError."""
     try:
-        sentinel_port, tls_port, monitored, reports, *rest = json.loads(body)
-        [read_port] = rest or [0]
+        sentinel_port, tls_port, monitored, reports = json.loads(body)
         return Status(_below(PORT_END, sentinel_port), _below(PORT_END, tls_port),
                       tuple([_below(DATABASE_COUNT, database) for database in monitored]),
-                      {_below(DATABASE_COUNT, database): _report(*report) for database, report in reports},
-                      _below(PORT_END, read_port))
+                      {_below(DATABASE_COUNT, database): _report(*report) for database, report in reports})
     except (ValueError, TypeError, RecursionError):
         raise ValueError("a damaged status of a Sentinel") from None
+
+
+def read_port_in(body: bytes) -> int:
+    """Return the port in a body that begins with READ_PORT_MARK; 0 is none. Raises ValueError."""
+    try:
+        return _below(PORT_END, int(body.removeprefix(READ_PORT_MARK)))
+    except ValueError:
+        raise ValueError("a damaged read port") from None
 
 
 def _report(claim: Any, eligible: Any) -> Report:

@@ -39,7 +39,7 @@ SCRIPTS |= {"blpop", "brpop", "blmove", "brpoplpush", "bzpopmin", "bzpopmax"}
 SHARD_CHANNELS = {"ssubscribe", "sunsubscribe", "spublish"}
 NEW_ARITY = {"command|getkeys", "command|getkeysandflags", "zrank", "zrevrank"}
 NEW_TIPS = {"client|setname", "config|resetstat", "config|rewrite", "cluster|bumpepoch", "scan",
-            "randomkey", "msetnx"}
+            "randomkey", "msetnx", "acl|setuser", "acl|deluser", "acl|save", "latency|reset"}
 REPLIES_AS_THEY_ARE = """
 PING | PING hello | PING a b | ECHO a | ECHO | SELECT 3 | SELECT 99 | SELECT -1 | SELECT x
 SELECT 99999999999 | AUTH x | AUTH a b c | AUTH nobody x | AUTH default x | HELLO 4 | HELLO x

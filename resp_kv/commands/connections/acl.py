@@ -24,6 +24,7 @@ open_command = partial(command, group="server", flags="noscript loading stale", 
                        acl_categories=("@slow",))
 admin_command = partial(command, group="server", flags="admin noscript loading stale",
                         since="6.0.0", acl_categories=("@admin", "@slow", "@dangerous"))
+EVERY_NODE = ("request_policy:all_nodes", "response_policy:all_succeeded")
 USERNAME = arg("username", "string")
 PER_USER = "O(N). Where N is the number of configured users."
 GENPASS_BITS_MAX = 4096
@@ -89,6 +90,7 @@ def rules_of(selector):
 
 
 @admin_command("acl|setuser", arity=-3, complexity="O(N). Where N is the number of rules provided.",
+               tips=EVERY_NODE,
                history=(("6.2.0", "Rules for channels."),
                         ("7.0.0", "Selectors, and rights to read or write keys.")),
                args=[USERNAME, arg("rule", "string", flags=["optional", "multiple"])],
@@ -109,7 +111,7 @@ def setuser(client, args):
 
 
 @admin_command("acl|deluser", arity=-3, complexity="O(1) amortized time considering the typical user.",
-               args=[arg("username", "string", flags=["multiple"])],
+               args=[arg("username", "string", flags=["multiple"])], tips=EVERY_NODE,
                summary="Deletes users and ends their connections; how many there were.")
 def deluser(client, args):
     if DEFAULT in args[2:]:
@@ -196,7 +198,7 @@ def load(client, args):
     return OK
 
 
-@admin_command("acl|save", arity=2, complexity=PER_USER,
+@admin_command("acl|save", arity=2, complexity=PER_USER, tips=EVERY_NODE,
                summary="Writes the users into the file that aclfile names.")
 def save(client, args):
     check_file(client)

@@ -40,7 +40,7 @@ def history(client, args):
 
 
 @latency_command("latency|reset", arity=-2,
-                 tips=("request_policy:all_nodes", "response_policy:all_succeeded"),
+                 tips=("request_policy:all_nodes", "response_policy:agg_sum"),
                  args=[arg("event", "string", flags=["optional", "multiple"])],
                  summary="Forgets the samples of these events, or of all; how many it forgot.")
 def reset(client, args):

@@ -53,8 +53,7 @@ class ClusterMember:
 
     def followers(self, database: int, master: int) -> tuple[Instance, ...]:
         """Return the read ports of the other replicas. At cluster version 1 only this node's is known."""
-        ports = {member: status.read_port for member, status in self.monitor.statuses.items()}
-        ports[self.heartbeats.me] = self.heartbeats.read_port
+        ports = self.monitor.read_ports | {self.heartbeats.me: self.heartbeats.read_port}
         return tuple(
             self.instance(member, ports[member])._replace(is_up=self.monitor.is_eligible(member, database))
             for member in self.heartbeats.replicas(database).candidates

@@ -17,7 +17,7 @@ from cluster.placement.keys import stored_key
 from cluster.quorum import levels
 from resp_kv.config.sentinel import databases_by_name
 from resp_kv.sentinel.monitor import HEARTBEAT_MS, Monitor, Replicas
-from resp_kv.sentinel.status import Status, decoded
+from resp_kv.sentinel.status import READ_PORT_MARK, Status, decoded, read_port_in
 from resp_kv.shell.periodic import until_next
 
 log = logging.getLogger("resp_kv.sentinel")
@@ -52,6 +52,10 @@ class Heartbeats:
     def receive(self, member: int, body: bytes) -> None:
         """Take a frame `s`. Raises BadFrame."""
         try:
+            if body.startswith(READ_PORT_MARK):
+                self.monitor.read_ports[member] = read_port_in(body)
+                self.update_soon()
+                return
             status = decoded(body)
         except ValueError as error:
             raise BadFrame(str(error)) from None
@@ -74,7 +78,8 @@ class Heartbeats:
         self.is_update_due = False
         if self.node.cluster is None:
             return
-        self.monitor.tell_read_port(self.read_port if self.node.cluster_version >= READ_PORT else 0)
+        if self.node.cluster_version >= READ_PORT:
+            self.monitor.tell_read_port(self.read_port)
         self.monitor.update(self.node.monotonic_ms, beat)
         if self.monitor.groups and not self.is_beating:
             self.is_beating = True

@@ -145,6 +145,7 @@ def test_before_the_upgrade_each_follower_names_only_itself(tmp_path):
     with make_cluster(tmp_path, "--cluster-version", "1") as cluster:
         master = cluster[cluster.master()]
         for node in cluster.nodes:
-            eventually(lambda node=node: listed_by(node) == ({} if node is master else {node.read_port: True}))
+            own = {} if node is master else {node.read_port: True}
+            eventually(lambda node=node, own=own: listed_by(node) == own)
         master.client().execute_command("KV.TOPOLOGY", "UPGRADE")
         followers_of(cluster)

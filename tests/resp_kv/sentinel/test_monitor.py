@@ -3,11 +3,12 @@
 import itertools
 import random
 from collections import deque
+from types import SimpleNamespace
 
 import pytest
 
 from resp_kv.sentinel.monitor import HEARTBEAT_MS, SETTLE_MS, Monitor, Replicas
-from resp_kv.sentinel.status import Claim, Report, Status, decoded
+from resp_kv.sentinel.status import Claim, Report, Status, decoded, read_port_in
 
 DATABASE, SILENCE_MS = 1, 1250
 FAILOVER_MS = SILENCE_MS + HEARTBEAT_MS
@@ -258,14 +259,28 @@ def test_after_any_faults_all_agree_and_return_to_the_first_replica(seed):
 def test_a_status_survives_its_encoding():
     status = Status(26379, 6380, (0, 15), {0: Report(Claim(7, 2), (1, 2)), 15: Report(None, ())})
     assert decoded(status.encoded()) == status
-    assert status.encoded().endswith(b"[15, [null, []]]]]")        # as release 0.2.0 reads it
-    assert decoded(status._replace(read_port=8379).encoded()) == status._replace(read_port=8379)
 
 
 @pytest.mark.parametrize("body", [
     b"", b"\xff", b"{}", b"[1,2,3,4]", b"[70000,0,[],[]]", b"[1,0,[16],[]]", b"[true,0,[],[]]",
     b'[1,0,[1],[[1,[["a",0],[]]]]]', b"[1,0,[1],[[1,[null]]]]", b"[1,0,[1],[[1,[[1,1000],[]]]]]",
-    b"[1,0,[],[],70000]", b"[1,0,[],[],1,1]", b"[" * 9999], ids=len)
+    b"[" * 9999], ids=len)
 def test_a_damaged_status_is_refused(body):
     with pytest.raises(ValueError, match="damaged"):
         decoded(body)
+
+
+def test_the_greeting_has_the_read_port_only_once_that_may_be_told():
+    sent = []
+    cluster = SimpleNamespace(others=lambda: [1], send=lambda member, body: sent.append(body))
+    monitor = Monitor(cluster, Status(26379, 0, (1,), {}), 0)
+    monitor.greet(1)
+    for _ in range(2):
+        monitor.tell_read_port(8379)
+    assert sent == [b"[26379, 0, [1], []]"] * 2 + [b"r8379"] and read_port_in(sent[-1]) == 8379
+
+
+@pytest.mark.parametrize("body", [b"r", b"r-1", b"r65536", b"rr1", b"r\xff"])
+def test_a_damaged_read_port_is_refused(body):
+    with pytest.raises(ValueError, match="damaged"):
+        read_port_in(body)

@@ -146,7 +146,7 @@ def test_in_a_whole_database_all_keys_are_together(cluster):
     assert is_error(run_all(cluster, "MULTI", "SET a 1", "SELECT 0", "SET a 1", "EXEC")[-1],
                     "CROSSSLOT Keys in request don't hash to the same slot")
     cluster.run("SELECT", "0")
-    assert is_error(cluster.run("SORT", "s", "BY", "*"), "ERR BY option of SORT denied in Cluster mode")
+    assert str(cluster.run("SORT", "s", "BY", "*")).startswith("ERR BY option of SORT denied in Cluster mode")
     assert is_error(cluster.run("SWAPDB", "0", "1"), "ERR SWAPDB is not allowed in cluster mode")
 
 

@@ -3,7 +3,7 @@ import pytest
 
 from tests.resp_kv.commands.replies import is_error, run_all
 
-FIELDS = ("id addr laddr fd name age idle flags db sub psub ssub multi qbuf qbuf-free argv-mem "
+FIELDS = ("id addr laddr fd name age idle flags db sub psub ssub multi watch qbuf qbuf-free argv-mem "
           "multi-mem rbs rbp obl oll omem tot-mem events cmd user redir resp lib-name "
           "lib-ver").split()
 

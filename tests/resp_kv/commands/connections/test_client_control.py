@@ -37,6 +37,15 @@ def test_kill_by_filters(rig, monkeypatch):
     assert closer.closed == [2, 2, 3, 4]
 
 
+def test_kill_by_age(rig, monkeypatch):
+    closer = Closer(rig, monkeypatch)
+    rig.new_client()
+    rig.advance(5000)
+    rig.new_client()
+    assert [rig.run("CLIENT", "KILL", "MAXAGE", age) for age in (6, 5)] == [0, 1] and closer.closed == [2]
+    assert str(rig.run("CLIENT", "KILL", "MAXAGE", 0)) == "ERR maxage should be greater than 0"
+
+
 def test_kill_spares_the_caller_unless_told(rig, monkeypatch):
     closer = Closer(rig, monkeypatch)
     assert rig.run("CLIENT", "KILL", "ID", "1") == 0

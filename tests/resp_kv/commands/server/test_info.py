@@ -107,3 +107,13 @@ def test_fields_that_tools_read_are_there(rig):
                  "connected_slaves master_repl_offset used_cpu_sys used_cpu_user "
                  "cluster_enabled tcp_port process_id").split():
         assert name in shown, name
+
+
+def test_clients_that_listen_or_watch_and_those_closed_at_a_limit(rig):
+    rig.new_client().run("SUBSCRIBE", "a")
+    rig.new_client().run("WATCH", "a", "b")
+    rig.run("WATCH", "b")
+    rig.run("CONFIG", "SET", "client-query-buffer-limit", "1mb")
+    rig.new_client().raw(b"*2\r\n$4\r\nECHO\r\n$3000000\r\n" + bytes(2_000_000))
+    assert {"pubsub_clients": "1", "watching_clients": "2", "total_watched_keys": "2",
+            "client_query_buffer_limit_disconnections": "1"}.items() <= fields(rig.run("INFO")).items()

@@ -6,6 +6,7 @@ clients that wait, events, and a cluster that is cut in two.
 
 import pytest
 
+from cluster.collections.stream import ID, Stream
 from tests.resp_kv.replicated import parsed
 from tests.resp_kv.routing.whole import FOLLOWER, OTHER, nodes  # noqa: F401
 
@@ -19,6 +20,7 @@ def clients(request):
     pair = [request.getfixturevalue("nodes").clients[number] for number in (FOLLOWER, OTHER)]
     for client in pair:
         client.run("SELECT", int(request.param == "whole"))
+        client.run = client.run_patiently      # a leader loads a large stream in steps
     return pair
 
 
@@ -64,8 +66,6 @@ def test_a_limit_bounds_rough_trimming_by_whole_packs(rig):
 
 def test_an_entry_that_a_group_has_missed_is_referenced():
     """After a cut, an entry of the other side may stand behind a group that has never seen it."""
-    from cluster.collections.stream import ID, Stream
-
     stream, (first, missed, last) = Stream(), [ID.pack(number, 0) for number in (1, 2, 3)]
     for id in first, missed, last:
         stream.add(id, [b"f", b"v"])

@@ -44,7 +44,8 @@ def test_bitcount(rig, words, count):
 
 
 def test_bitcount_errors(rig):
-    assert rig.run("BITCOUNT", "absent") == rig.run("BITCOUNT", "absent", "a") == 0
+    assert rig.run("BITCOUNT", "absent") == 0
+    assert str(rig.run("BITCOUNT", "absent", "a")) == "ERR syntax error"
     rig.run("SET", "k", "v")
     for words in (["0"], ["0", "1", "BIT", "x"], ["0", "1", "NIBBLE"]):
         assert str(rig.run("BITCOUNT", "k", *words)) == "ERR syntax error"
@@ -65,7 +66,8 @@ def test_bitpos(rig, value, words, position):
 
 def test_bitpos_of_an_absent_key_and_errors(rig):
     assert rig.run("BITPOS", "absent", 0) == 0
-    assert rig.run("BITPOS", "absent", 1, 5) == rig.run("BITPOS", "absent", 1, "a") == -1
+    assert rig.run("BITPOS", "absent", 1, 5) == -1
+    assert "not an integer" in str(rig.run("BITPOS", "absent", 1, "a"))
     rig.run("SET", "k", "v")
     assert str(rig.run("BITPOS", "k", 2)) == "ERR The bit argument must be 1 or 0."
     assert str(rig.run("BITPOS", "k", "a")) == NOT_INTEGER

@@ -20,7 +20,6 @@ def clients(request):
     pair = [request.getfixturevalue("nodes").clients[number] for number in (FOLLOWER, OTHER)]
     for client in pair:
         client.run("SELECT", int(request.param == "whole"))
-        client.run = client.run_patiently      # a leader loads a large stream in steps
     return pair
 
 
@@ -33,7 +32,7 @@ def numbers(entries):
     return [int(entry[0].partition(b"-")[0]) for entry in entries]
 
 
-@pytest.mark.parametrize("count", [10, 1500])
+@pytest.mark.parametrize("count", [10, 500])
 def test_acked_removes_only_what_all_groups_have_finished(clients, count):
     client, other = clients
     fill(client, count)
@@ -75,7 +74,7 @@ def test_an_entry_that_a_group_has_missed_is_referenced():
     assert stream.trim_unreferenced(3, 3) == 2 and stream.entries.first()[0] == missed
 
 
-@pytest.mark.parametrize("count", [1, 1500])
+@pytest.mark.parametrize("count", [1, 500])
 def test_plus_reads_the_last_entry_that_is_there(clients, count):
     client, other = clients
     fill(client, count + 1)

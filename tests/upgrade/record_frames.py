@@ -1,0 +1,152 @@
+"""`python -m tests.upgrade.record_frames`: record one frame of each shape that the release before sends.
+
+Four of its nodes talk through relays, while clients use them and one node after the other fails. Timing
+decides which shapes appear, so a run only adds those that the recording lacks. A change that makes
+test_frames.py fail needs a cluster version, not a new recording.
+"""
+
+import contextlib
+import json
+import shutil
+import socket
+import tempfile
+import threading
+import time
+from functools import partial
+from pathlib import Path
+
+import redis
+
+from cluster.bus.wire import frame_of, split_frame
+from tests.e2e.cluster import accepted
+from tests.e2e.server import eventually
+from tests.e2e.two_servers import free_port
+from tests.upgrade import frames
+from tests.upgrade.loads import Loads
+from tests.upgrade.releases import BEFORE, InstalledCluster
+
+RECORDING = Path(__file__).with_name(f"frames-{BEFORE}.jsonl")
+FRAME_BYTES_MAX = 1200
+# These take an entry of 64 MB and a full disk. All that they have is in the header.
+UNPROVOKED = [frame_of("+", body=b"part", annotation=70 << 20), frame_of("f", flags=1)]
+
+
+class Relay(threading.Thread):
+    """Stands in front of a bus port. `seen` keeps a frame of each shape, `greetings` those of one link."""
+
+    def __init__(self, port, seen, greetings):
+        super().__init__(daemon=True)
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.target, self.seen, self.greetings = ("127.0.0.1", port), seen, greetings
+        self.port = self.listener.getsockname()[1]
+
+    def run(self):
+        while True:
+            caller, _ = self.listener.accept()
+            try:
+                node, said = socket.create_connection(self.target), []
+            except OSError:
+                caller.close()
+                continue
+            for ends in (caller, node), (node, caller):
+                threading.Thread(target=self.carry, args=(*ends, said), daemon=True).start()
+
+    def carry(self, source, target, said):
+        rest = b""
+        with contextlib.suppress(OSError):
+            while piece := source.recv(1 << 16):
+                if not said or b"channel" not in said[0]:
+                    rest = self.note(rest + piece, said)
+                target.sendall(piece)
+        with contextlib.suppress(OSError):
+            target.shutdown(socket.SHUT_RDWR)
+
+    def note(self, text, said):
+        while found := split_frame(text):
+            frame, text = text[:found[0]], text[found[0]:]
+            if found[1] in "HICJ":
+                said.append(frame)
+                self.greetings[:] = said if len(said) == 4 else self.greetings
+            elif len(self.seen.get(shape := frames.shape_of(frame), b"")) < len(frame) <= FRAME_BYTES_MAX:
+                self.seen[shape] = frame
+        return text
+
+
+def use_everything(cluster):
+    clients = cluster.clients(protocol=3)
+    for number in range(300):              # nodes without a replica ask the holder of the lease
+        reads = clients[number % 4].pipeline(transaction=False)
+        for key in range(10):
+            reads.get(key)
+        reads.execute()
+    clients[0].rpush("list", "element")
+    clients[1].blpop("list", 1)
+    clients[0].config_set("notify-keyspace-events", "KEA")
+    clients[1].pubsub().psubscribe("*")
+    clients[2].execute_command("CLIENT TRACKING ON BCAST")
+    for number in range(200):
+        client = clients[number % len(clients)]
+        client.set(f"short:{number}", "lived", px=20)
+        client.mset({f"{{{number}}}:a": 1, f"{{{number}}}:b": 2})
+        client.execute_command("KV.SET", f"all:{number}", "value", "LEVEL", "ALL")
+        for other in clients:
+            other.get(f"all:{number // 2}")
+    clients[0].hset("large", mapping=dict.fromkeys(range(300), "value"))
+    for words in ("PUBLISH channel hello", "CLIENT LIST", "WAIT 1 100", "DBSIZE", "KV.TOPOLOGY UPGRADE",
+                  "SCRIPT LOAD return", "KV.REPAIR"):
+        clients[0].execute_command(*words.split())
+    cluster[0].client(db=2).flushdb()
+    cluster[0].client().flushdb()
+    cluster[0].client().hset("large", mapping=dict.fromkeys(range(300), "value"))
+
+
+def let_nodes_fail(cluster):
+    with Loads(cluster.nodes, (0, 1)) as loads:
+        loads.go_on(30)
+        loads.away.add(cluster[3])
+        cluster.kill(3)
+        cluster.wait_for_loss(3)
+        time.sleep(6)                      # until it is down, and others stand in for it
+        for client in cluster.clients(single_connection_client=True):
+            client.execute_command("KV.CONSISTENCY", "WRITE", 3)
+            for number in range(20):
+                accepted(partial(client.set, number, "kept by a fallback"))
+        shutil.rmtree(cluster[3].data)
+        cluster.start(3)
+        time.sleep(5)
+        cluster[2].restart()
+        eventually(lambda: accepted(lambda: cluster[0].client().execute_command("KV.LEAVE")))
+        with contextlib.suppress(redis.RedisError):
+            cluster[1].client().execute_command("KV.REPAIR")
+        time.sleep(5)
+
+
+def record():
+    seen, greetings = {frames.shape_of(frame): frame for frame in UNPROVOKED}, []
+    with tempfile.TemporaryDirectory() as folder:
+        cluster = InstalledCluster(Path(folder), "--cluster-partitions", "4", "--sloppy-quorum", "yes",
+                                   "--leader-affinity-rate", "10", nodes=4)
+        relays = [Relay(node.port + 10_000, seen, greetings) for node in cluster.nodes]
+        seeds = " ".join(f"127.0.0.1:{relay.port}" for relay in relays)
+        for node, relay in zip(cluster.nodes, relays, strict=True):
+            relay.start()
+            node.options = (*node.options[:-1], seeds, "--cluster-announce-bus-port", str(relay.port),
+                            "--sentinel-port", str(free_port()))
+        with cluster:
+            use_everything(cluster)
+            let_nodes_fail(cluster)
+    return [*greetings, *[seen[shape] for shape in sorted(seen)]]
+
+
+def add_to_recording(found):
+    with RECORDING.open("a+") as file:
+        file.seek(0)
+        known = {json.loads(line)["shape"] for line in file}
+        for frame in found:
+            if (shape := frames.shape_of(frame)) not in known:
+                meaning, _ = frames.read(frame)
+                print(json.dumps({"shape": shape, "meaning": meaning, "bytes": frame.hex()}), file=file)
+
+
+if __name__ == "__main__":
+    add_to_recording(record())

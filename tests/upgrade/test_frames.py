@@ -1,0 +1,40 @@
+"""The frames of the release before, as it has sent them (record_frames.py), mean the same today."""
+
+import json
+import re
+from pathlib import Path
+
+import pytest
+
+from cluster.bus.wire import frame_of, split_frame
+from resp_kv.shell.cluster.handshake import PROOF_BYTES, Greeting, Identity
+from tests.e2e.cluster import SECRET
+from tests.upgrade import frames
+
+HERE = Path(__file__).parent
+RECORDED = [json.loads(line) for path in sorted(HERE.glob("frames-*.jsonl"))
+            for line in path.read_text().splitlines()]
+
+
+@pytest.mark.parametrize("recorded", RECORDED, ids=[recorded["shape"] for recorded in RECORDED])
+def test_a_frame_is_read_and_written_as_it_was(recorded):
+    frame = bytes.fromhex(recorded["bytes"])
+    assert frames.read(frame) == (recorded["meaning"], frame)
+
+
+def test_the_handshake_has_the_same_bytes():
+    said = [bytes.fromhex(recorded["bytes"]) for recorded in RECORDED[:4]]
+    hello, nonce, *proofs = [split_frame(frame)[4] for frame in said]
+    opening, accepting = [Identity(**json.loads(body[PROOF_BYTES:])) for body in proofs]
+    opener, acceptor = Greeting(SECRET.encode(), opens=True), Greeting(SECRET.encode(), opens=False)
+    opener.nonce, acceptor.nonce = json.loads(hello)["nonce"].encode(), nonce
+    today = [opener.hello()]
+    for side, me in (acceptor, accepting), (opener, opening), (acceptor, accepting):
+        today.append(side.take(*today[-1], me))
+    assert [frame_of(kind, body=body) for kind, body in today] == said
+
+
+def test_each_kind_of_the_manual_is_recorded():
+    manual = (HERE.parents[1] / "docs" / "wire-format.md").read_text().partition("## Kinds")[2]
+    kinds = set(re.findall(r"^\| `(.)` \|", manual, re.MULTILINE))
+    assert len(kinds) > 30 and kinds <= {recorded["shape"][0] for recorded in RECORDED}

@@ -41,17 +41,25 @@ def total(clients: list[Any], section: str, name: str) -> int:
     return sum(client.info(section)[name] for client in clients)
 
 
+def longest_ms(clients: list[Any], name: str) -> int:
+    return int(max(client.info("loop")[name] for client in clients) // 1000)
+
+
 def watch(cluster: Any, seconds: float) -> dict[str, int]:
-    clients, terms = cluster.clients(), set()
+    clients, terms, slow_looks = cluster.clients(), set(), 0
     elections = total(clients, "cluster", "commit_log_elections")
     commands, began_s = total(clients, "stats", "total_commands_processed"), time.monotonic()
     while time.monotonic() < began_s + seconds:
         terms.add(max(map(term_at, clients)))
+        slow_looks += total(clients, "cluster", "slow_members") > 0
         time.sleep(LOOK_S)
     return {"commands a second": int((total(clients, "stats", "total_commands_processed") - commands)
                                      / (time.monotonic() - began_s)),
             "new terms of the whole database": len(terms) - 1,
-            "elections in all partitions": total(clients, "cluster", "commit_log_elections") - elections}
+            "elections in all partitions": total(clients, "cluster", "commit_log_elections") - elections,
+            "looks at which a node was demoted as slow": slow_looks,
+            "longest turn of a loop, ms": longest_ms(clients, "longest_turn_usec"),
+            "most CPU time in a turn, ms": longest_ms(clients, "longest_turn_cpu_usec")}
 
 
 def measure(minutes: float) -> dict[str, Any]:

@@ -6,8 +6,12 @@ time is the same at two looks, and the loop's thread was working at both, the lo
 
     state of the loop's thread                signal
     running, or waiting for a processor       every SIGNAL_MS
-    asleep, or waiting for the disk           none
+    waiting for the disk                      the same, for DISK_WAIT_MS_MAX in DISK_WAIT_PERIOD_MS
+    asleep                                    none
     stopped, with the whole process           none, also just after it is continued
+
+An append to the log may wait for another file's fsync, so a loaded disk has short stalls, and moving the
+leaders would not help. A disk that hangs, or stalls again and again, soon uses up its allowance.
 
 The thread writes to the channels of channels.py, which has the format of their messages.
 """
@@ -41,6 +45,8 @@ cdef enum:
     SIGNAL_MS = 100
     STALE_MS = 50                  # a batch that is older may be the start of a stall
     WORKING_SHARE = 10             # a thread that ran for a tenth of the time works, whatever its state
+    DISK_WAIT_MS_MAX = 1500
+    DISK_WAIT_PERIOD_MS = 30_000
     MESSAGE_WORDS = 4
 
 cdef struct Outlet:
@@ -60,6 +66,8 @@ cdef class StallDetector:
     cdef PyThread_type_lock lock   # guards the outlets and their sockets
     cdef Outlet* outlets
     cdef int count
+    cdef uint64_t disk_wait_ms     # that has been excused in the period which began at `disk_period_ms`
+    cdef uint64_t disk_period_ms
     cdef bint is_stopped
     cdef object thread
 
@@ -133,7 +141,7 @@ cdef class StallDetector:
             batch_ms = self.turns.told_monotonic_ms
             if monotonic_ns() // 1000000 < batch_ms + STALE_MS:
                 sleep_ms(SIGNAL_MS)
-            elif self.is_runnable():
+            elif self.is_working(0):
                 self.follow_stall(batch_ms)
             else:
                 self.look_again(batch_ms)
@@ -152,7 +160,7 @@ cdef class StallDetector:
             cpu_ms = self.cpu_ms()
             sleep_ms(wait_ms)
             if self.turns.told_monotonic_ms != batch_ms or not (
-                    self.cpu_ms() >= cpu_ms + wait_ms // WORKING_SHARE or self.is_runnable()):
+                    self.cpu_ms() >= cpu_ms + wait_ms // WORKING_SHARE or self.is_working(wait_ms)):
                 return
             self.signal()
             wait_ms = SIGNAL_MS
@@ -165,15 +173,27 @@ cdef class StallDetector:
             send_message(&self.outlets[i], BUSY, <uint32_t>self.work[0], 0)
         PyThread_release_lock(self.lock)
 
-    cdef bint is_runnable(self) noexcept nogil:
+    cdef bint is_working(self, uint64_t waited_ms) noexcept nogil:
+        """Return whether the loop's thread can run, or waits for the disk within its allowance."""
+        cdef char state = self.state()
+        cdef uint64_t now_ms = monotonic_ns() // 1000000
+        if state != c"D":
+            return state == c"R"
+        if now_ms >= self.disk_period_ms + DISK_WAIT_PERIOD_MS:
+            self.disk_period_ms = now_ms
+            self.disk_wait_ms = 0
+        self.disk_wait_ms = self.disk_wait_ms + waited_ms
+        return self.disk_wait_ms <= DISK_WAIT_MS_MAX
+
+    cdef char state(self) noexcept nogil:
         """The state follows the thread's name, which stands in parentheses and may contain some."""
         cdef char[64] text
         cdef ssize_t size = pread(self.stat_fd, text, sizeof(text) - 1, 0)
         if size <= 0:
-            return False
+            return 0
         text[size] = 0
         cdef const char* name_end = strrchr(text, c")")
-        return name_end != NULL and name_end[1] == c" " and name_end[2] == c"R"
+        return name_end[2] if name_end != NULL and name_end[1] == c" " else 0
 
     cdef uint64_t cpu_ms(self) noexcept nogil:
         cdef timespec used = timespec(0, 0)

@@ -1,6 +1,7 @@
 """The detector's thread and a channel, over a real connection."""
 
 import ctypes
+import os
 import socket
 import struct
 import sys
@@ -60,6 +61,21 @@ def test_a_thread_that_is_blocked_is_not(ends):
     ends[1].receive()
     time.sleep(0.6)
     assert ends[1].receive() == []
+
+
+def test_a_wait_for_the_disk_is_signalled_until_its_allowance_is_used(tmp_path, monkeypatch, request):
+    (stat := tmp_path / "stat").write_text("7 (a) R) D 1")
+    stat_fd = os.open(stat, os.O_RDONLY)
+    with monkeypatch.context() as patch:
+        patch.setattr(os, "open", lambda *_: stat_fd)
+        acceptor = request.getfixturevalue("ends")[1]
+    acceptor.sock.settimeout(10)
+    signals = acceptor.receive()
+    acceptor.sock.settimeout(1)
+    with pytest.raises(BrokenChannel, match="timed out"):
+        while len(signals) < 30:
+            signals += acceptor.receive()
+    assert set(signals) == {Message(Kind.BUSY, 77, 0)}
 
 
 def others(channel):

@@ -20,7 +20,8 @@ from benchmarks.server.compare import RATE_LIMITER
 LARGE_STRING, COLD_STRING = "SET large:<key> <value>", "SET cold:<key> <value>"
 
 BULLMQ = Row("BullMQ jobs", "")                    # run by benchmarks/cluster/bullmq.mjs
-COLD_READS = Row("GET from disk files", "GET cold:<key>", COLD_STRING, keys=300_000, pipeline=1)
+COLD_READS = Row("GET of 1 KB, cold", "GET cold:<key>", COLD_STRING, keys=42_000, pipeline=1,
+                 value_bytes=1000)
 
 ROWS = (
     Row("GET", "GET s:<key>", STRING, pipeline=1),

@@ -61,7 +61,9 @@ class Upgrade:
         return forking.run(*words, "--at", self.cluster[0].address)
 
     def status(self):
-        return json.loads(self.tool("status", "--json").stdout)
+        done = self.tool("status", "--json")
+        assert done.stdout, done.stderr
+        return json.loads(done.stdout)
 
 
 @pytest.mark.parametrize(("options", "databases"), [((), (0, 1)), (("--cluster-standalone", "yes"), (0,))],

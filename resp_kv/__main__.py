@@ -3,6 +3,7 @@
 import io
 import os
 import sys
+from itertools import pairwise
 
 from resp_kv.cli.failure import complain
 from resp_kv.shadowing import shadowing_error
@@ -27,11 +28,18 @@ def main() -> None:
 def program(arguments):
     """What to run. A server does without the parser of options and its pictures: that is a third of the
     time that it takes to start, and ten megabytes for as long as it runs."""
-    if arguments[:1] == ["serve"] and "--help" not in arguments:
+    if arguments[:1] == ["serve"] and not asks_for_help(arguments):
         from resp_kv.cli.serving import main
     else:
         from resp_kv.cli.app import main
     return main
+
+
+def asks_for_help(arguments):
+    """Right behind a directive, `-h` is its value."""
+    return "--help" in arguments or any(
+        word == "-h" and (not before.startswith("--") or before in ("--json", "--test-config"))
+        for before, word in pairwise(arguments))
 
 
 if __name__ == "__main__":

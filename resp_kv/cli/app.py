@@ -34,6 +34,7 @@ from resp_kv.cli.usage import Commands
 
 app = typer.Typer(
     name="resp-kv", cls=Commands, no_args_is_help=True, add_completion=True, rich_markup_mode="rich",
+    context_settings={"help_option_names": ["--help", "-h"]},
     pretty_exceptions_enable=False,          # they show local variables, and passwords are some
     help="A durable, larger-than-memory key-value store behind the Redis protocol.",
 )

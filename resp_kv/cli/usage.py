@@ -1,9 +1,13 @@
 """A mistyped command line ends with an exit code of its own.
 
 The parser's is 2, which `status` and `doctor` use for "something needs attention".
+
+`-h HOST`, as redis-cli takes it, is such a mistake. Here `-h` shows the help and ends with 0, which a script
+would take for a healthy cluster.
 """
 
 import contextlib
+import itertools
 import os
 import sys
 
@@ -23,9 +27,41 @@ class Commands(TyperGroup):
         with own_exit_code():
             return super().make_context(*args, **kwargs)
 
+    def parse_args(self, ctx, args):
+        if hint := hint_for_host(self, args):
+            ctx.fail(hint)
+        return super().parse_args(ctx, args)
+
     def invoke(self, ctx):
         with own_exit_code():
             return super().invoke(ctx)
+
+
+def hint_for_host(command, words):
+    """Return what to write in place of `-h HOST`, or None if the words have no such thing."""
+    given = dict(itertools.pairwise(words))
+    remaining = iter(words)
+    for word in remaining:
+        inner = getattr(command, "commands", {})
+        options = {name: option for option in command.params for name in option.opts if name[0] == "-"}
+        if word in inner:
+            command = inner[word]
+        elif word in options and not options[word].is_flag:
+            next(remaining, None)
+        elif word == "--":
+            break
+        elif word == "-h":
+            host = next(remaining, "-")
+            if host.startswith("-") or host in inner:
+                break
+            address = host if ":" in host else f"{host}:{given.get('-p', 6379)}"
+            if command.name == "serve":
+                return f"-h shows the help. To listen on an address, write --bind {host}"
+            if "--at" in options or inner:
+                return f"-h shows the help. To name a node, write --at {address} behind the command"
+            if command.name in ("import", "export", "restore"):
+                return f"-h shows the help. Name a node by its URL, such as redis://{address}"
+    return None
 
 
 @contextlib.contextmanager

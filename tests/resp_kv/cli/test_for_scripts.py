@@ -7,8 +7,10 @@ from typer.main import get_command
 from typer.testing import CliRunner
 
 from engine import Engine
+from resp_kv.__main__ import asks_for_help
 from resp_kv.cli.app import app
 from resp_kv.cli.failure import Failure, told
+from resp_kv.cli.usage import hint_for_host
 
 
 @pytest.mark.parametrize(("line", "field", "value"), [
@@ -51,3 +53,28 @@ def test_every_command_takes_json():
 @pytest.mark.parametrize("shell", ["bash", "zsh", "fish"])
 def test_completion_for_a_shell_that_is_named(shell):
     assert f"_RESP_KV_COMPLETE=complete_{shell}" in CliRunner().invoke(app, ["completion", shell]).stdout
+
+
+def test_every_command_shows_its_help_for_h():
+    lines = [[]]
+    for name, group in get_command(app).commands.items():
+        lines += [[name], *([name, inner] for inner in getattr(group, "commands", ()))]
+    for words in lines:
+        done = CliRunner().invoke(app, [*words, "-h"])
+        assert done.exit_code == 0 and " ".join(["Usage: resp-kv", *words]) in done.stdout, words
+
+
+@pytest.mark.parametrize(("line", "hint"), [
+    ("status -h kv-1", "--at kv-1:6379"), ("cluster status -p 7001 -h kv-1", "--at kv-1:7001"),
+    ("-h kv-1:7001 doctor", "--at kv-1:7001"), ("export a.rdb -h kv-1", "redis://kv-1:6379"),
+    ("serve -h 10.0.0.1", "--bind 10.0.0.1")])
+def test_the_host_of_redis_cli_gets_a_hint(line, hint):
+    done = CliRunner().invoke(app, line.split(), env={"COLUMNS": "200"})
+    assert done.exit_code == 64 and hint in done.output
+
+
+def test_h_may_still_be_a_value():
+    for line in "where --password -h key", "where -- -h key", "-h status":
+        assert hint_for_host(get_command(app), line.split()) is None
+    assert not asks_for_help(["serve", "--requirepass", "-h"])
+    assert asks_for_help(["serve", "-h"]) and asks_for_help(["serve", "--port", "6380", "-h"])

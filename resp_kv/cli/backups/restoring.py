@@ -12,6 +12,7 @@ import tempfile
 from dataclasses import replace
 from pathlib import Path
 
+from cluster.placement.databases import is_whole
 from cluster.placement.document import DOCUMENT_FILE, from_json
 from cluster.topology.voter import FILE as VOTES_FILE
 from engine.errors import EngineError
@@ -41,7 +42,8 @@ def restore(target, point, folder: Path, address, port, as_json):
         else:
             fetch_cluster(target, point, stage, port)
     command = f"resp-kv {'serve' if alone else 'local'} --dir {shell_word(folder)}"
-    besides = f" ... (with the configuration of {address})" if alone and is_cluster else ""
+    mode = ", which has cluster-standalone yes" if point.log.get("standalone") else ""
+    besides = f" ... (with the configuration of {address}{mode})" if alone and is_cluster else ""
     tell(as_json, {"name": point.name, "folder": str(folder)},
          f"{point.name} is in {folder}; start it with:\n  {command}{besides}")
 
@@ -86,7 +88,7 @@ def fetch_cluster(target, point, folder, port):
     for node, own in zip(nodes, folders, strict=True):
         fetch_node(target, point, node, own)
     places = [Place(port + i, node["dc"], node["weight"]) for i, node in enumerate(nodes)]
-    layout = Layout(tuple(places), tuple(point.log["settings"]))
+    layout = Layout(tuple(places), tuple(point.log["settings"]), was_standalone(point.log, folders[0]))
     try:
         write(folder, layout)
         if point.tables["cluster"]:
@@ -94,6 +96,18 @@ def fetch_cluster(target, point, folder, port):
     except OSError as error:
         raise Failure(f"cannot write {folder}: {error}") from None
     return layout
+
+
+def was_standalone(backup, folder):
+    """Return whether a backup is that of a standalone cluster. `folder` holds one of its nodes.
+
+    Earlier releases did not record it. Then it shows in the topology: all databases are whole, and no node
+    has a port for cluster clients."""
+    if "standalone" in backup or not backup["cluster"]:
+        return bool(backup.get("standalone"))
+    document = from_json((folder / DOCUMENT_FILE).read_bytes())
+    return all(map(is_whole, document.databases)) and not any(
+        member.cluster_client_port for member in document.members)
 
 
 def chosen(nodes, address):

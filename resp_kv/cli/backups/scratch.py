@@ -39,7 +39,8 @@ def running(target, point, folder, port):
         home = Path(afterwards.enter_context(temporary(folder)))
         layout = fetch_cluster(target, point, home, port or free_ports(len(point.tables["nodes"])))
         password = secrets.token_hex(16)
-        layout = replace(layout, settings=(*layout.settings, *SETTINGS, f"requirepass {password}"))
+        layout = replace(layout, settings=(*layout.settings, *SETTINGS, f"requirepass {password}"),
+                         standalone=False)         # its keys are read as those of any cluster
         kind = NodeProcess if point.tables["cluster"] else LoneNode
         nodes = [kind(number, layout, home / f"node-{number}") for number in range(1, len(layout.places) + 1)]
         for node in nodes:

@@ -88,10 +88,12 @@ def survey(at, password):
         raise Failure(f"{sight.away[0]} does not answer, and a backup needs all nodes: start it again, "
                       "or take it out of the cluster")
     is_cluster = is_member(sight.told[next(iter(sight.members))])
+    is_standalone = any("cluster_standalone" in info for info in sight.told.values())
     with Connection(at, password) as node:
         cluster_id = node.ask("KV.RING")["cluster"] if is_cluster else None
         settings = [f"{name} {node.ask('CONFIG', 'GET', name)[name]}" for name in DIRECTIVES]
-    return sight.members, {"cluster": is_cluster, "cluster_id": cluster_id, "settings": settings}
+    return sight.members, {"cluster": is_cluster, "cluster_id": cluster_id, "settings": settings,
+                           "standalone": is_standalone}
 
 
 @contextlib.contextmanager

@@ -95,13 +95,18 @@ class Words:
     @property
     def demand(self):
         """A causal write is put on top of what its coordinator has itself, so it needs no more than
-        that read; and it says itself what it has seen, so any replica may be its coordinator."""
+        that read; and it says itself what it has seen, so any replica may be its coordinator. Any other
+        write reads only to be stamped, which at a LOCAL level must not need another data centre."""
         named = self.level is not None or self.timeout_ms is not None
         if self.token == b"R":
             return Demand(self.level, None, self.timeout_ms, named)
         causal = self.context is not None
-        return Demand(ONE if causal and not self.keep_deadline else None, self.level,
-                      self.timeout_ms, named, causal)
+        read = None
+        if causal and not self.keep_deadline:
+            read = ONE
+        elif self.level in levels.LOCAL and not self.keep_deadline:
+            read = self.level
+        return Demand(read, self.level, self.timeout_ms, named, causal)
 
 
 def checked_context(text):

@@ -14,6 +14,7 @@ from typer.testing import CliRunner
 
 from resp_kv.cli import departure, pod
 from resp_kv.cli.app import app
+from tests.e2e import forking
 from tests.e2e.certificates import make_certificates, needs_openssl, tls_options
 from tests.e2e.cluster import Cluster
 from tests.e2e.network import Network, why_not
@@ -253,3 +254,25 @@ def test_a_node_on_another_machine_announces_an_address_that_leads_to_it(tmp_pat
         node.options += ("--bind", "*")
         with node:
             says(at(node), "cluster", "status", "--at", at(cluster[0]))
+
+
+def test_two_data_centres_work_alone_after_the_advice_of_the_doctor(tmp_path):
+    def advice():
+        shown = forking.run("doctor", "--at", f"127.0.0.1:{cluster[0].port}", "--json")
+        return [line for line in json.loads(shown.stdout)["findings"] if "names no data centres" in line]
+
+    with Cluster(tmp_path, "--cluster-partitions", "8", nodes=4, dcs="aabb") as cluster:
+        [finding] = advice()
+        assert forking.run(*finding.rpartition(": resp-kv ")[2].split()).returncode == 0
+        for node in cluster.nodes[:2]:
+            watched = forking.run("cluster", "status", "--watch", "--at", f"127.0.0.1:{node.port}")
+            assert watched.returncode == 0
+        assert advice() == []
+        cluster.kill(2)
+        cluster.kill(3)
+        cluster.wait_for_loss(2, 3)
+        client = cluster[0].client(single_connection_client=True)
+        for number in range(30):                   # the connection still reads at QUORUM
+            client.execute_command("KV.SET", f"key:{number}", number, "LEVEL", "LOCAL_QUORUM")
+        client.execute_command("KV.CONSISTENCY", "READ", "LOCAL_QUORUM", "WRITE", "LOCAL_QUORUM")
+        assert [client.incr(f"key:{number}") for number in range(30)] == list(range(1, 31))

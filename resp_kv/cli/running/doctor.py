@@ -14,6 +14,7 @@ from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
 from resp_kv.cli.running.advice import NO_NODE
+from resp_kv.cli.running.placement import of_placement
 from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
 from resp_kv.cli.running.upgrade import next_step
 from resp_kv.cli.running.users import of_users
@@ -43,6 +44,9 @@ def doctor(at, password, as_json):
         recommendations += filter(None, [next_step(sight.told, sight.adviser)])
         findings += of_users(sight.members, password, all(
             "cluster_standalone" in info for info in sight.told.values()))
+        misplaced, advised = of_placement(sight, [node["settings"] for node in nodes])
+        findings += misplaced
+        recommendations += advised
     except Failure as failure:
         findings.append(str(failure))
     if as_json:

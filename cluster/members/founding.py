@@ -20,7 +20,7 @@ one that has it. Whoever comes when the cluster is there, and was no founder, as
 **One founder may have data**, such as a single node that becomes a cluster. Then it alone writes the first
 document, and the others get it from there. That document places every partition on this node, with a move to
 its replicas already begun, so reads go to the data until all replicas have copied it (repair/moves.py). The
-databases keep the physical numbers under which the data is stored.
+databases get the physical numbers under which that node has prepared its data.
 
 Two founders with data are refused. Merging would let the later write of each key win, and let a delete on one
 node remove a key of the other, without anybody being told.
@@ -42,6 +42,7 @@ from cluster.placement.moving import copied_from
 
 FOUNDERS_MAX = 200
 INCOMPLETE = bytes(8)
+PREPARING = "has prepared its data"        # ends the progress while the founders wait for that
 NAMED_MAX = 5                      # founders with data that a refusal lists
 HAS_DATA = ("a node that joins a cluster begins with an empty directory, and this one has data: move the "
             "directory away and start again. To keep its keys, serve that directory without cluster-enabled "
@@ -66,8 +67,8 @@ class Founding:
     """`seeds` are (host, bus port) pairs; `place` is the placement function (see document.found).
 
     The owner describes this node's directory before the first meeting: `has_data`; `was_member`, if a cluster
-    has written to it; `databases`, the physical numbers in use; and `is_prepared`, which is False while the
-    data is in a form that other nodes cannot copy."""
+    has written to it; `databases`, the physical numbers of its data; and `is_prepared`, which is False while
+    the data is in a form that other nodes cannot copy."""
 
     def __init__(self, me, generation, seeds, settings, place=claim):
         if len(seeds) > FOUNDERS_MAX:
@@ -140,7 +141,7 @@ class Founding:
             return f"waiting for {', '.join(missing)}"
         with_data = self.with_data()
         if with_data and not self.to_meet():
-            return f"waiting until {with_data[0].ip}:{with_data[0].port} has prepared its data"
+            return f"waiting until {with_data[0].ip}:{with_data[0].port} {PREPARING}"
         return "waiting until the founders agree"
 
     def may_join_as(self, document, member):

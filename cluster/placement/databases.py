@@ -5,7 +5,8 @@ as one, also keys that a script makes up while it runs; it has the capacity of t
 the capacity of the cluster, and only keys of one slot change as one.
 
 The numbers are part of every stored key. A directory gets them before anything is written there, a cluster
-with its first document, and neither ever changes them: another placement would be another set of keys.
+with its first document, and a cluster never changes them: another placement would be another set of keys.
+Only a single node that founds a cluster writes its keys again, to make a spread database whole.
 """
 
 from cluster.placement.errors import DocumentError, need
@@ -22,6 +23,13 @@ def numbers_of(whole, partitions):
     partitions."""
     shorter = max(0, partitions.bit_length() - RUN_PARTITIONS.bit_length())
     return tuple([WHOLE | shorter << 4 | logical if logical in whole else logical for logical in SPREAD])
+
+
+def made_whole(numbers, wanted):
+    """Return the physical `numbers` of a directory after each database has become whole that is so in
+    `wanted`. Each keeps its four low bits, which SWAPDB may have exchanged, so no two get the same run."""
+    return tuple([number | wish & ~(COUNT - 1) if not is_whole(number) else number
+                  for number, wish in zip(numbers, wanted, strict=True)])
 
 
 def is_whole(number):

@@ -1,12 +1,18 @@
 """`resp-kv local --standalone`: three nodes that an application takes for one Redis, and tools do not."""
 
 import json
+from functools import partial
+from types import SimpleNamespace
 
 import pytest
 import redis
 
+from tests.e2e import forking
+from tests.e2e.cluster import SMALL
 from tests.e2e.local_cluster import LocalCluster
+from tests.e2e.server import Node
 from tests.e2e.test_backup import run
+from tests.e2e.test_founding import COUNTERS, contents, fill
 
 pytestmark = pytest.mark.slow
 
@@ -42,6 +48,8 @@ def test_the_tools_see_three_nodes(cluster, tmp_path):
     status = json.loads(run("status", "--at", cluster.address(2), "--json"))
     assert len(status["nodes"]) == 3
     assert json.loads(run("backup", tmp_path / "backups", "--at", cluster.address(2), "--json"))["nodes"] == 3
+    run("restore", tmp_path / "backups", tmp_path / "restored")
+    assert json.loads((tmp_path / "restored/cluster.json").read_text())["standalone"] is True
 
 
 def test_users_are_changed_on_all_nodes(cluster):
@@ -57,3 +65,33 @@ def test_users_are_changed_on_all_nodes(cluster):
     first.config_set("requirepass", "word")
     assert second.acl_getuser("default")["passwords"] and first.config_set("requirepass", "")
     assert not third.acl_getuser("default")["passwords"]
+
+
+def findings(cluster):
+    shown = forking.run("doctor", "--at", cluster.address(1), "--json")
+    return " ".join(json.loads(shown.stdout)["findings"])
+
+
+def test_a_single_node_becomes_a_standalone_cluster(tmp_path):
+    (tmp_path / "cluster").mkdir()
+    with Node(tmp_path, *SMALL) as single:
+        expected = fill(single)
+    single.data.rename(tmp_path / "cluster/node-1")
+    with LocalCluster(tmp_path / "cluster", "--standalone", "--set", "cluster-partitions 32") as cluster:
+        second = SimpleNamespace(client=partial(cluster.client, 2))
+        assert contents(second) == expected
+        client = cluster.client(3)
+        assert client.rename("hash:300", "renamed") and client.hlen("renamed") == 299
+        assert client.pipeline().incr(COUNTERS[0]).incr(COUNTERS[1]).execute() == [101, 101]
+        assert "database 0 is whole now" in cluster.log(1) and "CROSSSLOT" not in findings(cluster)
+
+
+def test_a_standalone_cluster_with_a_spread_database_starts_and_is_named(tmp_path):
+    with LocalCluster(tmp_path, "--nodes", "1", "--set", "cluster-partitions 8", nodes=1) as cluster:
+        cluster.client(1).set("a", "1")
+        cluster.stop()
+        layout = json.loads((tmp_path / "cluster.json").read_text())
+        (tmp_path / "cluster.json").write_text(json.dumps(layout | {"standalone": True}))
+        cluster.run()
+        assert cluster.client(1).get("a") == b"1"
+        assert "founded with database 0 spread" in findings(cluster)

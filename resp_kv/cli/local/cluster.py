@@ -18,6 +18,7 @@ import time
 from functools import partial
 from pathlib import Path
 
+from cluster.members.founding import PREPARING
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local import layout as local_layout
 from resp_kv.cli.local.node import ADDRESS, NodeProcess
@@ -57,7 +58,7 @@ def local(folder: Path, wish: local_layout.Wish, wait_s: float, as_json=False) -
                 f"resp-kv local --stop --dir {shell_word(folder)} stops them")
             return 0
         port = nodes[0].place.port
-        as_cluster = "" if layout.standalone else f", or redis-cli -c -p {port}"
+        as_cluster = "" if layout.is_standalone else f", or redis-cli -c -p {port}"
         say(f"to try it: redis-cli -p {port}{as_cluster}; Ctrl-C stops {_names(missing)}")
         status = _watch(nodes, missing, signals, folder, say)
         until_stopped.close()
@@ -110,7 +111,8 @@ def _members(nodes, say):
 
 
 def _wait_until_ready(nodes, signals, wait_s):
-    """True when all are ready, False when a signal came first; Failure names who is not."""
+    """True when all are ready, False when a signal came first; Failure names who is not. The time in which a
+    single node's data is converted does not count."""
     end = time.monotonic() + wait_s
     waiting = list(nodes)
     while waiting and not signals.asked:
@@ -120,6 +122,8 @@ def _wait_until_ready(nodes, signals, wait_s):
                           f"ends with: {words}")
         lacks = {node.number: node.lacks() for node in waiting}
         waiting = [node for node in waiting if lacks[node.number]]
+        if any(PREPARING in lacks[node.number] for node in waiting):
+            end = time.monotonic() + wait_s
         if waiting and time.monotonic() > end:
             node = waiting[0]
             raise Failure(f"node {node.number} (process {node.pid}) {lacks[node.number]} after "

@@ -80,6 +80,10 @@ class Layout:
         """Return the directives for all nodes: those of flags, then those of --set."""
         return ["cluster-standalone yes"] * self.standalone + list(self.settings)
 
+    @property
+    def is_standalone(self):
+        return self.standalone or self.value_of("cluster-standalone").lower() == "yes"
+
     def directives(self):
         """These as arguments of `resp-kv serve`, without the secret ones."""
         for line in self.lines():
@@ -116,7 +120,7 @@ class Layout:
 
     def cluster_client_port(self, number):
         """Return a node's port for cluster clients, or 0. --set may name that of the first node, or 0."""
-        if self.standalone or self.value_of("cluster-standalone").lower() == "yes":
+        if self.is_standalone:
             return 0
         first = int(self.value_of("cluster-client-port") or self.places[0].port + CLUSTER_CLIENT_OFFSET)
         return first and first + number - 1
@@ -137,10 +141,11 @@ def settle(folder: Path, wish: Wish) -> Layout:
         beside = shell_word(f"{folder.resolve()}-cluster")
         raise Failure(f"{folder} is the data folder of a single node, and a cluster here would start without "
                       f"its keys. To grow it, stop the node and make it the first one: mkdir {beside} && mv "
-                      f"{shell_word(folder.resolve())} {beside}/node-1 && resp-kv local --dir {beside}")
+                      f"{shell_word(folder.resolve())} {beside}/node-1 && resp-kv local --dir {beside}"
+                      + " --standalone" * bool(wish.standalone))
     layout = _new(wish) if remembered is None else _again(folder, remembered, wish)
     config = config_of(layout)
-    if config.get("cluster-standalone"):
+    if config.get("cluster-standalone") and not (remembered and remembered.is_standalone):
         _check_whole(folder)
     if remembered is None:
         _check_copies(config.get("replication-factor"), layout.places)

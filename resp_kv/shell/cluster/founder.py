@@ -1,7 +1,8 @@
 """What a node brings to a new cluster from its directory, and getting that ready for other nodes to copy.
 
-Large collections have to be converted first (storage/conversion.py). That may take minutes, so a running node
-does it in portions, and keeps answering `status` and the other founders.
+Large collections have to be converted first (storage/conversion.py), and spread databases that the
+configuration wants whole (storage/relocation.py). That may take minutes, so a running node does it in
+portions, and keeps answering `status` and the other founders.
 """
 
 import asyncio
@@ -13,7 +14,10 @@ from cluster.storage.keyspace import Keyspace
 from cluster.storage.shared import Shared
 from engine.errors import EngineError
 from resp_kv.errors import CommandError
+from resp_kv.shell.preflight import CannotStart
 from resp_kv.shell.storage.conversion import Conversion, mark_converted, needs_conversion
+from resp_kv.shell.storage.conversion_check import check_conversion
+from resp_kv.shell.storage.relocation import Relocation, new_plan, unfinished_plan
 
 log = logging.getLogger("resp_kv.cluster")
 
@@ -23,20 +27,32 @@ STALL_S = 0.01                     # between two looks at whether a flush has ma
 class Founder:
     """Describes the directory to `founding`, and finishes the conversion of a node that was a member already.
 
-    `server` is the Server."""
+    `server` is the Server. Raises CannotStart if the data of a single node could not be converted."""
 
     def __init__(self, server: Any, shared: Shared, membership: Any) -> None:
         founding, document = membership.founding, membership.document
-        self.server, self.store, self.founding = server, shared.store, founding
+        self.server, self.shared, self.store, self.founding = server, shared, shared.store, founding
         self.is_converting = False
         # All databases, also those beyond the directive `databases`, which may be raised again.
-        self.keyspaces = [Keyspace(shared, number) for number in server.identity.databases]
-        if founding.was_member:
-            Conversion(server.engine, self.keyspaces, was_member=True,
+        numbers = server.identity.databases
+        unfinished = unfinished_plan(self.store) if document is None else None
+        if unfinished is not None:
+            self.plan = unfinished
+        elif founding.was_member:
+            self.plan = new_plan(numbers, numbers)
+            Conversion(server.engine, [Keyspace(shared, number) for number in numbers], was_member=True,
                        is_alone=document is not None and len(document.present) == 1).run()
-        founding.databases = tuple(server.identity.databases)
+        else:
+            self.plan = new_plan(numbers, founding.settings.databases)
+        self.check()
+        founding.databases = tuple(self.plan.new)
         founding.has_data = founding.has_data or self.has_functions()
-        founding.is_prepared = not needs_conversion(server.engine)
+        founding.is_prepared = not self.plan.moved and not needs_conversion(server.engine)
+
+    def check(self) -> None:
+        """A conversion that has begun is not refused: there is no way back from it."""
+        if not self.founding.was_member:
+            check_conversion(self.store, self.plan, self.server.config.get("log-keep-bytes"))
 
     def has_functions(self) -> bool:
         """Libraries are data, too: of two with the same name, the cluster would keep only the later one."""
@@ -61,17 +77,23 @@ class Founder:
     async def convert(self) -> None:
         server = self.server
         try:
-            for _ in Conversion(server.engine, self.keyspaces, was_member=False).steps():
+            self.check()                   # the other founders may have come long after the start
+            for _ in Relocation(server.engine, self.shared, server.identity, self.plan).steps():
                 await asyncio.sleep(0)
                 while not server.stopping.is_set() and not self.store.has_room():
                     server.background.step_soon()
                     await asyncio.sleep(STALL_S)
                 if server.stopping.is_set():
                     return
+        except CannotStart as error:
+            self.stop(str(error))
         except (EngineError, StoreError, OSError) as error:
-            log.error("cannot prepare the data in %s for the cluster: %s; the next start goes on with it",
-                      server.directory, error)
-            server.status = 1
-            server.request_stop(None)
+            self.stop(f"cannot prepare the data in {server.directory} for the cluster: {error}; the next "
+                      "start goes on with it")
         else:
             self.founding.is_prepared = True
+
+    def stop(self, reason: str) -> None:
+        log.error("%s", reason)
+        self.server.status = 1
+        self.server.request_stop(None)

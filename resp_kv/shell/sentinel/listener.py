@@ -52,7 +52,7 @@ class SentinelListener:
             sock.setblocking(False)
             self.acceptors.append(self.server.loop.create_task(self.accept_forever(sock)))
             log.info("sentinel: listening on %s port %d", host, port)
-        if self.server.cluster is not None and not is_whole(self.server.identity.databases[0]):
+        if self.server.cluster is not None and not is_whole(self.server.cluster.founder.plan.new[0]):
             log.warning("sentinel: database 0 is spread over the nodes, so scripts and transactions over "
                         "keys of several slots fail there. Give such applications a whole database "
                         "(cluster-whole-databases), or found the cluster with cluster-standalone yes")

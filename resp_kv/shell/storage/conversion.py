@@ -21,17 +21,18 @@ from cluster.items.layout import prefix_of, put_version, stored_at
 from cluster.items.leaves import versions_of_items, versions_of_leaf
 from cluster.items.listing import Listing
 from cluster.items.replica import merge_items
-from cluster.placement.keys import head_key, stored_key
+from cluster.placement.keys import DATABASE_AT, head_key, named_in, stored_key
 from cluster.repair.origin import mark_as_member
 from cluster.storage.residents import location_of
 from cluster.versions.head import decode_head, head_record
 from cluster.versions.joining import without_items
 from cluster.versions.state import from_record
 from engine.entries.record import DELETE, PUT, Record
+from resp_kv.shell.storage.conversion_walks import LargeHeads
 
 log = logging.getLogger("resp_kv.server")
 
-PAGE_KEYS = ITEMS_PER_PORTION = 1000
+ITEMS_PER_PORTION = 1000
 FIRST_ITEM, END_OF_ITEMS, END_OF_SLOTS = b"\x80", b"\xc0", b"\x40"
 ITEMS_FORMAT_KEY = b"\xc0items"    # exists once no collection of another form is left
 SWAP_AREA = b"\xd0", b"\xe0"       # where an earlier release kept working copies
@@ -49,6 +50,16 @@ def mark_converted(store: Any) -> None:
     if store.fetch(ITEMS_FORMAT_KEY) is None:
         store.has_room()
         store.keep(ITEMS_FORMAT_KEY, store.greatest_hlc() or 1, b"")
+
+
+def walked(store: Any, walk: Any) -> Any:
+    """Run a walk here and now, and return it. Raises what it has met."""
+    work = store.walk(walk)
+    work.run()
+    work.close()
+    if walk.error is not None:
+        raise walk.error
+    return walk
 
 
 class Conversion:
@@ -96,12 +107,7 @@ class Conversion:
     def from_leaves(self) -> Iterator[None]:
         start, stored, is_wanted = b"", None, True
         while start is not None:
-            found = Listing(start, END_OF_SLOTS, leaves=True)
-            work = self.store.walk(found)
-            work.run()
-            work.close()
-            if found.error is not None:
-                raise found.error
+            found = walked(self.store, Listing(start, END_OF_SLOTS, leaves=True))
             for leaf in found.versions:
                 if head_key(leaf.key) != stored:
                     stored = head_key(leaf.key)
@@ -138,16 +144,17 @@ class Conversion:
     # -- a node that was alone ----------------------------------------------------------------
 
     def from_single_node(self) -> Iterator[None]:
-        for keyspace in self.keyspaces:
-            on_the_spot, cursor = keyspace.shared.on_the_spot, None
-            while cursor != 0:
-                cursor, keys = on_the_spot(keyspace.page, cursor or 0, PAGE_KEYS)
-                for key in keys:
-                    record = on_the_spot(keyspace.record, key)
-                    if record is not None and record.type != "string":
-                        head = decode_head(record.hlc, record.actor, record.stored_head)
-                        yield from self.share(keyspace, key, head)
-                yield
+        keyspaces, start = {keyspace.database: keyspace for keyspace in self.keyspaces}, b""
+        while start is not None:
+            found = walked(self.store, LargeHeads(start, END_OF_SLOTS))
+            for stored in found.keys:
+                keyspace, key = keyspaces.get(stored[DATABASE_AT]), named_in(stored)
+                record = None if keyspace is None else keyspace.shared.on_the_spot(keyspace.record, key)
+                if record is not None:
+                    head = decode_head(record.hlc, record.actor, record.stored_head)
+                    yield from self.share(keyspace, key, head)
+            start = found.stopped_at
+            yield
         above_hlc = self.engine.greatest_hlc + 1       # the newest record may be an item
         for keyspace in self.keyspaces:
             self.store.delete_range(FIRST_ITEM, END_OF_ITEMS, keyspace.database, above_hlc, 0)

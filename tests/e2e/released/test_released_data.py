@@ -99,6 +99,16 @@ def test_a_single_node_becomes_a_cluster(release, tmp_path):
         assert_takes_writes(cluster[2])
 
 
+@pytest.mark.parametrize("release", [RELEASES[0], *(pytest.param(release, marks=pytest.mark.long)
+                                                    for release in RELEASES[1:])])
+def test_a_single_node_becomes_a_standalone_cluster(release, tmp_path):
+    expected = unpack(release, "one-node", tmp_path)
+    with ReleaseCluster(TODAY, tmp_path, *OPTIONS, *STANDALONE) as cluster:
+        assert {row["whole"] for row in maps(cluster[1].link(), "KV.LEADERS")} == {"yes"}
+        assert_whole(cluster[1], expected["end"])
+        assert_takes_writes(cluster[2])
+
+
 @pytest.mark.parametrize(("release", "name"), CLUSTERS)
 def test_a_cluster_opens_whole_and_delivers_its_hints(release, name, tmp_path):
     expected = unpack(release, name, tmp_path)
@@ -163,6 +173,8 @@ def test_the_backup_of_a_single_node_is_restored(release, tmp_path):
 def test_the_backup_of_a_cluster_is_restored(release, name, tmp_path):
     expected = unpack(release, name, tmp_path)
     TODAY.tool("restore", tmp_path / "backups", tmp_path / "restored", "--port", free_port(3))
+    layout = json.loads((tmp_path / "restored/cluster.json").read_text())
+    assert layout["standalone"] == (name == "three-standalone")
     for number in range(3):
         (tmp_path / f"restored/node{number}").mkdir()
         (tmp_path / f"restored/node-{number + 1}").rename(tmp_path / f"restored/node{number}/data")

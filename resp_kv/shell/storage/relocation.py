@@ -1,0 +1,126 @@
+"""Makes the spread databases of a single node whole, when it founds a cluster that wants them so.
+
+The physical number of a database is part of every stored key (cluster/placement/keys.pyx), so each key is
+written again under the new number, with its dot. The stages are:
+
+    1. record the plan, and mark the store as a member's, so that no single node opens it any more
+    2. copy the keys; the plan's position is written behind each portion, into the same log
+    3. sync, and put the new numbers into node.json
+    4. convert the large collections (conversion.py): a copied head still points to its old items
+    5. flush the old databases, as FLUSHDB does, and delete the plan
+
+A start that finds a plan goes on at its position, and repeats the later stages, which changes nothing that
+they have done. The cluster is founded after the last one.
+
+Keys are read in the order of the slots that they will have. So each flush covers a narrow range of keys, and
+compaction has little to merge.
+"""
+
+import json
+import logging
+import time
+from collections.abc import Iterator, Sequence
+from dataclasses import asdict, dataclass
+from typing import Any
+
+from cluster.placement.databases import made_whole, shown
+from cluster.placement.keys import SLOTS
+from cluster.repair.origin import mark_as_member
+from cluster.storage.keyspace import Keyspace
+from resp_kv.shell.storage import conversion
+from resp_kv.shell.storage.census import slot_start
+from resp_kv.shell.storage.conversion import Conversion, walked
+from resp_kv.shell.storage.conversion_walks import KeyCopy
+
+log = logging.getLogger("resp_kv.server")
+
+PLAN_KEY = b"\xc0relocation"
+PASSES = 64                        # the slots of a whole database; each pass fills one of them
+
+
+@dataclass
+class Plan:
+    """`old` and `new` are the physical numbers of all databases. The copy has come to the stored key `start`,
+    in hexadecimal, of the pass number `passes`."""
+
+    old: list[int]
+    new: list[int]
+    passes: int = 0
+    start: str = ""
+    copied: int = 0
+
+    @property
+    def moved(self) -> list[int]:
+        """The logical databases that get another number."""
+        return [logical for logical, old in enumerate(self.old) if old != self.new[logical]]
+
+    @property
+    def targets(self) -> bytes:
+        """The new number of each of the 256 physical databases."""
+        numbers = dict(zip(self.old, self.new, strict=True))
+        return bytes(numbers.get(number, number) for number in range(256))
+
+
+def new_plan(numbers: Sequence[int], wanted: Sequence[int]) -> Plan:
+    """Return the plan for a node with these physical numbers, whose configuration asks for `wanted`."""
+    return Plan(list(numbers), list(made_whole(numbers, wanted)))
+
+
+def unfinished_plan(store: Any) -> Plan | None:
+    text = store.fetch(PLAN_KEY)
+    return Plan(**json.loads(text)) if text else None
+
+
+class Relocation:
+    """`shared` is what the node's keyspaces share, and `identity` its node.json."""
+
+    def __init__(self, engine: Any, shared: Any, identity: Any, plan: Plan) -> None:
+        self.engine, self.store, self.identity, self.plan = engine, shared.store, identity, plan
+        self.conversion = Conversion(engine, [Keyspace(shared, number) for number in plan.new],
+                                     was_member=False)
+        self.reported_s = time.monotonic()
+
+    def steps(self) -> Iterator[None]:
+        """Yield after each portion has been committed. Raises StoreError, EngineError and OSError."""
+        plan = self.plan
+        if not plan.moved:
+            yield from self.conversion.steps()
+            return
+        log.info("making database %s whole: its keys are written again, and clients are served afterwards",
+                 shown(plan.moved))
+        mark_as_member(self.store)
+        self.record(json.dumps(asdict(plan)))
+        yield
+        while plan.passes < PASSES:
+            self.copy_portion()
+            yield
+        self.engine.sync()
+        self.identity.databases = list(plan.new)
+        self.identity.write()
+        yield
+        yield from self.conversion.steps()
+        for logical in plan.moved:
+            self.store.flush(plan.old[logical], self.engine.greatest_hlc + 1, 0)
+        self.record("")
+        self.engine.sync()                 # a member ignores a plan, so it must be gone before the founding
+        log.info("database %s is whole now, with %d keys", shown(plan.moved), plan.copied)
+
+    def copy_portion(self) -> None:
+        plan = self.plan
+        start = bytes.fromhex(plan.start)
+        ranges = [(max(start, slot_start(slot)), end) for slot in range(plan.passes, SLOTS, PASSES)
+                  if start < (end := slot_start(slot + 1))]
+        copy = walked(self.store, KeyCopy(self.store, plan.targets, ranges))
+        plan.copied += copy.copied
+        if copy.stopped_at is None:
+            plan.passes, plan.start = plan.passes + 1, ""
+        else:
+            plan.start = copy.stopped_at.hex()
+        self.record(json.dumps(asdict(plan)))
+        if time.monotonic() - self.reported_s >= conversion.REPORT_EVERY_S:
+            self.reported_s = time.monotonic()
+            log.info("written so far: %d keys, about %d %%", plan.copied, 100 * plan.passes // PASSES)
+
+    def record(self, text: str) -> None:
+        self.store.keep(PLAN_KEY, self.engine.greatest_hlc + 1, text.encode())
+        self.store.commit()

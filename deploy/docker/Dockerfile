@@ -1,12 +1,12 @@
 # An image of one node. From the root of the repository:
 #   docker build -f deploy/docker/Dockerfile -t resp-kv .
 #   docker run -p 6379:6379 -v resp-kv:/data resp-kv serve --dir /data --bind 0.0.0.0 --requirepass PASSWORD
-FROM python:3.12-slim AS build
+FROM python:3.14-slim AS build
 RUN apt-get update && apt-get install -y --no-install-recommends gcc libc6-dev
 COPY . /source
 RUN pip install --no-cache-dir --prefix /installed "/source[autoscale]"
 
-FROM python:3.12-slim
+FROM python:3.14-slim
 COPY --from=build /installed /usr/local
 RUN useradd --uid 1000 --home-dir /data resp-kv && install -d -o resp-kv -m 700 /data
 USER 1000

@@ -5,8 +5,11 @@
 #   redis-cli -a "$PASSWORD" set greeting hello && redis-cli -a "$PASSWORD" -p 6381 get greeting
 #
 # An application in this network fails over with the Sentinels node-1:26379, node-2:26379 and node-3:26379, and
-# the master name mymaster. They name the containers' addresses, so their port is not published. The same holds for
-# port 7379, to which cluster clients are sent.
+# the master name mymaster. They name the containers' addresses, so their port is not published.
+#
+# The nodes act as one Redis (cluster-standalone yes), which is what Sentinel clients expect. Write "no" before the
+# first start to spread database 0 over the nodes, and to let cluster clients in this network connect; they are
+# sent to port 7379. Volumes that were made with "no" keep that value.
 
 name: resp-kv
 
@@ -31,7 +34,7 @@ services:
     volumes: ["node-1:/data"]
     command: &command [
       serve, --dir, /data, --bind, 0.0.0.0, --requirepass, "${PASSWORD:?}",
-      --cluster-enabled, "yes", --cluster-secret, "${CLUSTER_SECRET:?}",
+      --cluster-enabled, "yes", --cluster-standalone, "yes", --cluster-secret, "${CLUSTER_SECRET:?}",
       --cluster-seeds, "node-1:16379 node-2:16379 node-3:16379", --sentinel-port, "26379",
       --sentinel-read-port, "8379", --cluster-client-port, "7379"]
   node-2:

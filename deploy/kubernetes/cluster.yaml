@@ -5,11 +5,15 @@
 #       --from-literal=cluster-secret=$(openssl rand -hex 32)
 #
 # Then the image `resp-kv` (deploy/docker/Dockerfile) must be on the machines: push it to a registry that they
-# reach, and write its full name here and in autoscaler.yaml, as in `image: registry.example.org/resp-kv:0.1.0`.
+# reach, and write its full name here and in autoscaler.yaml, as in `image: registry.example.org/resp-kv:0.3.0`.
 #
 # Applications connect to resp-kv:6379. Sentinel clients, which leave a frozen node sooner, take kv-0.kv:26379,
 # kv-1.kv:26379 and kv-2.kv:26379, and the master name mymaster. Cluster clients start at resp-kv:6379 too, and
 # are then sent to port 7379 of each pod.
+#
+# Choose the mode before the first start. With cluster-standalone "no", as here, database 0 is spread over the pods,
+# so it grows with them. An application that is made for one Redis or for Sentinel then takes a database from 1 to 15.
+# With "yes" it may take database 0 too, but each database must fit on one pod, and cluster clients cannot connect.
 #
 # One StatefulSet for each data centre or zone: copy it as kv-b with another node-dc and a nodeSelector, and give
 # all of them the same cluster-seeds.
@@ -122,7 +126,7 @@ spec:
           valueFrom: {secretKeyRef: {name: resp-kv, key: cluster-secret}}
         args: [
           serve, --dir, /data, --bind, 0.0.0.0, --requirepass, $(REDISCLI_AUTH),
-          --cluster-enabled, "yes", --cluster-secret, $(CLUSTER_SECRET),
+          --cluster-enabled, "yes", --cluster-standalone, "no", --cluster-secret, $(CLUSTER_SECRET),
           --cluster-seeds, "kv-0.kv:16379 kv-1.kv:16379 kv-2.kv:16379",
           --cluster-client-port, "7379",
           --cluster-announce-ip, $(POD_IP), --cluster-announce-hostname, $(POD_NAME).kv,

@@ -11,7 +11,7 @@ from resp_kv.config.config import read
 ROOT = Path(__file__).parents[2]
 FILES = sorted((ROOT / "conf" / "sample-three-nodes").glob("*.conf"))
 SAME = ("cluster-seeds", "cluster-secret", "cluster-partitions", "replication-factor",
-        "read-consistency", "write-consistency", "requirepass", "port")
+        "read-consistency", "write-consistency", "requirepass", "port", "cluster-standalone")
 
 
 OURS = ["--cluster-secret", "s" * 64, "--requirepass", "a password"]
@@ -32,6 +32,7 @@ def test_nobody_starts_with_the_secrets_of_the_samples(given, missing):
 def test_three_nodes(configs):
     assert [path.name for path in FILES] == ["node-1.conf", "node-2.conf", "node-3.conf"]
     assert all(config.get("cluster-enabled") and config.get("cluster-client-port") for config in configs)
+    assert configs[0].get("sentinel-port") and configs[0].get("cluster-standalone")
 
 
 @pytest.mark.parametrize("name", SAME)

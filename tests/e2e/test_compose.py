@@ -39,7 +39,7 @@ def test_the_nodes_of_compose_become_one_cluster(tmp_path):
         first, last = [redis.Redis(network.address(place), password=PASSWORD) for place in (0, 2)]
         eventually(lambda: is_whole(first) and is_whole(last))
         first.set("greeting", "hello")
-        assert last.get("greeting") == b"hello"
+        assert last.get("greeting") == b"hello" and last.mset({"a": 1}) and first.rename("a", "b")
         sentinel = (network.address(2), 26379)
         master = redis.Redis(*eventually(lambda: master_at(sentinel)), password=PASSWORD)
         assert master.get("greeting") == b"hello"
@@ -47,7 +47,7 @@ def test_the_nodes_of_compose_become_one_cluster(tmp_path):
 
 def is_whole(client):
     try:
-        info = client.execute_command("CLUSTER INFO")
+        info = client.info("cluster")
     except redis.ConnectionError:
         return False
-    return (info["cluster_state"], info["cluster_known_nodes"]) == ("ok", "3")
+    return (info["cluster_state"], info["cluster_known_nodes"]) == ("ok", 3)

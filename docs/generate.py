@@ -93,7 +93,7 @@ def configuration_page():
     for row in DIRECTIVES.values():
         groups[row.group].append(row)
     for title, rows in groups.items():
-        lines += ["", f"## {title}", "", "| directive | values | default | | meaning |",
+        lines += ["", f"## {title}", "", "| directive | values | default | notes | meaning |",
                   "| --- | --- | --- | --- | --- |"]
         lines += map(directive_line, rows)
     return "\n".join(lines) + "\n"

@@ -305,25 +305,25 @@ cluster("cluster-client-port", Integer(0, 65535), "0",
         "It speaks TLS if the node has a tls-port. 0: none, and the node guesses who is a cluster client.",
         ours=True)
 cluster("cluster-node-timeout", Integer(0, LONG_MAX), "4000",
-        "Milliseconds of silence after which a node is suspected; it counts as down when a second node "
-        "agrees. 0 is the default, other values are cut to 400 to 600000. The same on each node, which sends "
-        "a heartbeat four times as often; after CONFIG SET never less often than at its start. Above "
-        "write-request-timeout, a frozen node that wakes up runs nothing that was given up meanwhile.",
+        "Milliseconds of silence after which a node is suspected. It counts as down when a second node "
+        "agrees. Give all nodes the same value, from 400 to 600000; 0 stands for the default. A node sends "
+        "four heartbeats in this time, and CONFIG SET never makes them rarer than at its start. Keep it "
+        "above write-request-timeout, so that a frozen node that wakes up runs no command that was given up.",
         mutable=True)
 cluster("cluster-partitions", PowerOfTwo(1, 16384), "256",
         "Pieces that the slots are cut into, for placing and moving; fixed once the cluster is "
         "founded.", ours=True)
 cluster("cluster-whole-databases", Databases(), "1-15",
         "Databases of which all keys lie on the same nodes: there every command, transaction and script may "
-        "touch any keys, as on a single Redis. The others are spread over all nodes, key by key. Fixed with "
-        "the first write, and once the cluster is founded.", ours=True)
+        "touch any keys, as on a single Redis. The others are spread over all nodes, key by key. Fixed once "
+        "the cluster is founded.", ours=True)
 cluster("cluster-version", Integer(0, NEWEST), "0",
         "The cluster version with which a new cluster is founded; 0 is the newest. An older "
         "one lets nodes of the release before join. It has no effect on a cluster that exists.", ours=True)
 cluster("cluster-standalone", YesNo(), "no",
         "Act as one Redis server, for applications that are not made for a cluster: all databases are whole, "
         "and INFO, HELLO and CLUSTER answer as on a standalone Redis. Set it on each node, before the "
-        "cluster is founded, and before the first write of a single node that is to found it.", ours=True)
+        "cluster is founded. The data of a single node that founds it is converted.", ours=True)
 cluster("node-dc", Label(), "dc1", "Data centre of this node.", ours=True)
 cluster("node-rack", Label(), "rack1",
         "Rack of this node; copies of a key are spread over racks.", ours=True)
@@ -394,7 +394,8 @@ copies("replication-factor", Copies(), "3",
        "Copies of each key when the cluster is founded, in all or in each data centre; KV.REPLICATION "
        "changes them.", ours=True)
 copies("read-consistency", Level(), "QUORUM",
-       "Replicas that must answer a read, where neither request nor connection says otherwise.",
+       "Replicas that must answer a read, where neither request nor connection says otherwise. Only those "
+       "can choose SERIAL.",
        mutable=True, ours=True)
 copies("write-consistency", Level("ANY"), "QUORUM",
        "Replicas that must take a write before its OK; for ANY, a hint on any node will do.",

@@ -21,6 +21,7 @@ LONG_MAX = 2**63 - 1
 ENGINE_BYTES_MAX = 2**60         # more than any machine has; sums of such lengths still fit 64 bits
 LABEL_BYTES_MAX = 255            # gossip gives the length one byte
 SEEDS_MAX = 200
+PRACTICALLY_ANY_BYTES = 1 << 50  # the manual does not show an upper bound from here on
 COPIES_MAX = 16                  # of one key; more would make each write wait for a crowd
 _INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}")
 _MEMORY = re.compile(r"([0-9]{1,19})(|b|k|kb|m|mb|g|gb)", re.IGNORECASE)
@@ -210,6 +211,10 @@ class Weight(Kind):
 
 
 class Octal(Integer):
+    def __init__(self, least, most):
+        super().__init__(least, most)
+        self.form = f"{least:o} to {most:o}"
+
     def parse_word(self, word):
         if not re.fullmatch("[0-7]{1,9}", word):
             raise ValueError("argument couldn't be parsed as an octal number")
@@ -225,7 +230,7 @@ class Memory(Integer):
     def __init__(self, least=0, most=LONG_MAX):
         super().__init__(least, most)
         self.form = f"bytes, at least {least}" if least else "bytes"
-        if most < LONG_MAX:
+        if most < PRACTICALLY_ANY_BYTES:
             self.form = f"{least} to {most} bytes"
 
     def parse_word(self, word):

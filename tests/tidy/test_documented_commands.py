@@ -63,7 +63,8 @@ def test_resp_kv_in_a_sentence(line):
     if command.name == "serve":
         config.read([word for word in words if not word.endswith(".conf")])
     else:
-        known = {"--help", *[name for option in command.params for name in option.opts]}
+        known = {"--help", *[name for option in command.params
+                             for name in (*option.opts, *option.secondary_opts)]}
         assert {word for word in words if word.startswith("-")} <= known
 
 

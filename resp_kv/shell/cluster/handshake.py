@@ -26,7 +26,7 @@ An opener whose hello has `"channel": true` wants a channel (shell/busy/channels
 roles in both proofs then say so, and each side derives the keys of the channel like a proof.
 
 Left out: the frames that follow are neither signed nor encrypted. Whoever can change packets between two
-nodes can take over their connection; docs/security.md says what to do about it. An opener proves itself to
+nodes can take over their connection; docs/threat-model.md says what to do. An opener proves itself to
 whoever answers at the address, who may then try secrets at home: hence their length.
 """
 

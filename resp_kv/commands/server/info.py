@@ -61,6 +61,12 @@ def section_text(name, client):
     fields = info_sections.keyspace(client.node, only_shown=True) if is_share else SECTIONS[name](client.node)
     if name == "replication" and is_on_read_port(client):
         fields = [*info_fields(client), *[field for field in fields if field[0] != "role"]]
-    lines = "".join(f"{field}:{value if type(value) is int else printable(value, reserved)}\r\n"
-                    for field, value in fields)
+    lines = "".join(f"{field}:{value_text(value, reserved)}\r\n" for field, value in fields)
     return f"# {title}\r\n{lines}"
+
+
+def value_text(value, reserved):
+    """A dict is written as Redis writes a replica's line: name=value,name=value."""
+    if type(value) is dict:
+        return ",".join(f"{name}={value_text(each, RESERVED)}" for name, each in value.items())
+    return value if type(value) is int else printable(value, reserved)

@@ -300,8 +300,7 @@ def transfers(view):
     for number, report in enumerate(reports):
         fields = report._asdict()
         ip, _, port = address_of(members[fields.pop("target")]).rpartition(":")
-        pairs = {"ip": ip, "port": port, **fields}.items()
-        lines.append((f"transfer{number}", ",".join(f"{name}={value}" for name, value in pairs)))
+        lines.append((f"transfer{number}", {"ip": ip, "port": port, **fields}))
     return lines
 
 

@@ -244,6 +244,22 @@ cdef class Engine:
         cdef double pressure = self.write_pressure()
         return 1000 * pressure * pressure
 
+    def resize(self, options):
+        """Go on with other Options, which differ in what concerns memory: the two budgets, the sizes of the
+        levels and reading ahead. Like a commit, it ends what lookups have lent. The block cache shrinks at
+        once; a memtable that is too large now stalls writes until it is flushed."""
+        self.check_open()
+        if not isinstance(options, Options):
+            raise TypeError("options is an engine.Options")
+        is_cache_resized = options.block_cache_bytes != self.options.block_cache_bytes
+        self.options = self.workplace.options = options
+        self.memtable_bytes = options.memtable_bytes
+        if is_cache_resized:
+            self.cache.budget_bytes = options.block_cache_bytes
+            self.records = RecordCache(self.cache)
+            self.records.settle(0)
+            self.cache.fit_slots()
+
     # Sealing and steps.
 
     def seal(self):

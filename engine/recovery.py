@@ -33,6 +33,7 @@ from engine.files.version import Version
 from engine.log.reader import LogReader
 from engine.log.writer import NO_SPACE
 from engine.replay import Replay, replay_frame
+from engine.steps.spill import Spill
 from engine.tables.table import Table
 
 
@@ -58,8 +59,14 @@ def recover(workplace):
         ranges = ranges.added(RangeDeleteRecord.from_edit(edit))
     state.ranges = dict.fromkeys(item.as_edit() for item in ranges)
     replay = Replay(workplace.make_memtable(), ranges, state)
-    replay_log(disk, directory, needed_segments(directory, names, state, current), replay)
-    replay.version = version.with_range_deletes(ranges)
+    spill = replay.spill = Spill(workplace)
+    try:
+        replay_log(disk, directory, needed_segments(directory, names, state, current), replay)
+    except BaseException:
+        spill.discard()
+        raise
+    state.tables.update({table.number: (0, table.file_bytes) for table in spill.tables})
+    replay.version = version.replaced((), [(0, table) for table in spill.tables]).with_range_deletes(ranges)
     replay.greatest_hlc = max([
         replay.greatest_hlc, state.hlc, *(item.hlc for item in replay.range_deletes if not item.is_drop),
         *(max(t.greatest_hlc, t.properties.greatest_annotation) for t in version.tables()),
@@ -155,7 +162,7 @@ def sweep(disk, directory, names, state, current):
 def replay_log(disk, directory, numbers, replay):
     """Replays the segments `numbers`, ascending, into `replay`. Raises DamagedFile.
 
-    One memtable takes them all: they back at most an active and a sealed one."""
+    One memtable takes them all: they back at most an active and a sealed one. But see spill.py."""
     for first in range(len(numbers)):
         if not replay_segment(disk, directory, numbers[first:], replay):
             return

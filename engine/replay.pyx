@@ -28,6 +28,7 @@ class Replay:
     last                      path of the last segment that counts, and how many of its bytes do
     log_start                 where the first of them starts
     reports                   sentences about what was cut off, for the operator
+    spill                     makes room in the memtable (steps/spill.py), or None
     version, log              filled in by recover()
     """
 
@@ -45,7 +46,7 @@ class Replay:
         self.idle = []
         self.reports = []
         self.greatest_hlc = 0
-        self.version = self.log = None
+        self.spill = self.version = self.log = None
 
 
 def replay_frame(frame, path, replay):
@@ -65,6 +66,8 @@ def replay_frame(frame, path, replay):
             path, frame.offset,
             f"the frame begins with sequence {sequence} instead of {replay.sequence + 1}",
         )
+    if at < end and replay.spill is not None:
+        memtable = replay.memtable = replay.spill.make_room(memtable)
     while at < end:
         at = read_record(at, end, &e, &offset, &byte)
         if at == NULL:

@@ -206,15 +206,15 @@ cdef class BlockCache:
         return 0
 
     cdef int _grow(self) except -1:
-        cdef CacheSlot* old = self._slots
-        cdef uint64_t size = self._mask + 1, i
-        self._slots = make_slots(size * 2)
-        self._mask = size * 2 - 1
-        for i in range(size):
-            if old[i].number:
-                self._find(old[i].number, old[i].offset)[0] = old[i]
-        free(old)
-        return 0
+        return rehash(self, 2 * (self._mask + 1))
+
+    def fit_slots(self):
+        """Free the slots that were needed under a larger budget."""
+        cdef uint64_t count = self._mask + 1
+        while count > SLOTS_MIN and self.blocks * 8 < count:
+            count //= 2
+        if count <= self._mask:
+            rehash(self, count)
 
     cdef int release(self) except -1:
         """No Entry borrows any more: the memory of evicted blocks goes back, and who waited for
@@ -266,3 +266,15 @@ cdef class BlockCache:
             "misses": self.misses,
             "evictions": self.evictions,
         }
+
+
+cdef int rehash(BlockCache cache, uint64_t count) except -1:
+    cdef CacheSlot* old = cache._slots
+    cdef uint64_t size = cache._mask + 1, i
+    cache._slots = make_slots(count)
+    cache._mask = count - 1
+    for i in range(size):
+        if old[i].number:
+            cache._find(old[i].number, old[i].offset)[0] = old[i]
+    free(old)
+    return 0

@@ -37,7 +37,7 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-fast test-e2e test-lowest test-upgrade sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-scale differential cluster-clients check clean distclean $(LEFT_OVER)
+	bench-memory bench-scale differential cluster-clients check clean distclean $(LEFT_OVER)
 
 help:  ## print the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
@@ -133,6 +133,9 @@ bench-failure: $(READY)  ## what clients see while a node dies, freezes, is cut 
 
 bench-scale: $(READY)  ## DBSIZE, restarts, idling, backup and restore on 10 GB; ARGS="--gigabytes 1" for less
 	$(BIN)/python -m benchmarks.scale $(ARGS)
+
+bench-memory: $(READY)  ## peak resident memory under maxmemory, with ten times as much data
+	$(BIN)/python -m benchmarks.memory $(ARGS)
 
 demo-autoscale: $(READY)  ## a cluster that follows its load for 3 minutes, and docs/autoscale.svg of it
 	$(BIN)/python -m benchmarks.elastic.autoscale $(ARGS)

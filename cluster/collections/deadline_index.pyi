@@ -1,5 +1,8 @@
 HASHES_MAX: int
 ENTRIES_MAX: int
+BYTES_MAX: int
+
+def limit_memory(bytes_max: int) -> None: ...
 
 class FieldSchedule:
     has_overflowed: bool

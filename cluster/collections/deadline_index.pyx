@@ -15,7 +15,15 @@ cdef uint64_t NEVER = ~<uint64_t>0
 HASHES_MAX = 100_000               # in the schedule
 ENTRIES_MAX = 100_000              # of one index
 ALL_ENTRIES_MAX = 400_000          # of all indexes
+BYTES_MAX = 64 << 20               # about what these take
 cdef Py_ssize_t INDEX_OVERHEAD_ENTRIES = 40
+cdef double scale = 1              # of the three bounds
+
+
+def limit_memory(bytes_max):
+    """Scale the bounds of this process's schedules and indexes to so many bytes."""
+    global scale
+    scale = bytes_max / BYTES_MAX
 
 
 cdef class DeadlineIndex:
@@ -33,7 +41,7 @@ cdef class DeadlineIndex:
         if deadline_ms >= self.horizon_ms:
             return 0
         self.entries.put(deadline_ms, name, None)
-        if self.entries.size > ENTRIES_MAX:
+        if self.entries.size > scale * ENTRIES_MAX:
             last = item_at(self.entries.at(self.entries.size - 1))
             self.horizon_ms, name = min(self.horizon_ms, last.number), <bytes>last.text
             self.entries.remove(last.number, name)
@@ -85,7 +93,7 @@ cdef class FieldSchedule:
             self.order.remove(noted_ms, text)
         self.times[text] = due_ms
         self.order.put(due_ms, text, None)
-        if self.order.size > HASHES_MAX:
+        if self.order.size > scale * HASHES_MAX:
             last = item_at(self.order.at(self.order.size - 1))
             text, self.has_overflowed = <bytes>last.text, True
             self.order.remove(self.times.pop(text), text)
@@ -117,7 +125,7 @@ cdef class FieldSchedule:
         cdef Py_ssize_t entries = 0
         for index in self.indexes.values():
             entries += index.entries.size + INDEX_OVERHEAD_ENTRIES
-        while entries > ALL_ENTRIES_MAX:
+        while entries > scale * ALL_ENTRIES_MAX:
             index = self.indexes.pop(next(iter(self.indexes)))
             entries -= index.entries.size + INDEX_OVERHEAD_ENTRIES
 

@@ -23,6 +23,7 @@ x-node: &node
   restart: unless-stopped
   stop_grace_period: 60s
   ulimits: {nofile: 16384}
+  mem_limit: 1g                      # each node sizes itself by this
 
 services:
   node-1:

@@ -158,7 +158,7 @@ spec:
               command: [sh, -c, "exec resp-kv pod stop /data > /proc/1/fd/1 2>&1"]     # into the pod's log
         resources:
           requests: {cpu: "1", memory: 2Gi}
-          limits: {memory: 2Gi}
+          limits: {memory: 2Gi}      # the node sizes itself by this
         volumeMounts:
         - {name: data, mountPath: /data}
   volumeClaimTemplates:

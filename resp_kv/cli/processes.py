@@ -29,6 +29,7 @@ from resp_kv.cli.signals import Signals, how_it_ended
 from resp_kv.config.addresses import bus_port
 from resp_kv.shell import pidfile
 from resp_kv.shell.logs import open_again
+from resp_kv.shell.sizing.limits import PROCESSES_VARIABLE
 from resp_kv.shell.tls import FILES
 
 log = logging.getLogger("resp_kv.processes")
@@ -51,6 +52,8 @@ def wanted(config):
                       f"start with --processes {there}, or auto")
     if max(count, there) > 1 and not config.get("port"):
         raise Failure("processes need a port that they can share (directive port)")
+    if reason := config.why_too_small(max(count, there)):
+        raise Failure(f"maxmemory {reason}")
     return max(count, there)
 
 
@@ -142,6 +145,7 @@ class Process:
     def __init__(self, config, folder, number, count):
         self.number, self.folder = number, place(folder, number)
         self.settings = "\n".join(config.lines(changes(config, folder, number, count))) + "\n"
+        self.environment = os.environ | {PROCESSES_VARIABLE: str(count)}
         self.child = self.pidfd = None
         self.due_s = self.began_s = 0.0
         self.wait_s = 0.0
@@ -149,7 +153,8 @@ class Process:
 
     def start(self):
         self.child = subprocess.Popen([*PROGRAM, "-", "--dir", str(self.folder)], stdin=subprocess.PIPE,
-                                      start_new_session=True, preexec_fn=end_with_parent)
+                                      env=self.environment, start_new_session=True,
+                                      preexec_fn=end_with_parent)
         with self.child.stdin as settings:
             settings.write(self.settings.encode("utf-8", "surrogateescape"))
         self.pidfd, self.began_s = pidfd_open(self.child.pid), time.monotonic()

@@ -4,21 +4,27 @@
 Whatever is wrong is told at once, a line each; what is only without effect stands in `notes`.
 CONFIG SET is all or nothing: every value is read, then applied by whoever subscribed; when one of
 them refuses (ValueError), all values go back to what they were and are applied again.
+
+A memory directive that is `auto` reads as the number that follows from the node's limit (budgets.py). Only
+files keep the word, so a rewritten file has no number that the operator did not choose.
 """
 
 import fnmatch
+import logging
 import os
 from functools import cache
 
 from cluster.placement.databases import COUNT as DATABASE_COUNT
-from resp_kv.config import foreign, loader, rewrite
+from resp_kv.config import budgets, foreign, loader, rewrite
 from resp_kv.config.contradictions import contradictions
 from resp_kv.config.directives import DIRECTIVES
-from resp_kv.config.kinds import WithoutEffect
+from resp_kv.config.kinds import Overruled, WithoutEffect
 from resp_kv.config.loader import ConfigurationError, Setting
 from resp_kv.config.secrets import shown, without_secret
 from resp_kv.config.text import read_text
 from resp_kv.errors import CommandError
+
+log = logging.getLogger("resp_kv.config")
 
 
 class Config:
@@ -26,7 +32,7 @@ class Config:
 
     `notes` are sentences for the log: what stands in the settings and changes nothing. `users` are the
     settings `user`, whose words mean something to resp_kv/users alone. `sources` is {directive: the
-    `Setting.path` of each of its uses}.
+    `Setting.path` of each of its uses}. `sizing` is the node's `budgets.Sizing`.
     """
 
     def __init__(self, settings=(), path=None):
@@ -52,16 +58,31 @@ class Config:
         if self._values["cluster-standalone"] and self._values[whole] == self._defaults[whole]:
             self._values[whole] = tuple(range(DATABASE_COUNT))
         problems += [" ".join(found) for found in contradictions(self._values)]
+        if reason := self.why_too_small(1):
+            problems.append(f"maxmemory {reason}")
         if problems:
             raise ConfigurationError("\n".join(problems))
+        self._system = budgets.SystemLimit()
+        self.sizing = budgets.size(self._values, self._system)
 
     def get(self, name):
         """The typed value: int for numbers and memory, bool, str, tuple, or as its kind says."""
-        return self._values[name]
+        value = self._values[name]
+        return self.sizing.automatic.get(name) if value is None else value
+
+    def why_too_small(self, processes) -> str:
+        """Return why so many processes cannot run in `maxmemory`, or ""."""
+        return budgets.why_too_small(self._values, processes)
+
+    def use_system_limit(self, system) -> None:
+        """Size the node by a `budgets.SystemLimit` from now on."""
+        if system != self._system:
+            self._system = system
+            self._apply(self._resize())
 
     def text(self, name) -> str:
         """As CONFIG GET shows it."""
-        return DIRECTIVES[name].kind.show(self._values[name])
+        return DIRECTIVES[name].kind.show(self.get(name))
 
     def path_of(self, name) -> str:
         """The file that a directive names, or "" for none. A relative path begins in `dir`, as in Redis."""
@@ -93,14 +114,16 @@ class Config:
             new[name] = _parsed(name, _decoded(given), _decoded(text), self._values[name])
         for name, wrong in contradictions(self._values | new):
             raise _failed(name, f"{name} {wrong}")
+        if reason := budgets.why_too_small(self._values | new, self._system.processes):
+            raise _failed("maxmemory", f"maxmemory {reason}")
         before = {name: self._values[name] for name in new}
         self._values.update(new)
+        changed = [name for name in new if new[name] != before[name] or DIRECTIVES[name].kind.is_reference]
         try:
-            self._apply(name for name in new
-                        if new[name] != before[name] or DIRECTIVES[name].kind.is_reference)
+            self._apply(dict.fromkeys(changed + self._resize()))
         except CommandError:
             self._values.update(before)
-            self._apply(before)
+            self._apply(dict.fromkeys([*before, *self._resize()]))
             raise
         self._unused.update(unused)
 
@@ -176,11 +199,16 @@ class Config:
             raise _failed(given, "duplicate parameter")
         return name
 
+    def _resize(self):
+        """Work out `sizing` again, and return the automatic directives whose number has changed."""
+        before, self.sizing = self.sizing.automatic, budgets.size(self._values, self._system)
+        return [name for name, value in self.sizing.automatic.items() if before.get(name) != value]
+
     def _apply(self, names):
         for name in names:
             for callback in self._subscribers.get(name, ()):
                 try:
-                    callback(self._values[name])
+                    callback(self.get(name))
                 except ValueError as error:
                     raise _failed(name, error) from None
 
@@ -199,6 +227,9 @@ def _defaults():
 def _parsed(name, given, text, current):
     try:
         return DIRECTIVES[name].kind.parse_text(text, current)
+    except Overruled as note:
+        log.warning("CONFIG SET %s %s has no effect: %s", name, text, note)
+        return current
     except ValueError as error:
         raise _failed(given, error) from None
 

@@ -18,6 +18,7 @@ from resp_kv.config.kinds import (
     Databases,
     Enum,
     EventClasses,
+    EvictionPolicy,
     FileName,
     Folder,
     Integer,
@@ -28,6 +29,7 @@ from resp_kv.config.kinds import (
     Memory,
     Octal,
     Only,
+    OrAuto,
     OutputLimits,
     Password,
     Percentiles,
@@ -169,15 +171,16 @@ limits("collection-packed-bytes", Memory(0, MIB), "1kb",
        "always takes 16 KB.", mutable=True, ours=True)
 limits("proto-max-bulk-len", Memory(MIB, BULK_BYTES_MAX), "512mb",
        "Length of one argument of a command.", mutable=True)
-limits("max-reply-bytes", Memory(MIB, BULK_BYTES_MAX), "256mb",
+_QUARTER = " auto: a quarter of the memory limit, from 33mb to {}."
+limits("max-reply-bytes", OrAuto(Memory(MIB, BULK_BYTES_MAX)), "auto",
        "Size of one reply with several elements, or of all replies of a transaction; a larger read is "
-       "refused.", mutable=True, ours=True)
-limits("max-expanded-bytes", Memory(MIB, BULK_BYTES_MAX), "256mb",
+       "refused." + _QUARTER.format("256mb"), mutable=True, ours=True)
+limits("max-expanded-bytes", OrAuto(Memory(MIB, BULK_BYTES_MAX)), "auto",
        "What the compressed parts of one RESTORE may expand to; a larger value is refused and stores "
-       "nothing.", mutable=True, ours=True)
-limits("client-query-buffer-limit", Memory(MIB), "1gb",
+       "nothing." + _QUARTER.format("256mb"), mutable=True, ours=True)
+limits("client-query-buffer-limit", OrAuto(Memory(MIB)), "auto",
        "Bytes that one client may pile up: of an unfinished command, or of commands that wait until it "
-       "reads its replies.", mutable=True)
+       "reads its replies." + _QUARTER.format("1gb"), mutable=True)
 limits("client-output-buffer-limit", OutputLimits(),
        "normal 0 0 0 slave 256mb 64mb 60 pubsub 32mb 8mb 60",
        "Unread replies after which a client is closed: at the hard limit at once, over the soft "
@@ -198,21 +201,22 @@ durability("save", SavePoints(), "",
            "every write.", accepted=True)
 
 memory = _group("Memory")
-memory("memtable-bytes", Memory(MIB, ENGINE_BYTES_MAX), "512mb",
-       "Memory for new writes before they become tables.", ours=True)
-memory("collection-cache-bytes", Memory(0), "256mb",
-       "Memory for the parts of large hashes, sets, sorted sets, lists and streams that are in use.",
-       mutable=True, ours=True)
-memory("block-cache-bytes", Memory(MIB, ENGINE_BYTES_MAX), "256mb",
-       "Memory for blocks of tables that were read, and for records that were read lately.", ours=True)
-memory("maxmemory", Only(Memory(), 0,
-       "data is on disk, memory is bounded by memtable-bytes, block-cache-bytes and collection-cache-bytes"),
-       "0", "Always 0: see memtable-bytes, block-cache-bytes and collection-cache-bytes.", mutable=True)
-memory("maxmemory-policy", Only(
-       Enum("volatile-lru", "volatile-lfu", "volatile-random", "volatile-ttl", "allkeys-lru",
-            "allkeys-lfu", "allkeys-random", "noeviction"), "noeviction",
-       "resp-kv is no cache that evicts: data that does not fit into memory stays on disk"),
-       "noeviction", "Always noeviction: nothing is thrown away.", mutable=True)
+memory("maxmemory", Memory(), "0",
+       "Resident memory of the whole server, from which all that is `auto` here and under Limits follows. "
+       "Data that does not fit stays on disk. 0: the limit of the container or the process, if there is one.",
+       mutable=True)
+memory("maxmemory-policy", EvictionPolicy(), "noeviction",
+       "Nothing is evicted: another policy is accepted with a warning, and this stays noeviction.",
+       mutable=True)
+_AUTO = " auto: a share of the memory limit, or {} without one."
+memory("memtable-bytes", OrAuto(Memory(MIB, ENGINE_BYTES_MAX)), "auto",
+       "Memory for new writes before they become tables." + _AUTO.format("512mb"), mutable=True, ours=True)
+memory("collection-cache-bytes", OrAuto(Memory(0)), "auto",
+       "Memory for the parts of large hashes, sets, sorted sets, lists and streams that are in use."
+       + _AUTO.format("256mb"), mutable=True, ours=True)
+memory("block-cache-bytes", OrAuto(Memory(MIB, ENGINE_BYTES_MAX)), "auto",
+       "Memory for blocks of tables that were read, and for records that were read lately."
+       + _AUTO.format("256mb"), mutable=True, ours=True)
 for _what in ("lazy-eviction", "lazy-expire", "lazy-server-del", "lazy-user-del",
               "lazy-user-flush"):
     memory(f"lazyfree-{_what}", YesNo(), "no",
@@ -267,8 +271,9 @@ diagnostics("notify-keyspace-events", EventClasses(), "",
             "Events of keys that are published: K to __keyspace@DB__:KEY, E to __keyevent@DB__:EVENT, and of "
             "which classes, A for all but n and m; see docs/messages.md. It makes all commands slower.",
             mutable=True)
-diagnostics("tracking-table-max-keys", Integer(0, LONG_MAX), "1000000",
-            "Keys that `CLIENT TRACKING` remembers; older ones are reported as changed. 0: no bound.",
+diagnostics("tracking-table-max-keys", OrAuto(Integer(0, LONG_MAX)), "auto",
+            "Keys that `CLIENT TRACKING` remembers; older ones are reported as changed. 0: no bound. auto: "
+            "one for each 4000 bytes of the memory limit, and at most a million.",
             mutable=True)
 diagnostics("slowlog-log-slower-than", Integer(-1, LONG_MAX), "10000",
             "Microseconds from which a command is noted in SLOWLOG; -1 notes none.", mutable=True)

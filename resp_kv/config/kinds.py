@@ -34,6 +34,10 @@ class WithoutEffect(ValueError):
     starts all the same and says so, CONFIG SET refuses."""
 
 
+class Overruled(WithoutEffect):
+    """The same, but CONFIG SET takes it too, with a warning in the log."""
+
+
 class Kind:
     """One word, kept as it is. `form` is for the documentation."""
 
@@ -240,6 +244,20 @@ class Memory(Integer):
         return self.bounded(int(match[1]) * _UNITS[match[2].lower()])
 
 
+class OrAuto(Kind):
+    """A value of another kind, or None for `auto`."""
+
+    def __init__(self, kind):
+        self.kind = kind
+        self.form = f"auto, or {kind.form}"
+
+    def parse_word(self, word):
+        return None if word.lower() == "auto" else self.kind.parse_word(word)
+
+    def show(self, value):
+        return "auto" if value is None else self.kind.show(value)
+
+
 class YesNo(Kind):
     form = "yes or no"
 
@@ -275,6 +293,20 @@ class LogFormat(Enum):
         if word.lower() == "logfmt":
             raise WithoutEffect("the log is written as text, or with `log-format json` as JSON")
         return "text" if word.lower() == "legacy" else super().parse_word(word)
+
+
+class EvictionPolicy(Enum):
+    """Always noeviction, which is also what job queues demand to see."""
+
+    def __init__(self):
+        super().__init__("noeviction", "allkeys-lru", "allkeys-lfu", "allkeys-lrm", "allkeys-random",
+                         "volatile-lru", "volatile-lfu", "volatile-lrm", "volatile-random", "volatile-ttl")
+
+    def parse_word(self, word):
+        if super().parse_word(word) != "noeviction":
+            raise Overruled("keys that do not fit into memory go to disk and are not evicted, so give "
+                            "the keys of a cache a time to live")
+        return "noeviction"
 
 
 class Level(Kind):

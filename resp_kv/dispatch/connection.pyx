@@ -68,13 +68,19 @@ cdef tuple EXPECTED_ERRORS = (CommandError, NeedsDisk, Stalled, StoreError)
 
 cdef enum:
     COLD_MAX = 1024                   # cold reads of one connection under way
-    COLD_BYTES_MAX = 16 << 20         # of their answers that have not left
     RETRIES_MAX = 8                   # then a command reads synchronously: a cache too small
     LONG_PAUSE_MS = 100               # of a command that may never end: WAIT (routing/durability/)
     UNREAD_KEPT = 64 * 1024
     # Of a client that has not said its password: bytes of an unfinished command, and of unread replies.
     STRANGER_QUERY_BYTES_MAX = 32 * 1024
     STRANGER_UNSENT_BYTES_MAX = 4 * 1024
+cdef Py_ssize_t cold_bytes_max = 16 << 20
+
+
+def limit_cold_replies(Py_ssize_t bytes_max):
+    """Set the bytes of answers to cold reads that each connection of this process may hold back."""
+    global cold_bytes_max
+    cold_bytes_max = bytes_max
 
 
 cdef class ColdRead(Reply):
@@ -492,7 +498,7 @@ cdef class Connection(Session):
         cdef list reads = self.replies.of_kind(ColdRead)
         cdef Py_ssize_t held = sum([read.answer.size for read in reads])
         for read in reads:
-            if read.done_with or (held > COLD_BYTES_MAX and read is not self.replies.first):
+            if read.done_with or (held > cold_bytes_max and read is not self.replies.first):
                 continue
             words.restart()
             for arg in read.args:

@@ -14,7 +14,8 @@ log = logging.getLogger("resp_kv.scripts")
 
 MEMORY_BYTES_MAX = 128 << 20             # several copies of the largest value
 ALL_MEMORY_BYTES_MAX = 384 << 20         # where a single call of Lua's own asks for more it is refused
-NO_MEMORY = f"ERR not enough memory: scripts have {MEMORY_BYTES_MAX >> 20} MB"
+MEMORY_BYTES_MIN, LIMIT_DIVISOR = 24 << 20, 8      # of a node that has a memory limit
+NO_MEMORY = f"ERR not enough memory: scripts have {MEMORY_BYTES_MAX >> 20} MB, or less under a low maxmemory"
 LEVELS = (logging.DEBUG, logging.INFO, logging.INFO, logging.WARNING)
 
 
@@ -34,6 +35,14 @@ class Lua:
         bounded, = self.ran("patterns.lua", host)
         self.compiled, self.open_library, *sandbox = self.ran("sandbox.lua", host, libraries, bounded)
         self.state.use_sandbox(*sandbox)
+
+    def fit(self, limit_bytes):
+        """Keep to a share of the node's memory limit; 0 is none."""
+        share = max(MEMORY_BYTES_MIN, limit_bytes // LIMIT_DIVISOR)
+        if limit_bytes and share < MEMORY_BYTES_MAX:
+            self.state.limit_memory(share, 2 * share)
+        else:
+            self.state.limit_memory(MEMORY_BYTES_MAX, ALL_MEMORY_BYTES_MAX)
 
     def ran(self, name, *arguments):
         """What one of the files returns."""

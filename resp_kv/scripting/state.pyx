@@ -161,6 +161,10 @@ cdef class State:
     def bytes_used(self):
         return self.memory.used
 
+    def limit_memory(self, size_t bytes_max, size_t all_bytes_max):
+        self.bytes_max = self.given_max = bytes_max
+        self.memory.bytes_max = all_bytes_max
+
     def load(self, bytes source, bytes name):
         """The Value of a chunk. Raises LuaFailed."""
         if load_source(self.lua, source, len(source), name):

@@ -1,24 +1,26 @@
-"""The memory of this process: how much it may have, and what its start and its threads leave behind."""
+"""The allocator of this process: what its start and its threads take and leave behind."""
 
 import ctypes
 import gc
-import os
 
-CONTAINER_FILES = ("/sys/fs/cgroup/memory.max", "/sys/fs/cgroup/memory/memory.limit_in_bytes")
-M_TRIM_THRESHOLD, M_MMAP_THRESHOLD = -1, -3        # parameters of glibc's mallopt
+M_TRIM_THRESHOLD, M_MMAP_THRESHOLD, M_ARENA_MAX = -1, -3, -8       # parameters of glibc's mallopt
 HEAP_BLOCK_BYTES_MAX = 4 << 20
+THREAD_STACK_BYTES = 1 << 20
+THREAD_ATTRIBUTES_BYTES = 256          # more than a pthread_attr_t takes anywhere
 
 
-def memory_limit():
-    """Bytes: those of the machine, or what its container allows."""
-    limit_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
-    for path in CONTAINER_FILES:
-        try:
-            with open(path, encoding="ascii") as file:
-                limit_bytes = min(limit_bytes, int(file.read()))
-        except (OSError, ValueError):             # none there, or "max"
-            continue
-    return limit_bytes
+def make_threads_frugal():
+    """For a node with a memory limit, before its first thread. glibc would give each thread a stack of 8 MB
+    and a heap that reserves 64 MB of address space, and what is freed in one heap is of no use to another."""
+    libc = ctypes.CDLL(None)
+    if mallopt := getattr(libc, "mallopt", None):
+        mallopt(M_ARENA_MAX, 1)
+    if set_default := getattr(libc, "pthread_setattr_default_np", None):
+        attributes = ctypes.create_string_buffer(THREAD_ATTRIBUTES_BYTES)
+        libc.pthread_attr_init(attributes)
+        libc.pthread_attr_setstacksize(attributes, ctypes.c_size_t(THREAD_STACK_BYTES))
+        set_default(attributes)
+        libc.pthread_attr_destroy(attributes)
 
 
 def settle_memory():

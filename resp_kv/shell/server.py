@@ -38,10 +38,12 @@ from resp_kv.shell.host import ServerHost, written
 from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.library_file import LibraryFile
 from resp_kv.shell.member_folder import refuse_member
-from resp_kv.shell.memory import memory_limit, settle_memory
+from resp_kv.shell.memory import make_threads_frugal, settle_memory
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.preflight import CannotStart, bind_to_path, bound, cannot_listen
 from resp_kv.shell.signals import Signals
+from resp_kv.shell.sizing.governor import Governor
+from resp_kv.shell.sizing.limits import SystemLimits
 from resp_kv.shell.sockets.driver import Driver
 from resp_kv.shell.sockets.listeners import set_client_options
 from resp_kv.shell.sockets.rounds import Rounds
@@ -73,6 +75,7 @@ GARBAGE_COLLECTION = (100_000, 20, 100)
 # For so long the loop waits for the GIL while a flush or a compaction runs Python; by itself for 5 ms.
 SWITCH_INTERVAL_S = 0.0003
 CLIENTS_AT = {"cluster-client-port": "cluster clients", "sentinel-read-port": "read-only clients"}
+FRUGAL_LIMIT_BYTES = 1 << 30   # with more, threads are better off with heaps of their own
 
 
 def run(config, piped=None):
@@ -89,6 +92,10 @@ class Server:
 
     def __init__(self, config, piped):
         self.config, self.piped = config, piped
+        self.system_limits = SystemLimits()
+        config.use_system_limit(self.system_limits.read())
+        if self.system_limits.address_bytes or 0 < config.sizing.limit_bytes <= FRUGAL_LIMIT_BYTES:
+            make_threads_frugal()
         self.directory = config.get("dir")
         self.output_limits = {}
         self.status = 0
@@ -131,6 +138,7 @@ class Server:
         self.start(purger.purge_forever(self.driver, self.background.readers))
         self.start(purger.search_forever(self.driver))
         self.start(self.shed_forever(self.node.keyspaces[0].shared.residents))
+        self.start(self.governor.run_forever())
         self.start(self.reclaimer.run_forever())
         self.start(self.summaries.save_forever(self.background, self.sync_log))
         self.start(self.space.watch_forever())
@@ -202,6 +210,7 @@ class Server:
         self.summaries = Summaries(store, parts, self.census.now_ms)
         self.summaries.load()
         self.follow_config(shared)
+        self.governor = Governor(self, self.system_limits)
         log.info("data of %s opened in %.3f s", self.directory, time.monotonic() - began)
 
     def wall_ns(self):
@@ -232,13 +241,9 @@ class Server:
         def set_packed_bytes(bytes_max):
             shared.packed_bytes_max = bytes_max
 
-        def set_residents(bytes_max):
-            shared.residents.cache.bytes_max = bytes_max
-            shared.residents.cache.whole_bytes_max = max(bytes_max, memory_limit() * 3 // 4)
-
         for name, apply in (("appendfsync", set_sync), ("collection-packed-items", set_packed_items),
                             ("collection-packed-bytes", set_packed_bytes),
-                            ("collection-cache-bytes", set_residents), ("max-pair-bytes", set_pair_limit),
+                            ("max-pair-bytes", set_pair_limit),
                             ("siblings-max", set_siblings),
                             ("vector-clock-max-entries", set_clock_entries),
                             ("tcp-keepalive", self.driver.listeners.use_keepalive),

@@ -22,10 +22,11 @@ from resp_kv.cli.local.layout import BUS_OFFSET
 from resp_kv.cli.local.node import ADDRESS, PROGRAM, NodeProcess
 from resp_kv.cli.output import progress
 from resp_kv.cli.transfer.servers import fields
+from resp_kv.shell.sizing.limits import SystemLimits
 
 PORTS = range(8200, 9000)              # their bus ports lie below those of outgoing connections
-SETTINGS = ("memtable-bytes 64mb", "block-cache-bytes 32mb", "read-request-timeout 60000",
-            "write-request-timeout 60000")
+SETTINGS = ("read-request-timeout 60000", "write-request-timeout 60000")
+SMALL_BUDGETS = ("memtable-bytes 64mb", "block-cache-bytes 32mb")      # where no limit sizes them
 LOOK_S = 0.1
 STUCK_S = 600.0
 
@@ -39,7 +40,8 @@ def running(target, point, folder, port):
         home = Path(afterwards.enter_context(temporary(folder)))
         layout = fetch_cluster(target, point, home, port or free_ports(len(point.tables["nodes"])))
         password = secrets.token_hex(16)
-        layout = replace(layout, settings=(*layout.settings, *SETTINGS, f"requirepass {password}"),
+        budgets = () if SystemLimits().read().source else SMALL_BUDGETS
+        layout = replace(layout, settings=(*layout.settings, *SETTINGS, *budgets, f"requirepass {password}"),
                          standalone=False)         # its keys are read as those of any cluster
         kind = NodeProcess if point.tables["cluster"] else LoneNode
         nodes = [kind(number, layout, home / f"node-{number}") for number in range(1, len(layout.places) + 1)]

@@ -7,6 +7,7 @@ for more nodes, which then join: those that are there keep their ports and data 
     cluster.json   {"format": 1, "nodes": [{"port": 7001, "dc": "dc1", "weight": "1"}, ...],
                     "set": ["appendfsync always", ...], "standalone": false, "sentinel": true}
     secret         cluster-secret of its nodes, drawn once, readable by nobody else
+    node-count     among how many nodes a limit on memory is divided
 """
 
 import itertools

@@ -23,6 +23,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import secret
 from resp_kv.cli.pidfd import pidfd_open, send_signal
 from resp_kv.cli.signals import how_it_ended
+from resp_kv.shell.sizing.limits import NODE_COUNT_VARIABLE
 
 # -P: what lies in the folder one stands in, such as a source checkout, is not what is installed.
 PROGRAM = (sys.executable, "-P", "-m", "resp_kv", "serve")
@@ -88,9 +89,10 @@ class NodeProcess:
         """Failure when the process cannot be made; a node that stops at once shows later."""
         try:
             self.folder.mkdir(parents=True, exist_ok=True)
+            environment = os.environ | {NODE_COUNT_VARIABLE: self._write_node_count()}
             with open(self.log, "ab") as log:
                 self.child = subprocess.Popen(self.command(), stdin=subprocess.PIPE, stdout=log,
-                                              stderr=log, start_new_session=True)
+                                              stderr=log, env=environment, start_new_session=True)
             # Not on the command line, which every user of the machine may read.
             with contextlib.suppress(BrokenPipeError), self.child.stdin as settings:
                 for line in f"cluster-secret {secret(self.folder.parent)}", *self.layout.secret_lines():
@@ -99,6 +101,14 @@ class NodeProcess:
             raise Failure(f"cannot start node {self.number}: {error}") from None
         self.pid, self.pidfd = self.child.pid, pidfd_open(self.child.pid)
         self._remember()
+
+    def _write_node_count(self):
+        """Return the file that tells all nodes, also those that run already, how many divide the memory."""
+        home = self.folder.parent
+        count = sum(not has_left(home / f"node-{number}") for number in range(1, len(self.layout.places) + 1))
+        (home / "node-count.new").write_text(f"{count}\n")
+        os.replace(home / "node-count.new", home / "node-count")
+        return os.path.realpath(home / "node-count")
 
     def command(self):
         place = self.place

@@ -101,6 +101,7 @@ def about(address, info, password):
         seconds, micros = node.ask("TIME")
         half_ms = (time.time() * 1000 - asked_ms) / 2
     return {"address": address, "settings": settings, "version": info["resp_kv_version"],
+            "memory_warnings": info.get("memory_warnings", ""),
             "clients_max": int(info["maxclients"]), "half_ms": half_ms,
             "ahead_ms": int(seconds) * 1000 + int(micros) / 1000 - asked_ms - half_ms}
 
@@ -139,6 +140,8 @@ def of_one(node, has_password):
     if node["clients_max"] < wanted:
         yield (f"{address} lets in {node['clients_max']} clients instead of {wanted}, because of its "
                "open file limit: raise ulimit -n, or LimitNOFILE in the systemd unit")
+    for warning in filter(None, node.get("memory_warnings", "").split("; ")):
+        yield f"{address}: {warning} (docs/deployment.md#memory)"
     if not has_password and (not is_loopback(address) or is_exposed(node["settings"])):
         yield (f"{address} accepts remote clients without a password: set requirepass, "
                "or users (docs/security.md)")

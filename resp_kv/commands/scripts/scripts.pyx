@@ -187,6 +187,7 @@ def scripts_of(node):
     node = getattr(node, "real", node)           # (as a command over replicas sees it: context.pyx)
     if node.scripts is None:
         node.scripts = Scripts(shelf_of(node), node.traffic)
+        node.scripts.lua.fit(node.config.sizing.limit_bytes)
     return node.scripts
 
 

@@ -77,6 +77,7 @@ def memory(node):
     buffers = sum(client.query_buffer_capacity + client.output_capacity for client in node.clients.values())
     startup = min(used, node.host.startup_rss_bytes)
     dataset = max(0, used - startup - buffers)
+    maxmemory, sizing = node.config.get("maxmemory"), node.config.sizing
     return [
         ("used_memory", used), ("used_memory_human", human(used)),
         ("used_memory_rss", used), ("used_memory_rss_human", human(used)),
@@ -90,7 +91,8 @@ def memory(node):
         ("total_system_memory", total), ("total_system_memory_human", human(total)),
         *scripts(node),
         *at_rest("used_memory_functions used_memory_scripts"), ("used_memory_scripts_human", "0B"),
-        ("maxmemory", 0), ("maxmemory_human", "0B"), ("maxmemory_policy", "noeviction"),
+        ("maxmemory", maxmemory), ("maxmemory_human", human(maxmemory)),
+        ("maxmemory_policy", node.config.get("maxmemory-policy")),
         ("allocator_frag_ratio", "1.00"), ("allocator_frag_bytes", 0),
         ("allocator_rss_ratio", "1.00"), ("allocator_rss_bytes", 0),
         ("rss_overhead_ratio", "1.00"), ("rss_overhead_bytes", 0),
@@ -101,6 +103,8 @@ def memory(node):
         *at_rest("mem_cluster_links mem_aof_buffer"), ("mem_allocator", "libc"),
         *at_rest("mem_overhead_db_hashtable_rehashing active_defrag_running lazyfree_pending_objects "
                  "lazyfreed_objects"),
+        ("memory_limit", sizing.limit_bytes), ("memory_limit_source", sizing.source or "none"),
+        ("memory_warnings", "; ".join(sizing.warnings)),
     ]
 
 

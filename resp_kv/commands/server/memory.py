@@ -5,7 +5,7 @@ from functools import partial
 from resp_kv.commands.help import help_command
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.server.info_sections import engine as engine_fields
-from resp_kv.commands.server.info_sections import estimated_keys
+from resp_kv.commands.server.info_sections import estimated_keys, human
 from resp_kv.commands.server.info_sections import memory as memory_fields
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import SyntaxFault
@@ -79,11 +79,13 @@ def key_counts(client, used):
 def memory_doctor(client, args):
     config = client.node.config
     fields = dict(memory_fields(client.node))
+    limit = f" of its limit of {human(config.sizing.limit_bytes)}" if config.sizing.limit_bytes else ""
+    warnings = "".join(f"Warning: {warning}.\n" for warning in config.sizing.warnings)
     return Verbatim(
-        f"The process takes {fields['used_memory_rss_human']}. Writes wait in memory up to "
+        f"The process takes {fields['used_memory_rss_human']}{limit}. Writes wait in memory up to "
         f"memtable-bytes ({config.text('memtable-bytes')}), blocks read are kept up to "
         f"block-cache-bytes ({config.text('block-cache-bytes')}), and clients' buffers take "
-        f"{fields['mem_clients_normal']} bytes now. The rest is code and indexes of tables.\n")
+        f"{fields['mem_clients_normal']} bytes now. The rest is code and indexes of tables.\n{warnings}")
 
 
 @memory_command("memory|malloc-stats", arity=2, tips=REPORTED,

@@ -57,8 +57,8 @@ cdef enum:
     OWN_SCRIPT_BYTES_MAX = 8 << 10
 
 cdef enum:
-    UNSENT_BYTES_MAX = 32 << 20    # of a client whose remaining commands are sent
     UNSENT_LOOK_MS = 10
+cdef Py_ssize_t unsent_bytes_max = 32 << 20        # of a client whose remaining commands are sent
 
 cdef enum:                         # PendingReply.traits
     IS_BLIND = 1
@@ -474,6 +474,12 @@ cdef Batch new_batch(router, Roster roster, int db, int resp, Levels levels):
     return batch
 
 
+def limit_unsent_replies(Py_ssize_t bytes_max):
+    """Set the bytes of replies that each client of this process may leave unread."""
+    global unsent_bytes_max
+    unsent_bytes_max = bytes_max
+
+
 cdef bint has_room_for_replies(Pipeline pipeline) except -1:
     """Return whether a client has read enough of its replies, of those too that are not in its buffer yet. It
     must not be held back before its connection reads ahead, since it may be sending a long pipeline."""
@@ -482,7 +488,7 @@ cdef bint has_room_for_replies(Pipeline pipeline) except -1:
     while type(reply) is PendingReply and reply.done_with:
         unsent += len((<PendingReply>reply).value or b"")
         reply = reply.later
-    return unsent <= UNSENT_BYTES_MAX or unsent <= pipeline.traffic.unsent_bytes_max
+    return unsent <= unsent_bytes_max or unsent <= pipeline.traffic.unsent_bytes_max
 
 
 cdef inline bint has_text(Command row) except -1:

@@ -8,7 +8,7 @@ database other clients see that order, too: nothing is under way there beside on
 except for the plain reads and writes of the lower levels.
 
 Values may have megabytes, so the number of commands in flight follows their size: it shrinks at once to what
-makes WINDOW_BYTES, and grows by one with each reply. A GET goes by the size of this node's own version; where
+makes window_bytes, and grows by one with each reply. A GET goes by the size of this node's own version; where
 that is not at hand, a connection starts with few.
 
 Nobody here knows a socket: when the reply at the head of the queue is done its owner goes into
@@ -45,9 +45,15 @@ log = logging.getLogger(__name__)
 
 cdef int SERIAL = level_codes.SERIAL
 cdef enum:
-    WINDOW_BYTES = 32 << 20
     FIRST_BLIND_WINDOW = 16
     UNCHECKED_READS = 2            # of a pipeline, so that a lone GET pays for no look at sizes
+cdef Py_ssize_t window_bytes = 32 << 20
+
+
+def limit_window(Py_ssize_t bytes_max):
+    """Set the bytes of values that each connection of this process may have in flight."""
+    global window_bytes
+    window_bytes = bytes_max
 
 
 @cython.no_gc              # the queue lets go of its replies when they are answered or it is closed
@@ -409,8 +415,8 @@ cdef class Pipeline:
 
     cdef int expect(self, Py_ssize_t value_bytes) noexcept:
         """Narrow the windows to as many values of this size as may be under way."""
-        if value_bytes > WINDOW_BYTES // TICKETS_MAX:
-            self.window = min(self.window, max(1, WINDOW_BYTES // value_bytes))
+        if value_bytes > window_bytes // TICKETS_MAX:
+            self.window = min(self.window, max(1, window_bytes // value_bytes))
             self.blind_window = min(self.blind_window, self.window)
         return 0
 

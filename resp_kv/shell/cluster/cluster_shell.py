@@ -116,8 +116,6 @@ class ClusterShell(Events):
         self.router = Router(self.node, self.coordinator, self.cluster_node.locks,
                                      siblings_max=config.get("siblings-max"))
         self.blocked = self.router.blocked = BlockedClients(self.router)
-        config.subscribe("collection-cache-bytes", self.limit_collections)
-        self.limit_collections(config.get("collection-cache-bytes"))
         self.router.redirects.use_mode(config.get("cluster-redirect"))
         self.relay.masters = self.router.redirects.masters
         self.caching = Caching(self.relay, self.node.observers, self.coordinator)
@@ -282,10 +280,6 @@ class ClusterShell(Events):
     def send_to(self, member, frame):
         """False: there is no connection that takes it."""
         return self.is_connected(member) and self.driver.send_link(self.environment.links[member], frame)
-
-    def limit_collections(self, bytes_max):
-        cache = self.cluster_node.replica.indexes.residents.cache
-        cache.bytes_max, cache.whole_bytes_max = bytes_max, self.shared.residents.cache.whole_bytes_max
 
     def make_filter(self, probe, now_ms):
         return ClusterItemFilter(probe, len(self.cluster_node.plans), self.shared.store.was_full)

@@ -2,10 +2,10 @@
 
 A hash table finds a key's timer. One binary heap has the earliest timer on top, and another the latest, which
 is evicted when the queue is full. All arrays are allocated at their final size, and take memory only where
-they are touched, so no operation has to copy or rehash anything.
+they are touched, so only a change of the budget has to copy or rehash anything.
 """
 
-from libc.stdlib cimport calloc, free, malloc
+from libc.stdlib cimport calloc, free, malloc, realloc
 from libc.string cimport memcmp, memcpy
 
 cdef enum:
@@ -18,16 +18,37 @@ cdef class DeadlineQueue:
     """Takes no timer that ranks above `limit`, and lowers that when it evicts one. One thread at a time."""
 
     def __cinit__(self, uint64_t bytes_max, uint64_t limit=0):
-        self.bytes_max, self.limit = min(max(bytes_max, <uint64_t>BYTES_MIN), <uint64_t>BYTES_MAX), limit
-        cdef uint64_t room = self.bytes_max // TIMER_BYTES + 2, buckets = 1
-        while buckets * 2 <= room:
-            buckets *= 2
-        self.bucket_mask = buckets - 1
-        self.buckets = <Timer**>calloc(buckets, sizeof(Timer*))
-        self.heaps[EARLIEST] = <Ranked*>malloc(room * sizeof(Ranked))
-        self.heaps[LATEST] = <Ranked*>malloc(room * sizeof(Ranked))
-        if self.buckets == NULL or self.heaps[EARLIEST] == NULL or self.heaps[LATEST] == NULL:
+        self.limit = limit
+        self.resize(bytes_max)
+
+    def resize(self, uint64_t bytes_max):
+        """Change the budget. Timers beyond a lowered one stay until they are removed or one is added."""
+        bytes_max = min(max(bytes_max, <uint64_t>BYTES_MIN), <uint64_t>BYTES_MAX)
+        if bytes_max == self.bytes_max:
+            return
+        cdef uint64_t room = max(bytes_max, self.bytes) // TIMER_BYTES + 2, count = 1
+        cdef Ranked* heap
+        cdef Timer** buckets
+        cdef Timer* timer
+        cdef uint32_t place
+        cdef int side
+        self.bytes_max = min(self.bytes_max, bytes_max)        # until all arrays are large enough
+        for side in range(2):
+            heap = <Ranked*>realloc(self.heaps[side], room * sizeof(Ranked))
+            if heap == NULL:
+                raise MemoryError
+            self.heaps[side] = heap
+        while count * 2 <= room:
+            count *= 2
+        buckets = <Timer**>calloc(count, sizeof(Timer*))
+        if buckets == NULL:
             raise MemoryError
+        free(self.buckets)
+        self.buckets, self.bucket_mask, self.bytes_max = buckets, count - 1, bytes_max
+        for place in range(self.count):
+            timer = self.heaps[EARLIEST][place].timer
+            timer.next = buckets[timer.hash & self.bucket_mask]
+            buckets[timer.hash & self.bucket_mask] = timer
 
     def __dealloc__(self):
         cdef uint32_t place

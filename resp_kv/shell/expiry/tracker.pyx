@@ -60,6 +60,16 @@ cdef class ExpiryTracker:
             self.later_ms = NEVER
             self.begin_scan()              # has nothing to read
 
+    def follow_engine(self):
+        """Fit the queue to the engine's memtable budget. A scan finds evicted timers again."""
+        cdef uint64_t limit
+        self.queue.resize(self.engine.options.memtable_bytes // MEMTABLE_SHARE)
+        while self.queue.bytes > self.queue.bytes_max:
+            limit = ~self.queue.heaps[LATEST][0].rank - 1
+            if not self.taken <= limit < self.queue.limit:
+                break
+            lower_limit(self, limit)
+
     @property
     def purge_ms(self):
         """Records that have expired by this time have been reported, so compaction may drop them."""

@@ -32,6 +32,17 @@ UNSPLIT_BYTES_MAX, PART_BYTES = FRAME_BYTES_MAX, 1 << 20
 NOT_READY = refusal("CLUSTERDOWN the coordinator of this key is still starting", Cause.STARTING)
 WITHDRAWN = refusal("BUSY the coordinator of this key was running a script")
 
+cdef Py_ssize_t backlog_bytes_max = BACKLOG_BYTES_MAX
+cdef Py_ssize_t still_bytes_max = STILL_BYTES_MAX, answers_bytes_max = ANSWERS_BYTES_MAX
+
+
+def limit_backlog(Py_ssize_t bytes_max):
+    """Set the backlog of every link of this process. The other bounds of link.pxd keep their ratio to it."""
+    global backlog_bytes_max, still_bytes_max, answers_bytes_max
+    backlog_bytes_max = bytes_max
+    still_bytes_max = bytes_max * (STILL_BYTES_MAX // BACKLOG_BYTES_MAX)
+    answers_bytes_max = bytes_max * (ANSWERS_BYTES_MAX // BACKLOG_BYTES_MAX)
+
 
 cdef class Link:
     """`peers` hears of greetings, gossip and the end."""
@@ -178,14 +189,14 @@ cdef class Link:
         cdef Py_ssize_t unsent = self.out.size - self.out.sent
         if not self.outgoing:
             return unsent > ALL_ANSWERS_BYTES_MAX
-        return unsent > STILL_BYTES_MAX and (
+        return unsent > still_bytes_max and (
             self.far or self.still_looks >= STILL_LOOKS_MAX or unsent > ALL_REQUESTS_BYTES_MAX)
 
     cdef bint lags(self) noexcept:
         """Whether clients that write have to wait until it has taken more: half of what made them wait has to
         leave. Nobody waits for a peer that reads no more, nor for another data centre: what does not get
         there at once is told later, as hints are."""
-        cdef Py_ssize_t most = BACKLOG_BYTES_MAX // 2 if self.is_slow else BACKLOG_BYTES_MAX
+        cdef Py_ssize_t most = backlog_bytes_max // 2 if self.is_slow else backlog_bytes_max
         return (self.out.size - self.out.sent > most and self.outgoing and not self.closed and not self.far
                 and self.still_looks < STILL_LOOKS_MAX)
 
@@ -201,7 +212,7 @@ cdef class Link:
     cdef bint reads(self) noexcept:
         """Whether more may be read from it: no requests while many answers are unsent. Answers always, or two
         nodes could wait for each other."""
-        return self.outgoing or self.out.size - self.out.sent <= ANSWERS_BYTES_MAX
+        return self.outgoing or self.out.size - self.out.sent <= answers_bytes_max
 
     @property
     def unsent_bytes(self):

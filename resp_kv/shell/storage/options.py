@@ -1,6 +1,7 @@
 """Directives to engine options."""
 
-from engine.options import Options
+from engine.options import KIB, Options
+from resp_kv.config.budgets import Cap
 
 SAME = {
     "memtable-bytes": "memtable_bytes",
@@ -16,6 +17,7 @@ SAME = {
 DISK_PER_TABLE = 16
 SMALL_TABLE_BYTES, DISK_PER_SMALL_TABLE = 8 << 20, 8       # on a tiny disk, so that flushes stay rare
 DISK_PER_LOG_STEP = 64
+READAHEAD = Cap(Options.compaction_readahead_bytes, 2048, 64 * KIB)       # of each input of a compaction
 
 
 def engine_options(config, disk_bytes=0):
@@ -29,7 +31,12 @@ def engine_options(config, disk_bytes=0):
         for field in ("log_bytes_max", "table_bytes_max"):
             chosen[field] = min(chosen[field], most)
         chosen["log_reserve_bytes"] = min(Options.log_reserve_bytes, disk_bytes // DISK_PER_LOG_STEP)
-    # Level 0 is merged with all of level 1, so a small memtable needs a small level 1.
-    chosen["level_bytes_base"] = min(
-        Options.level_bytes_base, max(2 * chosen["memtable_bytes"], chosen["table_bytes_max"]))
-    return Options(**chosen)
+    return Options(**chosen, **memory_options(config, chosen["table_bytes_max"]))
+
+
+def memory_options(config, table_bytes_max):
+    """Return the options that follow the memory budgets. Level 0 is merged with all of level 1, so a small
+    memtable needs a small level 1."""
+    level_bytes = min(Options.level_bytes_base, max(2 * config.get("memtable-bytes"), table_bytes_max))
+    return {"level_bytes_base": level_bytes,
+            "compaction_readahead_bytes": READAHEAD.under(config.sizing.limit_bytes)}

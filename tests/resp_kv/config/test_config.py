@@ -92,9 +92,9 @@ def test_match():
         ("write-consistency", "4",
          "write-consistency 4 can never be met with replication-factor 3"),
         ("cluster-redirect", "perhaps", "argument(s) must be one of the following: auto, yes, no"),
-        ("maxmemory", "100mb",
-         "data is on disk, memory is bounded by memtable-bytes, block-cache-bytes and "
-         "collection-cache-bytes"),
+        ("maxmemory", "1mb",
+         "maxmemory of 1048576 bytes is too small: it bounds the whole process, and a node needs at least "
+         "86mb. Data that does not fit stays on disk"),
     ],
 )
 def test_refused(name, text, reason):
@@ -237,7 +237,7 @@ def test_rewrite_that_cannot_write(tmp_path):
         ("port x", "line 2: 'port x': argument couldn't be parsed into an integer"),
         ("port 65536", "line 2: 'port 65536': argument must be between 0 and 65535 inclusive"),
         ("unixsocketperm 9", "argument couldn't be parsed as an octal number"),
-        ("maxmemory 1gb", "data is on disk"),
+        ("maxmemory lots", "argument must be a memory value"),
         ("cluster-partitions 100", "argument must be a power of two, such as 64 or 128"),
         ("node-dc \"a\\nb\"", "argument must be printable text of at most 255 bytes"),
         ("requirepass a b", "'requirepass (redacted)': wrong number of arguments"),

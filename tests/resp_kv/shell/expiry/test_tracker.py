@@ -1,6 +1,7 @@
 """Each key that expires is counted and reported once, wherever its record lies."""
 
 import random
+from dataclasses import replace
 
 import pytest
 
@@ -172,6 +173,22 @@ def test_more_deadlines_than_the_queue_holds(tmp_path, same_deadline):
         rig.run("SET", key, 1, "PX", 1000 if same_deadline else 1 + number * 7919 % 1000)
     assert queue.count < len(keys) / 3 and queue.bytes <= queue.bytes_max
     for _ in range(4):
+        rig.advance(250)
+        rig.expire_keys()
+    assert sorted(names) == sorted(keys)
+    rig.close()
+
+
+def test_no_key_is_missed_when_the_budget_changes(tmp_path):
+    rig = Rig(tmp_path, memtable_bytes="64mb")
+    names, tracker = listen(rig), rig.store.expiry
+    keys = [b"key:%d" % number for number in range(5000)]
+    for number, key in enumerate(keys):
+        rig.run("SET", key, 1, "PX", 1 + number * 7919 % 1000)
+    for memtable_bytes in (1 << 20, 64 << 20, 2 << 20, 1 << 20):
+        rig.engine.resize(replace(rig.engine.options, memtable_bytes=memtable_bytes))
+        tracker.follow_engine()
+        assert 0 < tracker.queue.bytes <= tracker.queue.bytes_max <= max(1 << 17, memtable_bytes // 16)
         rig.advance(250)
         rig.expire_keys()
     assert sorted(names) == sorted(keys)

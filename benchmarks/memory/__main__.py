@@ -1,0 +1,3 @@
+from benchmarks.memory.cases import main
+
+main()

@@ -1,0 +1,118 @@
+"""Peak resident memory under a limit, with ten times as much data. Exits with 1 if a limit is exceeded.
+
+Each case starts nodes with nothing but the limit, runs the mixed load of load.py, and reads the kernel's own
+high-water mark of each process (VmHWM), so no peak is missed. Three nodes each hold all data. The load writes
+twice the limit, which fills every cache. The rest of the data is there at the start (filling.py), and the
+load reads it; `--written 10` sends all of it through commands instead, which takes ten times as long.
+
+    256, 512, 2048    one node with so many MB of maxmemory
+    256x3, 512x3      three nodes, each with so much
+    ulimit            one node without maxmemory, under `ulimit -v 524288`
+    lowered           one node fills the default budgets, and gets CONFIG SET maxmemory 256mb; the peak is
+                      that of more load, from the moment when it is within the limit
+
+Timeouts are long, so the machine need not be quiet. The largest case takes 13 GB of disk.
+"""
+
+import argparse
+import contextlib
+import re
+import sys
+import tempfile
+import time
+from collections.abc import Iterator
+from pathlib import Path
+from typing import NamedTuple
+
+from benchmarks.cluster.stores import BUS_OFFSET, is_in_cluster, wait_until
+from benchmarks.memory import filling, load
+from benchmarks.server.servers import Server, resp_kv
+from resp_kv.cli.local.node import why_unavailable
+
+MIB = 1 << 20
+PORTS = range(9100, 9900, 3)
+PATIENT = ("--read-request-timeout", "60000", "--write-request-timeout", "60000")
+AT_START, ULIMIT, CONFIG_SET = "`maxmemory`", "`ulimit -v`", "`CONFIG SET maxmemory`"
+
+
+class Case(NamedTuple):
+    nodes: int
+    limit_mb: int
+    given_by: str = AT_START
+
+
+CASES = {"256": Case(1, 256), "512": Case(1, 512), "2048": Case(1, 2048), "256x3": Case(3, 256),
+         "512x3": Case(3, 512), "ulimit": Case(1, 512, ULIMIT), "lowered": Case(1, 256, CONFIG_SET)}
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
+    parser.add_argument("--only", nargs="+", choices=CASES, default=list(CASES), help="these cases")
+    parser.add_argument("--data", type=float, default=10, help="all data, as a multiple of the limit")
+    parser.add_argument("--written", type=float, default=2, help="what the load writes of it, likewise")
+    parser.add_argument("--limit-mb", type=int, help="instead of each case's own")
+    options, exceeded = parser.parse_args(), []
+    print("| nodes | limit by | limit, MB | data, MB | written by the load, MB | peak resident, MB |")
+    print("| --- | --- | --- | --- | --- | --- |", flush=True)
+    for name in options.only:
+        case = CASES[name]._replace(limit_mb=options.limit_mb or CASES[name].limit_mb)
+        written_mb = round(options.written * case.limit_mb)
+        data_mb = max(written_mb, round(options.data * case.limit_mb))
+        peaks = measure(case, (data_mb - written_mb) * MIB, written_mb * MIB)
+        print(f"| {case.nodes} | {case.given_by} | {case.limit_mb} | {data_mb} | {written_mb} "
+              f"| {', '.join(f'{peak:.0f}' for peak in peaks)} |", flush=True)
+        if max(peaks) > case.limit_mb:
+            exceeded.append(name)
+    if exceeded:
+        sys.exit(f"over the limit: {', '.join(exceeded)}")
+
+
+def measure(case: Case, old_bytes: int, written_bytes: int) -> list[float]:
+    """Return the peak of each node in MB."""
+    port = next(first for first in PORTS if not any(
+        why_unavailable(first + offset + node) for offset in (0, BUS_OFFSET) for node in range(case.nodes)))
+    with tempfile.TemporaryDirectory(prefix="bench-memory-") as home:
+        folders = [Path(home, f"node-{number}") for number in range(case.nodes)]
+        with running(case, folders, port) as servers:
+            servers[0].ask("SET first write")          # fixes how keys are stored
+        old_strings = filling.fill(folders, old_bytes)
+        with running(case, folders, port) as servers:
+            if case.given_by == CONFIG_SET:
+                lower(servers[0], case.limit_mb, old_strings)
+            load.run([server.port for server in servers], written_bytes, old_strings)
+            return [peak_mb(server) for server in servers]
+
+
+@contextlib.contextmanager
+def running(case: Case, folders: list[Path], first_port: int) -> Iterator[list[Server]]:
+    directives = ["--maxmemory", f"{case.limit_mb}mb"] if case.given_by == AT_START else []
+    shell = ["sh", "-c", f'ulimit -v {case.limit_mb << 10} && exec "$@"', "sh"] * (case.given_by == ULIMIT)
+    if case.nodes > 1:
+        seeds = " ".join(f"127.0.0.1:{first_port + BUS_OFFSET + number}" for number in range(case.nodes))
+        directives += ["--bind", "127.0.0.1", "--cluster-enabled", "yes", "--cluster-seeds", seeds, *PATIENT]
+
+    def command(port: int, folder: str) -> list[str]:
+        return [*shell, *resp_kv(*directives, "--node-server", f"n{port - first_port}")(port, folder)]
+
+    with contextlib.ExitStack() as started:
+        servers = []
+        for number, folder in enumerate(folders):
+            folder.mkdir(mode=0o700, exist_ok=True)
+            servers.append(Server(folder.name, command, first_port + number, directory=str(folder)))
+            started.enter_context(servers[-1])
+        wait_until("the nodes know each other", lambda: case.nodes == 1 or all(map(is_in_cluster, servers)))
+        yield servers
+
+
+def lower(server: Server, limit_mb: int, old_strings: int) -> None:
+    load.run([server.port], 4 * limit_mb * MIB, old_strings, first_client=load.CLIENTS)
+    before_mb, began_s = server.rss_bytes() / MIB, time.monotonic()
+    server.ask(f"CONFIG SET maxmemory {limit_mb}mb")
+    wait_until("the node is within its new limit", lambda: server.rss_bytes() < limit_mb * MIB)
+    print(f"from {before_mb:.0f} MB to the new limit in {time.monotonic() - began_s:.1f} s", file=sys.stderr)
+    Path(f"/proc/{server.process.pid}/clear_refs").write_text("5")         # resets VmHWM
+
+
+def peak_mb(server: Server) -> float:
+    status = Path(f"/proc/{server.process.pid}/status").read_text()
+    return int(re.findall(r"VmHWM:\s*(\d+) kB", status)[0]) / 1024

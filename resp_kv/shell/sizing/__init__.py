@@ -1,0 +1,1 @@
+"""How much memory a node may have, and keeping it within that."""

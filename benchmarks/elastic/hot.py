@@ -126,7 +126,8 @@ def measure(title: str, begin: Callable[[], object], has_ended: Callable[[], boo
 
 
 def run_steps(cluster: Any, writer: Writer, patience_s: float) -> bool:
-    leaver, watched, wiped, newcomer = *cluster.nodes, cluster.newcomer("newcomer")
+    leaver, watched, wiped = cluster.nodes
+    newcomer = cluster.newcomer("newcomer")
     cluster.nodes.append(newcomer)
     client, nothing = watched.client(protocol=3), [0] * len(COUNTERS)
 

@@ -81,8 +81,11 @@ def nodes(request, tmp_path):
 
 def test_a_move_takes_one_session_and_few_digests(nodes):
     nodes.fill()
-    nodes.begin_move((0, 1, 3))
     repairer, reports = nodes[3].whole.repairer, []
+    nodes.lose_frames(lambda frame: frame.kind in "MN")
+    nodes.begin_move((0, 1, 3))
+    nodes.wait_until(lambda: repairer.parts)
+    nodes.write(2 * ITEMS)                 # the newcomer has these, behind all that it lacks of the list
 
     def has_ended():
         reports.extend(repairer.transfers.reports())

@@ -3,6 +3,8 @@
 import json
 import socketserver
 import threading
+from itertools import count
+from types import SimpleNamespace
 
 import pytest
 from typer.testing import CliRunner
@@ -12,6 +14,7 @@ from cluster.placement.steps import check_follows
 from engine import Engine
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.running import topology
 from resp_kv.cli.running.topology import app
 from tests.cluster.topology import member_of
 
@@ -77,7 +80,7 @@ def test_status(node):
     assert "all partitions are in place" in run(node, "status", "--watch")
 
 
-def test_status_asks_the_receivers_how_far_they_are(node):
+def test_status_asks_the_receivers_how_far_they_are(node, monkeypatch):
     receiver = MEMBERS[0] | {"address": node.address, "partitions": 0, "target": 3}
     node.answers["KV.TOPOLOGY"] = shown(members=[receiver], moves=[], copies=3,
                                         **{"copies-wanted": 3, "copies-available": 2})
@@ -88,6 +91,11 @@ def test_status_asks_the_receivers_how_far_they_are(node):
     assert "::1:7004 is receiving partitions: 120 MB of about 300 MB, 8 MB/s, 23 s left\n" in text
     assert "some keys have only 2 available" in text
     assert json.loads(run(node, "status", "--json"))["transfers"][0]["seconds_left"] == 23
+    later = [shown(moving=0, waiting=0), node.answers["KV.TOPOLOGY"]]
+    monkeypatch.setattr(topology, "time", SimpleNamespace(
+        sleep=lambda _: node.answers.update({"KV.TOPOLOGY": later.pop()}), monotonic=count().__next__))
+    watched = run(node, "status", "--watch")
+    assert watched.index("8 MB/s, 23 s left\n") < watched.index("5 of 5 partitions")
 
 
 def test_a_change_can_be_watched(node):

@@ -80,7 +80,7 @@ class Conversion:
 
     def steps(self) -> Iterator[None]:
         """Yield after each portion has been committed, so that the caller can have it flushed."""
-        has_own_items = needs_conversion(self.engine)
+        has_own_items, self.reported_s = needs_conversion(self.engine), time.monotonic()
         if not has_own_items and not (self.was_member and self.engine.get(ITEMS_FORMAT_KEY) is None):
             return
         mark_as_member(self.store)

@@ -12,8 +12,9 @@ written again under the new number, with its dot. The stages are:
 A start that finds a plan goes on at its position, and repeats the later stages, which changes nothing that
 they have done. The cluster is founded after the last one.
 
-Keys are read in the order of the slots that they will have. So each flush covers a narrow range of keys, and
-compaction has little to merge.
+Much data is copied in several passes, each of which fills a part of the 64 slots of a whole database. So
+compaction merges only the keys of one pass with each other. A pass seeks 256 times, and each seek wastes what
+was read ahead, so little data takes a single one.
 """
 
 import json
@@ -35,17 +36,19 @@ from resp_kv.shell.storage.conversion_walks import KeyCopy
 log = logging.getLogger("resp_kv.server")
 
 PLAN_KEY = b"\xc0relocation"
-PASSES = 64                        # the slots of a whole database; each pass fills one of them
+RUN_SLOTS = 64                     # of a whole database, at most
+PASS_BYTES = 256 << 20             # of tables
 
 
 @dataclass
 class Plan:
-    """`old` and `new` are the physical numbers of all databases. The copy has come to the stored key `start`,
-    in hexadecimal, of the pass number `passes`."""
+    """`old` and `new` are the physical numbers of all databases. The copy has `filled` so many slots of the
+    new ones. Its pass fills `width` more, and has come to the stored key `start`, in hexadecimal."""
 
     old: list[int]
     new: list[int]
-    passes: int = 0
+    width: int = 0
+    filled: int = 0
     start: str = ""
     copied: int = 0
 
@@ -53,6 +56,11 @@ class Plan:
     def moved(self) -> list[int]:
         """The logical databases that get another number."""
         return [logical for logical, old in enumerate(self.old) if old != self.new[logical]]
+
+    @property
+    def percent(self) -> int:
+        slot = int(self.start[:4] or "0", 16)
+        return 100 * (self.filled * SLOTS + self.width * slot) // (RUN_SLOTS * SLOTS)
 
     @property
     def targets(self) -> bytes:
@@ -88,10 +96,12 @@ class Relocation:
             return
         log.info("making database %s whole: its keys are written again, and clients are served afterwards",
                  shown(plan.moved))
+        passes = max(1, self.engine.stats()["table_bytes"] // PASS_BYTES)
+        plan.width = plan.width or max(1, RUN_SLOTS >> passes.bit_length() - 1)
         mark_as_member(self.store)
         self.record(json.dumps(asdict(plan)))
         yield
-        while plan.passes < PASSES:
+        while plan.filled < RUN_SLOTS:
             self.copy_portion()
             yield
         self.engine.sync()
@@ -108,18 +118,18 @@ class Relocation:
     def copy_portion(self) -> None:
         plan = self.plan
         start = bytes.fromhex(plan.start)
-        ranges = [(max(start, slot_start(slot)), end) for slot in range(plan.passes, SLOTS, PASSES)
-                  if start < (end := slot_start(slot + 1))]
+        ranges = [(max(start, slot_start(slot)), end) for slot in range(plan.filled, SLOTS, RUN_SLOTS)
+                  if start < (end := slot_start(slot + plan.width))]
         copy = walked(self.store, KeyCopy(self.store, plan.targets, ranges))
         plan.copied += copy.copied
         if copy.stopped_at is None:
-            plan.passes, plan.start = plan.passes + 1, ""
+            plan.filled, plan.start = plan.filled + plan.width, ""
         else:
             plan.start = copy.stopped_at.hex()
         self.record(json.dumps(asdict(plan)))
         if time.monotonic() - self.reported_s >= conversion.REPORT_EVERY_S:
             self.reported_s = time.monotonic()
-            log.info("written so far: %d keys, about %d %%", plan.copied, 100 * plan.passes // PASSES)
+            log.info("written so far: %d keys, about %d %%", plan.copied, plan.percent)
 
     def record(self, text: str) -> None:
         self.store.keep(PLAN_KEY, self.engine.greatest_hlc + 1, text.encode())

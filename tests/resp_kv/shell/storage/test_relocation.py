@@ -12,7 +12,7 @@ from cluster.placement.keys import is_sound, named_in
 from cluster.repair.origin import was_member
 from resp_kv.shell.identity import Identity
 from resp_kv.shell.preflight import CannotStart
-from resp_kv.shell.storage import conversion
+from resp_kv.shell.storage import conversion, relocation
 from resp_kv.shell.storage.conversion_check import check_conversion
 from resp_kv.shell.storage.relocation import Relocation, new_plan, unfinished_plan
 from tests.resp_kv.rig import Rig
@@ -63,8 +63,11 @@ def relocated(source, folder, stop_after=0):
     return count, records
 
 
-def test_the_result_is_the_same_after_any_stop(single, tmp_path):
-    count, expected = relocated(single, tmp_path / "whole")
+def test_the_result_is_the_same_after_any_stop(single, tmp_path, monkeypatch):
+    _, expected = relocated(single, tmp_path / "in one pass")
+    monkeypatch.setattr(relocation, "PASS_BYTES", 1000)
+    count, records = relocated(single, tmp_path / "whole")
+    assert records == expected and count > 25
     keys = [key for key, *_ in expected if key < b"\x40"]
     assert all(map(is_sound, keys)) and {key[3] for key in keys} == {ALL_WHOLE[0], ALL_WHOLE[7]}
     assert {named_in(key) for key in keys if key[3] == ALL_WHOLE[0]} == {

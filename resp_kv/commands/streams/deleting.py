@@ -7,6 +7,8 @@
 XADD and XTRIM have the same options (bodies.pyx).
 """
 
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from resp_kv.commands import parsing
@@ -19,12 +21,14 @@ from resp_kv.errors import CommandError, SyntaxFault
 NO_SUCH_ID, DELETED, STILL_REFERENCED = -1, 1, 2
 BAD_COUNT = "ERR Number of IDs must be a positive integer"
 IDS = arg("ids", "block", "IDS", args=[arg("numids", "integer"), arg("id", "string", flags=["multiple"])])
-DELETING: dict[str, Any] = {"flags": "write fast", "since": "8.2.0",
-                            "complexity": "O(log N) for each id and group"}
+
+Handler = Callable[[Any, list[bytes]], list[int]]
+deleting_command: Callable[..., Callable[[Handler], Handler]] = partial(
+    stream_command, flags="write fast", since="8.2.0", complexity="O(log N) for each id and group")
 
 
-@stream_command("xdelex", arity=-5, args=[KEY, reference_options(), IDS], **DELETING,
-                summary="Deletes entries, with a choice of what happens if consumer groups refer to them.")
+@deleting_command("xdelex", arity=-5, args=[KEY, reference_options(), IDS],
+                  summary="Deletes entries, with a choice of what happens if consumer groups refer to them.")
 def xdelex(client: Any, args: list[bytes]) -> list[int]:
     require(client, "XDELEX")
     stream = read(client, args)
@@ -37,8 +41,8 @@ def xdelex(client: Any, args: list[bytes]) -> list[int]:
     return outcomes
 
 
-@stream_command("xackdel", arity=-6, args=[KEY, arg("group", "string"), reference_options(), IDS], **DELETING,
-                summary="Acknowledges entries for a group, and deletes them as XDELEX does.")
+@deleting_command("xackdel", arity=-6, args=[KEY, arg("group", "string"), reference_options(), IDS],
+                  summary="Acknowledges entries for a group, and deletes them as XDELEX does.")
 def xackdel(client: Any, args: list[bytes]) -> list[int]:
     require(client, "XACKDEL")
     stream = read(client, args)

@@ -2,8 +2,8 @@
 
 Each case starts nodes with nothing but the limit, runs the mixed load of load.py, and reads the kernel's own
 high-water mark of each process (VmHWM), so no peak is missed. Three nodes each hold all data. The load writes
-twice the limit, which fills every cache. The rest of the data is there at the start (filling.py), and the
-load reads it; `--written 10` sends all of it through commands instead, which takes ten times as long.
+twice the limit, which fills every cache. The rest of the data is there at the start (scale/filling.py),
+and the load reads it; `--written 10` sends all of it through commands, which takes ten times as long.
 
     256, 512, 2048    one node with so many MB of maxmemory
     256x3, 512x3      three nodes, each with so much
@@ -22,14 +22,20 @@ import tempfile
 import time
 from collections.abc import Iterator
 from pathlib import Path
+from statistics import mean
 from typing import NamedTuple
 
 from benchmarks.cluster.stores import BUS_OFFSET, is_in_cluster, wait_until
-from benchmarks.memory import filling, load
+from benchmarks.memory import load
+from benchmarks.scale.filling import add_tables
 from benchmarks.server.servers import Server, resp_kv
+from cluster.placement.keys import stored_key
+from engine import Options
 from resp_kv.cli.local.node import why_unavailable
+from resp_kv.shell.identity import Identity
 
 MIB = 1 << 20
+PAIRS_PER_TABLE = 22_000       # about table-bytes-max
 PORTS = range(9100, 9900, 3)
 PATIENT = ("--read-request-timeout", "60000", "--write-request-timeout", "60000")
 AT_START, ULIMIT, CONFIG_SET = "`maxmemory`", "`ulimit -v`", "`CONFIG SET maxmemory`"
@@ -74,8 +80,8 @@ def measure(case: Case, old_bytes: int, written_bytes: int) -> list[float]:
     with tempfile.TemporaryDirectory(prefix="bench-memory-") as home:
         folders = [Path(home, f"node-{number}") for number in range(case.nodes)]
         with running(case, folders, port) as servers:
-            servers[0].ask("SET first write")          # fixes how keys are stored
-        old_strings = filling.fill(folders, old_bytes)
+            prepare(servers)
+        old_strings = fill(folders, old_bytes)
         with running(case, folders, port) as servers:
             if case.given_by == CONFIG_SET:
                 lower(servers[0], case.limit_mb, old_strings)
@@ -102,6 +108,28 @@ def running(case: Case, folders: list[Path], first_port: int) -> Iterator[list[S
             started.enter_context(servers[-1])
         wait_until("the nodes know each other", lambda: case.nodes == 1 or all(map(is_in_cluster, servers)))
         yield servers
+
+
+def prepare(servers: list[Server]) -> None:
+    """Fix how keys are stored, and prove the replicas complete, or they would fetch all keys later."""
+    def is_repaired() -> bool:
+        reply = servers[0].ask("KV.REPAIR")
+        return all(b"partitions_%s\r\n:0\r" % state in reply
+                   for state in (b"waiting", b"comparing", b"unverified"))
+
+    servers[0].ask("SET first write")
+    if len(servers) > 1:
+        servers[0].ask("KV.REPAIR ALL")
+        wait_until("the replicas are compared", is_repaired)
+
+
+def fill(folders: list[Path], data_bytes: int) -> int:
+    """Put so many bytes of strings into the lowest level of each stopped node, and return their number."""
+    count, database = int(data_bytes / mean(load.STRING_SIZES)), Identity(str(folders[0])).databases[0]
+    keys = sorted((stored_key(database, load.OLD_KEY % number), number) for number in range(count))
+    add_tables(folders, ((key, load.value(number, load.size_of(number))) for key, number in keys),
+               PAIRS_PER_TABLE, Options().level_count - 1)
+    return count
 
 
 def lower(server: Server, limit_mb: int, old_strings: int) -> None:

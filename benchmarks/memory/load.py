@@ -29,7 +29,7 @@ Command = tuple[bytes | int, ...]
 
 
 def run(ports: list[int], data_bytes: int, old_strings: int = 0, first_client: int = 0) -> None:
-    """`old_strings` are there already (filling.py). Clients with other numbers write other keys. Raises
+    """`old_strings` are there already. Clients with other numbers write other keys. Raises
     RuntimeError at the first error or wrong value."""
     with ThreadPoolExecutor(CLIENTS) as pool:
         for done in [pool.submit(Client(number, old_strings).run, ports[number % len(ports)],

@@ -46,12 +46,18 @@ def fill(folders: Sequence[str | Path], keys: int, db: int = 0) -> None:
     """Give each node the keys NAME % 0, NAME % 1 and so on. The nodes must have run once and hold no keys.
     Their folders must be on one file system. A cluster should have been repaired, or its nodes have no proof
     that they are complete, and fetch all keys from each other."""
-    database, hlc = Identity(str(folders[0])).databases[db], (time.time_ns() // 1_000_000 - AGE_MS) << 16
+    add_tables(folders, sorted_pairs(Identity(str(folders[0])).databases[db], keys), PAIRS_PER_TABLE)
+
+
+def add_tables(folders: Sequence[str | Path], pairs: Iterator[tuple[bytes, bytes]], pairs_per_table: int,
+               level: int = 0) -> None:
+    """The same for any (stored key, value) in ascending order. `level` 0 is the first that has room."""
+    hlc = (time.time_ns() // 1_000_000 - AGE_MS) << 16
     with contextlib.ExitStack() as opened:
         engines = [opened.enter_context(Engine.open(folder)) for folder in folders]
         first_number = max(engine.manifest.take_number() for engine in engines) + 1
-        tables = list(write_tables(engines[0].path, first_number, sorted_pairs(database, keys), hlc))
-        level = level_for(sum(table.file_bytes for table in tables))
+        tables = list(write_tables(engines[0].path, first_number, pairs, pairs_per_table, hlc))
+        level = level or level_for(sum(table.file_bytes for table in tables))
         for engine in engines:
             for name in [table_name(table.number) for table in tables if engine is not engines[0]]:
                 os.link(Path(engines[0].path, name), Path(engine.path, name))
@@ -71,11 +77,12 @@ def sorted_pairs(database: int, keys: int) -> Iterator[tuple[bytes, bytes]]:
             yield key, pairs[key]
 
 
-def write_tables(folder: str, number: int, pairs: Iterator[tuple[bytes, bytes]], hlc: int) -> Iterator[Any]:
+def write_tables(folder: str, number: int, pairs: Iterator[tuple[bytes, bytes]], pairs_per_table: int,
+                 hlc: int) -> Iterator[Any]:
     """Yield the TableProperties of each."""
     while True:
         writer = TableWriter(Disk(), folder, number, Options())
-        for _, (key, value) in zip(range(PAIRS_PER_TABLE), pairs, strict=False):
+        for _, (key, value) in zip(range(pairs_per_table), pairs, strict=False):
             writer.append(key, value, hlc=hlc, actor=ACTOR)
         if (properties := writer.finish()) is None:
             return

@@ -22,6 +22,7 @@ from resp_kv.cli.asking import Connection
 Rows = Iterator[tuple[str, Cost]]
 
 IDLE_S = 30
+QUIET_BYTES_MAX = 100_000
 ROUNDS = 5
 WRITES = 10_000
 PIPELINE = 500
@@ -128,7 +129,7 @@ def after_restart(nodes: Nodes) -> tuple[str, Cost]:
 
 
 def wait_until_quiet(nodes: Nodes) -> None:
-    while nodes.measure(time.sleep, 1).cpu_s > 0.2:
+    while nodes.measure(time.sleep, 2).read_bytes > QUIET_BYTES_MAX:
         pass
 
 

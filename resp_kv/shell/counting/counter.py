@@ -17,7 +17,7 @@ from resp_kv.shell.counting.running import ALL_SLOTS, Base, RunningCount, Update
 
 RECORDS_PER_LOOKUP = 4         # a scan passes so many in the time of one lookup
 CREDIT_MIN = 50_000
-PENDING_WRITES_MAX = 16_384
+PENDING_WRITES_MAX = 2048
 UPDATES_MAX = 8                # that may wait for their thread
 JOURNAL_SHARE, JOURNAL_BYTES_MIN = 64, 1 << 20     # of memtable-bytes
 DEADLINES_SHARE = 32

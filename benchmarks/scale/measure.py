@@ -33,10 +33,11 @@ def main() -> None:
         nodes = Nodes(folder.resolve(), options.nodes, keys_in(options.gigabytes), options.spread)
         afterwards.callback(nodes.stop_all)
         nodes.prepare()
+        nodes.start(*range(len(nodes)))
         print(f"{nodes.keys:,} keys, {nodes.keys * PAIR_BYTES / 1e9:g} GB, {nodes.description}\n")
         print("| operation | time | CPU s | MB read | peak MB |\n| --- |" + " ---: |" * 4, flush=True)
         for name, scene in SCENES.items():
-            if name in ("start", *options.only) and (len(nodes) > 1 or name not in CLUSTER_SCENES):
+            if name in options.only and (len(nodes) > 1 or name not in CLUSTER_SCENES):
                 for title, cost in scene(nodes):
                     time = f"{cost.wall_s:.1f} s" if cost.wall_s >= 1 else f"{1000 * cost.wall_s:.0f} ms"
                     print(f"| {title} | {time} | {cost.cpu_s:.2f} | {cost.read_bytes / 1e6:,.0f} | "

@@ -18,6 +18,7 @@ from redis import Redis
 from benchmarks.scale.filling import NAME, VALUE_BYTES
 from benchmarks.scale.nodes import WAIT_S_MAX, Cost, Nodes
 from resp_kv.cli.asking import Connection
+from resp_kv.shell.storage.summaries import FILE as SUMMARIES_FILE
 
 Rows = Iterator[tuple[str, Cost]]
 
@@ -28,39 +29,53 @@ WRITES = 10_000
 PIPELINE = 500
 
 
-def start(nodes: Nodes) -> Rows:
+def first_start(nodes: Nodes) -> Rows:
+    """As after an upgrade, when a node knows nothing about its data."""
+    nodes.stop_all()
+    for number in range(len(nodes)):
+        (nodes.data(number) / SUMMARIES_FILE).unlink(missing_ok=True)
     yield "start of all nodes", nodes.measure(nodes.start, *range(len(nodes)))
     yield "first `DBSIZE`", nodes.measure(check_size, nodes, nodes.keys)
     if len(nodes) > 1:
         yield "first repair", nodes.measure(nodes.repair)
 
 
-def idle(nodes: Nodes) -> Rows:
-    """Each node has counted its keys before, as it does once by itself when writes have stopped."""
+def settle(nodes: Nodes) -> None:
+    """Have the nodes finish now what they would do by themselves in the first minutes after a start."""
     for number in range(len(nodes)):
         nodes.ask(number, "INFO", "keyspace")
     for number in range(len(nodes)):
         nodes.wait_for(number, "MEMORY", "STATS", until=lambda stats: stats["keys.count"] == nodes.keys)
-    wait_until_quiet(nodes)
+    nodes.repair()
+    while nodes.measure(time.sleep, 2).read_bytes > QUIET_BYTES_MAX:
+        pass
+
+
+def idle(nodes: Nodes) -> Rows:
+    settle(nodes)
     yield "idle", nodes.measure(time.sleep, IDLE_S)
 
 
 def restart(nodes: Nodes) -> Rows:
+    settle(nodes)
     yield "restart of one node", nodes.measure(restart_last, nodes, signal.SIGTERM)
     yield after_restart(nodes)
 
 
 def rolling_restart(nodes: Nodes) -> Rows:
+    settle(nodes)
     yield "rolling restart", nodes.measure(nodes.run_tool, "cluster", "restart", "--at", nodes.address())
     yield after_restart(nodes)
 
 
 def kill(nodes: Nodes) -> Rows:
+    settle(nodes)
     yield "restart after `kill -9`", nodes.measure(restart_last, nodes, signal.SIGKILL)
     yield after_restart(nodes)
 
 
 def backup(nodes: Nodes) -> Rows:
+    settle(nodes)
     with tempfile.TemporaryDirectory(dir=nodes.folder) as folder:
         backups = Path(folder, "backups")
         for title in "backup of all nodes", "next backup":
@@ -79,6 +94,7 @@ def restore_to(nodes: Nodes) -> Rows:
 
 def dbsize(nodes: Nodes) -> Rows:
     """The keys are drawn from all. Each row is the round with the median time."""
+    settle(nodes)
     for title, new, deleted, in_transaction in (
             ("4,000 new keys, 3,000 overwrites, 3,000 deletes", 4000, 3000, False),
             ("the same, inside `MULTI`", 4000, 3000, True), ("10,000 overwrites", 0, 0, False)):
@@ -89,6 +105,7 @@ def dbsize(nodes: Nodes) -> Rows:
 
 
 def repair_after_writes(nodes: Nodes) -> Rows:
+    settle(nodes)
     write(nodes, [NAME % number for number in random.sample(range(nodes.keys), WRITES)], [])
     yield f"repair after {WRITES:,} overwrites", nodes.measure(nodes.repair)
 
@@ -107,7 +124,7 @@ def refill(nodes: Nodes) -> Rows:
 
 
 SCENES: dict[str, Callable[[Nodes], Rows]] = {
-    "start": start, "idle": idle, "restart": restart, "rolling": rolling_restart, "kill": kill,
+    "first": first_start, "idle": idle, "restart": restart, "rolling": rolling_restart, "kill": kill,
     "backup": backup, "dbsize": dbsize, "repair": repair_after_writes, "refill": refill,
     "restore-to": restore_to,
 }
@@ -126,11 +143,6 @@ def after_restart(nodes: Nodes) -> tuple[str, Cost]:
         check_size(nodes, nodes.keys)
 
     return "then a repair and `DBSIZE`" if len(nodes) > 1 else "then `DBSIZE`", nodes.measure(work)
-
-
-def wait_until_quiet(nodes: Nodes) -> None:
-    while nodes.measure(time.sleep, 2).read_bytes > QUIET_BYTES_MAX:
-        pass
 
 
 def count_after_writes(nodes: Nodes, new: int, deleted: int, in_transaction: bool) -> Cost:

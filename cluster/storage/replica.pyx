@@ -46,7 +46,7 @@ from cluster.storage.flush_records cimport flushed_database, is_flush_key
 from cluster.storage.missed_writes cimport has_kept, has_missed
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.digest cimport Digested, digest_row
-from cluster.placement.keys import can_have_items, items_database
+from cluster.placement.keys import can_have_items, items_database, run_of
 from cluster.placement.keys cimport DATABASE_AT, is_item_database, is_stored_key, owner_of
 from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
@@ -501,7 +501,8 @@ cdef class Replica(ChangedKeys):
             self.may_have_items[database] = self.store.greatest_hlc() > hlc    # later ones may be here
         self.store.keep(SWEPT + bytes([database]), hlc, actor.to_bytes(8, "little"))
         self.note_sweep(database, hlc, actor)
-        self.make_dirty()
+        first, last = run_of(database)
+        memset(&self.dirty[<int>first], 0xFF, (last + 1 - first) * sizeof(uint64_t))
         self.note_sweep_of(database, hlc)
 
     def forget_ranges(self, ranges):

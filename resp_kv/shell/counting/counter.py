@@ -15,7 +15,7 @@ from cluster.placement.keys import SLOTS
 from resp_kv.shell.counting.changes import KeyJournal
 from resp_kv.shell.counting.running import ALL_SLOTS, Base, RunningCount, Update
 
-RECORDS_PER_LOOKUP = 4         # a scan passes so many in the time of one lookup
+RECORDS_PER_LOOKUP = 8         # a scan passes so many in the time of one lookup
 CREDIT_MIN = 50_000
 PENDING_WRITES_MAX = 2048
 UPDATES_MAX = 8                # that may wait for their thread
@@ -32,17 +32,24 @@ class KeyCounter:
         self.running: RunningCount | None = None
         self.flushed: dict[int, int] = {}
         self.replaced = bytearray(SLOTS)
-        self.layout = self.credit = 0
+        self.layout = self.credit = self.grants = 0
 
     def begin(self, now_ms: int) -> RunningCount:
         """Return a count that will answer for this moment, or a later one."""
         stats = self.engine.stats()
         running = self.update(now_ms)
         self.credit = max(CREDIT_MIN, (stats["entries"] + stats["memtable_keys"]) // RECORDS_PER_LOOKUP)
+        self.grants += 1
+        return running
+
+    def begin_unasked(self, now_ms: int) -> RunningCount:
+        """The same where nobody may ever want the number, so that writes must not pay much for it."""
+        running = self.update(now_ms)
+        self.credit = max(CREDIT_MIN, self.credit)
         return running
 
     def update(self, now_ms: int) -> RunningCount:
-        """The same on credit."""
+        """The same without new credit."""
         options, base = self.engine.options, Base(self.engine)
         running = self.running if self.journal.is_open else None
         self.credit -= self.journal.count
@@ -98,14 +105,15 @@ class KeyCounter:
                 1 in self.replaced or not running.lock.acquire(blocking=False)):
             return None
         try:
-            return None if running.updates else [bytes(running.known), running.tally.dump()]
+            return None if running.updates else [bytes(running.known), running.tally.dump(), self.credit]
         finally:
             running.lock.release()
 
     def load(self, dumped: Sequence[Any], changed: bytes, now_ms: int) -> None:
         """Go on with an earlier process's count, except in the slots that have a 1 in `changed`."""
         self.drop()
-        running = self.begin(now_ms)
-        running.tally.load(dumped[1])
-        running.known[:] = dumped[0]
+        known, tally, self.credit = dumped
+        running = self.begin_unasked(now_ms)
+        running.tally.load(tally)
+        running.known[:] = known
         running.forget(changed)

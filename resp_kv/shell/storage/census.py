@@ -2,15 +2,16 @@
 
 A plain write does not look whether its key exists. So the first count passes every key, and later ones look
 up the keys that were written since (shell/counting/). INFO is asked every few seconds by whatever watches a
-server, so its counts are rationed to 2 % of one thread, with a reserve for bursts; beyond that it uses the
-credit that DBSIZE has left. A small store is counted at once. A large one is also counted when writes have
-stopped, so that a single INFO finds the number ready.
+server, so its counts and their upkeep are rationed to 2 % of one thread, with a reserve for bursts. Beyond
+that it uses the credit that earlier counts have left. A small store is counted at once. A large one is also
+counted when writes have stopped, so that a single INFO finds the number ready.
 
 Many clients send INFO as they connect and never look at the counts, so the thread has a lower priority than
 the loop that serves their commands.
 """
 
 import logging
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 from cluster.placement.keys import SLOTS
@@ -46,6 +47,7 @@ class Census:
         self.stopping = False
         self.rested_s = self.took_s = self.scan_s = self.ended_s = 0.0
         self.is_scanning = False         # the count under way
+        self.grant = 0                   # the counter's last grant of credit for INFO
         self.counted = None              # the state of the store that was counted last
         self.outdated = False            # the count under way
         self.position, self.written_s = None, 0.0
@@ -66,7 +68,7 @@ class Census:
         has_deadlines = self.found is not None and any(counts[1] for counts in self.found[0].values())
         is_outdated = (has_deadlines or self.state() != self.counted) and not self.is_fresh()
         if is_outdated and self.entries() > COUNTED_AT_ONCE:
-            self.start()
+            self.start(self.counter.begin)
         return None if self.is_scanning and self.scan_s > AWAITED_S_MAX else self.running
 
     def is_fresh(self):
@@ -83,12 +85,22 @@ class Census:
         elif now_s >= self.written_s + QUIET_S and self.state() != self.counted:
             self.written_s = now_s
             if self.entries() > LARGE_ENTRIES:
-                self.start()
+                self.start(self.counter.begin_unasked)
 
     def maintain(self):
         """Call this several times a second: see KeyCounter.maintain."""
         if not self.stopping and (running := self.counter.maintain(self.now_ms())) is not None:
-            self.pool.submit(running.catch_up)
+            self.pool.submit(self.catch_up, running, self.grant == self.counter.grants)
+
+    def catch_up(self, running, is_rationed):
+        """In the thread."""
+        began_s = time.monotonic()
+        running.catch_up()
+        if is_rationed:
+            self.loop.call_soon_threadsafe(self.charge, time.monotonic() - began_s)
+
+    def charge(self, took_s):
+        self.rested_s = max(self.rested_s, self.loop.time() - took_s) + REST * took_s
 
     def now_ms(self):
         return self.paused_at_ms() or self.clock.now_ms
@@ -107,13 +119,15 @@ class Census:
         return stats["entries"] + stats["memtable_keys"] + (
             COUNTED_AT_ONCE + 1 if stats["sealed_bytes"] else 0)
 
-    def start(self):
+    def start(self, begin):
         began_s = self.loop.time()
         is_allowed = began_s >= self.rested_s - REST * BURST_S
         if self.running or self.stopping or not (is_allowed or self.counter.is_cheap):
             return
         self.running, self.counted, self.is_scanning = Token(), self.state(), not self.counter.is_cheap
-        count = (self.counter.begin if is_allowed else self.counter.update)(self.now_ms())
+        grants, count = self.counter.grants, (begin if is_allowed else self.counter.update)(self.now_ms())
+        if self.counter.grants != grants:
+            self.grant = self.counter.grants
         future = self.pool.submit(count.count, [EVERY_SLOT, self.shared.shown], lambda: self.stopping)
         future.add_done_callback(lambda done: self.loop.call_soon_threadsafe(
             self.finish, done, began_s, is_allowed))
@@ -128,7 +142,7 @@ class Census:
         if self.is_scanning:
             self.scan_s = self.took_s
         if is_rationed:
-            self.rested_s = max(self.rested_s, began_s) + REST * self.took_s
+            self.charge(self.took_s)
         try:
             self.found = done.result() or self.found
         except (EngineError, OSError) as error:

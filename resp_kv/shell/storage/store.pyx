@@ -66,7 +66,7 @@ class Counting:
             [totals] = self.running.count([self.ranges])
             self.count = totals.get(self.database, (0, 0, 0))[0]
         except Exception as error:
-            self.error = error
+            self.error = str(error)        # its traceback would keep the snapshot
 
     def result(self):
         if self.error is not None:

@@ -31,7 +31,7 @@ from resp_kv.shell.counting.changes import written_in_memory
 log = logging.getLogger("resp_kv.server")
 
 FILE = "kv-summaries"
-FORMAT = 1
+FORMAT = 2
 TABLE_BYTES_MIN = 32 << 20     # less is scanned in a moment
 LOOK_S, REST_S = 5.0, 30.0
 SCANNED_RECORDS_STEP = 100_000     # for hash trees, that make the file worth renewing

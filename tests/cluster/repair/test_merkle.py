@@ -144,6 +144,17 @@ def test_only_dirty_leaves_are_read_again(held):
     assert one.root() == (after, 5000)
 
 
+def test_the_flush_of_a_whole_database_makes_only_its_slots_dirty(held):
+    one = held()
+    one.put(b"spread")
+    before, _ = one.root()
+    for name in keys(500):
+        one.take(Version(stored_key(129, name), HLC + 1, ACTOR, 0, 0, False, b"v"))
+    assert one.root()[0] != before
+    one.replica.sweep(129, HLC + 2, ACTOR)
+    assert one.tree.dirty_leaves() == 64 * 64 and one.root()[0] == before
+
+
 def test_what_is_written_during_a_walk_stays_dirty(held):
     one = held()
     one.put(b"a")

@@ -79,6 +79,20 @@ async def test_counts_are_rationed(rig, census, monkeypatch):
     assert census.refresh() is None and census.latest() == {0: (999, 0, 0)}
 
 
+@pytest.mark.parametrize("asker", ["INFO", "DBSIZE"])
+async def test_upkeep_is_charged_to_the_ration_of_info(rig, census, asker):
+    census.refresh()
+    await counted(census)
+    if asker == "DBSIZE":
+        census.counter.begin(rig.clock.now_ms)
+    rested_s = census.rested_s
+    rig.raw(b"DEL key:1\r\n")
+    rig.flush_to_tables()
+    census.maintain()
+    await asyncio.wrap_future(census.pool.submit(int))
+    assert census.counter.running.looked_up_keys == 1 and (census.rested_s > rested_s) == (asker == "INFO")
+
+
 async def test_a_count_from_before_a_flush_is_not_shown(census):
     census.refresh()
     census.forget()
@@ -91,7 +105,7 @@ async def test_a_large_store_is_counted_when_writes_have_stopped(census, monkeyp
     census.tick()
     assert not census.running
     census.tick()
-    assert await counted(census) == {0: (1000, 0, 0)}
+    assert await counted(census) == {0: (1000, 0, 0)} and census.counter.grants == 0
 
 
 async def test_the_keys_of_the_own_slots_are_counted_apart(rig, census):

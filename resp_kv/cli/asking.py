@@ -71,6 +71,8 @@ def secured(sock):
         sock.close()
         raise Failure(f"cannot read RESP_KV_CACERT, RESP_KV_CERT or RESP_KV_KEY: {error}") from None
     context.check_hostname = False
+    # From Python 3.13 on this is set, and refuses authorities that the nodes and redis-cli accept.
+    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
     return context.wrap_socket(sock)
 
 

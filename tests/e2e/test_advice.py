@@ -4,6 +4,7 @@ import json
 import re
 import shlex
 import signal
+import ssl
 import threading
 import time
 import urllib.request
@@ -230,6 +231,12 @@ def test_the_hooks_of_a_stateful_set_of_four_end(tmp_path, monkeypatch, count, m
 
 @needs_openssl
 def test_a_url_with_tls_and_a_client_certificate(make_node, tmp_path, monkeypatch):
+    def as_in_python_3_13(*words, usual=ssl.create_default_context, **options):
+        context = usual(*words, **options)
+        context.verify_flags |= ssl.VERIFY_X509_STRICT
+        return context
+
+    monkeypatch.setattr(ssl, "create_default_context", as_in_python_3_13)
     port, folder = free_port(), make_certificates(tmp_path)
     make_node(f"--tls-port={port}", *tls_options(folder))
     url, file = f"rediss://127.0.0.1:{port}?ssl_ca_certs={folder}/ca.crt", tmp_path / "dump.rdb"
@@ -240,6 +247,7 @@ def test_a_url_with_tls_and_a_client_certificate(make_node, tmp_path, monkeypatc
     for name, value in {"CACERT": "ca.crt", "CERT": "client.crt", "KEY": "client.key"}.items():
         monkeypatch.setenv(f"RESP_KV_{name}", str(folder / value))
     assert run("import", file, "--to", f"rediss://127.0.0.1:{port}")[0] == 0
+    assert run("status", "--at", f"127.0.0.1:{port}")[0] in (0, 2)
 
 
 @pytest.mark.long

@@ -1,14 +1,16 @@
 """A Redis or resp-kv server that a URL names, with the other nodes of its cluster."""
 
+import inspect
 import os
 import re
+import ssl
 import time
 from collections.abc import Iterable
 from contextlib import suppress
 from functools import cached_property
 from typing import Any
 
-from redis import Connection, ConnectionPool, Redis, RedisError, ResponseError
+from redis import Connection, ConnectionPool, Redis, RedisError, ResponseError, SSLConnection
 from redis.connection import parse_url
 from redis.exceptions import AskError, NoPermissionError
 
@@ -36,7 +38,7 @@ class Server:
     def __init__(self, url: str) -> None:
         self.database, self.name = database_in(url), shown(url)
         try:
-            options = parse_url(url)  # type: ignore[no-untyped-call]
+            options = tls_checks(url) | parse_url(url)  # type: ignore[no-untyped-call]
             self.options: dict[str, Any] = DEFAULTS | tls_files(url) | options | {"decode_responses": False}
             self.client = self.client_of(self.database or 0)
             self.client.ping()
@@ -164,6 +166,14 @@ def tls_files(url: str) -> dict[str, str]:
     """Return the certificates that the environment names, as for the commands that take --at."""
     return {option: os.environ[name] for option, name in TLS_FILES.items()
             if is_tls(url) and os.environ.get(name)}
+
+
+def tls_checks(url: str) -> dict[str, Any]:
+    """Return the options that accept the same authorities as the nodes do. Python 3.13 has made its default
+    stricter, and older versions of redis-py have no option for that."""
+    option = "ssl_exclude_verify_flags"
+    is_known = option in inspect.signature(SSLConnection.__init__).parameters
+    return {option: [ssl.VERIFY_X509_STRICT]} if is_tls(url) and is_known else {}
 
 
 def ask_for_share(connection: Connection) -> None:

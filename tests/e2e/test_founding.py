@@ -4,13 +4,15 @@ import json
 import os
 import re
 import shutil
+import subprocess
 
 import pytest
 import redis
 
 from tests.e2e import forking
-from tests.e2e.cluster import SMALL, Cluster, accepted, texts
+from tests.e2e.cluster import FEW_PARTITIONS, SMALL, Cluster, accepted, texts
 from tests.e2e.server import Node, eventually
+from tests.e2e.small_disk import small_disk
 from tests.e2e.two_servers import TIMEOUT_S
 
 DATABASES = (0, 1, 9)
@@ -307,3 +309,29 @@ def test_founders_that_all_lose_their_disks_do_not_found_a_second_cluster(tmp_pa
         for node in cluster.nodes[:2]:
             eventually(lambda node=node: "whose data was lost here" in node.log)
         assert len(set(re.findall(r"cluster (\w+), epoch", "".join(node.log for node in cluster.nodes)))) == 1
+
+
+@pytest.mark.long
+def test_the_free_space_that_a_conversion_asks_for_is_enough_and_comes_back(tmp_path):
+    def table_megabytes():
+        return sum(path.stat().st_size for path in node.data.glob("*.sst")) >> 20
+
+    values = {f"key:{number}": os.urandom(8000) for number in range(5000)}
+    with small_disk(tmp_path / "node0/data", 100) as disk, Cluster(
+            tmp_path, "--cluster-standalone", "yes", *FEW_PARTITIONS, nodes=1, start=False) as cluster:
+        node = cluster[0]
+        with alone(node) as single:
+            client = single.client()
+            for key, value in values.items():
+                client.set(key, value)
+            single.stop()
+        refused = tool("serve", "--port", node.port, "--dir", node.data, *node.options)
+        needed, free = map(int, re.search(r"needs (\d+) MB .* there are (\d+) MB", refused.stderr).groups())
+        with alone(node) as single:
+            assert single.client().dbsize() == len(values)
+
+        subprocess.run(["mount", "-o", f"remount,size={100 + needed - free + 10}m", str(disk)], check=True)
+        node.start()
+        client = node.client()
+        assert client.mget(values) == list(values.values()) and client.rename("key:0", "renamed")
+        eventually(lambda: table_megabytes() < 50, 120)

@@ -122,7 +122,7 @@ def _wait_until_ready(nodes, signals, wait_s):
                           f"ends with: {words}")
         lacks = {node.number: node.lacks() for node in waiting}
         waiting = [node for node in waiting if lacks[node.number]]
-        if any(PREPARING in lacks[node.number] for node in waiting):
+        if all(PREPARING in lacks[node.number] for node in waiting):
             end = time.monotonic() + wait_s
         if waiting and time.monotonic() > end:
             node = waiting[0]

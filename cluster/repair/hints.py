@@ -231,7 +231,7 @@ class Hints:
     def reports(self) -> list[Report]:
         """Return how far each replay is."""
         return [replay.throughput.report(target, HINTS, len(self.tallies[target].partitions),
-                                         self.tallies[target].bytes, self.env.monotonic_ms)
+                                         replay.left_bytes, self.env.monotonic_ms)
                 for target, replay in sorted(self.replays.items())
                 if self.tallies[target].count and target not in self.gone]
 
@@ -263,12 +263,21 @@ class Replay:
         return self.done * 1000 / passed_ms if passed_ms > 0 else 0.0
 
     @property
+    def left_bytes(self):
+        """An estimate. The tally also counts hints that later ones have replaced, so the share of the lanes
+        that are done says more, once there are some."""
+        counted = self.hints.tallies[self.target].bytes
+        if self.lane < LANES_AT_ONCE:
+            return counted
+        return min(counted, self.throughput.done_bytes * (LANES - self.lane) // self.lane)
+
+    @property
     def is_exhausted(self):
         return self.lane == LANES and not self.ahead
 
     def next_batch(self):
         """Send what comes next; ends when there is nothing, or the target is gone."""
-        found, enough = [], FAR_BATCH if self.is_far else 1
+        found, enough = [], FAR_BATCH if self.is_far else BATCH // 2
         try:
             for _ in range(LANES_AT_ONCE):
                 if self.failed or len(found) >= enough or self.is_exhausted:

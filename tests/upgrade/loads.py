@@ -9,7 +9,7 @@ from collections import Counter
 
 import redis
 
-PAUSE_S = 0.02
+PAUSE_S = 0.05
 ACCOUNTS = [f"{{bank}}:{number}" for number in range(8)]
 TRANSFER = """redis.call('DECRBY', KEYS[1], ARGV[1]); redis.call('INCRBY', KEYS[2], ARGV[1])
 return redis.call('SADD', KEYS[3], ARGV[1])"""

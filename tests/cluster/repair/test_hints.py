@@ -275,8 +275,10 @@ def test_many_hints_go_out_in_batches(mesh_of):
     mesh.down(2)
     for number in range(300):
         mesh.set(0, b"k%d" % number, b"v%d" % number)
+    requests = mesh.nodes[0].coordinator.requests.next_id
     mesh.down()
     assert kept(mesh, 0) == {}
+    assert mesh.nodes[0].coordinator.requests.next_id - requests <= 20        # a busy target rests after each
     assert all(value_at(mesh, 2, b"k%d" % number) == b"v%d" % number for number in range(300))
 
 

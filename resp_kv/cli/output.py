@@ -9,6 +9,7 @@ import contextlib
 import json
 import shlex
 import sys
+from typing import Any
 
 from resp_kv.printable import printable
 
@@ -60,6 +61,14 @@ def print_table(columns, rows, *, right=(), unwrapped=(), boxed=False):
     for row in rows:
         table.add_row(*map(escape, row))
     console().print(table)
+
+
+def above(renderable: Any, lines: list[str]) -> Any:
+    """Return what rich draws as a bar or a table with these lines, escaped, below it."""
+    from rich.console import Group
+    from rich.text import Text
+
+    return Group(renderable, *[Text(escape(line)) for line in lines])
 
 
 @contextlib.contextmanager

@@ -14,7 +14,7 @@ import typer
 
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import console, escape, print_table, say, tell
+from resp_kv.cli.output import above, console, escape, print_table, say, tell
 from resp_kv.cli.running import restart as restarts
 from resp_kv.cli.running import upgrade as upgrades
 from resp_kv.cli.running.advice import Adviser
@@ -54,7 +54,7 @@ def status(at: At = HERE, password: Password = "", as_json: Json = False, watch:
             shown = _watch(node, shown, at, password)
         _say_copies(shown)
         for transfer in ask_for_transfers(shown, password):
-            say(transfer.sentence)
+            say(escape(transfer.sentence))
         _say_what_moves(Adviser(at, password, shown))
 
 
@@ -266,10 +266,8 @@ def _say_what_moves(adviser):
 
 def _watch(node, shown, at, password):
     """A bar, and a line for each transfer, until all partitions are in place; the status then."""
-    from rich.console import Group
     from rich.live import Live
     from rich.progress import BarColumn, Progress, TextColumn
-    from rich.text import Text
 
     total, said, report_s = _left(shown), [], time.monotonic() + WATCH_S
     bar = Progress(TextColumn("{task.completed:.0f} of {task.total:.0f} partitions"), BarColumn(),
@@ -281,11 +279,11 @@ def _watch(node, shown, at, password):
             shown = node.ask("KV.TOPOLOGY", "STATUS")
             total = max(total, _left(shown))
             bar.update(task, total=total, completed=total - _left(shown))
-            lines = [escape(transfer.sentence) for transfer in ask_for_transfers(shown, password)]
-            live.update(Group(bar, *map(Text, lines)))
+            lines = [transfer.sentence for transfer in ask_for_transfers(shown, password)]
+            live.update(above(bar, lines))
             if lines and not bar.console.is_terminal and time.monotonic() >= report_s:
                 report_s = time.monotonic() + REPORT_S
-                say("\n".join(lines))
+                say("\n".join(map(escape, lines)))
             for sentence in shown["in-the-way"]:
                 if sentence not in said:
                     bar.console.print(escape(Adviser(at, password, shown).for_obstacle(sentence)),

@@ -113,9 +113,15 @@ def of_versions(header, body):
     return split_versions(body), body
 
 
+def of_sentinel(header, body):
+    if body.startswith(status.READ_PORT_MARK):
+        return status.read_port_in(body), body
+    return status.decoded(body), status.decoded(body).encoded()
+
+
 BODIES = {
     "G": of_gossip, "M": of_question, "N": of_answer, "a": of_entries, "r": of_standing, "X": of_commands,
     "B": of_message, "T": of_versions, "K": of_versions,
     "c": lambda header, body: (list(NOTICE.iter_unpack(body)), body),
-    "s": lambda header, body: (status.decoded(body), status.decoded(body).encoded()),
+    "s": of_sentinel,
 }

@@ -60,7 +60,7 @@ class Plan:
     @property
     def percent(self) -> int:
         slot = int(self.start[:4] or "0", 16)
-        return 100 * (self.filled * SLOTS + self.width * slot) // (RUN_SLOTS * SLOTS)
+        return int(100 * (self.filled + self.width * slot / SLOTS) / RUN_SLOTS)
 
     @property
     def targets(self) -> bytes:

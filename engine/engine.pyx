@@ -42,6 +42,7 @@ from engine.recovery import recover
 from engine.reading.snapshot import make_scan, make_snapshot
 from engine.reading.statistics import approximate_size, collect_statistics, verify_tables
 from engine.reading.table_search import TableSearch
+from engine.steps.ingestion import IncomingTable, greatest_hlc
 from engine.steps.schedule import Schedule
 from engine.workplace import Workplace
 from engine.log.sync import Sync
@@ -101,6 +102,7 @@ cdef class Engine:
         self.written_position = self.log.end_position()
         self.sealed_sequence = found.flushed_sequence
         self.schedule = Schedule(self.workplace, found.flushed_sequence)
+        self.schedule.synced_position = self.synced_position
 
     cdef int show(self, View view) except -1:
         """What lookups have lent may be elsewhere now: `layout` tells."""
@@ -538,7 +540,7 @@ cdef class Engine:
 
     def note_synced(self, position):
         """The log up to there is on the disk, or is not needed any more."""
-        self.synced_position = max(self.synced_position, position)
+        self.schedule.synced_position = self.synced_position = max(self.synced_position, position)
         self.unsynced = [log for log in self.unsynced if log.end() > self.synced_position]
 
     def sync(self):
@@ -549,6 +551,32 @@ cdef class Engine:
             self.finish_sync(sync)
             if self.refused is not None:
                 raise self.refused
+
+    # Tables from elsewhere: see engine/steps/ingestion.py.
+
+    def receive_table(self):
+        """Return a new IncomingTable. For any thread. Raises OSError."""
+        return IncomingTable(self.workplace)
+
+    def ingest(self, tables):
+        """Show the opened and synced IncomingTables to readers, all at once, and return their Ingestion. It
+        `is_durable` after a sync of the log and a step. Raises WriteRefused, and then nothing has happened.
+
+        The `cleared_sequence` of each must be one of this engine, or 0."""
+        self.check_open()
+        if not tables or any([table.properties.cleared_sequence > self.sequence for table in tables]):
+            raise ValueError("there is no table, or one claims to have seen writes that were not made here")
+        if self.refused is not None:
+            raise self.refused
+        for table in tables:
+            if self.dropping(table.properties.least_key, table.properties.greatest_key + b"\0"):
+                raise WriteRefused("the range of an ingested table is being dropped")
+        self.commit()
+        view, ingestion = self.schedule.ingest(self.view, tables, self.sequence, self.written_position)
+        self.show(view)
+        self.records.clear()
+        self.greatest_hlc = max(self.greatest_hlc, max(map(greatest_hlc, tables)))
+        return ingestion
 
     # The whole directory.
 

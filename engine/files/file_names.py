@@ -3,6 +3,7 @@
     NNNNNN.log   a segment of the commit log        NNNNNN.sst        a table
     MANIFEST-NNNNNN, named by CURRENT: which tables and segments count
     LOCK         held by the process that has the directory open
+    NNNNNN-SEQUENCE.ingested   elsewhere, beside old segments: a table that was ingested after that write
 
 All numbers come from one counter, so a greater number is a younger file.
 """
@@ -12,6 +13,7 @@ import re
 CURRENT = "CURRENT"
 LOCK = "LOCK"
 NUMBERED = re.compile(r"MANIFEST-([0-9]{6}|[1-9][0-9]{6,})|([0-9]{6}|[1-9][0-9]{6,})\.(?:log|sst)")
+INGESTED = re.compile(r"([0-9]{6,})-([0-9]+)\.ingested")
 
 
 def segment_name(number):
@@ -24,6 +26,22 @@ def table_name(number):
 
 def manifest_name(number):
     return f"MANIFEST-{number:06d}"
+
+
+def ingested_name(number: int, sequence: int) -> str:
+    return f"{number:06d}-{sequence}.ingested"
+
+
+def ingested_after(name: str) -> int | None:
+    """Return the sequence in the name of an ingested table, or None for another name."""
+    match = INGESTED.fullmatch(name)
+    return int(match[2]) if match else None
+
+
+def log_number_of(name: str) -> int:
+    """Return the number of a segment or of an ingested table, which orders them; 0 for another name."""
+    match = INGESTED.fullmatch(name)
+    return int(match[1]) if match else int(number_of(name)) * name.endswith(".log")
 
 
 def number_of(name):

@@ -5,32 +5,68 @@
 
 Frames are applied whole and in order, up to the first one that holds a later timestamp. So the result is a
 state that the engine really had: no commit is torn, and no write is there without those before it.
+
+An ingested table has passed the log by. It is kept beside the segments, under a name that says after which
+write it came, and counts as one more frame. An empty file stands for a table that was not kept.
 """
+
+from collections import deque
+from pathlib import Path
+from typing import Any
 
 from engine.engine import Engine
 from engine.entries.range_deletes import DROP
 from engine.entries.record import RANGE_DELETE, Record
 from engine.errors import EngineError
 from engine.files.disk import Disk
+from engine.files.file_names import ingested_after
 from engine.log.reader import LogReader
 from engine.log.records import read_records
 from engine.options import MIB, Options
 
 OPTIONS = Options(memtable_bytes=128 * MIB, block_cache_bytes=8 * MIB)
+PIECE_BYTES = MIB
 
 
 def roll_forward(directory, segments, until_hlc, last_sequence):
-    """Apply the segments (paths, oldest first) to the checkpoint in `directory`.
+    """Apply the segments and ingested tables (paths, oldest first) to the checkpoint in `directory`.
 
     `last_sequence` is the number of a write that the log is known to reach. Raises EngineError when a part
     that is needed is missing or damaged; the directory is of no use then."""
     with Engine.open(directory, OPTIONS) as engine:
         end_drops(engine)
-        for records in commits(segments, engine.stats()["sequence"], last_sequence):
-            if greatest_hlc(records) > until_hlc:
+        sequence = engine.stats()["sequence"]
+        marked = [(ingested_after(Path(path).name), Path(path)) for path in segments]
+        tables = deque([(after, path) for after, path in marked if after is not None and after >= sequence])
+        for records in commits([path for after, path in marked if after is None], sequence, last_sequence):
+            if not ingest_up_to(engine, tables, sequence, until_hlc) or greatest_hlc(records) > until_hlc:
                 break
             apply(engine, records)
+            sequence += len(records)
+        else:
+            ingest_up_to(engine, tables, sequence, until_hlc)
         engine.flush()
+
+
+def ingest_up_to(engine: Any, tables: deque[tuple[int, Path]], sequence: int, until_hlc: int) -> bool:
+    """Ingest the tables that came before the next write. Return False at one with a later timestamp."""
+    while tables and tables[0][0] <= sequence:
+        after, path = tables.popleft()
+        if not path.stat().st_size:
+            raise EngineError(f"the log has a gap after write {after}")
+        incoming = engine.receive_table()
+        with open(path, "rb") as file:
+            while piece := file.read(PIECE_BYTES):
+                incoming.write(piece)
+        table = incoming.open()
+        if table.greatest_hlc > until_hlc:
+            incoming.discard()
+            return False
+        incoming.sync()
+        engine.ingest([table])
+        engine.sync()
+        engine.run_steps()
+    return True
 
 
 def commits(segments, sequence, last_sequence):

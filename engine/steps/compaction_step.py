@@ -15,10 +15,12 @@ class CompactionStep(Step):
 
     pause   None, or what run() calls after each portion with its bytes of keys and values; it may
             sleep, so that a compaction leaves the disk to others
+    provisional   the numbers of ingested tables that are not durable yet, which no filter may go by
     """
 
     kind = "compaction"
     pause = None
+    provisional = frozenset()
 
     def __init__(self, workplace, choice, version, range_deletes, sequence, now_ms, drop_below_hlc,
                  retired, make_filter=None):
@@ -59,7 +61,8 @@ class CompactionStep(Step):
     def choose_filter(self):
         owners = None
         if self.make_filter is not None:
-            owners = self.make_filter(Probe(self.version, (), self.range_deletes), self.now_ms)
+            owners = self.make_filter(
+                Probe(self.version, (), self.range_deletes, without=self.provisional), self.now_ms)
         if self.choice.reason != "wasteful":
             return owners
         others = Probe(self.version, without=self.choice.numbers)

@@ -23,6 +23,7 @@ from engine.reading.view import View
 from engine.steps import picker
 from engine.steps.compaction_step import CompactionStep
 from engine.steps.flush import FlushStep
+from engine.steps.ingestion import Ingestion, IngestionStep, place
 from engine.steps.step import Step
 
 # How often the picker looks for work that only time has made.
@@ -36,9 +37,11 @@ class Schedule:
     errors             kind of step -> why the last one failed
     counters           what has been done, by name
     excused_tables     of level 0: there is no room to merge them, so writers do not wait for that
+    ingestions         that are shown, and not durable yet (engine/steps/ingestion.py)
 
     The owner may set:
 
+    keep_ingested      (path, name), for each ingested table: who keeps old log segments keeps these as well
     make_filter        (probe, now_ms) -> Filter, for each step: see engine/garbage/filter.pyx
     measure_room       () -> `fits` of the picker, for a disk that may be too full for a compaction
     writes_supersede   True promises that no write is older than a stored version of its key. Then an old
@@ -49,11 +52,14 @@ class Schedule:
         self.workplace = workplace
         self.flushed_sequence = flushed_sequence
         self.errors = {}
-        self.counters = dict.fromkeys(("flushes", "flush_bytes", "compactions", "compaction_bytes"), 0)
+        self.counters = dict.fromkeys(
+            ("flushes", "flush_bytes", "compactions", "compaction_bytes", "ingested_bytes"), 0)
         self.sealed = None             # the arguments of the flush that is due
         self.flushing = None
         self.compacting = []
         self.retiring = None
+        self.ingestions, self.ingesting, self.keep_ingested = [], None, None
+        self.synced_position = 0       # of the log
         self.ended_drops = []          # that nothing keeps but the manifest
         self.choice = self.chosen_for = None
         self.chosen_ms = 0
@@ -85,9 +91,35 @@ class Schedule:
         self.sealed = log.number, log.start_position, sequence, greatest_hlc
         self.sealed_ms = self.asked_ms
 
+    def ingest(self, view, tables, sequence, position):
+        """Return (the View with these tables, their Ingestion)."""
+        version, choices = view.version, []
+        for table in tables:
+            choices.append(place(table, version, self.workplace.options, self.under_way()))
+            version = version.replaced((), [(choices[-1].target, table)])
+            self.counters["ingested_bytes"] += table.file_bytes
+        self.ingestions.append(Ingestion(choices, sequence, position, self.workplace.take_number))
+        return View(view.active, view.sealed, TableSearch(version), view.range_deletes), self.ingestions[-1]
+
+    def would_crowd(self, view, tables):
+        """Return whether one of these tables would have to go to level 0, and slow writers down there."""
+        version, options = view.version, self.workplace.options
+        return len(version.levels[0]) + 1 >= options.slowdown_tables + self.excused_tables and any(
+            place(table, version, options, self.under_way()).target == 0 for table in tables)
+
+    def due_ingestions(self):
+        """Return those that a step may make durable now."""
+        return [] if self.ingesting else [
+            ingestion for ingestion in self.ingestions if ingestion.position <= self.synced_position]
+
+    def under_way(self):
+        """Return the Choices that another one must keep clear of."""
+        return [*[step.choice for step in self.compacting],
+                *[choice for ingestion in self.ingestions for choice in ingestion.choices]]
+
     def wanted(self, view, now_ms, drop_below_hlc):
         """Whether take() would give a step."""
-        if self.sealed is not None and self.flushing is None:
+        if (self.sealed is not None and self.flushing is None) or self.due_ingestions():
             return True
         return self.choose(view, *self.limits(view, now_ms, drop_below_hlc)) is not None or self.retirable()
 
@@ -115,6 +147,9 @@ class Schedule:
                 self.make_filter and partial(self.make_filter, now_ms=self.sealed_ms),
             )
             return self.flushing
+        if due := self.due_ingestions():
+            self.ingesting = IngestionStep(self.workplace, due, self.keep_ingested)
+            return self.ingesting
         now_ms, below = self.limits(view, now_ms, drop_below_hlc)
         choice = self.choose(view, now_ms, below)
         if choice is None:
@@ -126,6 +161,7 @@ class Schedule:
             self.workplace, choice, view.version, view.version.range_deletes, self.flushed_sequence,
             now_ms, below, idle_ranges(view, drop_below_hlc), self.make_filter,
         )
+        step.provisional = {table.number for ingestion in self.ingestions for _, table in ingestion.placed}
         self.wasteful -= choice.numbers
         self.compacting.append(step)
         self.chosen_for = None
@@ -140,7 +176,7 @@ class Schedule:
             fits = self.measure_room and self.measure_room()
             self.choice = picker.choose(
                 view.version, self.workplace.options, now_ms, drop_below_hlc,
-                [step.choice for step in self.compacting], self.wasteful, fits,
+                self.under_way(), self.wasteful, fits,
             )
             self.excuse_level0(view.version, fits)
             self.ended_drops = [item for item in view.version.range_deletes
@@ -162,6 +198,11 @@ class Schedule:
             self.errors[step.kind] = step.error
             return view
         self.errors.pop(step.kind, None)
+        if step.kind == "ingestion":
+            for ingestion in step.ingestions:
+                ingestion.is_durable = True
+                self.ingestions.remove(ingestion)
+            return view
         sealed = view.sealed
         if step.kind == "flush":
             self.counters["flushes"] += 1
@@ -178,7 +219,7 @@ class Schedule:
 
     def put_away(self, step):
         """It is not under way any more. ValueError unless it was taken here, and has run."""
-        if step not in (self.flushing, self.retiring, *self.compacting):
+        if step not in (self.flushing, self.retiring, self.ingesting, *self.compacting):
             raise ValueError("this step was not taken, or was finished already")
         if not step.ran:
             raise ValueError("this step was not run")
@@ -186,6 +227,8 @@ class Schedule:
             self.flushing = None
         elif step is self.retiring:
             self.retiring = None
+        elif step is self.ingesting:
+            self.ingesting = None
         else:
             self.compacting.remove(step)
         self.chosen_for = None

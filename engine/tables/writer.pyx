@@ -19,11 +19,13 @@ from engine.coding.murmur cimport key_hash
 from engine.coding.varint cimport load64, store32
 from engine.entries.cursor cimport Cursor
 from engine.entries.entry cimport Entry, Kind
+from engine.files.disk cimport File
 from engine.tables.block cimport Compression, TRAILER_BYTES, checksum
 from engine.tables.bloom cimport LINE_BYTES, bloom_add, bloom_lines, bloom_probes
 from engine.tables.segment_meta cimport (
     clear_draft, discard_draft, note_key, note_place, write_index, write_meta,
 )
+from libc.stdint cimport int64_t
 from libc.string cimport memcmp, memset
 
 from engine.files.file_names import table_name
@@ -349,3 +351,38 @@ cdef class TableWriter:
             while cursor.valid:
                 self.add(&cursor.entry)
                 cursor.advance()
+
+
+def streaming_writer(write, options, cleared_sequence=0):
+    """Return a TableWriter that makes no file, but calls `write(bytes)` with each segment and with the end
+    of the table. What that raises is passed on. The pieces are for an IncomingTable (steps/ingestion.py)."""
+    writer = TableWriter(StreamDisk(write), "", 0, options)
+    writer.cleared_sequence = cleared_sequence
+    return writer
+
+
+cdef class StreamFile(File):
+    cdef object receiver
+
+    cdef int64_t write_some(self, const char* source, size_t count) except -1 nogil:
+        with gil:
+            self.receiver(source[:count])
+        return count
+
+    cdef int sync_now(self) except -1 nogil:
+        return 0
+
+
+class StreamDisk:
+    """As much of a Disk as a TableWriter needs."""
+
+    def __init__(self, write):
+        self.write = write
+
+    def create(self, path):
+        cdef StreamFile file = StreamFile.__new__(StreamFile)
+        file.path, file.receiver = path, self.write
+        return file
+
+    def unlink(self, path):
+        pass

@@ -37,6 +37,7 @@ ENGINE_COUNTERS = (
     ("flush_bytes", "flushed_bytes", "Bytes written by flushes."),
     ("compactions", "compactions", "Compactions that have ended."),
     ("compaction_bytes", "compacted_bytes", "Bytes that compactions have written."),
+    ("ingested_bytes", "ingested_bytes", "Bytes of tables that were taken from other nodes."),
     ("stalls", "write_stalls", "Times that writes had to wait for the disk."),
     ("cache_hits", "cache_hits", "Blocks that were in the cache."),
     ("cache_misses", "cache_misses", "Blocks that had to be read."),

@@ -1,8 +1,8 @@
 """The power goes at every operation of a recorded run; what was promised must be there.
 
-A run of batches, range deletes, syncs, seals, flushes, compactions and a checkpoint is recorded on
-a FaultyDisk. Then, for every operation of the journal, each kind of remains that a power failure may
-leave (power_loss.py) is opened, and must hold exactly what the first n batches make, for one n between
+A run of batches, range deletes, syncs, seals, flushes, compactions, ingestions and a checkpoint is
+recorded on a FaultyDisk. Then, for every operation of the journal, each kind of remains that a power failure
+may leave (power_loss.py) is opened, and must hold exactly what the first n batches make, for one n between
 the last batch that was promised to be durable and the last one that was begun. So nothing durable is
 missing, no batch is there in part, and no value is wrong. The directory must open again, with the same
 content, after the recovery's own writes were hit by a power failure too.
@@ -24,6 +24,7 @@ from engine.errors import EngineError
 from engine.files.disk import Disk
 from engine.files.disk_faulty import FaultyDisk
 from engine.rescue.check import TableReader
+from tests.engine.ingesting import incoming
 from tests.engine.power_loss import VARIANTS, PowerLoss
 
 RUNS = int(os.environ.get("CRASH_POINT_RUNS", "1"))
@@ -115,7 +116,24 @@ class Run:
             return self.open()
         elif i == BATCHES * 2 // 3:
             self.make_checkpoint(engine)
+        elif chance < 0.19:
+            self.ingest(engine, i)
         return engine
+
+    def ingest(self, engine, i):
+        """Two tables count as one batch: both are there or neither, and never without the writes before."""
+        keys = sorted(self.random.sample([b"%03d" % number for number in range(300)], 40))
+        pairs = dict.fromkeys(keys, b"ingested %d" % i)
+        tables = [incoming(engine, {key: pairs[key] for key in part}, engine.greatest_hlc + 1)
+                  for part in (keys[:20], keys[20:])]
+        self.begun.append(len(self.disk.journal))
+        self.states.append(self.states[-1] | pairs)
+        ingestion = engine.ingest(tables)
+        engine.run_steps()
+        engine.sync()
+        engine.run_steps()
+        assert ingestion.is_durable
+        self.promise()
 
     def make_checkpoint(self, engine):
         engine.checkpoint(f"{self.root}/checkpoint")
@@ -157,6 +175,7 @@ def room():
 def test_the_power_may_go_at_every_operation(room, seed):
     run = Run(f"{room}/run", seed)
     assert seed or has_dictionary(f"{room}/run/d")
+    assert any(value.startswith(b"ingested") for state in run.states for value in state.values())
     loss = PowerLoss(run.disk.journal, run.root)
     for place in range(len(run.disk.journal) + 1):
         loss.advance(place)

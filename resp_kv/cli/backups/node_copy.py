@@ -3,7 +3,7 @@
 import contextlib
 import json
 
-from engine.files.file_names import number_of
+from engine.files.file_names import log_number_of
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.backups.target import PIECE_BYTES, Stored
 from resp_kv.cli.failure import Failure
@@ -46,10 +46,10 @@ class NodeCopy:
 
     def leave_out_old_log(self, nodes_before):
         """Log is of use only behind tables: its own, or those of the backup before."""
-        there = {number_of(file.name) for file in self.files if file.is_log}
+        there = {log_number_of(file.name) for file in self.files if file.is_log}
         first = min([node["first_segment"] for node in (self.facts, *nodes_before)
                      if node.get("disk") == self.facts["disk"] and node["first_segment"] in there], default=0)
-        self.files = [file for file in self.files if not file.is_log or number_of(file.name) >= first]
+        self.files = [file for file in self.files if not file.is_log or log_number_of(file.name) >= first]
 
     def store(self, target, known, advance):
         """Copy the files that are not among `known`, {place: Stored}; returns its part of the backup."""

@@ -16,7 +16,7 @@ from cluster.placement.databases import is_whole
 from cluster.placement.document import DOCUMENT_FILE, from_json
 from cluster.topology.voter import FILE as VOTES_FILE
 from engine.errors import EngineError
-from engine.files.file_names import number_of
+from engine.files.file_names import log_number_of
 from engine.rescue.roll_forward import roll_forward
 from resp_kv.cli.backups.target import PIECE_BYTES
 from resp_kv.cli.failure import Failure
@@ -172,7 +172,8 @@ def fetch_node(target, point, node, folder):
 
 def log_behind(node, later):
     """The segments in a node's later backup that follow the tables of this one."""
-    return [file for file in later["files"] if file.is_log and number_of(file.name) >= node["first_segment"]]
+    return [file for file in later["files"]
+            if file.is_log and log_number_of(file.name) >= node["first_segment"]]
 
 
 def check_history(node, folder):

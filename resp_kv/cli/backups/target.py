@@ -41,7 +41,7 @@ class Stored(NamedTuple):
 
     @property
     def is_log(self):
-        return self.name.endswith(".log")
+        return self.name.endswith((".log", ".ingested"))
 
 
 def bytes_of(nodes):

@@ -12,7 +12,7 @@ from cluster.topology.upgrade import FILE as PROMISE_FILE
 from cluster.topology.voter import FILE as VOTES_FILE
 from engine.files.disk import Disk
 from engine.files.disk_reserve import FILE as RESERVE_FILE
-from engine.files.file_names import CURRENT, LOCK, number_of
+from engine.files.file_names import CURRENT, LOCK, ingested_after, number_of
 from engine.files.ownership import has_own_header
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.library_file import FILE as LIBRARY_FILE
@@ -31,6 +31,8 @@ def is_own(path: Path) -> bool:
     name = path.name.removesuffix(".new")
     if path.is_dir():
         return name in FOLDERS
+    if ingested_after(name) is not None:
+        return True
     if number_of(name.removesuffix(".cut")):
         return name.endswith((".sst", ".cut")) or has_own_header(Disk(), str(path))
     return name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, CONFLICT_FILE, RESERVE_FILE, SUMMARIES_FILE,

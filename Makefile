@@ -37,7 +37,7 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-fast test-e2e test-lowest test-upgrade sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-memory bench-scale differential cluster-clients check clean distclean $(LEFT_OVER)
+	bench-memory bench-scale bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER)
 
 help:  ## print the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
@@ -130,6 +130,9 @@ bench-cluster: $(READY)  ## three nodes beside a redis-server and its two replic
 
 bench-failure: $(READY)  ## what clients see while a node dies, freezes, is cut off, loses its disk; 15 minutes
 	$(BIN)/python -m benchmarks.failure $(ARGS)
+
+bench-transfer: $(READY)  ## refilling a lost disk of 1 and 4 GB, beside the full syncs of Redis and Kvrocks
+	$(BIN)/python -m benchmarks.transfer $(ARGS)
 
 bench-scale: $(READY)  ## DBSIZE, restarts, idling, backup and restore on 10 GB; ARGS="--gigabytes 1" for less
 	$(BIN)/python -m benchmarks.scale $(ARGS)

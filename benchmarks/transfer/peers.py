@@ -1,0 +1,84 @@
+"""The full syncs of Redis and Kvrocks: a primary that stays and grows, and a new replica for each run.
+
+Both are set up in their favour. Redis keeps no file, syncs at once and straight into the replica's memory,
+and never cuts the replica off. Kvrocks keeps no old log, so that it copies its files instead of replaying it.
+"""
+
+import sys
+from collections.abc import Callable
+from contextlib import ExitStack
+from typing import Any
+
+from benchmarks.scale.filling import DISTINCT_VALUES, NAME, PAIR_BYTES, VALUE_BYTES, make_values
+from benchmarks.server.load import expect
+from benchmarks.server.servers import Server, free_port
+from benchmarks.transfer.measuring import Measured, measure, wait_until
+
+PAIRS_AT_ONCE, COMMANDS_AT_ONCE = 200, 20
+REDIS_BYTES_PER_PAIR = 2 * 1.3 * PAIR_BYTES        # in the primary and in the replica
+
+Command = Callable[[int, str], list[str]]
+
+
+def redis_command(program: str, *options: str) -> Command:
+    return lambda port, directory: [
+        program, "--bind", "127.0.0.1", "--port", str(port), "--dir", directory, "--save", "",
+        "--repl-diskless-sync-delay", "0", "--repl-diskless-load", "swapdb",
+        "--client-output-buffer-limit", "replica 0 0 0", *options]
+
+
+def kvrocks_command(program: str, *options: str) -> Command:
+    return lambda port, directory: [
+        program, "--bind", "127.0.0.1", "--port", str(port), "--dir", directory,
+        "--rocksdb.wal_ttl_seconds", "0", "--rocksdb.wal_size_limit_mb", "0", *options]
+
+
+class Peer:
+    """`command(*options)` starts one of its servers. Use it as a context manager."""
+
+    def __init__(self, name: str, command: Callable[..., Command]) -> None:
+        self.name, self.command, self.keys = name, command, 0
+        self.primary = Server(name, command(), free_port())
+
+    def __enter__(self) -> "Peer":
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.primary.stop(kill=True)
+
+    def grow_to(self, keys: int) -> None:
+        pair = b"$%d\r\n%b\r\n$%d\r\n%%b\r\n" % (len(NAME % 0), NAME, VALUE_BYTES)
+        values, step = make_values(), PAIRS_AT_ONCE * COMMANDS_AT_ONCE
+        with self.primary.connect() as sock:
+            for first in range(self.keys, keys, step):
+                parts = [range(at, min(at + PAIRS_AT_ONCE, keys))
+                         for at in range(first, min(first + step, keys), PAIRS_AT_ONCE)]
+                sock.sendall(b"".join([b"*%d\r\n$4\r\nMSET\r\n" % (1 + 2 * len(part)) + b"".join(
+                    [pair % (key, values[key % DISTINCT_VALUES]) for key in part]) for part in parts]))
+                expect(sock, b"+OK\r\n" * len(parts))
+        self.keys = keys
+        self.primary.settle()
+
+    def sync(self) -> Measured:
+        """The time runs from the replica's start until it has the last key and follows the primary."""
+        def start_replica() -> None:
+            servers.append(replica := Server(
+                self.name, self.command("--slaveof", f"127.0.0.1 {self.primary.port}"), free_port()))
+            stopping.callback(replica.stop, kill=True)
+            wait_until(lambda: has_all(replica, self.keys))
+
+        servers, syncs = [self.primary], self.full_syncs()
+        with ExitStack() as stopping:
+            measured = measure([self.primary.port], lambda: [server.process.pid for server in servers],
+                               lambda: None, start_replica)
+        if self.full_syncs() != syncs + 1:
+            print(f"  {self.name} has not made exactly one full sync", file=sys.stderr)
+        return measured
+
+    def full_syncs(self) -> int:
+        return int(self.primary.info("stats")["sync_full"])
+
+
+def has_all(replica: Any, keys: int) -> bool:
+    return bool(replica.info("replication").get("master_link_status") == "up"
+                and replica.ask(f"EXISTS {(NAME % (keys - 1)).decode()}") == b":1\r\n")

@@ -50,7 +50,7 @@ NONE_CHECKS = {"nonecheck": True}
 WITHOUT_NONE_CHECKS = (
     "engine.", "cluster.repair.merkle", "cluster.storage.ahead", "cluster.storage.due_hashes",
     "cluster.items.liveness", "cluster.items.listing", "resp_kv.shell.storage.cluster_items",
-    "resp_kv.shell.storage.conversion_walks",
+    "resp_kv.shell.storage.conversion_walks", "resp_kv.shell.shipping.walks",
     "resp_kv.shell.storage.walking", "resp_kv.shell.expiry.", "resp_kv.shell.storage.dead_items",
     "resp_kv.shell.sockets.driver", "resp_kv.shell.counting.")
 

@@ -42,6 +42,7 @@ from cluster.repair.origin import has_data, was_member
 from cluster.repair.watermarks import note_lost_disk
 from cluster.requests.coordinator import Coordinator
 from cluster.requests.journal import Journal
+from cluster.shipping.shipping import Shipping
 from cluster.standing.standings import Standings
 from cluster.topology.admission import Admission
 from cluster.topology.register import Register
@@ -92,6 +93,7 @@ class ClusterNode(membership.Events):
         self.locks = Locks(self.env)
         self.hints = Hints(self.coordinator, window_ms=0, bytes_max=0)
         self.repairer = Repairer(self.coordinator, self.oldest_undelivered)
+        self.shipping = self.repairer.shipping = Shipping(self.repairer)
         self.moves = Moves(self.repairer, self.change_topology, self.logs.settle,
                            meet_ms=2 * (gossip or membership.Options()).period_ms)
         self.journal = Journal(0)
@@ -162,6 +164,7 @@ class ClusterNode(membership.Events):
         self.coordinator.affinity.use_members(list(document.present))
         gone = [member for member, standing in enumerate(document.standings) if standing.state == GONE]
         self.hints.use_members(count, gone)
+        self.shipping.cluster_version = document.cluster_version
         self.repairer.use_plans(plans, document.assignments, document.dead)
         self.repairer.transfers.use_document(document, me)
         self.logs.use_plans(plans, self.repairer.marks.lost)

@@ -8,6 +8,8 @@ from contextlib import contextmanager
 from typing import Any
 
 import redis
+from redis.backoff import NoBackoff
+from redis.retry import Retry
 
 from benchmarks.scale.filling import DISTINCT_VALUES, NAME, make_values
 from benchmarks.scale.nodes import Nodes
@@ -30,7 +32,7 @@ def ask(nodes: Nodes, number: int, *words: str) -> Any:
     """Return the reply, or None while the node does not serve."""
     try:
         with redis.Redis("127.0.0.1", nodes.port + number, protocol=3, decode_responses=True,
-                         retry=None) as client:
+                         retry=Retry(NoBackoff(), 0)) as client:
             return client.execute_command(*words)
     except redis.RedisError:
         return None

@@ -312,8 +312,9 @@ cdef class ItemIndex(Resident):
         cdef bytes root = start[:put_number(at, self.last_page_id) - <char*>start]
         for tree in self.trees:
             root += encode_children(tree.top)
-        self.write(self.root_key, root)
-        self.has_root = True
+        if not self.store.is_ingesting(self.stored_items):     # a crash may still take counted items away
+            self.write(self.root_key, root)
+            self.has_root = True
         for tree in self.trees:
             tree.top.is_dirty = False
         return 0

@@ -3,6 +3,9 @@
 from cluster.items.layout cimport stored_at
 from cluster.placement.keys cimport KIND_BYTES, owner_of
 from cluster.storage.shared cimport Shared
+from cluster.storage.store cimport Store
+from cluster.versions.row cimport Row
+from libc.stdint cimport uint32_t
 
 from cluster.items.scan import Scan
 from cluster.placement.keys import head_key
@@ -45,6 +48,18 @@ cdef class Indexes:
     def forget(self, ItemIndex index):
         if self.held.get(index.items) is index:
             del self.held[index.items]
+
+    def discard(self, bytes items):
+        """Close the index of a prefix and delete its root, so that its next use counts the items again."""
+        cdef Store store = self.env.store
+        cdef bytes key = stored_at(head_key(items)) + items[-KIND_BYTES:]
+        cdef Row row = Row(NULL, 0, 0, 0, 0, 0, True)
+        if items in self.held:
+            self.held[items].close()
+        stamp, root = store.fetch_stamped(key)
+        if root is not None:
+            row.hlc = max(self.env.clock.last, stamp + 1)
+            store.write(key, <uint32_t>len(key), &row)
 
     def close_where(self, is_gone):
         """Close the indexes for whose stored key `is_gone` is true, because their records are deleted."""

@@ -276,6 +276,16 @@ cdef class IndexedReplica(Replica):
     def forget_ranges(self, ranges):
         self.indexes.close_where(lambda stored: any(start <= stored < end for start, end in ranges))
 
+    # -- records that come without `apply` ----------------------------------------------------
+
+    def prepare_ingestion(self, list prefixes):
+        """The store is about to ingest tables, with items under these prefixes. Raises StoreError."""
+        cdef bytes prefix
+        self.touch_everything()
+        for prefix in prefixes:
+            self.has_items = self.may_have_items[owner_of(prefix[3])] = True
+            self.indexes.discard(prefix)
+
 
 cdef inline bint is_item(const char* key) noexcept:
     """Return whether a key is that of an item, a leaf or a claim."""

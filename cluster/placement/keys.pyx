@@ -208,6 +208,11 @@ def can_have_items(int database):
         database + 16 if database < WHOLE else database - 96)
 
 
+def is_of_item(bytes key):
+    """Return whether a sound key is that of an item, which the store has with the top bit set."""
+    return is_item_database(key[3]) and is_item_key(key, len(key))
+
+
 def head_key(bytes key):
     """The stored key of the collection that an item, a leaf or a prefix of items belongs to."""
     return b"%b%c%b" % (key[:3], owner_of(<uint8_t>key[3]), key[4:head_key_bytes(key)])
@@ -225,5 +230,5 @@ def lane_start(lane, target):
 def hint_key(target, stored_key):
     """Where the version of a stored key is kept that member `target` has missed. The items of a collection
     share their bucket, and are spread over the lanes."""
-    is_item = is_item_database(stored_key[3]) and is_item_key(stored_key, len(stored_key))
-    return lane_start(crc32(stored_key) % LANES if is_item else stored_key[2], target) + stored_key
+    lane = crc32(stored_key) % LANES if is_of_item(stored_key) else stored_key[2]
+    return lane_start(lane, target) + stored_key

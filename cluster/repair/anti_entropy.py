@@ -69,6 +69,11 @@ class Options(NamedTuple):
     rate_bytes: int = 8 << 20       # 0: no limit
     interval_ms: int = 600_000
     drop_delay_ms: int = 60_000     # data of a partition that is elsewhere now
+    limits_tables: bool = False     # the rate holds for them too (cluster/shipping)
+
+    def at_rate(self, rate_bytes):
+        """Return the options for a value of repair-rate-limit. None is `auto`."""
+        return self if rate_bytes is None else self._replace(rate_bytes=rate_bytes, limits_tables=True)
 
 
 class Repairer:
@@ -86,6 +91,7 @@ class Repairer:
         self.rate = Rate(coordinator, self.options.rate_bytes)
         self.questions, self.answers = Questions(self), Answers(self)
         self.tenures, self.transfers = Tenures(self), Transfers(self)
+        self.shipping = None                    # the node sets it (cluster/shipping)
         self.saved_epoch = 0                    # of the topology document that is on the disk
         self.runs_commands = lambda partition: False
         self.settles_centre = lambda partition, since: False
@@ -228,6 +234,7 @@ class Repairer:
             self.look_for_returned(now_ms)
             self.look_at_gaps(now_ms)
             self.tenures.tick(now_ms)
+            self.shipping.tick()
             self.transfers.tick(now_ms)
             self.schedule(now_ms)
 
@@ -280,8 +287,9 @@ class Repairer:
     def has_work_due(self):
         """Return whether a round or a delayed action waits for the next ticks."""
         now_ms = self.env.monotonic_ms
-        return bool(self.rate.later or [part for part in self.parts.values()
-                                        if part.due_ms <= now_ms and part.round is None and not part.closed])
+        return bool(self.rate.later or self.shipping.copies or [
+            part for part in self.parts.values()
+            if part.due_ms <= now_ms and part.round is None and not part.closed])
 
     def schedule(self, now_ms):
         # All newcomers copy a founder's partitions in the same order, since each move waits for the last one.
@@ -357,6 +365,8 @@ class Repairer:
         part.asked = asked_since or part.refilling
         if asked_since:
             part.due_ms = now_ms
+        elif ended.error is None and ended.leaves_proof:
+            part.insists, part.due_ms = True, now_ms + RETRY_MS
         elif ended.error is not None and part.comes:
             part.due_ms = now_ms + COMING_RETRY_MS
         elif ended.asked and ended.may_pass and part.tries < ASKED_TRIES:
@@ -416,7 +426,12 @@ class Repairer:
 
     def absorb(self, part, parcel, before_hlc, trusted, then):
         """Store a parcel's records as the rate permits; `then` as Absorption has it."""
-        self.rate.spend(len(parcel), Absorption(self, part, parcel, before_hlc, trusted, then).go_on,
+        def absorbed(error, taken):
+            if taken.records:
+                self.shipping.note_absorbed(part, len(parcel))
+            then(error or self.shipping.objection_to_records(part), taken)
+
+        self.rate.spend(len(parcel), Absorption(self, part, parcel, before_hlc, trusted, absorbed).go_on,
                         part.share)
 
     def check_past(self, *timestamps):

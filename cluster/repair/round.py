@@ -52,6 +52,7 @@ class Round:
         self.asked = part.asked
         self.sweeps = SWEEPS if part.asked and not part.refilling else 0
         self.is_refill, self.can_prove = part.refilling, set(members) == set(part.others)
+        self.leaves_proof = False          # to the next round, since this one has copied tables
         self.failed = {}
         self.verified_hlcs = {}
         self.limit = ENDLESS
@@ -84,13 +85,16 @@ class Round:
             return
         member = self.unmet.pop(0)
         self.meetings[member] += 1
-        Session(self.repairer, self.part, member, self.before_hlc, self.met,
-                only_copies=self.part.comes and self.is_refill and not self.can_prove).start()
+        self.repairer.shipping.start_session(Session(
+            self.repairer, self.part, member, self.before_hlc, self.met,
+            only_copies=self.part.comes and self.is_refill and not self.can_prove))
 
     def met(self, session):
         member = session.member
         self.repairer.count(session)
         self.disbelieved += session.disbelieved
+        if session.only_copies and self.can_prove:
+            self.can_prove, self.leaves_proof = False, True
         if session.error is not None:
             self.failed[member] = session.error
         else:

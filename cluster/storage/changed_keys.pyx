@@ -51,6 +51,15 @@ cdef class ChangedKeys:
             del self.heeded[key]
             self.heeds[<uint8_t>key[BUCKET_AT]] -= 1
 
+    def heeded_between(self, bytes start, bytes end):
+        """Return the heeded keys with start <= key < end."""
+        return [key for key in self.heeded if start <= key < end]
+
+    def touch_everything(self):
+        """Any key may have changed, past `note_write`."""
+        if self.touched is not None:
+            self.touched = {EVERYTHING: UNANNOUNCED}
+
     def take_changed(self):
         """{stored key: (how new it is, whether nothing lives there)} of the keys heeded that have changed
         since this was last asked."""

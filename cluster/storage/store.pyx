@@ -110,6 +110,10 @@ cdef class Store:
     def dropping(self, bytes start, bytes end):
         raise NotImplementedError
 
+    def is_ingesting(self, bytes prefix):
+        """Return whether keys with this prefix may lie in a table that is shown, and not durable yet."""
+        return False
+
     def greatest_hlc(self):
         """Of all timestamps that were ever stored."""
         raise NotImplementedError

@@ -99,6 +99,24 @@ def unpacked(bytes parcel):
     return records
 
 
+def split(bytes parcel, Py_ssize_t size):
+    """Return its records as parcels, each of which ends with the record that reaches `size` bytes."""
+    cdef Input source
+    cdef Row row
+    cdef const char* key
+    cdef const uint8_t* began
+    cdef uint32_t key_bytes
+    parcels = []
+    began = source.at = <const uint8_t*>PyBytes_AS_STRING(parcel)
+    source.end = source.at + PyBytes_GET_SIZE(parcel)
+    while source.at < source.end:
+        unpack(&source, &key, &key_bytes, &row)
+        if source.at - began >= size or source.at == source.end:
+            parcels.append((<const char*>began)[:source.at - began])
+            began = source.at
+    return parcels
+
+
 def packed(versions):
     """The parcel of what `unpacked` gives."""
     cdef Buffer buffer = Buffer(NULL, 0, 0)

@@ -18,7 +18,6 @@ Source: the idea is RocksDB's IngestExternalFile, which needs a level above all 
 """
 
 import errno
-import os
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from typing import Any
@@ -43,7 +42,7 @@ class IncomingTable:
     def write(self, piece: bytes | bytearray | memoryview) -> None:
         """It takes only free space, because a disk's reserve is for the steps that make room."""
         if self.disk.free_bytes(self.directory) < len(piece) + FREE_BYTES_MIN:
-            raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), self.path)
+            raise OSError(errno.ENOSPC, "No space left on device", self.path)
         self.file.append(piece)
 
     def open(self) -> Any:
@@ -79,7 +78,7 @@ class IngestionStep(Step):
 
     def __init__(self, workplace: Any, ingestions: Sequence[Ingestion],
                  keep: Callable[[str, str], None] | None) -> None:
-        super().__init__(workplace)
+        super().__init__(workplace)  # type: ignore[no-untyped-call]
         self.ingestions, self.keep = tuple(ingestions), keep
         self.added = [placed for ingestion in ingestions for placed in ingestion.placed]
 

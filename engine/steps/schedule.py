@@ -161,7 +161,8 @@ class Schedule:
             self.workplace, choice, view.version, view.version.range_deletes, self.flushed_sequence,
             now_ms, below, idle_ranges(view, drop_below_hlc), self.make_filter,
         )
-        step.provisional = {table.number for ingestion in self.ingestions for _, table in ingestion.placed}
+        step.provisional = frozenset(
+            table.number for ingestion in self.ingestions for _, table in ingestion.placed)
         self.wasteful -= choice.numbers
         self.compacting.append(step)
         self.chosen_for = None

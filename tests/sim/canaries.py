@@ -29,9 +29,11 @@
     unbarred     a move ends although old replicas do not know of it
     greedy       a partition that is being filled holds back no purge
     nostalgic    what an earlier tenure has left of a partition stays when it comes back
+    careless     tables are ingested without a merge with the replica's own versions
 """
 
 from functools import partial
+from types import SimpleNamespace
 from unittest.mock import patch
 
 from cluster import node as cluster_node
@@ -52,6 +54,7 @@ from cluster.quorum.plan import Plan
 from cluster.repair.format import EQUAL, ROOT
 from cluster.repair.part import Part
 from cluster.versions.parcels import packed, unpacked
+from resp_kv.shell.shipping.tables import EngineShipment
 from tests.sim.elements.canaries import KEYSPACES, delete_if_small
 
 GRACE_MS = 4000
@@ -369,6 +372,21 @@ class Nostalgic(Honest):
         tenures.make_empty = lambda partition: True
 
 
+class Careless(Honest):
+    class Shipment(EngineShipment):
+        def end_check(self, sieve):
+            return SimpleNamespace(parcel=b"", rest=None, collections={}, new_bytes=1, redundant_bytes=0, **{
+                name: getattr(sieve, name) for name in ("new_records", "newest_hlc", "is_stale")})
+
+        def take_late(self, count):
+            self.late.clear()
+            return b""
+
+    def started(self, node):
+        tables = node.whole.shipping.tables
+        tables.receive = partial(self.Shipment, tables)
+
+
 def answer(node, link, header, kind="A", **fields):
     """As if what the header asks for had been done."""
     repeated = {name: header[name] for name in ("request", "hlc", "since", "member")}
@@ -383,7 +401,7 @@ CANARIES = {"": Honest, "forgetful": Forgetful, "lenient": Lenient, "hasty": Has
             "wholesale": Wholesale, "shallow": Shallow, **dict.fromkeys(KEYSPACES, OfElements),
             "rash": Rash, "repeating": Repeating,
             "fickle": Fickle, "unbarred": Unbarred, "greedy": Greedy,
-            "nostalgic": Nostalgic, "open": Open, "single": Single}
+            "nostalgic": Nostalgic, "open": Open, "single": Single, "careless": Careless}
 
 
 def named(name, world):

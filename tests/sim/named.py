@@ -46,6 +46,8 @@
     churn     nodes join, leave, are removed or replaced, weights and the number of copies change
               (changes.py): in a storm, under strings, counters, hashes and a key at level SERIAL
     scans     keys are listed while replicas return far behind, lose frames or stall (scans/scenario.py)
+    shipped   disks are lost, nodes are far behind and partitions move, in storms, and all is copied as tables
+              (shipping.py): strings, counters, hashes and large collections
     tempest   every third seed is that of churn; in the others partitions move among fixed members
 
 `python -m tests.sim --scenario away --seed 3`
@@ -304,6 +306,29 @@ def swept(seed):
     return options
 
 
+def shipped(seed):
+    random, kind = stream(seed, "shipped"), ("wipe", "move", "behind")[seed % 3]
+    contents = {"modes": ("plain", "causal", "causal", "mixed", "counter", "bag"), "key_count": 6}
+    if seed // 3 % 2:
+        drawn = growth(seed // 6)
+        contents = {name: getattr(drawn, name) for name in (
+            "modes", "key_count", "elements_max", "packed_items", "segment_items")}
+    options = draw_options(
+        seed, **contents, scenario="shipped", tables=True, nodes=4, replicas=3, weather="storm", schedule=[],
+        documents=0, sloppy=False, gossip=False, always=True, annotating=0.0, heal_ms=4500, last_ms=4500,
+        think_ms=60, operations=70, hints=kind != "behind", repair_interval_ms=1500, idle_tick_ms=(50, 200))
+    options.servers = tuple(range(4))
+    options.places, aim = ([random.sample(range(4), 3) for _ in range(PARTITIONS)] for _ in range(2))
+    at_ms, victim = random.randint(1000, 2500), (random.randrange(4),)
+    options.schedule = draw_schedule(random, 4, STORM, random.randint(0, 4), at_ms, 4000, 300)
+    if kind == "move":
+        options.moves = ((at_ms, aim),)
+    else:
+        options.schedule.append(Fault(at_ms, "wipe", victim, 100) if kind == "wipe"
+                                else Fault(at_ms - 700, "isolate", victim, 1500))
+    return options
+
+
 def serial(seed):
     random = stream(seed, "serial")
     options = draw_options(seed, modes=("serial",), key_count=random.choice((1, 2)), annotating=0.0,
@@ -389,4 +414,4 @@ SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lone
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,
-             "tempest": tempest}
+             "shipped": shipped, "tempest": tempest}

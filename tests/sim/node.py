@@ -24,6 +24,7 @@ from engine.errors import DiskFull
 from resp_kv.shell.storage.cluster_items import ClusterItemFilter
 from resp_kv.shell.storage.store import EngineStore
 from tests.sim.clock import Timer
+from tests.sim.shipping import use_tables
 from tests.sim.stored import record_of
 
 TICK_MS = 10
@@ -73,6 +74,8 @@ class Node(Environment, membership.Events):
         self.replica, self.coordinator = self.whole.replica, self.whole.coordinator
         self.engine.schedule.make_filter = self.make_filter
         self.hints, self.repairer, self.locks = self.whole.hints, self.whole.repairer, self.whole.locks
+        if options.tables:
+            use_tables(self)
         if options.sharing:
             self.coordinator.leases.reads_a_write = self.coordinator.leases.reads_min = 0
         self.whole.moves.pauses_ms = PROPOSE_MS, PROPOSE_MS

@@ -40,7 +40,7 @@ def options_of(seed, arguments):
         return fast_clock(seed)
     options = (SCENARIOS[arguments.scenario](seed) if arguments.scenario
                else draw_options(seed, nodes=arguments.nodes))
-    options.canary = arguments.canary
+    options.canary, options.tables = arguments.canary, options.tables or arguments.tables
     without = arguments.without or ()
     options.schedule = [f for i, f in enumerate(options.schedule) if i not in without]
     return options
@@ -54,6 +54,7 @@ def command_of(options):
     """The one command that replays a run."""
     return (f".venv/bin/python -m tests.sim --seed {options.seed}"
             + (f" --scenario {options.scenario}" if options.scenario else "")
+            + (" --tables" if options.tables and options.scenario != "shipped" else "")
             + (" --fast-clock" if options.fast_clock >= 0 else "")
             + (f" --canary {options.canary}" if options.canary else ""))
 
@@ -78,16 +79,16 @@ def options_of_seed(scenario, seed):
     return SCENARIOS[scenario](seed) if scenario else draw_options(seed)
 
 
-def failure_of_seed(scenario, canary, seed):
+def failure_of_seed(scenario, canary, seed, tables=False):
     options = options_of_seed(scenario, seed)
-    options.canary = canary
+    options.canary, options.tables = canary, options.tables or tables
     return failure_of(options)
 
 
-def run_many(first, count, scenario="", processes=2, canary=""):
+def run_many(first, count, scenario="", processes=2, canary="", tables=False):
     """Yields the failures of many seeds. One process alone is this one: whoever tests side by side has
     threads, and what is forked beside them may hang."""
-    run, seeds = partial(failure_of_seed, scenario, canary), range(first, first + count)
+    run, seeds = partial(failure_of_seed, scenario, canary, tables=tables), range(first, first + count)
     if processes == 1:
         yield from filter(None, map(run, seeds))
         return
@@ -150,6 +151,7 @@ def main():
     parser.add_argument("--canary", default="")
     parser.add_argument("--scenario", choices=SCENARIOS, default="")
     parser.add_argument("--fast-clock", action="store_true")
+    parser.add_argument("--tables", action="store_true", help="copy partitions as tables, in any scenario")
     parser.add_argument("--digest", action="store_true", help="print that of the history, and no more")
     parser.add_argument("--trace", action="store_true")
     parser.add_argument("--word")
@@ -161,7 +163,7 @@ def main():
         return replay(options_of(arguments.seed, arguments), arguments)
     began, failures = time.monotonic(), 0
     for failure in run_many(arguments.seed, arguments.seeds, arguments.scenario, arguments.processes,
-                            arguments.canary):
+                            arguments.canary, arguments.tables):
         failures += 1
         print(failure, flush=True)
     took = time.monotonic() - began

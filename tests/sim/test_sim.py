@@ -39,7 +39,7 @@ REGRESSIONS = [("lonely", 1), long("lonely", 4), ("heir", 1), long("heir", 4),
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("scenario, first, count", [
     *[("", first, 4) for first in (0, 4, 8)], *[("tempest", first, 8) for first in (0, 8, 16, 24)],
-    long("", 12, 20), long("tempest", 32, 268)])
+    ("shipped", 1, 5), long("shipped", 6, 120), long("", 12, 20), long("tempest", 32, 268)])
 def test_nothing_is_lost_and_nothing_is_made_up(scenario, first, count):
     failures = list(run_many(FIRST + first, count, scenario, PROCESSES))
     assert not failures, "\n\n".join(failures[:5])
@@ -134,7 +134,7 @@ def test_a_seed_is_a_history(name, seed):
 @pytest.mark.parametrize("canary, scenario", [
     ("impatient", "away"), ("squeamish", "away"), ("amnesiac", "heir"), ("boastful", "lonely"),
     ("deaf", "bare"), ("generous", "minority"), ("credulous", "frozen"), ("placid", "untold"),
-    ("rash", "dawn"), ("nostalgic", "return"), ("lenient", "skewed"),
+    ("rash", "dawn"), ("nostalgic", "return"), ("lenient", "skewed"), ("careless", "shipped"),
 ])
 def test_a_canary_of_a_scenario_is_caught(canary, scenario):
     """Every change to the cluster gives seeds other histories. About one in four catches the rarest."""

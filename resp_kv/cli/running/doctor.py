@@ -10,6 +10,7 @@ import os
 import time
 from pathlib import Path
 
+from cluster.shipping.shipping import slowing_rate
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
@@ -41,6 +42,7 @@ def doctor(at, password, as_json):
         findings += of_nodes(nodes, bool(password or os.environ.get("REDISCLI_AUTH")), sight.adviser)
         findings += of_seeds(nodes, sight.members)
         recommendations += for_cluster_clients(nodes)
+        recommendations += for_transfers(nodes)
         recommendations += filter(None, [next_step(sight.told, sight.adviser)])
         findings += of_users(sight.members, password, all(
             "cluster_standalone" in info for info in sight.told.values()))
@@ -96,7 +98,7 @@ def about(address, info, password):
     """What matters of one node, beside its INFO. Raises Failure."""
     with Connection(address, password, ASK_S) as node:
         settings = node.ask("CONFIG", "GET", "maxclients", "cluster-seeds", "cluster-client-port",
-                            *ABOUT_ACCESS, *SAME_EVERYWHERE)
+                            "repair-rate-limit", *ABOUT_ACCESS, *SAME_EVERYWHERE)
         asked_ms = time.time() * 1000
         seconds, micros = node.ask("TIME")
         half_ms = (time.time() * 1000 - asked_ms) / 2
@@ -133,6 +135,14 @@ def for_cluster_clients(nodes):
     if guessing:
         yield (f"set cluster-client-port on {', '.join(guessing)}, and let cluster clients reach it. Without "
                "it a node has to guess who is a cluster client (docs/cluster-clients.md)")
+
+
+def for_transfers(nodes):
+    for node in nodes:
+        rate = node["settings"].get("repair-rate-limit", "")
+        if node["settings"].get("cluster-enabled") == "yes" and rate.isdigit() and (
+                sentence := slowing_rate(int(rate))):
+            yield f"on {node['address']}, {sentence}"
 
 
 def of_one(node, has_password):

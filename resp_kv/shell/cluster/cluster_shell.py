@@ -56,6 +56,7 @@ from resp_kv.shell.expiry.votes import ExpiryVotes
 from resp_kv.shell.folder_version import promised_version
 from resp_kv.shell.preflight import cannot_listen
 from resp_kv.shell.sentinel.heartbeats import Heartbeats
+from resp_kv.shell.shipping.carrier import ShellCarrier
 from resp_kv.shell.sockets.link import Link
 from resp_kv.shell.storage.cluster_items import ClusterItemFilter
 from resp_kv.shell.storage.walker import Walker
@@ -110,7 +111,7 @@ class ClusterShell(Events):
         self.driver.timekeeper = self.cluster_node.timekeeper
         self.membership, self.coordinator = self.cluster_node.membership, self.cluster_node.coordinator
         self.callers = Callers(self.server, self.membership)
-        self.busy = BusySignals(self)
+        self.busy, self.carrier = BusySignals(self), ShellCarrier(self)
         self.founder = Founder(self.server, self.shared, self.membership)
         self.ticker = Ticker(self.driver.sleepers, self.node, self.cluster_node, self.tick, self.is_at_rest)
         self.router = Router(self.node, self.coordinator, self.cluster_node.locks,
@@ -177,6 +178,7 @@ class ClusterShell(Events):
         self.peers.stop()
         self.busy.stop()
         self.environment.is_stopped = True
+        self.carrier.stop()
         self.environment.walker.stop()
         self.environment.keeper.stop()
 
@@ -237,6 +239,7 @@ class ClusterShell(Events):
             self.peers_ms = now_ms - now_ms % PEERS_MS + PEERS_MS
             self.peers.tick()
             self.busy.tick()
+            self.carrier.tick()
             driver.look_at_links()
             self.relay.tick(now_ms, self.others())
             self.caching.tick()
@@ -560,7 +563,7 @@ class ClusterShell(Events):
             hint_window_ms=get("hint-window") * 1000, hint_bytes_max=get("hint-bytes-max"),
             journal_entries_max=get("conflict-journal-max-len"),
             leader_affinity_rate=get("leader-affinity-rate"),
-            repair=RepairOptions(get("repair-rate-limit"), get("repair-interval") * 1000))
+            repair=RepairOptions(interval_ms=get("repair-interval") * 1000).at_rate(get("repair-rate-limit")))
 
 
 class Unformed:

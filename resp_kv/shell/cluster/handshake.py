@@ -23,7 +23,8 @@ While the secret is being replaced, a node has two. As an opener it sends a proo
 goes on with the newer one that fits. Before cluster version 2 it sends only that under the old secret.
 
 An opener whose hello has `"channel": true` wants a channel (shell/busy/channels.py) instead of a link. The
-roles in both proofs then say so, and each side derives the keys of the channel like a proof.
+roles in both proofs then say so, and each side derives the keys of the channel like a proof. With
+`"transfer": true` beside it, the channel is one for tables (shell/shipping/connection.py).
 
 Left out: the frames that follow are neither signed nor encrypted. Whoever can change packets between two
 nodes can take over their connection; docs/threat-model.md says what to do. An opener proves itself to
@@ -84,9 +85,10 @@ class Greeting:
     """One side of one connection: how far its handshake is. `other` is who is there, once that is proved,
     and `version` the one of the link. `secret` is the one that both sides have by then."""
 
-    def __init__(self, secret, opens, is_channel=False, old_secret=b""):
+    def __init__(self, secret, opens, is_channel=False, old_secret=b"", is_transfer=False):
         self.secrets = (secret, old_secret) if old_secret else (secret,)
         self.secret, self.opens, self.is_channel = secret, opens, is_channel
+        self.is_transfer = is_transfer
         self.nonce, self.other_nonce = secrets.token_hex(16).encode(), b""
         self.expected = "I" if opens else "H"
         self.proof = b""                      # the opener's
@@ -95,7 +97,8 @@ class Greeting:
 
     def hello(self):
         words = {"protocol": PROTOCOL_MIN, "newest": PROTOCOL, "nonce": self.nonce.decode()}
-        return "H", json.dumps(words | {"channel": True} if self.is_channel else words).encode()
+        wishes = {"channel": self.is_channel, "transfer": self.is_transfer}
+        return "H", json.dumps(words | {name: True for name in wishes if wishes[name]}).encode()
 
     def take(self, kind, body, me):
         """What to answer to a frame, (kind, body) or None. Raises BadGreeting, Refusal."""
@@ -104,6 +107,7 @@ class Greeting:
         if kind == "H":
             self.other_nonce, self.expected = nonce_of(read_hello(body)), "C"
             self.is_channel = json.loads(body).get("channel") is True
+            self.is_transfer = self.is_channel and json.loads(body).get("transfer") is True
             return "I", self.nonce
         if kind == "I":
             self.other_nonce, self.expected = nonce_of(body), "J"
@@ -150,7 +154,7 @@ class Greeting:
 
     def prove(self, role, text, secret=None):
         secret = self.secret if secret is None else secret
-        role += b" of a channel" if self.is_channel else b""
+        role += b" of a transfer" if self.is_transfer else b" of a channel" if self.is_channel else b""
         nonces = (self.nonce, self.other_nonce) if self.opens else (self.other_nonce, self.nonce)
         return hmac.digest(secret, b"|".join((role, *nonces, self.proof, text)), "sha256").hex().encode()
 

@@ -13,7 +13,8 @@ or busy loses no connection by that: its kernel acknowledges. A connection also 
 taken nothing for UNTAKEN_MS_MAX. Neither limit applies to a member that signals that it is busy (`spare`).
 
 Beside each connection that it opens, a node opens a channel for such signals. After the handshake that is
-handed to shell/busy/signals.py.
+handed to shell/busy/signals.py. Connections for table transfers begin as channels too, and go to
+shell/shipping/carrier.py.
 
 **Strangers** are connections that have not proved themselves yet. There are few of them, for a short time,
 and only so many are accepted at once; when there are too many, the oldest from the address that has the most
@@ -64,7 +65,7 @@ class Peers:
         self.retries = {}            # (host, bus port) -> [next try ms, wait ms]
         self.incoming = {}           # Link -> when it came, ms
         self.strangers = {}          # those of them that have not proved themselves, oldest first
-        self.channels = {}           # Link of a channel that is being opened -> the Link that it is beside
+        self.channels = {}           # Link of a channel that is being opened -> the Link beside it, or a Pull
         self.spared = {}             # Link to a busy member -> until when, ms
         self.listeners = []
         self.complaints = {}
@@ -206,7 +207,13 @@ class Peers:
             host, port = self.driver.socket_of(beside).getpeername()[:2]
             self.connect(beside.address, host, port, beside)
 
-    def connect(self, address, host, port, beside=None):
+    def open_transfer(self, beside, pull):
+        """Begin to open a transfer connection to the node at the other end of a link."""
+        with suppress(OSError):                # the link has just broken
+            host, port = self.driver.socket_of(beside).getpeername()[:2]
+            self.connect(beside.address, host, port, pull, is_transfer=True)
+
+    def connect(self, address, host, port, beside=None, is_transfer=False):
         try:
             sock = socket.socket(numeric(host), socket.SOCK_STREAM)
         except OSError as error:
@@ -216,7 +223,7 @@ class Peers:
         link = self.shell.new_link(True, address)
         link.connecting = True
         link.state = Greeting(self.secret, opens=True, is_channel=beside is not None,
-                              old_secret=self.old_secret)
+                              old_secret=self.old_secret, is_transfer=is_transfer)
         if beside is None:
             self.outgoing[address] = link
         else:
@@ -377,12 +384,15 @@ class Peers:
 
     def hand_over(self, link):
         """The handshake of a channel is done."""
-        sock, keys = socket.socket(fileno=self.driver.release_link(link)), link.state.channel_keys()
+        sock, keys = self.driver.release_link(link), link.state.channel_keys()
+        owner = self.shell.carrier if link.state.is_transfer else self.shell.busy
+        if not link.state.is_transfer:
+            sock = socket.socket(fileno=sock.detach())         # without TLS
         if link.outgoing:
-            self.shell.busy.opened(self.channels.pop(link), sock, keys)
+            owner.opened(self.channels.pop(link), sock, keys)
         else:
             del self.incoming[link], self.strangers[link]
-            self.shell.busy.accepted(link.state.other.node, sock, keys)
+            owner.accepted(link.state.other.node, sock, keys)
 
     def ready(self, link):
         other = link.state.other

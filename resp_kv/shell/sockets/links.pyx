@@ -63,11 +63,11 @@ cdef class Links(Turns):
         self.peers.lost(link, reason)
 
     def release_link(self, Link link):
-        """Stop serving a connection that has nothing unsent, and return its descriptor, still open."""
+        """Stop serving a connection that has nothing unsent, and return its socket, still open."""
         link.closed, link.ready = True, False
         self.unwatch(link.stream.fd)
         del self.links[link.stream.fd]
-        return link.stream.sock.detach()
+        return link.stream.sock
 
     def socket_of(self, Link link):
         """None: it is closed."""

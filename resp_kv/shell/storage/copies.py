@@ -31,6 +31,8 @@ class Copies:
         self.backup = os.path.join(self.directory, BACKUP)
         self.moment_ms, self.read_s = 0, 0.0
         self.first_segment = None          # of the log behind the backup's tables, until it is cut
+        self.saves = 0                     # under way: they would get an ingested table without its merges
+        engine.schedule.keep_ingested = disk.keep_ingested
         shutil.rmtree(self.backup, ignore_errors=True)
         node.config.subscribe("log-keep-bytes", self.keep_log)
 
@@ -40,9 +42,13 @@ class Copies:
 
     async def save(self, copy):
         """Move everything written so far to tables; with `copy`, renew the checkpoint too."""
-        await self.empty_memory()
-        if copy:
-            await self.link_all(os.path.join(self.directory, CHECKPOINT))
+        self.saves += 1
+        try:
+            await self.empty_memory()
+            if copy:
+                await self.link_all(os.path.join(self.directory, CHECKPOINT))
+        finally:
+            self.saves -= 1
         self.node.host.note_saved()
 
     async def empty_memory(self, moment_ms=0):

@@ -18,5 +18,6 @@ cdef class EngineStore(Store):
     cdef list callbacks            # see `before_commit`
     cdef list counting
     cdef public bint braked        # see brake.pyx
+    cdef public list watches       # WriteWatches
     cdef object first              # what must have succeeded before the first write
     cdef int room_when_braked(self) except -1

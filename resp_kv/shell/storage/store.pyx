@@ -74,8 +74,27 @@ class Counting:
         return self.count
 
 
+cdef class WriteWatch:
+    """Puts into `keys` the written keys that a table may have, unless the write replaces that version."""
+
+    cdef bytes least_key, greatest_key
+    cdef uint64_t greatest_hlc
+    cdef dict keys
+
+    def __init__(self, bytes least_key, bytes greatest_key, uint64_t greatest_hlc, dict keys):
+        self.least_key, self.greatest_key = least_key, greatest_key
+        self.greatest_hlc, self.keys = greatest_hlc, keys
+
+    cdef int note(self, bytes key, const Row* row) except -1:
+        if self.least_key <= key <= self.greatest_key and (
+                row.actor & 1 or row.hlc <= self.greatest_hlc or key >= END_OF_SLOTS):
+            self.keys[key] = None
+        return 0
+
+
 cdef class EngineStore(Store):
     def __init__(self, Engine engine):
+        self.watches = []
         self.engine, self.expiry = engine, ExpiryTracker(engine)
         self.counts, self.ranges, self.callbacks = {}, RangeReader(engine), []
         self.counting, self.counter = [], KeyCounter(engine, WINNER_DEADLINES)
@@ -103,6 +122,8 @@ cdef class EngineStore(Store):
         entry.hlc, entry.actor = row.hlc, row.actor
         entry.deadline_ms, entry.annotation = row.deadline_ms, row.annotation
         entry.kind = DELETE if row.tombstone else PUT
+        for watch in self.watches:
+            (<WriteWatch>watch).note(key[:key_bytes], row)
         self.expiry.note(&entry)
         note_key(self.journal, key, key_bytes)
         if is_head(row) and is_summarized(row) and is_user_key(key, key_bytes):
@@ -267,6 +288,10 @@ cdef class EngineStore(Store):
         stats = self.engine.stats()
         return (stats["entries"] + stats["table_bytes"] // RECORD_BYTES + stats["memtable_keys"]
                 + (COUNTED_AT_ONCE + 1) * bool(stats["sealed_bytes"]))
+
+    def is_ingesting(self, bytes prefix):
+        return any([table.properties.least_key[:len(prefix)] <= prefix <= table.properties.greatest_key
+                    for ingestion in self.engine.schedule.ingestions for _, table in ingestion.placed])
 
     def walk(self, walk):
         return Walking(self.engine.snapshot(), walk)

@@ -196,6 +196,17 @@ def test_nodes_meet_while_they_share_a_secret(one, other, used):
         assert opener.channel_keys() == acceptor.channel_keys()[::-1]
 
 
+def test_the_proofs_say_that_a_channel_is_for_a_transfer():
+    opener, acceptor = Greeting(SECRET, True, True, is_transfer=True), Greeting(SECRET, False)
+    greet(opener, acceptor)
+    assert acceptor.is_transfer and opener.channel_keys() == acceptor.channel_keys()[::-1]
+    opener = Greeting(SECRET, True, True, is_transfer=True)
+    kind, body = opener.hello()
+    opener.hello = lambda: (kind, body.replace(b'"transfer": true', b'"transfer": false'))
+    with pytest.raises(Refusal, match="the cluster-secret differs"):
+        greet(opener, Greeting(SECRET, False))
+
+
 def test_two_secrets_let_nobody_in_who_has_neither():
     for opener, acceptor in with_secrets((NEW, OLD), (OTHER,)), with_secrets((b"",), (NEW, OLD)):
         with pytest.raises(Refusal, match="the cluster-secret differs"):

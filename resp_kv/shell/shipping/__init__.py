@@ -1,0 +1,1 @@
+"""Table transfers on a real node: their walks through the engine, their connections and their threads."""

@@ -251,7 +251,7 @@ storage("reader-threads", Integer(1, 64), "2",
         "Threads for reads that neither cache nor page cache can answer.", ours=True)
 
 encodings = _group("Encodings")
-_ENCODING = "What OBJECT ENCODING calls {} goes by this, as in Redis; how values are kept does not."
+_ENCODING = "Decides what OBJECT ENCODING reports for {}, as in Redis. It has no effect on storage."
 for _type, _entries in (("hash", 512), ("set", 128), ("zset", 128)):
     encodings(f"{_type}-max-listpack-entries", Integer(0, LONG_MAX), str(_entries),
               _ENCODING.format(f"a {_type}"), mutable=True)
@@ -399,8 +399,8 @@ copies("replication-factor", Copies(), "3",
        "Copies of each key when the cluster is founded, in all or in each data centre; KV.REPLICATION "
        "changes them.", ours=True)
 copies("read-consistency", Level(), "QUORUM",
-       "Replicas that must answer a read, where neither request nor connection says otherwise. Only those "
-       "can choose SERIAL.",
+       "Replicas that must answer a read, where neither request nor connection says otherwise. SERIAL is "
+       "for requests and connections only.",
        mutable=True, ours=True)
 copies("write-consistency", Level("ANY"), "QUORUM",
        "Replicas that must take a write before its OK; for ANY, a hint on any node will do.",

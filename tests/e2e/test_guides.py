@@ -4,6 +4,7 @@ Blocks marked `sh` need no scene, and are run by test_readme.py. Pages that need
 their own are marked `long`.
 """
 
+import json
 import re
 import shutil
 from pathlib import Path
@@ -185,9 +186,13 @@ def test_resizing(guide, three):
         settle()
         return at(node)
 
+    def states():
+        shown = json.loads(run("cluster", "status", "--json", "--at", at(three[0])))
+        return {member["state"] for member in shown["members"]}
+
     def lose(number):
         three.kill(number)
-        eventually(lambda: " down " in run("cluster", "status", "--at", at(three[0])))
+        eventually(lambda: "down" in states())
         return at(three[number])
 
     port = free_port()
@@ -201,7 +206,7 @@ def test_resizing(guide, three):
     for number, words in (1, "remove"), (2, "replace"):
         guide.names |= {"NEW": join(words), "NODE": lose(number)}
         guide.run(words)
-        eventually(lambda: " down " not in run("cluster", "status", "--at", at(three[0])))
+        eventually(lambda: "down" not in states())
         settle()
     for node in three.running():
         node.kill()

@@ -42,7 +42,11 @@ class ClusterView:
     """A node that is on its own, or still waits for the others."""
 
     ready = False
-    version = OLDEST               # the cluster version
+
+    @property
+    def version(self):
+        """The cluster version."""
+        return OLDEST
 
     @property
     def collection_copies(self):

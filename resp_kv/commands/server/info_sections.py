@@ -300,12 +300,12 @@ def cluster(node):
 def transfers(view):
     """One line for each batch of data that this node is copying, as Redis has one for each replica."""
     reports = view.coordinator.repairer.transfers.reports()
-    lines, members = [("transfers", len(reports))], view.lines() if reports else []
+    lines, members = [], view.lines() if reports else []
     for number, report in enumerate(reports):
         fields = report._asdict()
         ip, _, port = address_of(members[fields.pop("target")]).rpartition(":")
         lines.append((f"transfer{number}", {"ip": ip, "port": port, **fields}))
-    return lines
+    return [("transfers", len(reports)), *lines]
 
 
 def keyspace(node, only_shown=False):

@@ -34,10 +34,9 @@ class Nodes:
 
     def __init__(self, folder: Path, count: int, keys: int, is_spread: bool) -> None:
         self.folder, self.plan_file = folder, folder / PLAN_FILE
-        self.plan = json.loads(self.plan_file.read_text()) if self.plan_file.exists() else [
-            count, keys, is_spread, free_ports(count)]
-        self.count: int = self.plan[0]
-        self.keys, self.is_spread, self.port = self.plan[1:]
+        self.count, self.keys, self.is_spread, self.port = count, keys, is_spread, free_ports(count)
+        if self.plan_file.exists():
+            self.count, self.keys, self.is_spread, self.port = json.loads(self.plan_file.read_text())
         self.processes: dict[int, subprocess.Popen[bytes]] = {}
         self.ended_cpu_s, self.ended_read_bytes = 0.0, 0
 
@@ -60,7 +59,7 @@ class Nodes:
         self.repair()
         self.stop_all()
         fill([self.data(number) for number in range(len(self))], self.keys)
-        self.plan_file.write_text(json.dumps(self.plan))
+        self.plan_file.write_text(json.dumps([self.count, self.keys, self.is_spread, self.port]))
 
     # -- processes ----------------------------------------------------------------------------
 

@@ -128,9 +128,12 @@ class Census:
         grants, count = self.counter.grants, (begin if is_allowed else self.counter.update)(self.now_ms())
         if self.counter.grants != grants:
             self.grant = self.counter.grants
-        future = self.pool.submit(count.count, [EVERY_SLOT, self.shared.shown], lambda: self.stopping)
+        future = self.pool.submit(count.count, [EVERY_SLOT, self.shared.shown], self.is_stopping)
         future.add_done_callback(lambda done: self.loop.call_soon_threadsafe(
             self.finish, done, began_s, is_allowed))
+
+    def is_stopping(self):
+        return self.stopping
 
     def finish(self, done, began_s, is_rationed):
         self.running.done, self.running = True, None

@@ -130,7 +130,7 @@ async def test_info_waits_for_the_count(rig, census, monkeypatch):
 async def test_a_stop_does_not_wait_for_the_whole_count(rig, census):
     census.stopping = True
     assert census.refresh() is None and not census.running
-    assert census.counter.begin(0).count([module.EVERY_SLOT], lambda: census.stopping) is None
+    assert census.counter.begin(0).count([module.EVERY_SLOT], census.is_stopping) is None
 
 
 @pytest.mark.skipif(os.nice(0) == 19, reason="there is no lower priority")

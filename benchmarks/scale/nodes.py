@@ -123,10 +123,12 @@ class Nodes:
         raise RuntimeError(f"node {number + 1} has answered {words[0]} with {reply}: see its log")
 
     def repair(self) -> None:
-        """Return when all replicas have been compared."""
-        if len(self) > 1:
-            self.ask(0, "KV.REPAIR", "ALL")
-            self.wait_for(0, "KV.REPAIR", until=lambda progress: not any(
+        """Return when all replicas have been compared. Each node is asked, or it would scan gently."""
+        numbers = range(len(self)) if len(self) > 1 else ()
+        for number in numbers:
+            self.ask(number, "KV.REPAIR", "ALL")
+        for number in numbers:
+            self.wait_for(number, "KV.REPAIR", until=lambda progress: not any(
                 progress[f"partitions_{state}"] for state in ("waiting", "comparing", "unverified")))
 
     # -- measuring ----------------------------------------------------------------------------

@@ -1,7 +1,8 @@
 """Walks through the store (cluster/storage/store.pyx) in threads of their own.
 
-Two threads: one for gentle walks, which rest most of the time since nobody waits for them, and one for
-those that somebody waits for, so that these never wait for the others. Most of a walk is without the GIL.
+Gentle walks rest most of the time, since nobody waits for them. They have two threads, or the walk over a
+large whole database would hold up those of all other partitions for minutes. A third thread is for the walks
+that somebody waits for, so that these never wait for the others. Most of a walk is without the GIL.
 """
 
 import logging
@@ -12,6 +13,7 @@ log = logging.getLogger("resp_kv.walker")
 
 REST = 4                   # a gentle walk sleeps so many times as long as it works
 REST_S_MAX = 0.5
+GENTLE_THREADS = 2         # which together work no more than one would
 
 
 class Walker:
@@ -19,7 +21,7 @@ class Walker:
 
     def __init__(self, driver, loop):
         self.driver, self.loop = driver, loop
-        self.pools = {gentle: ThreadPoolExecutor(1, "walk") for gentle in (False, True)}
+        self.pools = {False: ThreadPoolExecutor(1, "walk"), True: ThreadPoolExecutor(GENTLE_THREADS, "walk")}
         self.under_way, self.resting = [], []
         self.stopping = False
 
@@ -72,5 +74,6 @@ class Rest:
         now_s = time.monotonic()
         worked_s = 0 if self.since_s is None else now_s - self.since_s
         if not self.walker.stopping and not self.walker.is_awaited():
-            time.sleep(min(REST_S_MAX, REST * worked_s))
+            walks = max(1, min(GENTLE_THREADS, len(self.walker.resting)))
+            time.sleep(min(REST_S_MAX, ((REST + 1) * walks - 1) * worked_s))
         self.since_s = time.monotonic()

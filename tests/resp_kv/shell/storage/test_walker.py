@@ -1,5 +1,6 @@
 """Walks that nobody waits for rest most of the time, until somebody does."""
 
+import threading
 from types import SimpleNamespace
 
 import pytest
@@ -56,6 +57,23 @@ def test_who_comes_to_wait_for_a_walk_waits_for_no_rests_nor_for_those_before_it
     first.pause(None)
     first.pause(None)
     assert rests == []
+
+
+def test_a_long_gentle_walk_lets_others_pass(walker):
+    has_passed = threading.Event()
+    for run in lambda: has_passed.wait(60), has_passed.set:
+        walker.start(SimpleNamespace(run=run), SimpleNamespace(gentle=True), lambda walk: None)
+    assert has_passed.wait(30)
+
+
+def test_two_gentle_walks_rest_longer(walker, rests, monkeypatch):
+    monkeypatch.setattr(walker_module, "REST_S_MAX", 100)
+    _, work = begin(walker, True)
+    work.pause(None)
+    work.pause(None)
+    begin(walker, True)
+    work.pause(None)
+    assert rests == [0, 4, 9]
 
 
 def test_a_walker_that_stops_rests_no_more(walker, rests):

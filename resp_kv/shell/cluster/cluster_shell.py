@@ -130,6 +130,7 @@ class ClusterShell(Events):
         self.driver.after_pause = self.coordinator.requests.discount_pause
         self.server.background.garbage = self.cluster_node.garbage
         self.server.reclaimer.hasten_repair = self.cluster_node.repairer.hasten
+        self.server.reclaimer.count_writes = lambda: self.coordinator.replica.stored
         self.node.traffic.replicated = True
         self.node.router = Unformed(self.why_unformed)
         if self.cluster_node.document is not None:

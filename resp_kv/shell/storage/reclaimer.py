@@ -2,6 +2,9 @@
 
 A survey and the rewrites that follow it take at most a tenth of the time. Under heavy writing the engine's
 regular compactions do most of this work, so the bar for a rewrite is higher then.
+
+An idle node of a cluster still writes the proofs of its repair rounds. These may release garbage, but seldom
+do. So they cause a pass over all tables only at intervals that grow with the data.
 """
 
 import asyncio
@@ -23,15 +26,19 @@ BUSY_BYTES_PER_S = 4 << 20     # of the log
 BUSY_GARBAGE_SHARE = 0.5
 SLOTS = 4096                   # of the block cache, cleaned in one turn
 HELD_BYTES_MIN = 2 << 20
+QUIET_BYTES_PER_S = 10 << 20   # of tables that are surveyed where only the node's own records change
+QUIET_S_MAX = 600.0
 
 
 class Reclaimer:
-    """On a cluster, set `hasten_repair`: it is called while much garbage waits for a repair round."""
+    """On a cluster, set `hasten_repair`: it is called while much garbage waits for a repair round. Also
+    set `count_writes`, to something that the node's own records do not change."""
 
     def __init__(self, engine: Any, background: Any, shared: Any) -> None:
         self.engine, self.background, self.shared = engine, background, shared
         self.loop: asyncio.AbstractEventLoop = background.loop
         self.hasten_repair: Callable[[], None] | None = None
+        self.count_writes: Callable[[], int] = lambda: engine.written_position
         self.survey: Survey | None = None
         self.surveying = asyncio.Lock()
         self.last_table = 0
@@ -39,6 +46,7 @@ class Reclaimer:
         self.complaint = ""
         self.cleaned: object = None        # the steps that had ended when the caches were last cleaned
         self.surveyed: object = None       # the state in which the last pass over all tables began
+        self.surveyed_position, self.surveyed_s = 0, 0.0
 
     async def run_forever(self) -> None:
         rest_s = PERIOD_S
@@ -58,11 +66,8 @@ class Reclaimer:
         """Run one survey and wait for the steps that it asks for. Return whether there were any."""
         if self.background.steps_running or self.background.held:
             return False
-        if not self.last_table:
-            state = self.engine.written_position, dict(self.engine.schedule.counters), self.shared.expired
-            if state == self.surveyed:
-                return False
-            self.surveyed = state
+        if not self.last_table and not self.begin_pass():
+            return False
         is_busy = self.log_rate() > BUSY_BYTES_PER_S
         survey = await self.run_survey(
             self.last_table, BUSY_GARBAGE_SHARE if is_busy else GARBAGE_SHARE, flushes=not is_busy)
@@ -73,6 +78,17 @@ class Reclaimer:
             return False
         self.surveyed = None               # a step may fail
         await self.wait_for_rewrites()
+        return True
+
+    def begin_pass(self) -> bool:
+        """Return whether a pass over all tables is due, and if so, note that it begins."""
+        engine, now_s = self.engine, self.loop.time()
+        state = self.count_writes(), engine.layout, self.shared.expired, tuple(engine.view.range_deletes)
+        pause_s = min(QUIET_S_MAX, engine.stats()["table_bytes"] // QUIET_BYTES_PER_S)
+        if state == self.surveyed and (
+                engine.written_position == self.surveyed_position or now_s < self.surveyed_s + pause_s):
+            return False
+        self.surveyed, self.surveyed_position, self.surveyed_s = state, engine.written_position, now_s
         return True
 
     async def reclaim_all(self, share: float) -> bool:
@@ -106,6 +122,7 @@ class Reclaimer:
         if self.hasten_repair is not None and not survey.aborted and (
                 survey.held_bytes >= max(HELD_BYTES_MIN, GARBAGE_SHARE * surveyed_bytes)):
             self.hasten_repair()
+            self.surveyed_s = -QUIET_S_MAX         # look again after the next proof
         return survey
 
     async def wait_for_steps(self) -> None:

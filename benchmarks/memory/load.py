@@ -8,7 +8,7 @@ value is random, so it compresses by half. Every other client uses database 1, w
 
 import random
 import socket
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 
 import hiredis
@@ -26,6 +26,7 @@ redis.call('SET', KEYS[1], ARGV[1], 'EX', 5)
 return #cjson.encode(sizes)"""
 
 Command = tuple[bytes | int, ...]
+pack: Callable[..., bytes] = hiredis.pack_command          # its stub allows only one word
 
 
 def run(ports: list[int], data_bytes: int, old_strings: int = 0, first_client: int = 0) -> None:
@@ -68,7 +69,7 @@ class Client:
                 cursor = replies[0][0]
 
     def ask(self, sock: socket.socket, commands: list[Command]) -> list[list[bytes]]:
-        sock.sendall(b"".join(map(hiredis.pack_command, commands)))
+        sock.sendall(b"".join(map(pack, commands)))
         replies = []
         for command in commands:
             while (reply := self.reader.gets()) is False:

@@ -235,21 +235,37 @@ def import_(
     ] = "redis://127.0.0.1:6379",
     db: Annotated[int | None, typer.Option("--db", min=0, help="Only this database of the source.")] = None,
     as_json: Json = False,
+    delete: Annotated[bool, typer.Option(
+        "--delete", help="Also delete from the target what the source does not have.")] = False,
+    follow: Annotated[bool, typer.Option(
+        "--follow", help="Attach as a replica, and apply all writes until the switch.")] = False,
+    switch: Annotated[bool, typer.Option(
+        "--switch", help="With --follow: catch up and switch, or have the running import do so.")] = False,
+    detach: Annotated[bool, typer.Option(
+        "--detach", help="With --follow: end it without catching up, as when the source is lost.")] = False,
 ) -> None:
     """Copy a running Redis or Valkey, or what is in a dump.rdb: all types, expiry times, databases.
 
     The source keeps running and is only read. Run it again at any time: only what
-    differs is copied.
+    differs is copied. With --follow, applications pause only for the switch.
     """
     from resp_kv.cli.transfer import (  # redis-py takes long to load, no server needs it
         importing,
         loading,
     )
 
-    if "://" in source:
-        importing.import_from(source, target, db, as_json)
+    if (switch or detach) and (not follow or (detach and (switch or delete))):
+        raise Failure("--switch and --detach need --follow, and --detach takes neither --switch nor --delete")
+    if follow and "://" not in source:
+        raise Failure("--follow needs a running server: write redis://HOST:PORT")
+    if follow:
+        from resp_kv.cli.transfer.follow import command
+
+        command.follow(source, target, db, as_json, delete=delete, switch=switch, detach=detach)
+    elif "://" in source:
+        importing.import_from(source, target, db, as_json, delete=delete)
     elif source == "-" or Path(source).exists():
-        loading.import_file(source, target, db, as_json)
+        loading.import_file(source, target, db, as_json, delete=delete)
     else:
         raise Failure(f"there is no file {source}. To copy from a running server, write redis://HOST:PORT")
 

@@ -15,6 +15,7 @@ import redis
 from resp_kv.cli.backups.points import written
 from tests.e2e.certificates import make_certificates, needs_openssl
 from tests.e2e.cluster import SECRET, Cluster
+from tests.e2e.following.harness import real
 from tests.e2e.guide import Guide, lines_of
 from tests.e2e.local_cluster import UP, until
 from tests.e2e.server import ROOT, eventually
@@ -95,6 +96,15 @@ def test_moving_from_redis(guide, node):
     guide.names |= {"6380": free_port(), ":PASSWORD@old-host": "127.0.0.1", "/var/lib/redis/": ""}
     guide.start("serve", READY)
     guide.run_the_rest()
+
+
+@pytest.mark.long
+def test_following_redis(guide, node, tmp_path):
+    with real(tmp_path / "old") as old:
+        old.set("a", "1")
+        guide.names |= {"6380": node.port, ":PASSWORD@old-host:6379": at(old)}
+        guide.start("import", "safe to switch")
+        assert "switched" in guide.run_the_rest() and node.client().get("a") == b"1"
 
 
 def test_troubleshooting(guide, make_node):

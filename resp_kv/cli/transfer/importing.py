@@ -16,10 +16,11 @@ from redis import ResponseError
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import progress, say, tell
 from resp_kv.cli.transfer.batches import for_each_batch, read_batches, scan
+from resp_kv.cli.transfer.deleting import absent_from, delete_keys, delete_libraries
 from resp_kv.cli.transfer.libraries import load_libraries, read_libraries
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.plain import read_plain
-from resp_kv.cli.transfer.servers import Server
+from resp_kv.cli.transfer.servers import Server, source_server
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals, reporting_aborts, unsupported
 from resp_kv.cli.transfer.urls import destinations
 from resp_kv.cli.transfer.values import Value, is_same
@@ -29,14 +30,10 @@ PASSES_MAX = 5
 TOLERANCE_MS = 2000              # between two deadlines, where one comes from PTTL or from another clock
 
 
-def import_from(url: str, target_url: str, database: int | None = None, as_json: bool = False) -> None:
+def import_from(url: str, target_url: str, database: int | None = None, as_json: bool = False, *,
+                delete: bool = False) -> None:
     """The command. Raises Failure unless every key of the source is the same in the target afterwards."""
-    source = Server(url)
-    if database is not None:
-        if source.database not in (None, database):
-            raise Failure(f"--db {database} contradicts {source.name}")
-        source.database = database
-    job = Import(source, Server(target_url))
+    job = Import(source_server(url, database), Server(target_url), delete)
     with reporting_aborts(job.totals, lambda: job.report(as_json, complete=False), as_json):
         job.run()
     job.report(as_json, complete=True)
@@ -51,8 +48,8 @@ def import_from(url: str, target_url: str, database: int | None = None, as_json:
 class Import:
     """`seen` and `written` count the keys of the current pass. `only_in_target` is None while unknown."""
 
-    def __init__(self, source: Server, target: Server) -> None:
-        self.source, self.target, self.totals = source, target, Totals()
+    def __init__(self, source: Server, target: Server, deletes: bool = False) -> None:
+        self.source, self.target, self.totals, self.deletes = source, target, Totals(), deletes
         self.seen = self.written = 0
         self.only_in_target: int | None = None
         self.plan: dict[int, int] = {}
@@ -63,10 +60,12 @@ class Import:
             self.copy_pass("copying" if number == 1 else f"comparing, pass {number}")
             if not self.written:
                 break
-        codes = []
+        codes = None
         with suppress(ResponseError):
             codes = read_libraries(self.source)
-        load_libraries(self.target, codes, self.totals)
+        load_libraries(self.target, codes or [], self.totals)
+        if self.deletes:
+            self.delete_others(codes)
         with suppress(ResponseError):      # the target's user may lack the right to count
             self.only_in_target = self.count_only_in_target()
 
@@ -107,13 +106,28 @@ class Import:
         self.seen += sum([bool(value.exists or value.error or value.unsupported) for value in batch])
         advance(len(batch))
 
+    def delete_others(self, libraries: list[bytes] | None) -> None:
+        """`libraries` are those of the source, if they are known."""
+        in_use = {*self.plan, *filter(self.source.count_keys, self.source.databases())}
+        origins = {there: here for here, there in destinations(in_use, self.target.database).items()}
+        with progress("deleting"):
+            for number in self.target_databases():
+                origin = Pipeline(self.source, origins[number]) if number in origins else None
+                delete_keys(self.target, number, absent_from(origin), self.totals)
+        is_all = self.source.database is None and self.target.database is None
+        if is_all and libraries is not None and not self.totals.library_errors:
+            delete_libraries(self.target, libraries)
+
+    def target_databases(self) -> list[int]:
+        if self.target.database is None and self.source.database is not None:
+            return [self.source.database]
+        return self.target.databases()
+
     def count_only_in_target(self) -> int:
         """Return by how many keys the target's databases are larger than the source's."""
-        numbers = self.target.databases()
-        if self.target.database is None and self.source.database is not None:
-            numbers = [self.source.database]
         sizes = {destination: self.source.count_keys(number) for number, destination in self.plan.items()}
-        return sum([max(self.target.count_keys(number) - sizes.get(number, 0), 0) for number in numbers])
+        return sum([max(self.target.count_keys(number) - sizes.get(number, 0), 0)
+                    for number in self.target_databases()])
 
     def report(self, as_json: bool, *, complete: bool) -> None:
         facts = self.totals.facts()
@@ -121,7 +135,8 @@ class Import:
         summary = {"copied": facts["copied"], "keys": self.seen,
                    "equal": complete and not (failed or self.written)}
         there = f"; {self.seen} keys there" if complete else ""
-        tell(as_json, summary | facts | {"only_in_target": self.only_in_target, "complete": complete},
+        tell(as_json, summary | facts | {"only_in_target": self.only_in_target, "complete": complete}
+             | ({"deleted": self.totals.deleted} if self.deletes else {}),
              f"{facts['copied']} keys copied from {self.source.name}{there}{self.totals.details()}")
 
     def verdict(self) -> str:

@@ -6,12 +6,14 @@ ambiguous request is refused before the first write.
 
 import sys
 from collections.abc import Iterable, Iterator
+from functools import partial
 from itertools import groupby
 from operator import itemgetter
 
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape, progress, say, tell
 from resp_kv.cli.transfer import rdb_file
+from resp_kv.cli.transfer.deleting import delete_keys, delete_libraries
 from resp_kv.cli.transfer.libraries import load_libraries
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.servers import Server
@@ -21,7 +23,8 @@ from resp_kv.cli.transfer.values import Value
 from resp_kv.cli.transfer.writing import write
 
 
-def import_file(path: str, target_url: str, database: int | None = None, as_json: bool = False) -> None:
+def import_file(path: str, target_url: str, database: int | None = None, as_json: bool = False, *,
+                delete: bool = False) -> None:
     """The command; the path `-` is standard input, and `database` selects one of the file.
 
     Raises Failure unless every live key has arrived."""
@@ -30,7 +33,8 @@ def import_file(path: str, target_url: str, database: int | None = None, as_json
 
     def report(complete: bool = False) -> None:
         facts = totals.facts()
-        tell(as_json, facts | {"complete": complete, "warnings": warnings},
+        deleted = {"deleted": totals.deleted} if delete else {}
+        tell(as_json, facts | {"complete": complete, "warnings": warnings} | deleted,
              f"{facts['copied']} keys copied from {escape(path)} to {target.name}{totals.details()}")
 
     with reporting_aborts(totals, report, as_json), rdb_file.opened(path) as file:
@@ -50,6 +54,12 @@ def import_file(path: str, target_url: str, database: int | None = None, as_json
                 if database in (None, number):
                     into = Pipeline(target, plan.get(number, number))
                     write(into, importable((value for _, value in entries), into, now_ms, totals), totals)
+        if delete:
+            is_all = database is None and target.database is None
+            for number in plan.values() if database is not None else target.databases():
+                delete_keys(target, number, partial(totals.not_met, number), totals)
+            if is_all and not totals.library_errors:
+                delete_libraries(target, codes)
     report(complete=True)
     totals.check("copied")
 

@@ -178,14 +178,17 @@ def failures(path):
 
 
 class RdbFile:
-    """Raises Failure for what is damaged or no snapshot. `step` hears how many bytes are done."""
+    """Raises Failure for what is damaged or no snapshot. `step` hears how many bytes are done. `advice`
+    is for a file in a newer format."""
 
-    def __init__(self, path, text):
-        self.path, self.text, self.size = path, text, len(text)
-        self.version = version_in(path, text[0:other_files.START_BYTES])
+    def __init__(self, path, text, advice=FROM_A_SERVER):
+        self.path, self.text, self.size, self.advice = path, text, len(text), advice
+        self.version = version_in(path, text[0:other_files.START_BYTES], advice)
         self.reader, self.templates = FileReader(text), {}
         self.ends = {}                     # of large collections by their start, to walk over each only once
         self.modules, self.is_aof_base = set(), False
+        self.stream_database = 0           # for a replica: the one that is selected where its stream begins
+        self.unsupported = {}              # by database, the first key of a type that resp-kv does not have
 
     def survey(self, now_ms, step):
         """Check every byte. Gives the databases that have a key which has not expired at that time, and the
@@ -199,6 +202,8 @@ class RdbFile:
                         raise ValueError(f"its libraries have more than {CODE_BYTES_MAX >> 20} MB of code")
                 elif not 0 < value.deadline_ms <= now_ms:
                     live.add(database)
+                    if value.unsupported:
+                        self.unsupported.setdefault(database, value)
             self.check_end(self.reader.at)
         return live, codes
 
@@ -282,8 +287,11 @@ class RdbFile:
         elif kind == USES:
             reader.number("B", 1)
         elif kind == NOTE:
-            if reader.string() in AOF_NOTES:
+            if (name := reader.string()) in AOF_NOTES:
                 self.is_aof_base = reader.string() == b"1"
+            elif name == b"repl-stream-db":
+                text = reader.string()
+                self.stream_database = int(text) if text.isdigit() else 0
             else:
                 reader.skip_string()
         elif kind == MODULE_DATA:
@@ -319,7 +327,7 @@ class RdbFile:
         if any(end > offset and self.text[end:end + CHECKSUM_BYTES] == checksum(self.text, end)
                for end in ends):
             return Failure(f"{escape(self.path)} is intact, but resp-kv cannot read the entry of type "
-                           f"{self.text[offset:offset + 1][0]} at byte {offset}. {FROM_A_SERVER}")
+                           f"{self.text[offset:offset + 1][0]} at byte {offset}. {self.advice}")
         return Failure(f"{escape(self.path)} is damaged or cut short: the entry at byte {offset} of "
                        f"{self.size} cannot be read, and its checksum is wrong or missing")
 
@@ -331,7 +339,7 @@ def checksum(text, end):
     return pack("<Q", crc)
 
 
-def version_in(path, start):
+def version_in(path, start, advice):
     """The version of a file that begins with these bytes; Failure unless it is one that we read."""
     header = HEADER.match(start)
     if header is None:
@@ -339,6 +347,5 @@ def version_in(path, start):
     version = int(header[1] or header[2])
     known = rdb_versions.REDIS_VERSIONS if header[1] else rdb_versions.VALKEY_VERSIONS
     if version not in known:
-        raise Failure(f"{escape(path)} has version {version}, known are those up to {known[-1]}. "
-                      f"{FROM_A_SERVER}")
+        raise Failure(f"{escape(path)} has version {version}, known are those up to {known[-1]}. {advice}")
     return version

@@ -158,6 +158,16 @@ class Server:
         return True
 
 
+def source_server(url: str, database: int | None) -> Server:
+    """Return the server of a URL, for the `database` of --db if that is given."""
+    source = Server(url)
+    if database is not None:
+        if source.database not in (None, database):
+            raise Failure(f"--db {database} contradicts {source.name}")
+        source.database = database
+    return source
+
+
 def is_tls(url: str) -> bool:
     return url.startswith("rediss://")
 

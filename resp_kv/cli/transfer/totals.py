@@ -57,16 +57,21 @@ class Totals:
         self.keys = sqlite3.connect("")
         self.keys.execute("CREATE TABLE keys (id BLOB PRIMARY KEY, outcome INT, reason TEXT, type TEXT, "
                           "name TEXT) WITHOUT ROWID")
-        self.libraries = 0
+        self.libraries = self.deleted = 0
         self.library_errors: list[str] = []
 
     def record(self, database: int, results: Iterable[Result]) -> None:
-        rows = [(blake2b(b"%d %b" % (database, key), digest_size=12).digest(), int(outcome),
+        rows = [(id_of(database, key), int(outcome),
                  f"{escape(key[:NAME_BYTES_SHOWN])}: {escape(reason)}" if reason else None,
                  *((escape(type), escape(key[:NAME_BYTES_SHOWN])) if type else (None, None)))
                 for key, outcome, reason, type in results]
         with self.keys:                    # commit, or a full disk would roll back all earlier batches too
             self.keys.executemany(RECORD, rows)
+
+    def not_met(self, database: int, keys: Iterable[bytes]) -> list[bytes]:
+        """Return those of the keys that the source has not had, or only with a deadline that has passed."""
+        query = f"SELECT 1 FROM keys WHERE id = ? AND outcome != {Outcome.EXPIRED}"
+        return [key for key in keys if not self.keys.execute(query, [id_of(database, key)]).fetchone()]
 
     def counts(self) -> Counter[Outcome]:
         rows = self.keys.execute("SELECT outcome, count(*) FROM keys GROUP BY outcome")
@@ -92,7 +97,7 @@ class Totals:
         counts = self.counts()
         clauses = (
             (counts[Outcome.UNCHANGED], "unchanged"), (counts[Outcome.EXPIRED], "expired"),
-            (counts[Outcome.REFUSED], "refused"),
+            (self.deleted, "deleted from the target"), (counts[Outcome.REFUSED], "refused"),
             (counts[Outcome.UNCONFIRMED], "unconfirmed, which may have been written"),
             (self.libraries, "function libraries copied"),
             (len(self.library_errors), "function libraries refused"))
@@ -112,6 +117,10 @@ class Totals:
             raise Failure("\n  ".join([f"{what} were not {verb}:", *types, *reasons]))
 
 
+def id_of(database: int, key: bytes) -> bytes:
+    return blake2b(b"%d %b" % (database, key), digest_size=12).digest()
+
+
 @contextlib.contextmanager
 def reporting_aborts(totals: Totals, report: Callable[[], None], as_json: bool) -> Iterator[None]:
     """If the block is interrupted or fails, call `report` and then end the command.
@@ -122,7 +131,7 @@ def reporting_aborts(totals: Totals, report: Callable[[], None], as_json: bool) 
             yield
     except (Interrupted, Failure, RedisError, OSError, sqlite3.Error) as error:
         counts = totals.counts()
-        if isinstance(error, Failure) and not counts and not totals.libraries:
+        if isinstance(error, Failure) and not (counts or totals.libraries or totals.deleted):
             raise
         report()
         text = (f"stopped after writing {counts[Outcome.COPIED]} keys: {str(error).rstrip('.')}. "

@@ -1,0 +1,1 @@
+"""`resp-kv import --follow`: a replica of a running Redis that writes into resp-kv until the switch."""

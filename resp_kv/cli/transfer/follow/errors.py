@@ -1,0 +1,20 @@
+"""Why following cannot go on as it was. Any other reason to stop is a plain Failure."""
+
+from resp_kv.cli.failure import Failure
+
+START_ANEW = ("Once the cause is gone, run the same command again. If the command itself has to be left "
+              "behind, run it with --detach, and then with --delete to begin with a new snapshot")
+WITHOUT_FOLLOWING = ("Import without --follow instead: once while the applications run, and again with "
+                     "--delete after you have stopped them")
+
+
+class Resync(Exception):
+    """The target may differ from the source, for the reason in the message. It needs a new snapshot."""
+
+
+class DeadlinePassed(Resync):
+    """A key has expired at the target while the stream may still have commands for it."""
+
+
+class Refused(Failure):
+    """The target cannot apply a command of the source, and has not changed anything for it."""

@@ -1,0 +1,1 @@
+"""Receiving the snapshots and the streams of the source."""

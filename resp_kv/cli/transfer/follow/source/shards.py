@@ -1,0 +1,93 @@
+"""The server that is followed: one Redis, or each master of a Redis Cluster. Each of those is a *shard*."""
+
+from contextlib import suppress
+from hashlib import blake2b
+from typing import Any
+
+from redis import RedisError, ResponseError
+
+from resp_kv.cli.failure import Failure
+from resp_kv.cli.output import escape
+from resp_kv.cli.transfer.follow.errors import WITHOUT_FOLLOWING
+from resp_kv.cli.transfer.servers import Address, Server
+
+RIGHTS = "+psync +replconf +info +ping"
+ASK_TIMEOUT_S = 5
+
+Ranges = tuple[tuple[int, int], ...]
+
+
+class Source:
+    """Shards are numbered in the order of their slots. `layout` is a digest of which slots each one has, so
+    it stays the same when a replica takes over. The constructor raises Failure."""
+
+    def __init__(self, server: Server) -> None:
+        self.server = server
+        self.masters: dict[Ranges, Address] = {}
+        self.nodes: list[Address | None] = [None]
+        try:
+            self.is_cluster = server.is_cluster
+            if server.is_resp_kv:
+                raise self.forbids("it is a resp-kv")
+            if self.is_cluster:
+                self.masters = self.read_masters()
+            self.clock_offset_ms = server.clock_offset_ms
+        except ResponseError as error:
+            raise self.forbids(error) from None
+        self.layout = blake2b(repr(sorted(self.masters)).encode(), digest_size=8).hexdigest()
+        self.ranges = sorted(self.masters)
+        self.shard_count = len(self.masters) or 1
+
+    def forbids(self, reason: object) -> Failure:
+        return Failure(f"{self.server.name} does not let us attach as a replica: {escape(reason)}. "
+                       f"A user needs {RIGHTS} for that, and most managed services never allow it. "
+                       f"{WITHOUT_FOLLOWING}")
+
+    def address_of(self, shard: int) -> Address | None:
+        """Return where the shard's master is now, or None for the server of the URL. Any thread may ask."""
+        if not self.is_cluster:
+            return None
+        with suppress(RedisError):
+            self.masters = self.masters | self.read_masters()
+        return self.masters[self.ranges[shard]]
+
+    def check_layout(self) -> None:
+        """Raise Failure if slots have moved or are moving, and RedisError if a master does not answer."""
+        if not self.is_cluster:
+            return
+        masters = self.read_masters()
+        is_moving = any(b"[" in self.ask(address, "CLUSTER", "NODES") for address in masters.values())
+        if is_moving or sorted(masters) != self.ranges:
+            raise self.is_resharded()
+
+    def is_resharded(self) -> Failure:
+        return Failure(f"slots move between the nodes of {self.server.name}. Run the same command again when "
+                       "that has ended: it then begins with a new snapshot")
+
+    def read_masters(self) -> dict[Ranges, Address]:
+        """Ask the first node that answers, and remember all nodes. Raises RedisError."""
+        for address in self.nodes[:-1]:
+            with suppress(RedisError):
+                return self.masters_in(self.ask(address, "CLUSTER", "SLOTS"))
+        return self.masters_in(self.ask(self.nodes[-1], "CLUSTER", "SLOTS"))
+
+    def masters_in(self, slots: list[Any]) -> dict[Ranges, Address]:
+        ranges: dict[Address, list[tuple[int, int]]] = {}
+        nodes: list[Address | None] = []
+        for first, last, *replicas in sorted(slots):
+            addresses = [((host or b"").decode(), port) for host, port, *_ in replicas]
+            ranges.setdefault(addresses[0], []).append((first, last))
+            nodes += addresses
+        if not ranges:
+            raise RedisError(f"{self.server.name} has no slots")
+        self.nodes = [None, *dict.fromkeys(nodes)]
+        return {tuple(own): address for address, own in ranges.items()}
+
+    def ask(self, address: Address | None, *words: str | bytes) -> Any:
+        pool = self.server.pool_of(0, address, socket_timeout=ASK_TIMEOUT_S)
+        connection: Any = pool.make_connection()
+        try:
+            connection.send_command(*words)
+            return connection.read_response()
+        finally:
+            connection.disconnect()

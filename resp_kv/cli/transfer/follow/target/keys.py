@@ -1,0 +1,31 @@
+"""The keys in which an import keeps its state at the target. All of them are deleted at the switch.
+
+    RECORD      a hash in the first followed database: the lease, and the checkpoint
+    CLAIM       stands in for the record in another database, while a command deletes or moves the record
+    markers     the position of the last command that was applied: one for each shard of the source in a whole
+                database, and one for each slot in a spread database
+    WAITING, HELD, MOVED     the index of deadlines in each database (deadlines.py)
+"""
+
+from functools import cache
+
+from redis.crc import key_slot
+
+from resp_kv.cli.transfer.large.staging_key import suffixes
+
+PREFIX = b"resp-kv-follow:"
+RECORD, CLAIM, WAITING, HELD, MOVED = [
+    PREFIX + b"{state}:" + name for name in (b"record", b"claim", b"waiting", b"held", b"moved")]
+
+
+def shard_marker(shard: int) -> bytes:
+    return PREFIX + b"{state}:offset:%d" % shard
+
+
+@cache
+def slot_marker(slot: int) -> bytes:
+    return PREFIX + b"offset:{%b}" % suffixes()[slot]
+
+
+def marker_beside(key: bytes) -> bytes:
+    return slot_marker(key_slot(key))

@@ -37,7 +37,7 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-fast test-e2e test-lowest test-upgrade sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-memory bench-scale bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER)
+	bench-follow bench-memory bench-scale bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER)
 
 help:  ## print the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
@@ -136,6 +136,9 @@ bench-transfer: $(READY)  ## refilling a lost disk of 1 and 4 GB, beside the ful
 
 bench-scale: $(READY)  ## DBSIZE, restarts, idling, backup and restore on 10 GB; ARGS="--gigabytes 1" for less
 	$(BIN)/python -m benchmarks.scale $(ARGS)
+
+bench-follow: $(READY)  ## import --follow under 10,000 writes a second, and the pause at the switch
+	$(BIN)/python -m benchmarks.cluster.follow $(ARGS)
 
 bench-memory: $(READY)  ## peak resident memory under maxmemory, with ten times as much data
 	$(BIN)/python -m benchmarks.memory $(ARGS)

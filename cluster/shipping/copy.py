@@ -2,8 +2,9 @@
 
     outline what is here from a key on  ->  the source sends the cells that differ  ->  deliver them
 
-The next shipment is fetched while one is delivered. Afterwards this replica has, or has something newer than,
-everything that the source had at the beginning. That is all that a refill needs, so it builds no hash tree.
+The next shipment is fetched while one is delivered, and the next outline is made while one is fetched.
+Afterwards this replica has everything that the source had at the beginning, or something newer.
+That is all that a refill needs, so it builds no hash tree.
 The outline makes a second source cheap, which sends only what the first one lacked, and it lets a transfer
 resume after a restart without any state on disk.
 
@@ -54,6 +55,17 @@ class Leg(NamedTuple):
     is_spare: bool = False
 
 
+class Outlook(NamedTuple):
+    """What this replica had from `start` on, and what held at that moment."""
+
+    start: bytes
+    end: bytes                             # of the leg
+    line_hlc: int
+    sweeps: list[tuple[int, int, int]]
+    sequence: int
+    outlined: Outlined
+
+
 class Progress:
     """How far a copy is. It outlasts a failure, for as long as the partition stays where it is."""
 
@@ -87,6 +99,8 @@ class Copy:
         self.shipping, self.session, self.progress = shipping, session, progress
         self.repairer, self.part = shipping.repairer, session.part
         self.delivery: Task | None = None
+        self.looking: Task | None = None
+        self.outlook: Outlook | None = None
         self.pulling: tuple[int, Shipment, Callable[[], None]] | None = None
         self.reported_bytes = 0
 
@@ -181,10 +195,10 @@ class Copy:
             bytes_max = self.shipping.within_rate(tables.shipment_bytes_max())
             if not bytes_max:
                 raise Declined("cannot send tables to a disk that is nearly full")
-            line_hlc, sweeps, sequence = part.line_hlc, repairer.replica.sweeps(), tables.sequence()
-            outlined: Outlined = yield from result_of(partial(self.shipping.carrier.run, tables.begin_outline(
-                leg.start, leg.end, line_hlc, OUTLINED_PER_SENT * bytes_max)))
+            _, _, line_hlc, sweeps, sequence, outlined = yield from self.take_outlook(leg, bytes_max)
             self.check()
+            if outlined.end < leg.end:
+                self.looking = Task(self.look(leg._replace(start=outlined.end), bytes_max))
             request = encode_request(Request(sequence, bytes_max, sweeps, leg.start, outlined.cells))
             try:
                 answer = yield from self.pull(
@@ -200,6 +214,25 @@ class Copy:
             except BadRepair as error:
                 raise Failed(f"answers what cannot be: {error}") from None
         raise Failed("purges or flushes too often")
+
+    def look(self, leg: Leg, bytes_max: int) -> Steps[None]:
+        tables = self.shipping.tables
+        moment = self.part.line_hlc, self.repairer.replica.sweeps(), tables.sequence()
+        outlined = yield from result_of(partial(self.shipping.carrier.run, tables.begin_outline(
+            leg.start, leg.end, moment[0], OUTLINED_PER_SENT * bytes_max)))
+        self.outlook = Outlook(leg.start, leg.end, *moment, outlined)
+
+    def take_outlook(self, leg: Leg, bytes_max: int) -> Steps[Outlook]:
+        """The one that was made during the last request fits if the source got through all of that."""
+        if self.looking is not None:
+            yield from self.looking.join()
+        if self.outlook is None or self.outlook[:4] != (
+                leg.start, leg.end, self.part.line_hlc, self.repairer.replica.sweeps()):
+            self.check()
+            yield from self.look(leg, bytes_max)
+        outlook, self.outlook, self.looking = self.outlook, None, None
+        assert outlook is not None
+        return outlook
 
     def pull(self, member: int, request: bytes, shipment: Shipment) -> Steps[Message]:
         """Return an answer that is SENT or OUTDATED. Raises BadRepair."""

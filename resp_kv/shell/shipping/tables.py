@@ -18,6 +18,7 @@ from cluster.versions.version import Version
 from engine.entries.record import DELETE, PUT, Record
 from engine.errors import DamagedFile, EngineError
 from engine.steps.ingestion import greatest_hlc
+from engine.tables.copying import CopyingWriter
 from engine.tables.writer import streaming_writer
 from resp_kv.shell.shipping.walks import (
     Export,
@@ -35,6 +36,8 @@ KEYS, ITEMS = range(2)
 ITEM_BIT = 0x80
 FREE_PER_SHIPMENT = 16         # several are under way, and the disk's reserve grows with the largest table
 SHIPMENT_BYTES_MIN = 1 << 20
+ORIGINAL_SHARE_MIN = 1 / 4     # of a shipment
+ORIGINAL_PER_DICTIONARY = 32   # bytes that make it worth sending the original's dictionary along
 
 
 @contextmanager
@@ -88,6 +91,7 @@ class EngineTables:
     def __init__(self, store: Any, hurry: Callable[[], None], is_saving: Callable[[], object]) -> None:
         self.store, self.engine, self.hurry, self.is_saving = store, store.engine, hurry, is_saving
         self.last_damage = ""
+        self.damaged: set[str] = set()                     # paths of tables that serve as no original
 
     def shipment_bytes_max(self) -> int:
         with store_errors():
@@ -109,17 +113,41 @@ class EngineTables:
                        lambda: Outlined(checked(outline).cells, outline.stopped_at or end))
 
     def begin_export(self, request: Request, line_hlc: int, bounds: Range, write: Write) -> WalkJob:
-        writers = [streaming_writer(partial(write, table), self.engine.options, request.sequence)
+        options = self.engine.options
+        writers = [streaming_writer(partial(write, table), options, request.sequence)
                    for table in (KEYS, ITEMS)]
-        export = Export(request.start, request.cells, line_hlc, request.bytes_max, *writers)
+        original, bytes_max = self.choose_original(request.start, bounds[1], request.bytes_max)
+        if original is not None:
+            self.damaged.add(original.path)                # until its dictionary has been read
+            with store_errors():
+                writers[KEYS] = CopyingWriter(partial(write, KEYS), options, request.sequence, original)
+            self.damaged.remove(original.path)
+        export = Export(request.start, request.cells, line_hlc, bytes_max, *writers)
         if request.start < bounds[0] or export.bound > bounds[1]:
             raise ValueError("a range of another partition")
         return WalkJob(self.store, export, partial(
-            self.end_export, export, writers, self.engine.version.tables(), request.start, bounds[1]))
+            self.end_export, export, writers, self.engine.version.tables(), original,
+            request.start, bounds[1]))
 
-    def end_export(self, export: Export, writers: list[Any], tables: list[Any], start: bytes,
+    def choose_original(self, start: bytes, end: bytes, bytes_max: int) -> tuple[Any, int]:
+        """Return the table whose blocks a shipment can copy, or None, and the size at which to end with it."""
+        level = max(self.engine.version.levels[1:], key=lambda tables: bytes_between(tables, start, end))
+        level_bytes, passed_bytes = bytes_between(level, start, end), 0
+        for table in level if self.engine.options.compression_level else ():
+            count = bytes_between([table], start, end)
+            passed_bytes += count
+            if passed_bytes - count < bytes_max and table.path not in self.damaged and count > max(
+                    ORIGINAL_SHARE_MIN * min(bytes_max, level_bytes),
+                    ORIGINAL_PER_DICTIONARY * table.properties.dictionary_length):
+                return table, min(bytes_max, passed_bytes) if passed_bytes < level_bytes else bytes_max
+        return None, bytes_max
+
+    def end_export(self, export: Export, writers: list[Any], tables: list[Any], original: Any, start: bytes,
                    end: bytes) -> Exported:
         if isinstance(export.error, DamagedFile):
+            if original is not None and original.path == export.error.path:
+                self.damaged.add(original.path)
+                raise export.error
             stop = export.cut()
             resume = self.key_behind(export.error, tables, stop, export.bound)
         else:

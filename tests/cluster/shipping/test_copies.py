@@ -207,9 +207,14 @@ def test_a_shipment_that_does_not_arrive_whole_leaves_nothing_and_is_fetched_aga
     assert len(list((tmp_path / "2.1").glob("*.sst"))) == node.engine.stats()["tables"]
 
 
-def damage(cluster, number):
+def damage(cluster, number, is_compacted=False):
     engine = cluster.nodes[number].engine
     engine.flush()
+    if is_compacted:                       # so that the table serves as an original
+        cluster.fill([0, 1], [0])
+        engine.flush()
+        engine.run_steps()
+        assert not engine.version.levels[0]
     path = max(engine.version.tables(), key=lambda table: table.file_bytes).path
     cluster.stop(number)
     with open(path, "r+b") as file:
@@ -218,11 +223,12 @@ def damage(cluster, number):
     cluster.start(number)
 
 
-def test_what_is_damaged_at_one_source_comes_from_another(make, caplog):
+@pytest.mark.parametrize("is_compacted", [False, True])
+def test_what_is_damaged_at_one_source_comes_from_another(make, caplog, is_compacted):
     cluster = make()
     cluster.fill(0, range(KEYS, KEYS + 50))
     expected = cluster.contents(0)
-    damage(cluster, 0)
+    damage(cluster, 0, is_compacted)
     cluster.wipe(2)
     cluster.refill(2)
     copied = cluster.contents(2)

@@ -1,0 +1,43 @@
+"""A CopyingWriter stores what it is given, whatever its original has."""
+
+import random
+
+import pytest
+
+from engine import Engine, Options
+from engine.disk import Disk
+from engine.tables.copying import CopyingWriter
+from engine.tables.table import Table
+from engine.tables.writer import TableWriter
+
+KEYS = 3000
+OPTIONS = Options(block_bytes=512, blocks_per_segment=16, log_reserve_bytes=0)
+
+
+@pytest.mark.parametrize("dictionary_bytes", [0, 256])
+@pytest.mark.parametrize(("changed", "share_min"), [(0, 0.95), (30, 0.7), (KEYS, 0)])
+def test_only_equal_blocks_are_copied(tmp_path, dictionary_bytes, changed, share_min):
+    source = random.Random(changed)
+    pairs = {b"%06d" % (2 * key): b"a customer of ours with the number %d" % source.getrandbits(40)
+             for key in range(KEYS)}
+    writer = TableWriter(Disk(), str(tmp_path), 1, Options(block_bytes=512), True, dictionary_bytes)
+    for key, value in pairs.items():
+        writer.append(key, value, hlc=5)
+    about = writer.finish()
+    assert bool(about.dictionary_length) == bool(dictionary_bytes)
+    for _ in range(changed):
+        key = b"%06d" % source.randrange(2 * KEYS + 50)
+        if pairs.pop(key, None) is None or source.random() < 0.5:
+            pairs[key] = source.randbytes(source.choice((5, 47, 2000)))
+    with Engine.open(tmp_path / "receiver", OPTIONS) as engine:
+        incoming = engine.receive_table()
+        writer = CopyingWriter(incoming.write, OPTIONS, 0, Table.open(Disk(), str(tmp_path), 1, engine.cache))
+        for key in sorted(pairs):
+            writer.append(key, pairs[key], hlc=5)
+        writer.finish()
+        table = incoming.open()
+        incoming.sync()
+        engine.ingest([table])
+        assert {record.key: record.value for record in engine.scan()} == pairs
+        assert all(engine.get(key).value == value for key, value in pairs.items())
+    assert writer.copied_blocks >= share_min * about.blocks

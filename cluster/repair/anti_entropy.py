@@ -54,6 +54,7 @@ RETRY_MS = 10_000          # after a round that did not verify
 ASKED_RETRY_MS = 1000      # the same, while an operator waits ...
 ASKED_TRIES = 10           # ... for so many rounds: a replica may be back in a moment
 COMING_RETRY_MS = 200      # of a partition on its way here: the other side hears of that in a moment
+EARLY_TRIES = 3
 SOURCE_TRIES = 8           # with one group of sources, then with the next
 RETURN_MS = 2_000          # within which partitions of a member that came back are looked at
 FIRST_MS = 10_000          # after the start; scans of everything should not meet the clients' rush
@@ -74,6 +75,11 @@ class Options(NamedTuple):
     def at_rate(self, rate_bytes):
         """Return the options for a value of repair-rate-limit. None is `auto`."""
         return self if rate_bytes is None else self._replace(rate_bytes=rate_bytes, limits_tables=True)
+
+
+def is_early_refill(part):
+    """Whether a partition was lost here, and at most its first tries have failed, as they do in a start."""
+    return part.refilling and not part.comes and part.source <= EARLY_TRIES
 
 
 class Repairer:
@@ -293,7 +299,9 @@ class Repairer:
 
     def schedule(self, now_ms):
         # All newcomers copy a founder's partitions in the same order, since each move waits for the last one.
-        due = [(not part.asked, 0 if is_first_copy(part.where) else part.due_ms, part.partition)
+        # A lost disk begins with the partition of database 0, often the largest, even after a failed try.
+        due = [(not part.asked, 0 if is_first_copy(part.where) or is_early_refill(part) else part.due_ms,
+                part.partition)
                for part in self.parts.values()
                if part.due_ms <= now_ms and part.round is None and not part.closed]
         if not due:
@@ -367,7 +375,7 @@ class Repairer:
             part.due_ms = now_ms
         elif ended.error is None and ended.leaves_proof:
             part.insists, part.due_ms = True, now_ms + RETRY_MS
-        elif ended.error is not None and part.comes:
+        elif ended.error is not None and (part.comes or is_early_refill(part)):
             part.due_ms = now_ms + COMING_RETRY_MS
         elif ended.asked and ended.may_pass and part.tries < ASKED_TRIES:
             part.asked, part.due_ms = True, now_ms + ASKED_RETRY_MS

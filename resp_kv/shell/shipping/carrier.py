@@ -23,7 +23,7 @@ from resp_kv.shell.storage.background import step_back
 
 log = logging.getLogger("resp_kv.shipping")
 
-PULLS_MAX, JOBS_MAX, EXPORTS_MAX = 4, 2, 2     # threads
+PULLS_MAX, JOBS_MAX, EXPORTS_MAX = 4, 4, 3     # threads: small partitions pass a large one
 IDLE_MS, SERVED_IDLE_MS = 2000, 30_000         # the opener closes first
 CONNECTIONS_OF_A_NODE_MAX = 16                 # that it may have opened to this one
 LOOK_S = 0.1

@@ -130,7 +130,7 @@ class EngineTables:
             request.start, bounds[1]))
 
     def choose_original(self, start: bytes, end: bytes, bytes_max: int) -> tuple[Any, int]:
-        """Return the table whose blocks a shipment can copy, or None, and the size at which to end with it."""
+        """Return the table whose blocks a shipment can copy, or None, and the size that ends with it."""
         level = max(self.engine.version.levels[1:], key=lambda tables: bytes_between(tables, start, end))
         level_bytes, passed_bytes = bytes_between(level, start, end), 0
         for table in level if self.engine.options.compression_level else ():

@@ -4,9 +4,9 @@ and the slots that have hashes with field deadlines.
     file := SHA-256 of the fingerprint | CRC32C of the rest u32 | the summaries, marshalled
 
 The file is a cache. It may be missing or damaged, and other programs change the folder without knowing it. So
-it counts only while its *fingerprint* holds: the same release, the same tables, the same range deletes.
-Whatever else was written since is then in the log, and comes back into the memtable. The leaves and slots of
-those keys are scanned again.
+it counts only while its *fingerprint* holds: the same release, the same last flush, the same tables and range
+deletes. Whatever else was written since is then in the log, and comes back into the memtable. The leaves and
+slots of those keys are scanned again.
 
 It is written at a stop, and while the node runs, some time after the tables have changed. So it also serves
 after a crash, unless a flush or a compaction had just ended.
@@ -109,7 +109,8 @@ class Summaries:
                         for table in self.engine.version.tables())
         range_deletes = sorted(item.key() for item in self.engine.view.range_deletes)
         program = FORMAT, __version__, marshal.version, sys.byteorder
-        return hashlib.sha256(repr((program, tables, range_deletes)).encode()).digest()
+        flushed = self.engine.schedule.flushed_sequence    # a flush may leave no table in the end
+        return hashlib.sha256(repr((program, flushed, tables, range_deletes)).encode()).digest()
 
     def collect(self) -> tuple[bytes, object]:
         trees = {number: part.tree.dump(part.walking) for number, part in self.settled_parts().items()}

@@ -108,6 +108,20 @@ def test_it_does_not_count_after(first, change, monkeypatch):
     assert (has_counted, counted_slots, searched_slots) == (False, SLOTS, SLOTS)
 
 
+def test_it_does_not_count_after_writes_that_have_left_the_same_tables(first):
+    engine = first.rig.engine
+    first.rig.run("SET", "new", "v")
+    first.scan()
+    first.summaries.save()
+    numbers = {table.number for table in engine.version.tables()}
+    first.rig.run("DEL", "new")
+    engine.flush()
+    engine.schedule.note_wasteful({table.number for table in engine.version.tables()} - numbers)
+    engine.run_steps(first.rig.clock.now_ms, 1 << 62)
+    assert {table.number for table in engine.version.tables()} == numbers
+    assert not restarted(first)[0]
+
+
 def test_a_file_that_cannot_be_written_does_no_harm(first):
     first.summaries.path.unlink()
     first.summaries.path.mkdir()

@@ -59,9 +59,12 @@ class Connection:
         """Send a part of a table, in pieces that keep the connection alive at any rate."""
         rest = memoryview(text)
         while rest:
-            size = min(PIECE_BYTES_MAX, max(PIECE_BYTES_MIN, (self.rate() or 1 << 40) // PIECES_A_SECOND))
+            size = self.piece_bytes()
             self.send(kind, rest[:size])
             rest = rest[size:]
+
+    def piece_bytes(self) -> int:
+        return min(PIECE_BYTES_MAX, max(PIECE_BYTES_MIN, (self.rate() or 1 << 40) // PIECES_A_SECOND))
 
     def receive(self) -> tuple[int, bytes]:
         """Return the kind and the payload of the next frame."""
@@ -74,7 +77,10 @@ class Connection:
         if not hmac.compare_digest(self.read(TAG_BYTES), tag):
             raise BrokenConnection("a frame has a wrong tag")
         self.received += 1
-        self.pay(length)
+        while length:                      # one wait is bounded, and the sender may have no limit
+            count = min(length, self.piece_bytes())
+            self.pay(count)
+            length -= count
         return kind, payload
 
     def read(self, count: int) -> bytes:

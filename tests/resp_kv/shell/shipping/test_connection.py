@@ -76,3 +76,12 @@ def test_damaged_bytes_never_yield_a_frame_that_was_not_sent():
 def test_a_low_rate_cuts_a_table_into_small_pieces():
     pieces = received(sent(lambda connection: connection.send_table(Kind.KEYS, bytes(2500)), rate=10_000))
     assert [len(piece) for _, piece in pieces] == [1000, 1000, 500]
+
+
+def test_a_receiver_with_a_low_rate_pays_for_a_large_piece_in_small_ones():
+    one, other = socket.socketpair()
+    payments = []
+    with other, closing(Connection(one, "other", (BACK, OUT), payments.append, lambda: 10_000)) as connection:
+        other.sendall(sent(lambda sender: sender.send_table(Kind.KEYS, bytes(2500))))
+        connection.receive()
+    assert payments == [1000, 1000, 500]

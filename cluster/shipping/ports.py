@@ -94,7 +94,7 @@ class Tables(Protocol):
     def size_of(self, start: bytes, end: bytes) -> int: ...
 
     def sequence(self) -> int:
-        """Return the number of the store's last write. Tables for it are made with that."""
+        """Return the number of the store's last range delete, or 0. Tables for it are made with that."""
 
     def begin_outline(self, start: bytes, end: bytes, line_hlc: int, bytes_max: int) -> Job:
         """Its result is an Outlined."""

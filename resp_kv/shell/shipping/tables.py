@@ -104,8 +104,8 @@ class EngineTables:
         return size_in(self.engine.version.tables(), start, end)
 
     def sequence(self) -> int:
-        with self.engine.snapshot() as snapshot:
-            return int(snapshot.sequence)
+        """No more than is needed, because a restore may give the same writes lower numbers."""
+        return int(max([item.sequence for item in self.engine.view.range_deletes], default=0))
 
     def begin_outline(self, start: bytes, end: bytes, line_hlc: int, bytes_max: int) -> WalkJob:
         outline = Outline(start, end, line_hlc, bytes_max)

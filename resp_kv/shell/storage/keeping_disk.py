@@ -46,8 +46,12 @@ class KeepingDisk(ReserveDisk):
         with self.moving:
             if self.bytes_max or self.keeps_all:
                 self.make_directory(str(self.kept))
-                with contextlib.suppress(FileExistsError):     # the step is tried again
+                try:
                     self.link(path, str(self.kept / name))
+                except FileExistsError:
+                    pass                   # the step is tried again
+                except OSError:
+                    (self.kept / name).touch(0o600)
                 self.sync_directory(str(self.kept))
                 self.trim()
 

@@ -3,13 +3,16 @@
 import errno
 import os
 import shutil
+from types import SimpleNamespace
 
 import pytest
 
 from engine import Engine
+from engine.entries.record import PUT, Record
 from engine.errors import EngineError, WriteRefused
 from engine.files.disk_faulty import FaultyDisk
 from engine.rescue.roll_forward import roll_forward
+from resp_kv.shell.shipping.tables import EngineTables
 from resp_kv.shell.storage.keeping_disk import KeepingDisk, segments_in
 from tests.engine.ingesting import incoming, ingest
 
@@ -154,3 +157,32 @@ def test_a_checkpoint_is_rolled_forward_with_the_tables_that_came_since(tmp_path
     roll_forward(tmp_path / "checkpoint", segments_in(tmp_path / "log"), until, 2)
     with Engine.open(tmp_path / "checkpoint") as engine:
         assert set(content(engine)) == expected
+
+
+def test_a_table_is_rolled_forward_after_a_write_that_the_replay_ignores(tmp_path, small):
+    disk = KeepingDisk(str(tmp_path / "data"), 1 << 30)
+    with Engine.open(tmp_path / "data", small, 1, disk) as engine:
+        engine.schedule.keep_ingested = disk.keep_ingested
+        engine.checkpoint(tmp_path / "checkpoint")
+        for _ in range(2):
+            engine.put_record(Record(b"twice", b"", 5, 0, 0, 0, PUT))
+            engine.flush()
+        sequence = EngineTables(SimpleNamespace(engine=engine), bool, bool).sequence()
+        engine.ingest([incoming(engine, {b"theirs": b""}, 5, sequence)])
+        engine.sync()
+        engine.run_steps()
+    roll_forward(tmp_path / "checkpoint", segments_in(disk.kept), ENDLESS, 2)
+    with Engine.open(tmp_path / "checkpoint") as engine:
+        assert set(content(engine)) == {b"twice", b"theirs"}
+
+
+def test_a_table_that_cannot_be_kept_becomes_durable_and_leaves_a_gap(tmp_path, small):
+    class OtherVolume(KeepingDisk):
+        def link(self, source, target):
+            raise OSError(errno.EXDEV, "Invalid cross-device link")
+
+    disk = OtherVolume(str(tmp_path / "data"), 1 << 30)
+    with Engine.open(tmp_path / "data", small, 1, disk) as engine:
+        engine.schedule.keep_ingested = disk.keep_ingested
+        ingest(engine, {b"theirs": b""}, 5)
+    assert [path.stat().st_size for path in disk.kept.glob("*.ingested")] == [0]

@@ -34,6 +34,7 @@ def main() -> None:
         afterwards.callback(nodes.stop_all)
         nodes.prepare()
         nodes.start(*range(len(nodes)))
+        nodes.wait_for_refills()           # an earlier run may have been stopped during one
         print(f"{nodes.keys:,} keys, {nodes.keys * PAIR_BYTES / 1e9:g} GB, {nodes.description}\n")
         print("| operation | time | CPU s | MB read | peak MB |\n| --- |" + " ---: |" * 4, flush=True)
         for name, scene in SCENES.items():

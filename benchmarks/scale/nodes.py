@@ -122,6 +122,11 @@ class Nodes:
             time.sleep(LOOK_S)
         raise RuntimeError(f"node {number + 1} has answered {words[0]} with {reply}: see its log")
 
+    def wait_for_refills(self) -> None:
+        for number in range(len(self)) if len(self) > 1 else ():
+            self.wait_for(number, "KV.REPAIR", until=lambda progress: progress["partitions"] and not progress[
+                "partitions_refilling"])
+
     def repair(self) -> None:
         """Return when all replicas have been compared. Each node is asked, or it would scan gently."""
         numbers = range(len(self)) if len(self) > 1 else ()

@@ -113,8 +113,7 @@ def repair_after_writes(nodes: Nodes) -> Rows:
 def refill(nodes: Nodes) -> Rows:
     def come_back() -> None:
         nodes.start(last)
-        nodes.wait_for(last, "KV.REPAIR", until=lambda progress: progress["partitions"] and not progress[
-            "partitions_refilling"])
+        nodes.wait_for_refills()
 
     last = len(nodes) - 1
     nodes.stop(last, signal.SIGKILL)

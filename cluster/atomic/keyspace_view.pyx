@@ -279,9 +279,10 @@ cdef class KeyspaceView(Database):
             view.written[stored] = state_of_head(
                 with_summary(state.head, summary, view.stamp_above(state), view.actor))
 
-    def has_lost_last_field(self, key):
+    def summary_if_ended(self, key):
         head = self.view.state(self.stored(key)).head
-        return head is not None and has_fields_ended(head, self.view.clock.now_ms)
+        has_ended = head is not None and has_fields_ended(head, self.view.clock.now_ms)
+        return summary_of(head) if has_ended else None
 
     cpdef object collection(self, bytes key, kind, names=None):
         cdef bytes stored = self.stored(key)

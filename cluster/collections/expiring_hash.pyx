@@ -493,6 +493,11 @@ def replace_with_deadlines(database, bytes key, fields, uint64_t deadline_ms=0):
         copy_summary(database, key, summary.text())
 
 
+def count_fields(bytes summary):
+    """Return how many fields a summary counts, including those that have expired."""
+    return Summary(summary).fields if len(summary) == SUMMARY.size else 0
+
+
 def copy_summary(database, bytes key, bytes text):
     """Give a hash whose items were just written from elsewhere their summary, or b"" for a void one."""
     cdef Summary summary = Summary(text or None)

@@ -212,8 +212,9 @@ cdef class Database:
         it (None). While there is one, `collection` gives an ExpiringHash (collections/expiring_hash.pyx)."""
         raise NotImplementedError
 
-    def has_lost_last_field(self, key):
-        """Whether a hash is absent because its last field has expired, and nobody has deleted it since."""
+    def summary_if_ended(self, key):
+        """Return the summary of a hash that is absent because its last field has expired, and that nobody has
+        deleted since. Return None for any other key."""
         raise NotImplementedError
 
     def stamp(self):

@@ -272,14 +272,15 @@ cdef class Keyspace(Database):
             self.store_head(key, summarize_alone(
                 read_head(&row), summary, self.shared.clock.tick(), self.shared.actor))
 
-    def has_lost_last_field(self, bytes key):
+    def summary_if_ended(self, bytes key):
         cdef Row row
         cdef int answer = self.find_any(PyBytes_AS_STRING(key), PyBytes_GET_SIZE(key), &row)
         if answer == PENDING:
             raise NeedsDisk
         if answer == ABSENT or not is_head(&row) or self.lives(&row) or not is_summarized(&row):
-            return False
-        return has_fields_ended(read_head(&row), self.shared.clock.now_ms)
+            return None
+        head = read_head(&row)
+        return summary_of(head) if has_fields_ended(head, self.shared.clock.now_ms) else None
 
     # -- collections --------------------------------------------------------------------------
 

@@ -22,8 +22,9 @@ NEW_INFO_FIELDS = set(
     "eventloop_duration_sum eventloop_duration_cmd_sum instantaneous_eventloop_cycles_per_sec "
     "instantaneous_eventloop_duration_usec acl_access_denied_auth acl_access_denied_cmd "
     "acl_access_denied_key acl_access_denied_channel pubsub_clients watching_clients total_watched_keys "
-    "allocator_muzzy mem_overhead_db_hashtable_rehashing evicted_scripts "
+    "allocator_muzzy mem_overhead_db_hashtable_rehashing evicted_scripts expired_subkeys listener0 "
     "client_query_buffer_limit_disconnections client_output_buffer_limit_disconnections".split())
+OWN_INFO_FIELDS = {"memory_limit", "memory_limit_source", "memory_warnings"}
 NEW_MEMORY_FIELDS = {b"overhead.db.hashtable.lut", b"overhead.db.hashtable.rehashing",
                      b"db.dict.rehashing.count", b"allocator.muzzy"}
 # Only there while Redis's append-only file is on, as ours always is.
@@ -214,7 +215,7 @@ def test_sections_and_fields_of_info(links):
          and not line.startswith(("cmdstat_", "latency_percentiles"))]
         for lines in (real, ours))
     assert set(wanted) - set(given) == set()
-    assert set(given) - set(wanted) <= NEW_INFO_FIELDS | APPEND_ONLY_FIELDS
+    assert set(given) - set(wanted) <= NEW_INFO_FIELDS | OWN_INFO_FIELDS | APPEND_ONLY_FIELDS
     assert [name for name in given if name in wanted] == wanted
 
 

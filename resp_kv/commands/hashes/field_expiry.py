@@ -7,7 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, TypeVar
 
-from cluster.collections.expiring_hash import ExpiringHash
+from cluster.collections.expiring_hash import ExpiringHash, count_fields
 from cluster.collections.hash import Hash
 from resp_kv.commands.hashes.field_options import (
     CONDITIONS,
@@ -211,13 +211,15 @@ def set_field(client: Any, hash_: ExpiringHash, field: bytes, value: bytes, opti
                tips=("nondeterministic_output",), complexity="O(1): a few hundred fields at each call",
                summary="Frees some expired fields, as the server does; gives when more is due, or 0.")
 def hpurge(client: Any, args: list[bytes]) -> int:
-    if client.keyspace.has_lost_last_field(args[1]):
+    if (summary := client.keyspace.summary_if_ended(args[1])) is not None:
         client.keyspace.delete(args[1])
+        client.node.stats.expired_subkeys += count_fields(summary)
         client.node.observers.last_field_expired(client, args[1])
         return 0
     hash_ = client.keyspace.collection(args[1], Hash, ())
     if not isinstance(hash_, ExpiringHash):
         return 0
     removed, next_ms = hash_.purge()
+    client.node.stats.expired_subkeys += removed
     client.node.observers.field_events = ("hexpired",) if removed else ()
     return next_ms

@@ -59,6 +59,8 @@ def section_text(name, client):
     reserved = RESERVED_IN.get(name, RESERVED)
     is_share = name == "keyspace" and is_on_cluster_port(client)
     fields = info_sections.keyspace(client.node, only_shown=True) if is_share else SECTIONS[name](client.node)
+    if name == "server":
+        fields = [*fields, *info_sections.sockets(client.node)]
     if name == "replication" and is_on_read_port(client):
         fields = [*info_fields(client), *[field for field in fields if field[0] != "role"]]
     lines = "".join(f"{field}:{value_text(value, reserved)}\r\n" for field, value in fields)
@@ -66,7 +68,10 @@ def section_text(name, client):
 
 
 def value_text(value, reserved):
-    """A dict is written as Redis writes a replica's line: name=value,name=value."""
+    """A dict is written as Redis writes a replica's line: name=value,name=value. So is a tuple of pairs, in
+    which a name may repeat."""
     if type(value) is dict:
-        return ",".join(f"{name}={value_text(each, RESERVED)}" for name, each in value.items())
+        value = tuple(value.items())
+    if type(value) is tuple:
+        return ",".join(f"{name}={value_text(each, RESERVED)}" for name, each in value)
     return value if type(value) is int else printable(value, reserved)

@@ -38,6 +38,18 @@ def server(node):
     ]
 
 
+def sockets(node):
+    """The end of the section Server. As in Redis, each kind of socket has its own number."""
+    get = node.config.get
+    binds = [("bind", word) for word in get("bind")]
+    if get("port") and binds:
+        yield "listener0", (("name", "tcp"), *binds, ("port", get("port")))
+    if get("unixsocket"):
+        yield "listener1", (("name", "unix"), ("bind", node.config.path_of("unixsocket")))
+    if get("tls-port") and binds:
+        yield "listener2", (("name", "tls"), *binds, ("port", get("tls-port")))
+
+
 @functools.cache
 def process():
     """What does not change while the process lives."""
@@ -191,7 +203,8 @@ def stats(node):
         ("instantaneous_input_repl_kbps", "0.00"), ("instantaneous_output_repl_kbps", "0.00"),
         ("rejected_connections", counts.rejected_connections),
         *at_rest("sync_full sync_partial_ok sync_partial_err"),
-        ("expired_keys", counts.expired_keys), ("expired_stale_perc", "0.00"),
+        ("expired_subkeys", counts.expired_subkeys), ("expired_keys", counts.expired_keys),
+        ("expired_stale_perc", "0.00"),
         *at_rest("expired_time_cap_reached_count expire_cycle_cpu_milliseconds evicted_keys"),
         ("evicted_clients", counts.evicted_clients), ("evicted_scripts", counts.evicted_scripts),
         *at_rest("total_eviction_exceeded_time current_eviction_exceeded_time"),

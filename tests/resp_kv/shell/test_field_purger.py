@@ -12,6 +12,7 @@ from cluster.storage.due_hashes import DueHashes
 from resp_kv.messages.channels import PATTERN
 from resp_kv.shell.storage.field_purger import FieldPurger
 from tests.resp_kv.commands.hashes.servers import OneNode, ThreeNodes, fill, numbered, server
+from tests.resp_kv.commands.replies import fields
 
 __all__ = ["server"]
 
@@ -64,6 +65,22 @@ def test_expired_fields_leave_the_store(server, size):
     server.advance(100)
     server.purge()
     assert (stored_items(server), server("HGETALL h")) == (1, [b"lasting", b"1"])
+
+
+@pytest.mark.parametrize("size", [3, 300])
+def test_info_counts_the_removed_fields_up_to_the_last(server, size):
+    def counted():
+        return int(fields(server.new_client().run("INFO", "stats"))["expired_subkeys"])
+
+    fill(server, "h", numbered(size), "PX", 100)
+    fill(server, "h", numbered(2 * size, size), "PX", 200)
+    assert (server("HPEXPIRE h 0 FIELDS 1 f0"), counted()) == ([2], 0)
+    server.advance(100)
+    server.purge()
+    assert counted() == size - 1
+    server.advance(200)
+    server.purge()
+    assert (counted(), server("EXISTS h")) == (3 * size - 1, 0)
 
 
 def test_a_large_hash_is_scanned_once_however_often_a_field_expires(server):

@@ -45,6 +45,18 @@ def test_versions_and_times(rig):
     assert shown["redis_mode"] == "standalone"
 
 
+def test_listeners(rig):
+    def listeners():
+        return {name: text for name, text in fields(rig.run("INFO", "server")).items() if "listener" in name}
+
+    rig.node.config.adopt("port", 7000)
+    assert listeners() == {"listener0": "name=tcp,bind=127.0.0.1,bind=-::1,port=7000"}
+    for name, value in {"port": 0, "tls-port": 7001, "bind": ("*",), "unixsocket": "/run/a,b"}.items():
+        rig.node.config.adopt(name, value)
+    assert listeners() == {"listener1": "name=unix,bind=/run/a\\x2cb",
+                           "listener2": "name=tls,bind=*,port=7001"}
+
+
 def test_counters(rig):
     run_all(rig, "CONFIG RESETSTAT", "SET a 1", "GET a", "GET b", "GET c", "NOSUCH", "INCR a b")
     shown = fields(rig.run("INFO", "all"))

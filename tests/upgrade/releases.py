@@ -5,7 +5,7 @@ from functools import cache
 
 from benchmarks.server.revisions import REPOSITORY, check_origin, git, tree
 from resp_kv.cli.running import restart
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import Cluster, accepted, reached_by
 from tests.e2e.server import ROOT
 
 BEFORE = "0.2.0"
@@ -32,6 +32,11 @@ class InstalledCluster(Cluster):
         node.command = lambda: ["env", f"PYTHONPATH={node.program}", sys.executable, "-P", "-m", "resp_kv",
                                 "serve", "--port", str(node.port), "--dir", str(node.data), *node.options]
         return node
+
+    def is_settled(self, client, state):
+        """Standalone nodes refuse CLUSTER INFO."""
+        running = {node.port for node in self.running()}
+        return accepted(lambda: reached_by(client) >= running and client.execute_command("KV.GET", ""))
 
     def install(self, number, checkout):
         self[number].program.unlink()

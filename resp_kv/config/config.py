@@ -18,7 +18,7 @@ from cluster.placement.databases import COUNT as DATABASE_COUNT
 from resp_kv.config import budgets, foreign, loader, rewrite
 from resp_kv.config.contradictions import contradictions
 from resp_kv.config.directives import DIRECTIVES
-from resp_kv.config.kinds import Overruled, WithoutEffect
+from resp_kv.config.kinds import OrAuto, Overruled, WithoutEffect
 from resp_kv.config.loader import ConfigurationError, Setting
 from resp_kv.config.secrets import shown, without_secret
 from resp_kv.config.text import read_text
@@ -81,8 +81,9 @@ class Config:
             self._apply(self._resize())
 
     def text(self, name) -> str:
-        """As CONFIG GET shows it."""
-        return DIRECTIVES[name].kind.show(self.get(name))
+        """As CONFIG GET shows it. Programs expect a number, so an `auto` that sets no limit is 0."""
+        kind, value = DIRECTIVES[name].kind, self.get(name)
+        return "0" if value is None and isinstance(kind, OrAuto) else kind.show(value)
 
     def path_of(self, name) -> str:
         """The file that a directive names, or "" for none. A relative path begins in `dir`, as in Redis."""

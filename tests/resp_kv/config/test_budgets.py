@@ -20,6 +20,7 @@ def test_without_a_limit_the_defaults_are_numbers():
     assert [config.text(name) for name in (*BUDGETS, *CAPS)] == [
         str(count) for count in (512 * MIB, 256 * MIB, 256 * MIB, 256 * MIB, 256 * MIB, 1 << 30, 1_000_000)]
     assert (config.sizing.limit_bytes, config.sizing.warnings) == (0, ())
+    assert config.text("repair-rate-limit") == "0" and config.get("repair-rate-limit") is None
 
 
 @pytest.mark.parametrize("cluster", ["no", "yes"])

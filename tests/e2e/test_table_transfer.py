@@ -4,6 +4,7 @@ import random
 import shutil
 import threading
 from contextlib import contextmanager
+from datetime import UTC, datetime
 
 import pytest
 import redis
@@ -218,12 +219,27 @@ def test_a_single_node_hands_its_data_to_a_new_cluster_as_tables(tmp_path):
 
 
 @pytest.mark.long
-def test_a_replica_that_is_far_behind_gets_tables(tmp_path):
-    with Cluster(tmp_path, *FEW, *STANDALONE, "--hint-bytes-max", "1mb") as cluster:
+def test_a_replica_that_is_far_behind_gets_tables_and_a_point_in_time_has_them(tmp_path):
+    def tool(*words):
+        done = forking.run(*map(str, words))
+        assert done.returncode == 0, done.stderr
+
+    backups = tmp_path / "backups"
+    with Cluster(tmp_path, *FEW, *STANDALONE, "--hint-bytes-max", "1mb", "--log-keep-bytes", "1gb") as cluster:
         fill(cluster[0], 1000)
+        tool("backup", backups, "--at", f"127.0.0.1:{cluster[0].port}")
         cluster.kill(2)
         fill(cluster[0], 10_000, 1000)
         cluster.start(2)
         eventually(lambda: ingested(cluster[2]) > 8000 * VALUE_BYTES, PATIENCE_S)
         eventually(lambda: not cluster[2].client().info("cluster")["partitions_behind"], PATIENCE_S)
         check(cluster[2], 11_000)
+        assert list(cluster[2].data.glob("kept-log/*.ingested"))
+        moment = datetime.now(UTC).isoformat()
+        cluster[0].client().delete("key:5000")
+        tool("backup", backups, "--at", f"127.0.0.1:{cluster[0].port}")
+    assert list(backups.rglob("*.ingested*"))
+    (tmp_path / "single").mkdir()
+    with Node(tmp_path / "single", *SMALL) as single:
+        tool("restore", backups, "--to", f"redis://127.0.0.1:{single.port}", "--time", moment)
+        assert single.client().dbsize() == 11_004 and single.client().get("key:5000") == value_of(5000)

@@ -225,7 +225,8 @@ def test_a_replica_that_is_far_behind_gets_tables_and_a_point_in_time_has_them(t
         assert done.returncode == 0, done.stderr
 
     backups = tmp_path / "backups"
-    with Cluster(tmp_path, *FEW, *STANDALONE, "--hint-bytes-max", "1mb", "--log-keep-bytes", "1gb") as cluster:
+    limits = "--hint-bytes-max", "1mb", "--log-keep-bytes", "1gb"
+    with Cluster(tmp_path, *FEW, *STANDALONE, *limits) as cluster:
         fill(cluster[0], 1000)
         tool("backup", backups, "--at", f"127.0.0.1:{cluster[0].port}")
         cluster.kill(2)

@@ -11,7 +11,8 @@ resume after a restart without any state on disk.
 The session follows where more is needed: for a replica that is only behind, whose round is to prove
 something; for one that came back from an old backup, which has records to bury; and where tables do not work.
 
-A range that is damaged at the source is fetched from all other replicas.
+A range that is damaged at the source is fetched from all other replicas. The source then sends what its other
+tables have of it, which nobody else may have. That is not trusted, since the damage may hide a tombstone.
 """
 
 from collections import Counter
@@ -24,6 +25,7 @@ from cluster.errors import StoreError
 from cluster.repair.format import ENDLESS, REFILLING, BadRepair, Message, decode_sweeps
 from cluster.shipping.delivery import Arrival, Delivery
 from cluster.shipping.format import (
+    AROUND_DAMAGE,
     DECLINED,
     OUTDATED,
     Request,
@@ -53,6 +55,7 @@ class Leg(NamedTuple):
     start: bytes
     end: bytes
     is_spare: bool = False
+    is_damaged: bool = False               # at this member
 
 
 class Outlook(NamedTuple):
@@ -186,10 +189,12 @@ class Copy:
                   if member not in (leg.member, self.part.me) and member not in self.repairer.dead]
         if leg.is_spare or not others:
             raise Failed("has a damaged table, and no other replica has its records")
-        return rest + [Leg(member, stop, resume, True) for member in others]
+        return rest + [Leg(member, stop, resume, True, member == leg.member)
+                       for member in (*others, leg.member)]
 
     def fetch(self, leg: Leg, shipment: Shipment) -> Steps[Arrival]:
         repairer, part, tables = self.repairer, self.part, self.shipping.tables
+        status = AROUND_DAMAGE if leg.is_damaged else REFILLING if part.refilling else 0
         for _ in range(OUTDATED_MAX):
             self.check()
             bytes_max = self.shipping.within_rate(tables.shipment_bytes_max())
@@ -201,14 +206,13 @@ class Copy:
                 self.looking = Task(self.look(leg._replace(start=outlined.end), bytes_max))
             request = encode_request(Request(sequence, bytes_max, sweeps, leg.start, outlined.cells))
             try:
-                answer = yield from self.pull(
-                    leg.member, message_of(part, REFILLING if part.refilling else 0, request), shipment)
+                answer = yield from self.pull(leg.member, message_of(part, status, request), shipment)
                 if answer.status != OUTDATED:
                     exported = decode_exported(answer.content, leg.start, outlined.end)
                     self.progress.verified_hlc = min(self.progress.verified_hlc, answer.verified_hlc)
                     repairer.transfers.expect(part.partition, exported.left_bytes)
                     return Arrival(shipment, leg.start, outlined.cells, exported, line_hlc, sweeps,
-                                   self.trusts(answer))
+                                   not leg.is_damaged and self.trusts(answer))
                 repairer.meet_sweeps(decode_sweeps(answer.content))
                 repairer.meet_line(part, answer.line_hlc)
             except BadRepair as error:

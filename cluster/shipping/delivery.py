@@ -123,5 +123,7 @@ class Delivery:
         self.part.tree.make_dirty()
         self.replica.old_arrivals.add(self.part.partition)
         self.progress.note_ingested(sifted)
+        if not self.part.refilling:        # it answers reads, and acknowledges what it finds in the tables
+            self.shipment.make_durable()
         while not self.shipment.is_durable():
             yield from sleep(self.env, WAIT_MS)

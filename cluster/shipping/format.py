@@ -1,6 +1,6 @@
 """What a receiver and a source say to each other. Both use the head of anti-entropy's messages
 (repair/format.py), with the step PULL. The tables travel between the request and its answer.
-The status of a request is REFILLING or 0.
+The status of a request is REFILLING, 0, or AROUND_DAMAGE for the healthy records of a damaged range.
 
     request   sequence:u64 bytes_max:u32 sweeps:text start:text cells
     answer    SENT       left_bytes:u64 stop:text resume:text differing       see Exported in ports.py
@@ -30,7 +30,7 @@ from cluster.repair.format import (
 from cluster.shipping.ports import Exported
 
 PULL = 32
-SENT, OUTDATED, DECLINED = 32, 33, 34
+SENT, OUTDATED, DECLINED, AROUND_DAMAGE = range(32, 36)
 
 
 class Request(NamedTuple):

@@ -80,6 +80,9 @@ class Shipment(Protocol):
 
     def ingest(self) -> None: ...
 
+    def make_durable(self) -> None:
+        """Do so here and now, in the turn of the ingestion."""
+
     def is_durable(self) -> bool:
         """Return whether the ingestion is, and work towards that."""
 
@@ -99,8 +102,10 @@ class Tables(Protocol):
     def begin_outline(self, start: bytes, end: bytes, line_hlc: int, bytes_max: int) -> Job:
         """Its result is an Outlined."""
 
-    def begin_export(self, request: Any, line_hlc: int, bounds: Range, write: Write) -> Job:
-        """Its result is an Exported. Raises ValueError for a wrong Request."""
+    def begin_export(self, request: Any, line_hlc: int, bounds: Range, write: Write,
+                     around_damage: bool) -> Job:
+        """Its result is an Exported. Raises ValueError for a wrong Request. `around_damage` leaves out the
+        table that an earlier export has found damaged in this range."""
 
     def receive(self) -> Shipment: ...
 

@@ -5,7 +5,7 @@
 
 Only a node whose cluster is at the version TABLE_TRANSFER asks for tables. Any node serves them.
 
-Tables go as fast as low-priority threads can make them, unless an operator has set a rate. Then they share
+Tables go as fast as their threads can make them, unless an operator has set a rate. Then they share
 that with the rest of repair, and a shipment is no larger than a few seconds' worth.
 
 Sources: ScyllaDB's file-based streaming; TiKV's and CockroachDB's snapshots, which are tables written anew.

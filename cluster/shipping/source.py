@@ -7,6 +7,7 @@ from cluster.errors import StoreError
 from cluster.repair.answers import OTHER_EPOCH
 from cluster.repair.format import REFILLING, Message, decode_message, encode_sweeps
 from cluster.shipping.format import (
+    AROUND_DAMAGE,
     DECLINED,
     OUTDATED,
     SENT,
@@ -74,4 +75,5 @@ class Source:
             return Reply(part.partition, message_of(part, OUTDATED, encode_sweeps(repairer.replica.sweeps())))
         bytes_max = self.shipping.within_rate(min(request.bytes_max, BYTES_MAX))
         return Reply(part.partition, message_of(part, SENT), self.shipping.tables.begin_export(
-            request._replace(bytes_max=bytes_max), part.line_hlc, part.bounds, write))
+            request._replace(bytes_max=bytes_max), part.line_hlc, part.bounds, write,
+            message.status == AROUND_DAMAGE))

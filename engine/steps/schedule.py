@@ -112,6 +112,11 @@ class Schedule:
         return [] if self.ingesting else [
             ingestion for ingestion in self.ingestions if ingestion.position <= self.synced_position]
 
+    def take_ingestions(self):
+        """Return the step for those that are due."""
+        self.ingesting = IngestionStep(self.workplace, self.due_ingestions(), self.keep_ingested)
+        return self.ingesting
+
     def under_way(self):
         """Return the Choices that another one must keep clear of."""
         return [*[step.choice for step in self.compacting],
@@ -147,9 +152,8 @@ class Schedule:
                 self.make_filter and partial(self.make_filter, now_ms=self.sealed_ms),
             )
             return self.flushing
-        if due := self.due_ingestions():
-            self.ingesting = IngestionStep(self.workplace, due, self.keep_ingested)
-            return self.ingesting
+        if self.due_ingestions():
+            return self.take_ingestions()
         now_ms, below = self.limits(view, now_ms, drop_below_hlc)
         choice = self.choose(view, now_ms, below)
         if choice is None:

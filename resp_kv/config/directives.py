@@ -434,7 +434,7 @@ copies("conflict-journal-max-len", Integer(0, LONG_MAX), "1000",
        "Overwritten concurrent versions that KV.CONFLICTS still shows.", ours=True)
 copies("repair-rate-limit", OrAuto(Memory()), "auto",
        "Bytes a second that repair and moves may send and take in on this node; 0 is no limit. With `auto`, "
-       "tables are copied as fast as clients leave room, and single records at 8mb.",
+       "tables are copied without a limit, and single records at 8mb.",
        mutable=True, ours=True)
 copies("repair-interval", Integer(1, INT_MAX), "600",
        "Seconds between two comparisons of the replicas of a partition.", mutable=True, ours=True)

@@ -1,7 +1,7 @@
 """The threads and connections of table transfers: the Carrier of cluster/shipping/ports.py.
 
-No byte of a table passes the event loop. The threads have a low priority, so they take the processor time
-that clients leave. Each kind of work has a pool of its own, because a pull waits for another node's export.
+No byte of a table passes the event loop. The threads have a slightly lower priority than that.
+Each kind of work has a pool of its own, because a pull waits for another node's export.
 A connection is opened when a pull finds none, and closed when it has not been used for a moment.
 """
 
@@ -24,6 +24,7 @@ from resp_kv.shell.storage.background import step_back
 log = logging.getLogger("resp_kv.shipping")
 
 PULLS_MAX, JOBS_MAX, EXPORTS_MAX = 4, 4, 3     # threads: small partitions pass a large one
+NICER = 1                      # with more, a busy machine would stay short of a copy for long
 IDLE_MS, SERVED_IDLE_MS = 2000, 30_000         # the opener closes first
 CONNECTIONS_OF_A_NODE_MAX = 16                 # that it may have opened to this one
 LOOK_S = 0.1
@@ -61,7 +62,7 @@ class ShellCarrier:
         self.shell, self.loop, self.env = shell, shell.loop, shell.environment
         self.shipping, self.background = shell.cluster_node.shipping, shell.server.background
         self.pullers, self.workers, self.exporters = self.pools = [
-            ThreadPoolExecutor(count, "transfer", step_back)
+            ThreadPoolExecutor(count, "transfer", partial(step_back, NICER))
             for count in (PULLS_MAX, JOBS_MAX, EXPORTS_MAX)]
         self.opening: list[Pull] = []
         self.idle: dict[Connection, int] = {}          # that this node has opened -> until when, ms

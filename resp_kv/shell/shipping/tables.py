@@ -17,6 +17,9 @@ from cluster.versions.parcels import packed, unpacked
 from cluster.versions.version import Version
 from engine.entries.record import DELETE, PUT, Record
 from engine.errors import DamagedFile, EngineError
+from engine.reading.snapshot import make_snapshot
+from engine.reading.table_search import TableSearch
+from engine.reading.view import View
 from engine.steps.ingestion import greatest_hlc
 from engine.tables.copying import CopyingWriter
 from engine.tables.writer import streaming_writer
@@ -29,6 +32,7 @@ from resp_kv.shell.shipping.walks import (
     last_key_near,
 )
 from resp_kv.shell.storage.store import WriteWatch
+from resp_kv.shell.storage.walking import Walking
 
 log = logging.getLogger("resp_kv.shipping")
 
@@ -51,8 +55,9 @@ def store_errors() -> Iterator[None]:
 class WalkJob:
     """A walk over a snapshot of this moment, whose result is what `conclude()` returns."""
 
-    def __init__(self, store: Any, walk: Any, conclude: Callable[[], Any]) -> None:
-        self.walk, self.work, self.conclude = walk, store.walk(walk), conclude
+    def __init__(self, store: Any, walk: Any, conclude: Callable[[], Any], snapshot: Any = None) -> None:
+        self.walk, self.conclude = walk, conclude
+        self.work = store.walk(walk) if snapshot is None else Walking(snapshot, walk)
 
     def run(self) -> Any:
         with store_errors():
@@ -91,6 +96,7 @@ class EngineTables:
     def __init__(self, store: Any, hurry: Callable[[], None], is_saving: Callable[[], object]) -> None:
         self.store, self.engine, self.hurry, self.is_saving = store, store.engine, hurry, is_saving
         self.last_damage = ""
+        self.holes: dict[Range, int] = {}                  # damaged ranges -> the number of their table
         self.damaged: set[str] = set()                     # paths of tables that serve as no original
 
     def shipment_bytes_max(self) -> int:
@@ -112,12 +118,13 @@ class EngineTables:
         return WalkJob(self.store, outline,
                        lambda: Outlined(checked(outline).cells, outline.stopped_at or end))
 
-    def begin_export(self, request: Request, line_hlc: int, bounds: Range, write: Write) -> WalkJob:
+    def begin_export(self, request: Request, line_hlc: int, bounds: Range, write: Write,
+                     around_damage: bool) -> WalkJob:
         options = self.engine.options
         writers = [streaming_writer(partial(write, table), options, request.sequence)
                    for table in (KEYS, ITEMS)]
         original, bytes_max = self.choose_original(request.start, bounds[1], request.bytes_max)
-        if original is not None:
+        if original is not None and not around_damage:
             self.damaged.add(original.path)                # until its dictionary has been read
             with store_errors():
                 writers[KEYS] = CopyingWriter(partial(write, KEYS), options, request.sequence, original)
@@ -127,7 +134,17 @@ class EngineTables:
             raise ValueError("a range of another partition")
         return WalkJob(self.store, export, partial(
             self.end_export, export, writers, self.engine.version.tables(), original,
-            request.start, bounds[1]))
+            request.start, bounds[1]),
+            self.without_damage(request.start, export.bound) if around_damage else None)
+
+    def without_damage(self, start: bytes, end: bytes) -> Any:
+        """Return a snapshot without the tables that have nothing but damage in this range."""
+        with self.engine.snapshot() as snapshot:
+            view, sequence = self.engine.view, snapshot.sequence
+        version = self.engine.version.replaced(
+            [number for hole, number in list(self.holes.items()) if hole[0] <= start and end <= hole[1]], ())
+        return make_snapshot(View(view.active, view.sealed, TableSearch(version), view.range_deletes),
+                             sequence, self.engine.options.scan_readahead_bytes)
 
     def choose_original(self, start: bytes, end: bytes, bytes_max: int) -> tuple[Any, int]:
         """Return the table whose blocks a shipment can copy, or None, and the size that ends with it."""
@@ -167,7 +184,10 @@ class EngineTables:
             log.error("%s; the replica that asked for these records gets them from others", damage)
         [table] = [table for table in tables if table.path == damage.path]
         resume = key_of_frames(last_key_near(table, damage.offset)) + b"\0"
-        return resume if stop < resume < end else end
+        if resume <= stop:
+            return end
+        self.holes[stop, min(resume, end)] = table.number
+        return min(resume, end)
 
     def receive(self) -> "EngineShipment":
         return EngineShipment(self)
@@ -283,7 +303,8 @@ class EngineShipment:
 
     def may_ingest(self) -> bool:
         engine = self.engine
-        return not self.is_saving() and not engine.schedule.would_crowd(engine.view, self.tables.values())
+        return not self.is_saving() and engine.schedule.ingesting is None and (
+            not engine.schedule.would_crowd(engine.view, self.tables.values()))
 
     def ingest(self) -> None:
         self.stop_watching()
@@ -294,6 +315,17 @@ class EngineShipment:
         if KEYS in self.tables:
             about = self.tables[KEYS].properties
             self.store.note_replaced(about.least_key, about.greatest_key + b"\0")
+
+    def make_durable(self) -> None:
+        if self.ingestion is not None:
+            with store_errors():
+                self.engine.sync()
+                step = self.engine.schedule.take_ingestions()
+                step.run()
+                if (error := self.engine.finish(step)) is not None:
+                    raise error
+                step.cleanup()
+            self.hurry()
 
     def is_durable(self) -> bool:
         if self.ingestion is None or self.ingestion.is_durable:

@@ -29,11 +29,11 @@ QUIET_S = 1.0              # without a step, then the memory that steps have use
 NICER = 5                  # a third of the loop's share, where both want the same processor
 
 
-def step_back():
+def step_back(nicer=NICER):
     """On Linux each thread has a priority of its own; elsewhere this would be the whole process's."""
     if sys.platform == "linux":
         with suppress(OSError):
-            os.setpriority(os.PRIO_PROCESS, 0, os.getpriority(os.PRIO_PROCESS, 0) + NICER)
+            os.setpriority(os.PRIO_PROCESS, 0, os.getpriority(os.PRIO_PROCESS, 0) + nicer)
 
 
 class Background:

@@ -42,18 +42,16 @@ class KeepingDisk(ReserveDisk):
             self.trim()
 
     def keep_ingested(self, path: str, name: str) -> None:
-        """Raises OSError."""
+        """A table that is not kept leaves an empty file: keeping may begin later. Raises OSError."""
         with self.moving:
+            self.make_directory(str(self.kept))
             if self.bytes_max or self.keeps_all:
-                self.make_directory(str(self.kept))
-                try:
+                with contextlib.suppress(OSError):
                     self.link(path, str(self.kept / name))
-                except FileExistsError:
-                    pass                   # the step is tried again
-                except OSError:
-                    (self.kept / name).touch(0o600)
-                self.sync_directory(str(self.kept))
-                self.trim()
+            if not (self.kept / name).exists():
+                (self.kept / name).touch(0o600)
+            self.sync_directory(str(self.kept))
+            self.trim()
 
     def trim(self):
         """Remove the oldest segments until the others fit. Space that is reserved in them counts."""

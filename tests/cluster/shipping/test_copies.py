@@ -1,6 +1,7 @@
 """A replica copies a partition as tables. tests/sim has the storms, and tests/e2e the sockets and threads."""
 
 import errno
+import random
 import shutil
 
 import pytest
@@ -236,6 +237,17 @@ def test_what_is_damaged_at_one_source_comes_from_another(make, caplog, is_compa
     assert "is damaged at byte" in caplog.text
 
 
+def test_newer_records_beside_the_damage_are_not_lost(make):
+    cluster = make()
+    damage(cluster, 0)
+    cluster.fill([0], range(KEYS), version=1)      # acknowledged together with the disk that is lost
+    expected = {stored_key(0, b"key:%d" % key): random.Random(key + 1).randbytes(VALUE_BYTES)
+                for key in range(KEYS)}
+    cluster.wipe(2)
+    cluster.refill(2)
+    assert {key: state.siblings[0].value for key, state in cluster.contents(2).items()} == expected
+
+
 def test_a_range_that_is_damaged_everywhere_is_never_taken_for_copied(make):
     cluster = make()
     for number in (0, 1):
@@ -271,6 +283,16 @@ def test_a_replica_that_is_far_behind_changes_over_to_tables(make, runner):
     cluster.run(lambda: node.repairer.parts[0].state == "verified")
     assert cluster.are_equal() and ingested(node) > DATA_BYTES
     assert not node.shipping.behind and not any(ingested(other) for other in cluster.nodes[:2])
+
+
+def test_a_replica_that_serves_never_shows_a_table_that_a_crash_would_take(make):
+    cluster = make()
+    cluster.fill([0, 1], range(0, 4 * KEYS, 2), version=1)
+    node = cluster.nodes[2]
+    node.tables.hurry = lambda: None
+    node.repairer.repair()
+    cluster.run(lambda: ingested(node))
+    assert not node.engine.schedule.ingestions
 
 
 def test_a_rate_that_was_set_makes_shipments_small(make):

@@ -176,12 +176,13 @@ def test_a_table_is_rolled_forward_after_a_write_that_the_replay_ignores(tmp_pat
         assert set(content(engine)) == {b"twice", b"theirs"}
 
 
-def test_a_table_that_cannot_be_kept_becomes_durable_and_leaves_a_gap(tmp_path, small):
+@pytest.mark.parametrize("kept_bytes", [0, 1 << 30])
+def test_a_table_that_is_not_kept_becomes_durable_and_leaves_a_gap(tmp_path, small, kept_bytes):
     class OtherVolume(KeepingDisk):
         def link(self, source, target):
             raise OSError(errno.EXDEV, "Invalid cross-device link")
 
-    disk = OtherVolume(str(tmp_path / "data"), 1 << 30)
+    disk = OtherVolume(str(tmp_path / "data"), kept_bytes)
     with Engine.open(tmp_path / "data", small, 1, disk) as engine:
         engine.schedule.keep_ingested = disk.keep_ingested
         ingest(engine, {b"theirs": b""}, 5)

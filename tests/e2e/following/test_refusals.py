@@ -85,16 +85,18 @@ def test_a_second_import_can_only_ask_for_the_switch(source, node, follow):
 
 
 @pytest.mark.long
-def test_writes_around_the_switch_are_never_lost_silently(source, node, follow):
+@pytest.mark.parametrize("command", ["INCR", "DEL"])
+def test_writes_around_the_switch_are_never_lost_silently(command, source, node, follow):
+    source.mset(dict.fromkeys(range(20_000), 1))
     tool = follow(source.url, url(node)).wait_until_safe()
-    with writing(lambda _: source.incr("n")):
-        tool.wait_for(lambda: node.client().exists("n"))
+    with writing(lambda number: source.execute_command(command, number)):
+        tool.wait_for(lambda: node.client().get(0) != b"1")
         tool.process.send_signal(signal.SIGUSR1)
         tool.wait_for(lambda: "not switched" in tool.states() or tool.process.poll() == 1)
     if tool.process.poll() is None:
         assert "applications still write" in str(tool.lines())
     else:                                  # the writer was held up, on a busy machine
-        assert "written to the source after the switch" in tool.failure()
+        assert "the source after the switch" in tool.failure()
 
 
 @pytest.mark.parametrize(("words", "message"), [

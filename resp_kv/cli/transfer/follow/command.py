@@ -191,3 +191,6 @@ class Job:
             if (words := next(follower.late_writes(), None)) is not None:
                 raise Failure(f"an application has written to the source after the switch, and the target "
                               f"lacks that. The first such command was {described(words)}")
+            if follower.deleted_s() > follower.written_s:
+                raise Failure("an application has deleted something at the source after the switch, and the "
+                              "target still has that")

@@ -249,6 +249,7 @@ class Follower:
             for _ in range(QUIET_TRIES):
                 asked_s = time.monotonic()
                 self.apply_until([link.current_offset() for link in self.links])
+                self.written_s = max(self.written_s, self.deleted_s())
                 if asked_s - self.written_s >= QUIET_S:
                     self.deadlines.limit_ms()
                     return True
@@ -277,6 +278,11 @@ class Follower:
         if self.is_switch_due and self.appliers:
             raise Failure(f"not switched: {reason}")
         self.reporter.show(Status("not switched", note=reason))
+
+    def deleted_s(self) -> float:
+        """Return when a client of the source last deleted something. That is known only for all databases,
+        so it does not count if others may go on using some."""
+        return float("-inf") if self.scope.has_chosen else max(link.deleted_s for link in self.links)
 
     def late_writes(self) -> Iterator[list[bytes]]:
         """Yield the commands of applications that have arrived, but were not applied."""

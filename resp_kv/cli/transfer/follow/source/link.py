@@ -33,6 +33,7 @@ from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.servers import Address, local_ms
 
 ACK_PERIOD_S, SAMPLE_PERIOD_S, RECONNECT_S = 1.0, 0.1, 0.2
+DELETING = ("del", "unlink", "getdel", "delex", "delifeq", "hdel", "hgetdel", "spop")
 HANG_UPS_MAX = 3
 SNAPSHOT_TRIES = 5               # each costs the source a fork
 VALKEY_RELEASE = b"9.2.0"        # the latest whose format we read (commands/keys/rdb_versions.py)
@@ -78,6 +79,9 @@ class Link:
         self.hang_ups = self.lost_snapshots = 0
         self.readers: dict[int, Pipeline] = {}
         self.unreadable: set[int] = set()
+        self.deletion_calls: list[str] | None = None
+        self.deleted_s = float("-inf")     # when a client was last seen to delete something
+        self.counting = threading.Lock()
         self.closed = threading.Event()
         for work in self.keep_receiving, self.keep_sampling:
             threading.Thread(target=work, daemon=True).start()
@@ -215,9 +219,7 @@ class Link:
 
     def sample(self, connection: Any) -> int:
         feed, asked_ms = self.feed, local_ms()
-        connection.send_command("INFO", "replication")
-        lines = connection.read_response().decode(errors="replace").splitlines()
-        facts = dict(line.split(":", 1) for line in lines if ":" in line)
+        facts = info(connection, "replication")
         self.is_replica = facts.get("role") != "master"
         if self.is_replica and facts.get("master_link_status") != "up":
             raise ResponseError("it is a replica that has lost its master")
@@ -225,7 +227,18 @@ class Link:
             raise ResponseError("it has a new replication id")
         offset = int(facts["master_repl_offset"])
         feed.timeline.add(offset, asked_ms, local_ms())
+        if not self.is_replica:
+            self.count_deletions(connection)
         return offset
+
+    def count_deletions(self, connection: Any) -> None:
+        """In the stream, a client's deletion looks like an expiry. Only a master's statistics tell them."""
+        with self.counting:
+            facts = info(connection, "commandstats")
+            calls = [facts.get(f"cmdstat_{name}", "").partition(",")[0] for name in DELETING]
+            if self.deletion_calls not in (None, calls):
+                self.deleted_s = time.monotonic()
+            self.deletion_calls = calls
 
     def life_of(self, database: int, key: bytes) -> int:
         """Return the PTTL of a key at the source, or a negative number if that is not to be had."""
@@ -245,3 +258,9 @@ class Link:
 
     def new_connection(self) -> Any:
         return self.source.server.pool_of(0, self.address, socket_timeout=ASK_TIMEOUT_S).make_connection()
+
+
+def info(connection: Any, section: str) -> dict[str, str]:
+    connection.send_command("INFO", section)
+    lines = connection.read_response().decode(errors="replace").splitlines()
+    return dict(line.split(":", 1) for line in lines if ":" in line)

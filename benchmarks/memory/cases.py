@@ -16,6 +16,7 @@ Timeouts are long, so the machine need not be quiet. The largest case takes 13 G
 
 import argparse
 import contextlib
+import random
 import re
 import sys
 import tempfile
@@ -75,7 +76,7 @@ def main() -> None:
 
 def measure(case: Case, old_bytes: int, written_bytes: int) -> list[float]:
     """Return the peak of each node in MB."""
-    port = next(first for first in PORTS if not any(
+    port = next(first for first in random.sample(PORTS, len(PORTS)) if not any(
         why_unavailable(first + offset + node) for offset in (0, BUS_OFFSET) for node in range(case.nodes)))
     with tempfile.TemporaryDirectory(prefix="bench-memory-") as home:
         folders = [Path(home, f"node-{number}") for number in range(case.nodes)]
@@ -105,7 +106,9 @@ def running(case: Case, folders: list[Path], first_port: int) -> Iterator[list[S
         for number, folder in enumerate(folders):
             folder.mkdir(mode=0o700, exist_ok=True)
             servers.append(Server(folder.name, command, first_port + number, directory=str(folder)))
-            started.enter_context(servers[-1])
+            server = started.enter_context(servers[-1])
+            if server.info("server").get("process_id") != str(server.process.pid):
+                raise RuntimeError(f"another program has taken port {server.port} meanwhile")
         wait_until("the nodes know each other", lambda: case.nodes == 1 or all(map(is_in_cluster, servers)))
         yield servers
 

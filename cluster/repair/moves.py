@@ -40,7 +40,7 @@ from cluster.repair.shrinking import Shrinking, are_most, loses_majority
 from cluster.topology.upkeep import DEAD_AFTER_MS
 
 LOOK_MS = 250
-PAUSE_MS, BUSY_PAUSE_MS = 400, 2500        # between two documents: without clients, and beside them
+PAUSE_MS, BUSY_PAUSE_MS = 400, 1250        # between two documents: without clients, and beside them
 SMALL_PARTITIONS = 1024    # with more of them the pause grows as the document does
 PROPOSERS_MAX = 8          # for whom a node leaves time; more of them get into each other's way a little
 BEGUN_MAX = 64             # partitions that are filled here, or wait for it

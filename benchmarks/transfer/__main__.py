@@ -88,6 +88,8 @@ def run_rounds(gigabytes: float, peers: list[Peer],
             note("resp-kv, lost disk", ours.lose_disk(standalone))
             for peer in peers:
                 note(f"{peer.name}, full sync", peer.sync())
+                if peer.name == REDIS:
+                    note(f"{REDIS}, tuned", peer.sync_tuned())
             if arguments.resize:
                 for name, measured in zip(("resp-kv, join", "resp-kv, leave"), ours.join_and_leave(spread)):
                     note(name, measured)

@@ -1,7 +1,8 @@
 """The full syncs of Redis and Kvrocks: a primary that stays and grows, and a new replica for each run.
 
-Both are set up in their favour. Redis keeps no file, syncs at once and straight into the replica's memory,
-and never cuts the replica off. Kvrocks keeps no old log, so that it copies its files instead of replaying it.
+Redis makes no snapshots of its own, and never cuts the replica off. With its other defaults it waits five
+seconds for more replicas, and the replica stores the snapshot before it loads it. *Tuned*, it syncs at once
+and straight into memory. Kvrocks keeps no old log, so that it copies its files instead of replaying it.
 """
 
 import sys
@@ -16,6 +17,7 @@ from benchmarks.transfer.measuring import Measured, measure, wait_until
 
 PAIRS_AT_ONCE, COMMANDS_AT_ONCE = 200, 20
 REDIS_BYTES_PER_PAIR = 2 * 1.3 * PAIR_BYTES        # in the primary and in the replica
+REDIS_DELAY_S = 5                                  # its default
 
 Command = Callable[[int, str], list[str]]
 
@@ -23,7 +25,6 @@ Command = Callable[[int, str], list[str]]
 def redis_command(program: str, *options: str) -> Command:
     return lambda port, directory: [
         program, "--bind", "127.0.0.1", "--port", str(port), "--dir", directory, "--save", "",
-        "--repl-diskless-sync-delay", "0", "--repl-diskless-load", "swapdb",
         "--client-output-buffer-limit", "replica 0 0 0", *options]
 
 
@@ -59,11 +60,19 @@ class Peer:
         self.keys = keys
         self.primary.settle()
 
-    def sync(self) -> Measured:
+    def sync_tuned(self) -> Measured:
+        """Only for Redis."""
+        self.primary.ask("CONFIG SET repl-diskless-sync-delay 0")
+        measured = self.sync("--repl-diskless-load", "swapdb")
+        self.primary.ask(f"CONFIG SET repl-diskless-sync-delay {REDIS_DELAY_S}")
+        return measured
+
+    def sync(self, *options: str) -> Measured:
         """The time runs from the replica's start until it has the last key and follows the primary."""
         def start_replica() -> None:
             servers.append(replica := Server(
-                self.name, self.command("--slaveof", f"127.0.0.1 {self.primary.port}"), free_port()))
+                self.name, self.command("--slaveof", f"127.0.0.1 {self.primary.port}", *options),
+                free_port()))
             stopping.callback(replica.stop, kill=True)
             wait_until(lambda: has_all(replica, self.keys))
 

@@ -109,10 +109,14 @@ def test_cve_2022_24735_what_scripts_share_is_read_only(link, script):
 
 
 @pytest.mark.parametrize("name", [
-    "getfenv", "setfenv", "newproxy", "debug", "package", "require", "module", "dofile", "loadfile", "os",
-    "io"])
+    "getfenv", "setfenv", "newproxy", "debug", "package", "require", "module", "dofile", "loadfile", "io"])
 def test_cve_2024_46981_and_2022_0543_no_finalizers_environments_or_loaders(link, name):
     assert "nonexistent global" in run(link, f"return {name}")
+
+
+@pytest.mark.parametrize("name", ["execute", "exit", "getenv", "remove", "rename", "setlocale", "tmpname"])
+def test_os_has_only_its_clock(link, name):
+    assert run(link, f"return {{type(os.clock), type(os.{name})}}").split()[2::2] == ["function", "nil"]
 
 
 @pytest.mark.parametrize(("script", "expected"), [pytest.param(*case[1:], id=case[0]) for case in [

@@ -1,3 +1,4 @@
+from functools import partial
 from random import Random
 
 import pytest
@@ -26,6 +27,7 @@ from cluster.members.gossip_format import (
     kind_of,
 )
 from cluster.placement.document import found
+from cluster.topology import upgrade
 from cluster.topology.format import (
     Answer,
     Ask,
@@ -96,7 +98,9 @@ def decode(payload):
     if kind in b"Gg":
         return decode_header(payload), decode_round(payload, NODE_IDS)
     return {b"F": decode_founding, b"f": decode_founding, b"D": decode_document,
-            b"N": decode_refusal, b"V": decode_ask, b"v": decode_answer}[kind](payload)
+            b"N": decode_refusal, b"V": decode_ask, b"v": decode_answer,
+            b"U": partial(upgrade.fields_in, layout=upgrade.QUESTION),
+            b"u": partial(upgrade.fields_in, layout=upgrade.ANSWER)}[kind](payload)
 
 
 SAMPLES = [

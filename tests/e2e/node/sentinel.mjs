@@ -14,7 +14,8 @@ const options = {
 
 async function connectIoredis() {
   const { default: Redis } = await import("ioredis");
-  return new Redis(options).on("error", report);
+  const client = new Redis(options).on("error", report);
+  return client.on("end", () => client.connect().catch(report));
 }
 
 async function ioredis() {

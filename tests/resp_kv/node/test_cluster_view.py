@@ -30,7 +30,7 @@ class Seen:
 def view(index, replication, down=()):
     seen = Seen(found(MEMBERS, 64, replication), index, down)
     return LiveView(SimpleNamespace(membership=seen, coordinator=seen, trust_clock=None, register=None,
-                                    timekeeper=None), SimpleNamespace())
+                                    timekeeper=None, upgrade=None), SimpleNamespace())
 
 
 def shown(views):

@@ -48,6 +48,9 @@ def scans(seed, layout=None):
         draw_absences(options, random)
     elif layout == "spare":
         draw_lost_frames(options, random)
+    elif layout == "unconfirmed":          # the same, but their coordinator lives and still waits for them
+        draw_lost_frames(options, random)
+        del options.schedule[1:]
     elif layout == "stalling":
         victim, options.heal_ms = random.randrange(nodes), 1000 + STALL_MS
         options.schedule = [Fault(at_ms, "pause", (victim,), 900)

@@ -26,7 +26,7 @@ def test_scans_succeed_beside_lost_frames():
 
 
 @pytest.mark.parametrize("canary, layout, first_seed", [
-    ("no-inquiry", "spare", 0), ("absent-trusted", "spare", 0), ("early-answer", "spare", 1),
+    ("no-inquiry", "spare", 0), ("absent-trusted", "spare", 0), ("early-answer", "unconfirmed", 4),
     ("hints-untold", "return", 1), ("no-demotion", "return", 1), ("writes-uncounted", "return", 3),
     ("drops-untold", "forgetful", 3), ("no-slowness", "stalling", 0), ("one-accuser", "sluggish", 1),
     ("no-comparison", "sluggish", 0)])

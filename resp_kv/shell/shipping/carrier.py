@@ -1,6 +1,6 @@
 """The threads and connections of table transfers: the Carrier of cluster/shipping/ports.py.
 
-No byte of a table passes the event loop. The threads have a slightly lower priority than that.
+No byte of a table passes the event loop. The threads have a much lower priority than that.
 Each kind of work has a pool of its own, because a pull waits for another node's export.
 A connection is opened when a pull finds none, and closed when it has not been used for a moment.
 """
@@ -24,7 +24,7 @@ from resp_kv.shell.storage.background import step_back
 log = logging.getLogger("resp_kv.shipping")
 
 PULLS_MAX, JOBS_MAX, EXPORTS_MAX = 4, 4, 3     # threads: small partitions pass a large one
-NICER = 1                      # with more, a busy machine would stay short of a copy for long
+NICER = 10                     # a dozen of them together get the share of one event loop
 IDLE_MS, SERVED_IDLE_MS = 2000, 30_000         # the opener closes first
 CONNECTIONS_OF_A_NODE_MAX = 16                 # that it may have opened to this one
 LOOK_S = 0.1

@@ -119,6 +119,7 @@ def refill(nodes: Nodes) -> Rows:
     nodes.stop(last, signal.SIGKILL)
     shutil.rmtree(nodes.data(last))
     yield "refill of a lost disk", nodes.measure(come_back)
+    nodes.ask(last, "INFO", "keyspace")    # begins the count that later scenes rely on
     nodes.wait_for(last, "MEMORY", "STATS", until=lambda stats: stats["keys.count"] == nodes.keys)
 
 

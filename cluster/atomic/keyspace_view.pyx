@@ -17,6 +17,7 @@ from cluster.errors import NeedsDisk, StoreError, WrongType
 from cluster.placement.keys import named_in
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, WHOLE, encode_key
 from cluster.quorum.plan cimport Plan
+from cluster.requests.coordinator cimport Coordinator
 from cluster.storage cimport limits
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.storage.limits import LENGTH_MAX
@@ -210,10 +211,15 @@ cdef class KeyspaceView(Database):
         return (sibling.hlc, sibling.actor, due + sibling.annotation, expired)
 
     cpdef need(self, keys):
+        """In a spread database this is no look at the keys, on which the command's writes would depend."""
         cdef Row row
-        cdef bint missing = False
+        cdef bint missing = False, is_unmarked
         for key in keys:
-            missing |= self.view.find(self.stored(key), &row) == PENDING
+            stored = self.stored(key)
+            is_unmarked = self.database < WHOLE and stored not in self.view.valued
+            missing |= self.view.find(stored, &row) == PENDING
+            if is_unmarked:
+                self.view.valued.pop(stored, None)
         if missing:
             raise NeedsDisk
 
@@ -231,10 +237,12 @@ cdef class KeyspaceView(Database):
         self.remove(self.stored(key))
 
     cdef int remove(self, bytes stored) except -1:
-        """A collection that the command has looked at loses just the items that it has seen."""
+        """A collection that the command has looked at loses just the items that it has seen. Beside a leader
+        that takes a blind version, since only such a one is stamped again if a command misses it."""
         cdef View view = self.view
         cdef Row row
-        if not (view.has_read(stored) and view.find(stored, &row) == FOUND and is_head(&row)):
+        if not (view.has_read(stored) and view.find(stored, &row) == FOUND and is_head(&row)) or (
+                view.leader is None and is_beside_leader(view, stored)):
             return view.overwrite(stored, b"", True, 0, False)
         cdef State state = view.state(stored)
         if state.head.spread:
@@ -263,6 +271,7 @@ cdef class KeyspaceView(Database):
             exempt = len(record.value) > self.view.pair_bytes_max
             self.put(key, record.value, record.deadline_ms, exempt=exempt)
             return
+        self.view.note_overwrite(self.stored(key))
         transfer = record.stored, record.head, self.stored(key), record.deadline_ms
         if not record.head.spread or not (
                 (moves and self.view.large.rename(*transfer)) or self.view.large.copy_in_steps(*transfer)):
@@ -382,6 +391,7 @@ cdef class KeyspaceView(Database):
             self.delete(key)
             return
         view, stored = self.view, self.stored(key)
+        view.note_overwrite(stored)
         state = view.state(stored)
         if state.head is not None and state.head.spread:
             view.large.delete(stored, state.head)
@@ -429,7 +439,7 @@ cdef class KeyspaceView(Database):
     # -- with versions: the KV commands -------------------------------------------------------
 
     def state(self, key):
-        state = self.view.state(self.stored(key))
+        state = self.view.inspect(self.stored(key))
         if state.head is None:
             return state
         if live(state, self.view.clock.now_ms) is not None:
@@ -527,6 +537,20 @@ cdef bytes write_packed(View view, bytes stored, uint8_t tag, const Row* before,
     version.hlc, version.actor, version.deadline_ms = row.hlc, row.actor, row.deadline_ms
     view.write_record(version)
     return head
+
+
+cdef bint is_beside_leader(View view, bytes stored) except -1:
+    """Return whether a write without a log goes to a majority, while another node may lead the key's log."""
+    cdef Coordinator coordinator = view.coordinator
+    if coordinator is None or view.execution is None:
+        return False
+    cdef Plan plan = coordinator.roster.plan_of(stored)
+    cdef int level = view.execution.task.levels.write, me = coordinator.roster.me
+    cdef int open_leader = coordinator.leases.given[plan.partition].leader - 1
+    if open_leader in (-1, me) and coordinator.roster.preferred(plan, level) == me:
+        return False
+    return plan.near == plan.everywhere and plan.need(level, True).leased and (
+        coordinator.logs.has_majority(plan, level))
 
 
 cdef bint is_known_large(View view, bytes stored) except -1:

@@ -29,6 +29,8 @@ cdef class View:
     cdef State inspect(self, key)
     cdef int overwrite(self, bytes key, bytes value, bint tombstone, uint64_t deadline_ms,
                        bint adds) except -1
+    cdef set overwritten                   # spread keys that the run wrote before it looked at them, or None
+    cdef int note_overwrite(self, bytes key) except -1
     cdef public bint builds_on_value
     cdef readonly dict states, wanted, written, valued
     cdef readonly dict copies, wanted_copies       # None until a command asks for one

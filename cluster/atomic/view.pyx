@@ -32,19 +32,20 @@ from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys cimport DATABASE_AT, WHOLE, owner_of, unit_of
 from cluster.quorum.levels import ALL, BadLevel
 from cluster.storage.flush_records cimport flush_key, flushed_database
-from cluster.storage.missed_writes cimport missed_in, with_write_kept
+from cluster.storage.missed_writes cimport horizon_in, missed_in, missed_range, with_write_kept
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, Store
 from cluster.versions.causal import observe, observe_annotations, observe_state
+from cluster.versions.fields cimport Dot
 from cluster.versions.head cimport exists, is_head, items_in, packed_bytes
 from cluster.versions.hlc cimport LOGICAL_BITS
 from cluster.versions.joining import over_text
 from cluster.versions.rewriting cimport rewrite
 from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
-from cluster.versions.sibling cimport Sibling, make_sibling
+from cluster.versions.sibling cimport Sibling, Unwrapped, make_sibling
 from cluster.versions.state import overruled
 from cluster.versions.state cimport (
     annotate as annotated, blind, count_on, merge, put, record_of, state_of, state_of_head, supersedes,
-    unwritten, winner)
+    take_shown, unwritten, winner)
 from cluster.versions.successor cimport succeeds
 from libc.stdint cimport uint8_t, uint32_t
 
@@ -97,7 +98,7 @@ cdef class View:
             self.written, self.valued, self.late, self.overruled = {}, {}, None, None
         self.builds_on_value = self.has_run_script = self.is_too_large = False
         self.unchecked_bytes = 0
-        self.stamped_plan = self.flush_record = None
+        self.stamped_plan = self.flush_record = self.overwritten = None
         if self.coordinator is not None:
             self.run_ms = self.coordinator.env.steady_ms()
         if self.used is not None:
@@ -491,6 +492,7 @@ cdef class View:
         version.deadline_ms = deadline_ms
         has_value = self.valued.get(key)
         if has_value is None or (tombstone and not has_value):     # DEL itself looks whether the key exists
+            self.note_overwrite(key)
             version.hlc, version.actor = self.stamp_blind(key), self.actor
             self.write_record(version)
         elif self.leader is not None and is_rewritten(self, version, adds and has_value):
@@ -502,7 +504,16 @@ cdef class View:
             self.put_over(key, state, self.replaced_in(key, state), value, tombstone, deadline_ms, b"")
         return 0
 
+    cdef int note_overwrite(self, bytes key) except -1:
+        """A stored key is about to be replaced whole. Unless the run has looked at it, a plain write that it
+        has missed may count as the earlier one."""
+        if <uint8_t>key[DATABASE_AT] < WHOLE and self.leader is not None and key not in self.valued:
+            self.overwritten = self.overwritten or set()
+            self.overwritten.add(key)
+        return 0
+
     cpdef State put_blind(self, key, bytes value, bint tombstone=False, uint64_t deadline_ms=0):
+        self.note_overwrite(key)
         cdef State state = blind(self.stamp_blind(key), self.actor, value, tombstone, deadline_ms)
         self.written[key] = state
         return state
@@ -569,12 +580,58 @@ cdef class View:
     cpdef list changes(self):
         """What there is to write, as Versions."""
         cdef list versions = [] if self.flush_record is None else [self.flush_record]
+        cdef Version version
         cdef bytes key
         for key, written in self.written.items():
-            versions.append(written if type(written) is Version else version_of(key, written))
+            version = written if type(written) is Version else version_of(key, written)
+            versions.append(version)
             if self.leader is not None:
                 self.coordinator.sweeps.holds.note_write(key)
+                if <uint8_t>key[DATABASE_AT] < WHOLE:
+                    add_missed_range(self, version, versions)
         return versions if self.used is None else versions + self.used.versions()
+
+
+cdef int add_missed_range(View view, Version version, list versions) except -1:
+    """Add a missed range (storage/missed_writes.pyx) if the run has looked at a key, and the key's new record
+    covers plain writes that it has not seen and whose clients may still wait. Deleting a string whose value
+    was not read needs none: a SET may have come just before that, and a DEL just after."""
+    cdef bytes key = version.key
+    cdef uint64_t now_ms = view.clock.now_ms
+    cdef Dot before = Dot(0, 0)
+    cdef Row row
+    cdef Unwrapped string
+    version.lend(&row)
+    cdef uint64_t after_hlc = horizon_in(&row).hlc
+    if (after_hlc >> LOGICAL_BITS) + view.coordinator.defaults.write_timeout_ms + (
+            view.clock.drift_ms_max) < now_ms:
+        return 0
+    has_value = view.valued.get(key)
+    if has_value is None or (view.overwritten is not None and key in view.overwritten):
+        return 0
+    if find_original(view, key, &row) == FOUND:
+        if version.tombstone and not (has_value or is_head(&row)) and take_shown(&row, now_ms, &string):
+            return 0
+        before = horizon_in(&row)
+    if before.hlc < after_hlc:
+        versions.append(missed_range(key, before, after_hlc, Dot(view.stamp(), view.actor), now_ms))
+    return 0
+
+
+cdef int find_original(View view, bytes key, Row* row) except -1:
+    """Return FOUND and the record that the run has read of a stored key before it wrote that, or ABSENT."""
+    cdef State state = view.states.get(key)
+    cdef int answer
+    if state is not None:
+        return lend_state(view, key, state, row)
+    cdef Leader leader = view.leader_of(key)
+    cdef Version staged = None if leader is None else leader.staged.get(key)
+    if staged is not None:
+        staged.lend(row)
+        return FOUND
+    while (answer := view.coordinator.replica.read(key, <uint32_t>len(key), row)) == PENDING:
+        view.coordinator.replica.store.load()
+    return answer
 
 
 cdef bint is_rewritten(View view, Version version, bint adds) except -1:

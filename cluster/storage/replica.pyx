@@ -43,14 +43,14 @@ Every write sets the bit of its Merkle leaf, which is all that anti-entropy cost
 """
 
 from cluster.storage.flush_records cimport flushed_database, is_flush_key
-from cluster.storage.missed_writes cimport has_kept, has_missed
+from cluster.storage.missed_writes cimport find_missed_range, has_kept, has_missed, horizon_in
 from cluster.storage.store cimport ABSENT, FOUND, PENDING, PREFETCH_MAX
 from cluster.versions.digest cimport Digested, digest_row
 from cluster.placement.keys import can_have_items, items_database, run_of
 from cluster.placement.keys cimport DATABASE_AT, is_item_database, is_stored_key, owner_of
 from cluster.versions.fields cimport Dot, Input, below
 from cluster.versions.parcels cimport unpack
-from cluster.versions.row cimport LOG_ACTOR, newest_in
+from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR, newest_in
 from cluster.versions.head cimport is_head
 from cluster.versions.joining cimport without_late, without_replaced, without_ripe
 from cluster.versions.purging cimport credible, is_below, is_outlived
@@ -232,8 +232,15 @@ cdef class Replica(ChangedKeys):
             return TAKEN                   # it has come twice; a new stamp would undo what followed it
         self.newest_hlc, self.newest_actor = there.hlc, there.actor
         self.superseded += 1
-        if is_awaited and self.clock.believes(there.hlc) and (is_covered or has_missed(&there, row)):
-            return UNSEEN
+        if is_awaited and self.clock.believes(there.hlc):
+            if is_covered or has_missed(&there, row):
+                return UNSEEN
+            if there.actor & (LOG_ACTOR | LOCAL_LOG_ACTOR):
+                answer = find_missed_range(self.store, key, key_bytes, horizon_in(&there).hlc, row)
+                if answer == FOUND:
+                    return UNSEEN
+                if answer == PENDING or self.store.read_from(key, key_bytes, row.hlc, &there) != FOUND:
+                    return COLD
         if there.actor & 1:
             self.merge_in(key, key_bytes, &there, row)
         return OLDER

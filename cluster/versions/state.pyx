@@ -52,6 +52,7 @@ from cluster.versions.joining cimport join as join_heads
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport (
     Dot, Input, below, fold, number_bytes, put_number, same, same_text, take_byte, take_count, take_dot)
+from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR
 from cluster.versions.sibling cimport (
     SIBLING_BYTES_MIN, added_up, as_kept, dot_of, later, make_sibling, put_sibling, sibling_bytes,
     sibling_of, take_sibling)
@@ -176,13 +177,18 @@ cpdef State merge(State one, State other):
 
 
 cdef State merge_heads(State one, State other):
-    """At least one is a collection."""
+    """At least one is a collection. One that a commit log has written covers a blind write in full only if
+    its command has seen that, so that replicas can tell (storage/missed_writes.pyx)."""
     cdef State younger = one, older = other
     if one.head is not None and other.head is not None:
         return state_of_head(join_heads(one.head, other.head))
     if below(dot_of(winner(one)), dot_of(winner(other))):
         younger, older = other, one
-    return younger if younger.head is None else state_of_head(over_text(younger.head, winner(older).hlc))
+    if younger.head is None:
+        return younger
+    cdef Sibling string = winner(older)
+    cdef bint may_be_missed = younger.head.actor & (LOG_ACTOR | LOCAL_LOG_ACTOR) != 0 and not string.actor & 1
+    return state_of_head(over_text(younger.head, string.hlc - may_be_missed))
 
 
 cpdef State state_of_head(Head head):

@@ -151,7 +151,7 @@ restore_command = partial(
 def restore(client, args):
     key = args[1]
     options = RestoreOptions(args[4:])
-    if client.keyspace.exists(key) and not options.replace:
+    if not options.replace and client.keyspace.exists(key):
         raise CommandError("BUSYKEY Target key name already exists.")
     life_ms = parsing.integer(args[2])
     if life_ms < 0:

@@ -44,7 +44,7 @@ def test_after_a_string_that_a_replica_has_missed(nodes, commands):
 @pytest.mark.parametrize("is_missed", [False, True])
 def test_after_a_head_that_only_the_leader_has_purged(nodes, commands, is_missed):
     add, read = commands
-    assert nodes.ask(0, "DEL k") == 1
+    assert nodes.ask(0, "MULTI", "DEL k", "EXEC") == [1]
     for _ in range(4):
         nodes.repair()
     purge([nodes[0]])

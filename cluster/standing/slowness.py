@@ -9,7 +9,8 @@ cluster from rotating its leaders:
                part of it may be this node's own delay
     one stall  the longest round trip is left out
     a hold     the verdict stands for a while, twice as long each time that it comes back, and a node holds it
-               against few members at once
+               against few members at once. Only a member that is very slow takes the place of one that is
+               quick again
 
 This is one node's opinion. It takes two to demote a member (standings.py), so one bad link changes nothing.
 """
@@ -24,7 +25,7 @@ PING_MS, PING_MS_PER_MEMBER = 150, 25
 LOST_MS = 3000                 # a ping that is not answered by then is sent again
 ACTIVE_MS = 1000               # pings go on for so long after the last request
 WINDOW_MS, SPAN_MS_MIN, SAMPLES_MIN = 4000, 1500, 3
-SLOW_MS, SLOW_FACTOR = 30, 10
+SLOW_MS, VERY_SLOW_MS, SLOW_FACTOR = 30, 200, 10
 WORKING_SHARE = 0.25           # of a processor
 HOLD_MS_MIN, HOLD_MS_MAX = 10_000, 600_000
 HAS_CLIENTS = 1                # the flag of a ping
@@ -122,13 +123,22 @@ class Slowness:
         recent = {member: found for member, peer in living.items() if (found := peer.recent(now_ms))}
         held = {member for member, peer in living.items() if now_ms < peer.slow_until_ms}
         for member, own in recent.items():
-            idle_waits = sorted(0 if sample.has_worked else sample.waited_ms for sample in own)
-            mean_ms = fmean(idle_waits[:-1])
-            if mean_ms < SLOW_MS or (member not in held and len(held) >= max(1, len(self.peers) // 3)):
-                continue
+            mean_ms = idle_wait_ms(own)
             others = [fmean(sample.waited_ms for sample in found)
                       for other, found in recent.items() if other != member]
-            if others and mean_ms >= SLOW_FACTOR * median_low(others):
-                living[member].hold(now_ms)
-                held.add(member)
+            if mean_ms < SLOW_MS or not others or mean_ms < SLOW_FACTOR * median_low(others):
+                continue
+            if member not in held and len(held) >= max(1, len(self.peers) // 3):
+                quick = [other for other in held & recent.keys() if idle_wait_ms(recent[other]) < SLOW_MS]
+                if mean_ms < VERY_SLOW_MS or not quick:
+                    continue
+                living[min(quick)].slow_until_ms = now_ms
+                held.remove(min(quick))
+            living[member].hold(now_ms)
+            held.add(member)
         self.slow = set_of(held)
+
+
+def idle_wait_ms(samples: list[Sample]) -> float:
+    """Return the mean round trip without the longest, and without the time in which the member has worked."""
+    return fmean(sorted(0 if sample.has_worked else sample.waited_ms for sample in samples)[:-1])

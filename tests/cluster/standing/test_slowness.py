@@ -83,11 +83,17 @@ def test_nobody_is_slow_where_all_are(observer):
 
 def test_only_one_of_two_is_slow_at_a_time_and_for_longer_each_time(observer):
     assert observer.run(4000, {1: stopped(900, 1000)}) == [1]
-    assert observer.run(8000, {2: stopped(900, 1000)}) == [1]
+    assert observer.run(8000, {2: lambda _: 80}) == [1]
     assert observer.run(2 * HOLD_MS_MIN, {}) == []
     assert observer.run(4000, {1: stopped(900, 1000)}) == [1]
     assert observer.run(2 * HOLD_MS_MIN, {}) == [1]
     assert observer.run(HOLD_MS_MIN, {}) == []
+
+
+def test_a_member_that_stalls_takes_the_place_of_one_that_is_quick_again(observer):
+    for member in 1, 2, 1, 2:
+        assert observer.run(5000, {member: stopped(900, 1000)}) == [member]
+    assert observer.run(8000, {1: stopped(900, 1000), 2: lambda _: 50}) == [2]
 
 
 def test_frames_are_decoded_whole_or_refused():

@@ -6,16 +6,22 @@ and the masters that it was told. That serves two purposes:
 
 - Without cluster-client-port, it is how a cluster client is told from a plain one. The program counts as
   running for GRACE_MS, and then while a connection from that time stays open.
-- It shows whether a cluster client may not know of a master (shares.py).
+- It shows whether a cluster client may not know of a master (shares.py). A map is forgotten once all
+  connections that were told it have been told another.
 """
 
 import json
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, NamedTuple
 
 GRACE_MS = 10_000
+START_MS = 2000                # in which a program that has read the map connects to the masters
+REPORT_MS = 100                # by which a reading may be older than another node's report says
 ORIGINS_MAX = 10_000
 MAPS_MAX = 8                   # of one origin
+HOLDERS_MAX = 64               # of one map; beyond that it is never forgotten
+UNCOUNTED = -1
 LIBRARY_BYTES_MAX = 64
 
 
@@ -33,11 +39,14 @@ class ToldMap:
     connected_ms: int          # when the first connection was made that has read it
     told_ms: int               # when it was read last
     is_refresh: bool
+    holders: set[int]          # the ids of the connections, open or not, that were told no other map since
 
 
 class MapReaders:
-    def __init__(self, node: Any) -> None:
-        self.node = node
+    """`may_hold(connection, masters)` says whether a connection can belong to a program with that map."""
+
+    def __init__(self, node: Any, may_hold: Callable[[Any, frozenset[int]], bool]) -> None:
+        self.node, self.may_hold = node, may_hold
         self.ids: set[int] = set()       # of the connections that have read the map themselves
         self.origins: dict[bytes, dict[frozenset[int], ToldMap]] = {}      # both with the oldest first
 
@@ -49,10 +58,19 @@ class MapReaders:
 
     def note_origin(self, client: Any, masters: frozenset[int], *, is_refresh: bool) -> None:
         """Note that the program behind a connection has learnt of these masters."""
-        origin, told = origin_of(client), ToldMap(client.created_ms, self.node.monotonic_ms, is_refresh)
+        origin = origin_of(client)
+        told = ToldMap(client.created_ms, self.node.monotonic_ms, is_refresh, set())
         maps = self.origins[origin] = self.origins.pop(origin, {})
-        if (before := maps.pop(masters, None)) is not None and self.is_running(origin, before):
-            told.connected_ms = min(told.connected_ms, before.connected_ms)
+        if (before := maps.pop(masters, None)) is not None:
+            told.holders = before.holders
+            if self.is_running(origin, masters, before):
+                told.connected_ms = min(told.connected_ms, before.connected_ms)
+                told.is_refresh |= before.is_refresh
+        for other in list(maps):
+            maps[other].holders.discard(client.id)
+            if not maps[other].holders:
+                del maps[other]
+        told.holders.add(client.id if len(told.holders) < HOLDERS_MAX else UNCOUNTED)
         maps[masters] = told
         if len(maps) > MAPS_MAX:
             del maps[next(iter(maps))]
@@ -60,14 +78,30 @@ class MapReaders:
             del self.origins[next(iter(self.origins))]
 
     def readings_of(self, origin: bytes) -> list[Reading]:
-        return [Reading(masters, self.node.monotonic_ms - told.told_ms, self.is_running(origin, told),
+        now_ms = self.node.monotonic_ms
+        return [Reading(masters, now_ms - told.told_ms, self.is_running(origin, masters, told),
                         told.is_refresh) for masters, told in self.origins.get(origin, {}).items()]
 
-    def is_running(self, origin: bytes, told: ToldMap) -> bool:
+    def forget_refreshes(self) -> None:
+        """A master has appeared, of which no earlier refresh has told."""
+        for maps in self.origins.values():
+            for told in maps.values():
+                told.is_refresh = False
+
+    def is_running(self, origin: bytes, masters: frozenset[int], told: ToldMap) -> bool:
         until_ms = told.told_ms + GRACE_MS
         return self.node.monotonic_ms <= until_ms or any(
             told.connected_ms <= client.created_ms <= until_ms and origin_of(client) == origin
-            for client in self.node.clients.values())
+            and self.may_hold(client, masters) for client in self.node.clients.values())
+
+    def is_first_after(self, client: Any, reading: Reading) -> bool:
+        """Return whether this is the first connection that its origin has opened here, just after a reading.
+        That is how a program starts."""
+        told_ms, origin = self.node.monotonic_ms - reading.age_ms, origin_of(client)
+        return told_ms - REPORT_MS <= client.created_ms <= told_ms + START_MS and not any(
+            other.created_ms >= told_ms and other.id < client.id and other.id not in self.ids
+            and other.on_cluster_port == client.on_cluster_port and origin_of(other) == origin
+            for other in self.node.clients.values())
 
 
 def origin_of(client: Any) -> bytes:

@@ -8,7 +8,10 @@ Programs on one host with one library share an origin (client_kind.py), so a nod
 is the old one. In doubt a key is listed twice, never left out. An old map is disregarded only if the origin
 has read a newer one, and
 
-    DBSIZE, RANDOMKEY         always
+    a program that starts     the connection is the origin's first one here since that reading, and came
+                              right after it
+    DBSIZE, RANDOMKEY         always, unless the connection is an old one on cluster-client-port and only
+                              programs that have started since were told the newer map
     on cluster-client-port    the connection has used keys since the node appeared, so MOVED will reach it.
                               After a join, also if it was opened since or the newer map was a refresh.
                               After a return, which costs no key in Redis Cluster, only if it was opened
@@ -43,7 +46,7 @@ class Awareness(IntEnum):
 
 class Shares:
     def __init__(self, node: Any, roster: Any) -> None:
-        self.node, self.roster, self.readers = node, roster, MapReaders(node)
+        self.node, self.roster, self.readers = node, roster, MapReaders(node, self.may_hold)
         self.own: Share = ()
         self.masters: frozenset[int] = frozenset()
         self.newcomers: frozenset[int] = frozenset()     # the masters that have appeared last
@@ -61,11 +64,22 @@ class Shares:
         has_newcomers = bool(before) and not self.masters <= before
         if has_newcomers:
             self.newcomers, self.newcomers_ms = self.masters - before, self.node.monotonic_ms
+            self.readers.forget_refreshes()
         return has_newcomers
 
     def is_settled(self, client: Any) -> bool:
         """Return whether a cluster client certainly knows all masters."""
         return not self.newcomers or client.pipeline.redirection.awareness == Awareness.INFORMED
+
+    def may_hold(self, client: Any, masters: frozenset[int]) -> bool:
+        """Return whether a connection can belong to a cluster client that knows only these masters."""
+        if client.pipeline is None or not (
+                client.on_cluster_port or client.id in self.readers.ids or self.node.must_guess(client)):
+            return False
+        if self.newcomers <= masters:
+            return True
+        enough = Awareness.USED_KEYS if is_redirected(client) else Awareness.INFORMED
+        return bool(client.pipeline.redirection.awareness < enough)
 
     def share_for(self, client: Any, command: str, readings: list[Reading]) -> Share:
         """Return the partitions to list for a client whose origin was told these maps."""
@@ -80,15 +94,18 @@ class Shares:
     def is_replaced(self, old: Reading, readings: list[Reading], client: Any, command: str) -> bool:
         newer = [reading for reading in readings
                  if reading.age_ms <= old.age_ms and self.masters - old.masters <= reading.masters]
-        if not newer or command not in LISTING:
-            return bool(newer)
-        if not (client.on_cluster_port and client.pipeline.redirection.is_always):
-            return not old.is_running
+        if not newer:
+            return False
         awareness = client.pipeline.redirection.awareness
+        if client.created_ms >= self.newcomers_ms and any(
+                self.readers.is_first_after(client, reading) for reading in newer):
+            return True
+        if not is_redirected(client):
+            return command not in LISTING or not old.is_running
         if awareness >= Awareness.USED_KEYS:
             return True
         is_new = bool(awareness == Awareness.OPENED)
-        if self.have_failed.isdisjoint(self.masters - old.masters):
+        if command not in LISTING or self.have_failed.isdisjoint(self.masters - old.masters):
             return is_new or any(reading.is_refresh for reading in newer)
         return is_new and (command == "keys" or not old.is_running)
 
@@ -109,3 +126,8 @@ class Shares:
             if len(self.tags) > SHARES_MAX:
                 self.by_tag.pop(self.tags.pop(next(iter(self.tags))), None)
         return tag
+
+
+def is_redirected(client: Any) -> bool:
+    """Return whether a connection is certainly a cluster client's, and gets every MOVED."""
+    return bool(client.on_cluster_port and client.pipeline.redirection.is_always)

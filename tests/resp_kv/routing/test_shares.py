@@ -99,6 +99,44 @@ def test_an_old_and_a_new_program_on_one_host(nodes):
     assert new.lists_each_key_once()
 
 
+@pytest.mark.parametrize("with_port", [(0, 1, 2, 3), ()], ids=["port", "guess"])
+def test_a_program_that_starts_beside_one_with_the_old_map_lists_each_key_once(tmp_path, with_port):
+    nodes = Mapped(tmp_path, with_port)
+    old = program_without(nodes, 0)
+    nodes.pass_ms(200)
+    assert Program(nodes).lists_each_key_once() and old.scan() == old.keys() == NAMES
+    assert not with_port or old.size() == len(NAMES)
+    nodes.close()
+
+
+def test_the_old_map_of_a_connection_that_has_read_the_new_one_is_forgotten(guessing):
+    program = program_without(guessing, 0)
+    program.read_map(program.seed)
+    assert program.lists_each_key_once()
+
+
+def test_a_second_reader_keeps_the_old_map_alive(guessing):
+    fill(guessing)
+    guessing.take_for_down(0)
+    one, other = Program(guessing), Program(guessing)
+    guessing.pass_ms(1)
+    guessing.take_for_up(0)
+    one.read_map(one.seed)
+    assert other.scan() == other.keys() == NAMES
+
+
+def test_only_connections_that_may_go_by_the_old_map_keep_it_alive(nodes):
+    old, plain = program_without(nodes, 0), nodes.new_client(3)
+    plain.connection.addr = old.seed.connection.addr
+    del nodes[3].rig.node.clients[old.seed.connection.id]
+    nodes.pass_ms(GRACE_MS + 1)
+    new = Program(nodes)
+    new.reconnect()
+    assert len(new.scan()) > len(NAMES)
+    old.clients[3].run("GET", nodes.key_of(3))
+    assert new.lists_each_key_once()
+
+
 def test_a_program_that_has_learnt_of_the_node_lists_each_key_once(nodes):
     program = program_without(nodes, 0)
     nodes.pass_ms(1)

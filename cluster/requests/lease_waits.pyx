@@ -28,14 +28,17 @@ cdef class LeaseWaits:
 
     cdef int await_lease_end(self, Request request) except -1:
         """Have `take_due` yield a write when the leases are over that hold it back. The leader of a commit
-        log has no such end, and is waited for until it counts as silent."""
-        cdef uint32_t silent
+        log has no such end, and is waited for until it counts as silent. Each answer calls this again,
+        since it may have been the last that was to come from a replica which is not silent."""
+        cdef uint32_t silent, wait_ms = request.left_ms
         self.leases.roster.asked_last(request.plan, &silent)
-        if request.left_ms == 0 and request.tally.open & ~silent:
-            request.left_ms = SILENT_MS
-        request.due_ms = self.leases.env.steady_ms() + request.left_ms + 1
-        request.left_ms = 0
-        self.waiting.append(request)
+        if wait_ms == 0 and request.tally.open & ~silent:
+            wait_ms = SILENT_MS
+        if request.due_ms and wait_ms:
+            return 0
+        if not request.due_ms:
+            self.waiting.append(request)
+        request.due_ms = self.leases.env.steady_ms() + wait_ms + 1
         return 0
 
     def take_due(self):

@@ -439,7 +439,7 @@ cdef class Writes(Course):
                 self.journal.note(request.key, request.hlc, request.actor, request.tombstone, request.value)
             return self.requests.finish(request, SUCCESS, None)
         if tally.hopeful():
-            return self.waits.await_lease_end(request) if tally.bound and not request.due_ms else 0
+            return self.waits.await_lease_end(request) if tally.bound else 0
         if tally.fenced:
             return self.requests.outrun(request)
         if tally.older and request.successor is not None:

@@ -3,7 +3,7 @@ Node 0 is the leader."""
 
 import pytest
 
-from cluster.bus.roster import CONFINED
+from cluster.bus.roster import CONFINED, NO_WORK
 from cluster.placement.databases import numbers_of
 from cluster.placement.keys import slot_of
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
@@ -119,6 +119,19 @@ def test_one_election_serves_all_later_sets(nodes):
     assert sum(node.logs.elections for node in nodes) == elections == 2
 
 
+@pytest.mark.parametrize("asked", [1, 2, 3])
+def test_a_set_does_not_wait_again_for_a_leader_that_is_known_to_be_silent(nodes, asked):
+    """Or each partition of a frozen node would cost a client another pause."""
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(lambda frame: 0 in (frame.source, frame.target))
+    for node in nodes.nodes[1:]:
+        node.coordinator.remote.suspect(0, 0)
+    nodes.wait_ms(500)
+    pending = nodes.begin(asked, "SET n 2")
+    nodes.wait_ms(2 * STEP_MS)
+    assert pending.is_done() and nodes.finish(pending) == b"OK"
+
+
 def test_a_set_does_not_wait_for_an_election_that_a_lost_disk_prevents(nodes):
     warm_up(nodes, "SET n 1")
     nodes.split([0], [1, 2, 3])
@@ -159,4 +172,15 @@ def test_commands_wait_for_a_busy_leader_beyond_their_time_out(nodes, database, 
     assert not pending.is_done() and nodes[1].logs.elections == nodes[2].logs.elections == 0
     nodes.lose_frames()
     nodes.deliver_late(nodes.lost)
+    assert nodes.finish(pending) == reply
+
+
+@pytest.mark.parametrize("asked", [1, 2, 3])
+@pytest.mark.parametrize("command, reply", [("DEL n", 1), ("MSET n 2 {n}b 2", b"OK")])
+def test_a_plain_command_with_a_ticket_does_not_wait_for_a_node_that_is_busy_elsewhere(
+        nodes, asked, command, reply):
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(lambda frame: 0 in (frame.source, frame.target))
+    pending = nodes.begin(asked, command)
+    assert keep_busy(nodes, NO_WORK, pending.is_done) <= 800
     assert nodes.finish(pending) == reply

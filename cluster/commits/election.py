@@ -15,7 +15,16 @@ from collections.abc import Callable
 from typing import Any, NamedTuple, Protocol
 
 from cluster.commits.entries import tail_versions
-from cluster.commits.votes import MEMBER_BITS, NO_ROOM, Role, Vote, member_in, vote_frame
+from cluster.commits.survey import Survey
+from cluster.commits.votes import (
+    MEMBER_BITS,
+    NO_ROOM,
+    Role,
+    Vote,
+    member_in,
+    positions_of,
+    vote_frame,
+)
 from cluster.errors import DiskFull, StoreError
 from cluster.quorum import levels, outcome
 
@@ -74,6 +83,8 @@ class Election:
         self.establish_until_ms = self.recovery_ms = 0
         self.long_vote: tuple[int, Any] | None = None          # the term and link of the last one sent
         self.is_proceeding = self.has_changed = False
+        self.surveys: dict[int, Survey] = {}                   # by the number of their current round
+        self.survey_count = 0
 
     @property
     def plan(self) -> Any:
@@ -100,6 +111,10 @@ class Election:
         self.term = self.establish_until_ms = 0
         self.proceed()
 
+    def forget_target(self, member: int) -> None:
+        if self.target == member:
+            self.target_until_ms = 0
+
     def withdraw(self) -> None:
         """End a campaign that no command waits for, after a vote for a rival. Two such candidates would raise
         each other's terms, and keep their voters bound to them, for ever."""
@@ -110,6 +125,8 @@ class Election:
         """Leave the lead to the next replica for a while, because this node's store takes no entry. Return
         that member, or -1 if there is none, or if it would have to refuse the entry for the same reason."""
         plan, full_disks = self.plan, self.logs.full_disks
+        if not full_disks.has_told_full:
+            full_disks.tick()
         if isinstance(error, DiskFull) and not full_disks.most_have_room(plan, self.leader.level):
             return -1
         ranked = self.roster.next_in_rank(plan, self.roster.me)
@@ -333,15 +350,16 @@ class Election:
     def receive(self, member: int, header: dict[str, int], body: bytes) -> None:
         """Take a VOTED frame. Raises BadFrame."""
         plan, status = self.plan, header["status"]
+        if header["actor"] in self.surveys:
+            self.surveys[header["actor"]].receive(member, status, body)
+            return
         if not self.term or header["actor"] != self.term or member not in plan.replicas:
             return
         if status in (Vote.GRANTED, Vote.ABSTAINED):
             tail_versions(body)
             ballot = Ballot(header["annotation"], header["deadline_ms"], status == Vote.GRANTED, body)
-            # A full voter would refuse the tail in every term. This node logs the tail first, which keeps it
-            # from serving reads outside the log.
-            if header["flags"] & NO_ROOM and (own := self.own_ballot()).tail and max(own, ballot).tail:
-                self.unable[member] = VOTER_IS_FULL
+            if header["flags"] & NO_ROOM and max(self.own_ballot(), ballot).tail:
+                self.unable[member] = VOTER_IS_FULL        # it would refuse the tail in every term
             else:
                 self.ballots[member] = ballot
                 self.unable.pop(member, None)
@@ -366,8 +384,3 @@ class Election:
             self.redirect(voter)
         else:
             self.ask_ms[voter] = self.env.monotonic_ms + min(left_ms, LOOK_AGAIN_MS) + 1
-
-
-def positions_of(plan: Any, members: list[int]) -> int:
-    """Return the positions of members among the replicas, as bits."""
-    return sum(1 << position for position, member in enumerate(plan.replicas) if member in members)

@@ -43,6 +43,9 @@ class FullDisks:
 
     def receive(self, member: int, is_full: bool) -> None:
         if is_full:
+            if member not in self.until_ms:    # it may step aside, and commands must not be sent back to it
+                for leader in self.leaders.values():
+                    leader.election.forget_target(member)
             self.until_ms[member] = self.env.monotonic_ms + EXPIRY_MS
         else:
             self.until_ms.pop(member, None)

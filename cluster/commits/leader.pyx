@@ -406,8 +406,8 @@ cdef class Entry(Course):
         if tally.open:
             return 0
         tally.acks, request.touched = self.counted, self.exposed
-        failure = outcome.no_quorum(request, True)
-        return writes.requests.finish(request, NO_QUORUM, failure if self.exposed else refusal(failure))
+        failure = outcome.no_quorum(request, True) if self.exposed else outcome.not_logged(request)
+        return writes.requests.finish(request, NO_QUORUM, failure)
 
     cdef bint is_unsent(self) except -1:
         return self.phase == STAGED and not self.is_abandoned and self.request.result == OPEN

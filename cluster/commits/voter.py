@@ -12,7 +12,8 @@ absence. It is sent to a current replica. That lasts only a moment, since the ot
 from typing import Any
 
 from cluster.commits.election import HEAD_START_MS, LOOK_AGAIN_MS, Election
-from cluster.commits.votes import NO_ROOM, Role, Vote, member_in, vote_frame
+from cluster.commits.survey import STATE, state_of
+from cluster.commits.votes import NO_ROOM, SURVEY_SINCE, Role, Vote, member_in, vote_frame
 from cluster.errors import StoreError
 
 TURN_AWAY_MS, TURN_AWAY_AGAIN_MS = 250, 1000
@@ -35,7 +36,9 @@ class Voter:
         is_preferred = plan.mine >= 0 and self.member == self.roster.responsive(plan, self.leader.level)
         # A process that has just started may have granted a lease that it has forgotten.
         forgotten_ms = self.coordinator.leases.free_ms - now_ms
-        if plan.since != self.since or plan.mine < 0:
+        if self.since == SURVEY_SINCE:
+            self.send(Vote.STATE, STATE.pack(*state_of(self.election)))
+        elif plan.since != self.since or plan.mine < 0:
             self.send(Vote.OTHER_PLAN)
         elif forgotten_ms > 0:
             self.send(Vote.LEASED, timeout_ms=forgotten_ms)

@@ -10,6 +10,8 @@
     TOO_LOW     annotation: the term that the voter has promised
     OTHER_PLAN  the voter knows a later topology
     UNABLE      body: why the voter's store takes no promise
+    STATE       body: the state of its log (survey.py). It answers a VOTE whose since is 0, which asks for no
+                vote, and whose actor numbers the question
 
 Long records are left out unless the voter's log is more advanced than the candidate's.
 GRANTED and ABSTAINED have the flag NO_ROOM if the store has taken the promise, but would take no records.
@@ -23,6 +25,7 @@ from cluster.placement.keys import SLOTS
 
 MEMBER_BITS = 16
 NO_ROOM = 1
+SURVEY_SINCE = 0
 
 
 class Role(Enum):
@@ -38,11 +41,17 @@ class Vote(IntEnum):
     TOO_LOW = 3
     OTHER_PLAN = 4
     UNABLE = 5
+    STATE = 6
 
 
 def member_in(term: int) -> int:
     """Return the member that was the candidate of a term."""
     return term & (1 << MEMBER_BITS) - 1
+
+
+def positions_of(plan: Any, members: list[int]) -> int:
+    """Return the positions of members among the replicas, as bits."""
+    return sum(1 << position for position, member in enumerate(plan.replicas) if member in members)
 
 
 def vote_frame(kind: str, log: Any, partitions: int, body: bytes = b"", flags: int = 0,

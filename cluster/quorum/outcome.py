@@ -31,6 +31,12 @@ def no_quorum(request, writing):
     return Failure(text)
 
 
+def not_logged(request):
+    """No follower has logged an entry. If one had no room for it, the reads of its batch may still work."""
+    is_full = (request.text or "").startswith("MISCONF")
+    return refusal(no_quorum(request, True), Cause.ONE_COMMAND if is_full else Cause.OTHER)
+
+
 def not_alone(request):
     """Replicas have taken it, and something beside it that it was not made from."""
     needed = request.tally.need.total

@@ -117,7 +117,7 @@ class Faults:
         machine.dead = True
 
     def do_full(self, fault):
-        """The log cannot grow, until the fault ends or the node is started again."""
+        """The log cannot grow, or only from a reserve, until the fault ends or the node is started again."""
         for number in fault.nodes:
             self.world.machines[number].fill_disk(True)
             self.later(fault, self.world.machines[number].fill_disk, False)

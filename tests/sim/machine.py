@@ -14,10 +14,12 @@ import os
 import shutil
 from dataclasses import replace
 
+from cluster.errors import DiskFull
 from cluster.placement.document import DOCUMENT_FILE, from_json
 from engine.engine import Engine
 from engine.files.disk_faulty import FaultyDisk
 from engine.options import Options
+from resp_kv.shell.storage.disk_space import REFUSAL
 from tests.cluster.nodes import refuse_space
 from tests.engine.power_loss import VARIANTS, PowerLoss
 from tests.sim.clock import EPOCH_MS
@@ -31,6 +33,23 @@ ENGINE = Options(
 
 def disk_name(number, wiped):
     return f"{wiped:08x}{number + 1:08x}"
+
+
+class Reserve:
+    """Stands in for the DiskSpace of a full disk whose reserve lasts."""
+
+    def __init__(self, can_spare):
+        self.has_spare_room = lambda: can_spare
+
+    def room(self):
+        raise DiskFull(REFUSAL)
+
+    admit_addition = room
+
+    def admit_removal(self):
+        pass
+
+    note_garbage = admit_removal
 
 
 class Machine:
@@ -124,7 +143,10 @@ class Machine:
         self.world.clients_lose(node)
 
     def fill_disk(self, is_full):
-        if self.disk is not None:
+        if self.node is not None and self.world.options.keeps_reserve:
+            self.node.store.space = Reserve(self.world.options.can_spare)
+            self.node.store.is_full = is_full
+        elif self.node is not None:
             self.disk.fault = refuse_space if is_full else None
 
     def retire(self, powerless=False):

@@ -63,7 +63,7 @@ from tests.sim.scans.scenario import scans
 from tests.sim.scenario import KINDS_OF, PARTITIONS, draw_options
 from tests.sim.transactions.scenario import transactions
 from tests.sim.waiting.scenario import waiting
-from tests.sim.whole.scenario import whole
+from tests.sim.whole.scenario import whole, whole_full
 
 SUSPECTED_MS = 4000             # by then gossip has told everybody
 DETECTED_MS = 2500              # by then everybody has noticed, and what was under way has timed out
@@ -414,4 +414,4 @@ SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lone
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,
-             "shipped": shipped, "tempest": tempest}
+             "shipped": shipped, "tempest": tempest, "whole-full": whole_full}

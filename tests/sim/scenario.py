@@ -56,6 +56,8 @@ class Options:
     think_ms: float = 120
     load_ms: float = 10                    # a cold read takes up to so long
     cold_disks: bool = False
+    keeps_reserve: bool = False            # a full disk still takes votes and removals
+    can_spare: bool = True                 # some of that reserve, for the writes that it has missed
     slow_syncs: float = 0.02               # share of syncs that take up to 200 ms
     seal_chance: float = 0.002             # of each turn
     log_bytes: int = 4 << 10               # so much is written between two flushes

@@ -29,7 +29,8 @@ FIRST = int(os.environ.get("SIM_FIRST", "0"))
 DIGESTS: set[str] = set()
 long = partial(pytest.param, marks=pytest.mark.long)
 # These have tests of their own, which run several seeds.
-ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole")
+ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
+             "whole-full")
 # Each failed before its repair: cold hints, hints of deletes that were purged, late siblings.
 REGRESSIONS = [("lonely", 1), long("lonely", 4), ("heir", 1), long("heir", 4),
                ("keeper", 3), long("keeper", 10)]

@@ -13,7 +13,7 @@ only the partitions that were written since.
 
 from typing import Any
 
-from cluster.commits.election import positions_of
+from cluster.commits.votes import positions_of
 from resp_kv.routing.durability.questions import Kind, Questions
 
 RETRY_MS = 500

@@ -18,7 +18,7 @@ cdef class RoutedJob(Task):
     cdef int member                    # that runs it
     cdef bint was_declined             # by the member before that one
     cdef bint sends_texts              # of scripts, because the member did not know one
-    cdef bint is_unlogged              # it only reads, and full disks let no leader be elected
+    cdef object survey                 # while it reads without a leader, because disks are full
     cdef bint is_unticketed            # its leader would run it without the log
     cdef Ticket ticket                 # of its current attempt at another node
     cdef dict receipts                 # partition -> the stored key of its receipt there, or None

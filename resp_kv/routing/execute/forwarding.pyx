@@ -6,6 +6,8 @@ A job is sent again only where it is certain that nothing of it was done: the fr
 node says that it has not begun, it has no effects, or the next leader has cancelled it (recovery.py).
 """
 
+from functools import partial
+
 from cluster.atomic.execution cimport (
     RETRY_AT_LEADER, RETRY_ELSEWHERE, RETRY_LOCKED, RETRY_MOVED, RETRY_UNLOGGED,
 )
@@ -26,6 +28,7 @@ from resp_kv.resp.encoding cimport encoded_reply, is_reply
 from resp_kv.routing.route cimport QUORUM_READ, QUORUM_WRITE
 
 from cluster.atomic.spanning import NOT_TOGETHER
+from cluster.commits.survey import UNDECIDED, Survey
 from cluster.quorum.failure import Cause, Failure, refusal
 from cluster.quorum.levels import LOCAL, LOCAL_QUORUM, QUORUM, SERIAL, blind_read_level
 from cluster.quorum.outcome import MOVED_ON, NOT_MERGEABLE
@@ -268,7 +271,7 @@ cdef class RoutedJob(Task):
         cdef CommitLogs logs = <CommitLogs>self.coordinator.logs
         cdef Plan plan = self.coordinator.roster.plan_of(<bytes>job.stored[0])
         cdef Leader leader = logs.leader_for(plan, job.level())
-        if leader is None or self.is_unlogged or (job.anywhere and not job.is_serial()):
+        if leader is None or self.survey is not None or (job.anywhere and not job.is_serial()):
             return None
         if not logs.has_majority(plan, leader.level):
             return logs.leader_for(plan, job.level(), job.may_merge())
@@ -291,6 +294,10 @@ cdef class RoutedJob(Task):
     cpdef ended(self, finished, reply, error):
         cdef Execution execution = finished
         cdef bint has_sent = bool(self.job.messages)
+        if self.survey is not None:
+            survey, self.survey = self.survey, None
+            survey.confirm(partial(self.end_without_leader, execution, reply, error))
+            return
         if self.job.wakeups is not None:
             has_sent |= self.job.wakeups.service is not None
             self.job.wakeups.end(error)
@@ -305,14 +312,32 @@ cdef class RoutedJob(Task):
             return
         if execution.retry == RETRY_AT_LEADER:
             self.redirect(execution.leader_member)
-        elif execution.retry == RETRY_UNLOGGED and not self.leader.log.count and not (
-                self.job.needs_log or self.job.has_effects()):
-            self.is_unlogged = True
-            self.run_here(self.job.stored)
+        elif execution.retry == RETRY_UNLOGGED and not (self.job.needs_log or self.job.has_effects()):
+            self.start_survey(execution)
         elif execution.retry == RETRY_ELSEWHERE and self.leader is not None and self.fallbacks_would_serve():
             self.failed(execution, NOT_MERGEABLE)
         else:
             self.failed(execution, error)
+
+    def start_survey(self, Execution refused):
+        """Full disks let no leader be elected, so find out whether the job can do without one."""
+        if type(refused) is SpanningExecution:
+            self.answer(None, NOT_TOGETHER)
+        else:
+            self.survey = Survey(self.leader.election)
+            self.survey.begin(partial(self.read_without_leader, refused))
+
+    def read_without_leader(self, Execution refused, bint is_log_at_rest):
+        if is_log_at_rest:
+            self.run_here(self.job.stored)
+        else:
+            self.survey, refused.retry = None, RETRY_ELSEWHERE
+            self.failed(refused, UNDECIDED)
+
+    def end_without_leader(self, Execution execution, reply, error, bint is_log_unchanged):
+        if not is_log_unchanged:
+            reply, error, execution.retry = None, UNDECIDED, RETRY_ELSEWHERE
+        self.ended(execution, reply, error)
 
     def fallbacks_would_serve(self):
         cdef Roster roster = self.coordinator.roster

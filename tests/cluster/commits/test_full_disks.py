@@ -4,6 +4,7 @@ from contextlib import closing
 
 import pytest
 
+from cluster.commits.survey import UNDECIDED, Survey
 from cluster.errors import StoreError
 from cluster.placement.databases import numbers_of
 from engine.files.disk_faulty import FaultyDisk
@@ -79,6 +80,68 @@ def test_reads_go_on_when_all_disks_are_full(nodes):
     nodes.wait_ms(1000)
     assert str(nodes.ask(1, ("SET", "{t}a", "N" * 2000, "XX"))).startswith("MISCONF")
     assert nodes.ask(1, "MGET {t}a {t}b") == [b"old", b"old"]
+
+
+def fill_all(nodes):
+    """Leave no room even for a vote, and have the leader resign."""
+    nodes.wait_ms(1000)
+    for node in nodes:
+        node.leave_room(0)
+    nodes.wait_ms(1000)
+    assert str(nodes.ask(1, ("SET", "{t}a", "N" * 2000, "XX"))).startswith("MISCONF")
+    nodes.wait_ms(500)
+
+
+def test_reads_go_on_when_one_replica_is_down_and_the_others_are_full(nodes):
+    fill_all(nodes)
+    nodes.split([0], [1, 2])
+    assert nodes.ask(1, "MGET {t}a {t}b") == [b"old", b"old"]
+
+
+@pytest.mark.parametrize("has_rule", [True, False])
+@pytest.mark.parametrize("sides", [[(0, 1, 2)], [(0,), (1, 2)]])
+def test_no_read_passes_an_entry_that_full_disks_leave_undecided(nodes, monkeypatch, sides, has_rule):
+    """Without the rule, the write takes effect after a later read that has not seen it."""
+    if not has_rule:
+        monkeypatch.setattr(Survey, "is_at_rest", lambda survey: not survey.awaited)
+    nodes.wait_ms(1000)
+    nodes.lose_frames(lambda frame: frame.kind in "av")
+    assert str(nodes.ask(0, "MSET {t}a new {t}b new")).startswith(("TIMEOUT", "NOQUORUM"))
+    for node in nodes:
+        node.leave_room(0)
+    nodes.lose_frames()
+    nodes.split(*sides)
+    reply = nodes.ask(1, "MGET {t}a {t}b")
+    assert str(reply) == UNDECIDED if has_rule else reply == [b"old", b"old"]
+    nodes.heal()
+    for node in nodes:
+        node.empty_disk()
+    nodes.wait_ms(3000)
+    assert nodes.ask(1, "MGET {t}a {t}b") == [b"new", b"new"]
+
+
+@pytest.mark.parametrize("has_rule, replies", [(True, [b"new", b"new"]), (False, [b"old", b"new"])])
+def test_a_read_without_a_leader_shows_no_half_of_a_commit(nodes, monkeypatch, has_rule, replies):
+    """The disks get room when it has read one of its two keys, and its node does not hear of the commit."""
+    def is_second_read(frame):
+        return frame.kind == "R" and frame.source == 2 and (
+            first.setdefault("request", frame.header["request"]) != frame.header["request"])
+
+    if not has_rule:
+        monkeypatch.setattr(Survey, "is_unchanged", lambda _: True)
+    fill_all(nodes)
+    first = {}
+    nodes.lose_frames(is_second_read)
+    reading = nodes.begin(2, "MGET {t}a {t}b")
+    nodes.wait_until(lambda: nodes.lost)
+    for node in nodes:
+        node.empty_disk()
+    nodes.lose_frames(lambda frame: is_second_read(frame) or (frame.target == 2 and frame.kind in "aKTW"))
+    nodes.wait_ms(1000)
+    assert nodes.ask(0, "MSET {t}a new {t}b new") == b"OK"
+    nodes.lose_frames()
+    nodes.deliver_late([frame for frame in nodes.lost if frame[0] == 2])
+    assert nodes.finish(reading) == replies
 
 
 def test_a_comparison_ends_in_an_error_if_a_missed_flush_cannot_be_stored(nodes):

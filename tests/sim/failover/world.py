@@ -102,11 +102,7 @@ class FailoverWorld(BankWorld):
         super().judge()
         for bank, operations in self.registers.items():
             self.last_read(bank)
-            check_register([one for one in operations if self.is_in_order(one)])
-
-    def is_in_order(self, operation):
-        """A read that full disks may have kept out of the log has no place in the order."""
-        return operation.kind != "read" or operation.result != OK or not self.met_full_disk(operation)
+            check_register(operations)
 
     def check_unnoticed(self):
         excused = [f"via node {number} " for number in self.victims if self.options.layout == "clean"]

@@ -13,7 +13,7 @@ Gibbons and Korach, "Testing Shared Memories", 1997.
 """
 
 from bisect import bisect_left
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from graphlib import CycleError, TopologicalSorter
 from itertools import combinations, pairwise
 from math import inf
@@ -42,7 +42,6 @@ class Operation:
     token: int | None = None               # of a lock: its own number to acquire, another one to release
     holder: int | None = None              # the token that it found in the lock
     is_cut_off: bool = False               # its outcome is unknown, but no later command may precede it
-    may_be_unlogged: bool = False          # it only reads, while full disks may have kept it out of the log
     text: str = ""
 
     @property
@@ -60,14 +59,7 @@ class Operation:
 
 
 def check_serializable(operations, journals):
-    """`journals` has the final content of each account, or the value of a counter. Raises Anomaly.
-
-    A read outside the log cannot cut off an unknown outcome. So a history with such reads is checked twice:
-    without them, and with them but without the cut-offs."""
-    if any(one.may_be_unlogged for one in operations):
-        check_serializable([one for one in operations if not one.may_be_unlogged], journals)
-        operations = [replace(one, is_cut_off=False, may_be_unlogged=False) for one in operations]
-        return check_serializable(operations, journals)
+    """`journals` has the final content of each account, or the value of a counter. Raises Anomaly."""
     by_number = {operation.number: operation for operation in operations}
     writers = {account: writers_of_counter(account, journal, operations) if isinstance(journal, int)
                else writers_of(account, journal, by_number) for account, journal in journals.items()}

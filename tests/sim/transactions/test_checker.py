@@ -91,13 +91,9 @@ def test_an_operation_that_was_cut_off_must_not_follow_a_later_one():
         check_serializable(history, {"a": (2, 1)})
 
 
-def test_a_read_outside_the_log_cuts_nothing_off_but_is_checked():
+def test_a_read_cuts_an_unknown_outcome_off():
     write, read = operation(1, 0, 1, "a", UNKNOWN), Operation(2, 2, 3, OK, reads={"a": ()})
+    assert check_serializable([write, read], {"a": (1,)}) is None
     write.is_cut_off = True
     with pytest.raises(Anomaly, match="no serial order"):
-        check_serializable([write, read], {"a": (1,)})
-    read.may_be_unlogged = True
-    assert check_serializable([write, read], {"a": (1,)}) is None
-    write.result = OK
-    with pytest.raises(Anomaly, match="misses an acknowledged write"):
         check_serializable([write, read], {"a": (1,)})

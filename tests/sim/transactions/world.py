@@ -121,18 +121,11 @@ class BankWorld(World):
             raise Anomaly("a command fails although nothing else does", self.failed[0])
         self.agreement.reach()
         for bank in self.banks:
-            for one in bank.operations:
-                one.may_be_unlogged = one.result == OK and not one.postings and self.met_full_disk(one)
             check_serializable(bank.operations, self.last_audit(bank).reads)
             check_lock(bank.operations)
         self.loop.run(self.loop.now_ms + LOOK_MS)
         for key in self.keys:
             check_converged(key, self.loop.now_us)
-
-    def met_full_disk(self, operation):
-        return any(fault.kind == "full" and 1000 * fault.at_ms <= operation.end_us
-                   and operation.start_us <= 1000 * (fault.at_ms + fault.duration_ms)
-                   for fault in self.options.schedule)
 
     def last_audit(self, bank):
         for _ in range(REPAIR_ROUNDS):

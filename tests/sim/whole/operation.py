@@ -16,7 +16,8 @@ KEYS = tuple(letter + digit for letter in "snhelzx" for digit in "01")
 BITS = {key: 1 << number for number, key in enumerate(KEYS)}
 FAMILY_BITS = {key[0]: BITS[key[0] + "0"] | BITS[key[0] + "1"] for key in KEYS}
 EVERY_KEY = sum(BITS.values())
-FAILURES = ("NOQUORUM ", "TIMEOUT ", "CLUSTERDOWN ", "REFILLING ", "LOADING ", "TRYAGAIN ")
+FAILURES = ("NOQUORUM ", "TIMEOUT ", "CLUSTERDOWN ", "REFILLING ", "LOADING ", "TRYAGAIN ", "MISCONF ")
+REFUSALS = ("CLUSTERDOWN ", "MISCONF ")
 RUN_LINES = """
 local replies = {}
 for i, line in ipairs(ARGV) do
@@ -115,7 +116,7 @@ class Operation:
         """Note a server's replies to the `requests`."""
         self.end_us, last = now_us, replies[-1]
         if isinstance(last, ReplyError) and str(last).startswith(FAILURES):
-            is_refused = str(last).endswith("nothing was done") or str(last).startswith("CLUSTERDOWN ")
+            is_refused = str(last).endswith("nothing was done") or str(last).startswith(REFUSALS)
             self.result, self.reply = NO if is_refused else UNKNOWN, str(last)
         elif last is None and self.watch is not None and self.watch.result != OK:
             self.result = NO               # its own node refuses it

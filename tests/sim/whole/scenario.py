@@ -13,10 +13,15 @@ wait for an entry in flight (transactions/leaders.py). Seeds take the layouts in
     wipe       a disk is lost
     moves      the database goes to other nodes
 
+The scenario `whole-full` has one more layout:
+
+    full       most disks fill up, with or without a reserve, and in half of the runs the leader is struck.
+               Where only disks with a reserve fill up, a read fails only in a batch with an unknown outcome
+
 Keys expire during a run only if its clocks agree, since each node reads a deadline by its own clock.
 """
 
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 
 from tests.sim.clock import stream
 from tests.sim.failover.scenario import LONG
@@ -71,6 +76,10 @@ def whole(seed, layout=None):
     return options
 
 
+def whole_full(seed):
+    return replace(whole(seed, "full"), scenario="whole-full")
+
+
 def draw_faults(options, random):
     """A commit outlasts a loss of power only where each write is synced."""
     def possible(kinds):
@@ -91,6 +100,9 @@ def draw_faults(options, random):
         options.ambushes = (ambush("link", "link", "successors", "deaf")._replace(duration_ms=1200),)
     elif layout == "slow":
         draw_slowness(options, random)
+    elif layout == "full":
+        options.ambushes = tuple(ambush(*possible(AMBUSHES)) for _ in range(random.choice((0, 0, 1, 2))))
+        draw_full_disks(options, random, min([one.at_ms for one in options.ambushes], default=moment()))
     elif layout != "calm":
         options.schedule = draw_schedule(random, options.nodes, possible(KINDS), random.randint(0, 2),
                                          FIRST_MS, LAST_FAULT_MS, 300)
@@ -102,6 +114,15 @@ def draw_faults(options, random):
     if layout == "moves":
         options.places, aim = ([random.sample(range(options.nodes), 3)] * PARTITIONS for _ in range(2))
         options.moves = ((random.randint(FIRST_MS - 200, LAST_FAULT_MS), aim),)
+
+
+def draw_full_disks(options, random, first_ms):
+    """Disks fill up around the time of the first ambush, and get room again one by one."""
+    options.keeps_reserve = random.random() < 0.4
+    options.can_spare = not options.ambushes or options.seed % 2 == 0
+    options.schedule = sorted(
+        Fault(first_ms + random.choice((0, 5, 50)), "full", (node,), random.choice((300, 700, 1500, 1500)))
+        for node in random.sample(range(options.nodes), random.choice((1, 2, 2, 3, 3))))
 
 
 def draw_slowness(options, random):

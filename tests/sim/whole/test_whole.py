@@ -7,7 +7,7 @@ import pytest
 from tests.sim.history import OK
 from tests.sim.run import digest_of, failure_of, run_many, world_of
 from tests.sim.transactions.leaders import Ambush
-from tests.sim.whole.scenario import LAYOUTS, whole
+from tests.sim.whole.scenario import LAYOUTS, whole, whole_full
 
 pytestmark = pytest.mark.slow
 
@@ -35,6 +35,12 @@ def test_a_command_goes_on_elsewhere_when_its_leader_has_been_cut_off(seed):
 
 def test_no_read_goes_around_the_log_where_a_moving_partition_has_only_a_read_quorum():
     assert failure_of(whole(54003428)) is None
+
+
+@pytest.mark.parametrize("seed", [26, 27])
+def test_reads_go_on_beside_writes_that_full_disks_refuse(seed):
+    """In the first history they share a batch with such a write. In the second the leader steps aside."""
+    assert failure_of(whole_full(seed)) is None
 
 
 @pytest.mark.long

@@ -145,9 +145,18 @@ class WholeWorld(World):
 
     def judge(self):
         check_linearizable(self.expiries() + self.operations)
-        for operation in self.failed if self.options.layout in ("calm", "clean") else ():
-            if operation.node not in self.victims:
+        for operation in self.failed:
+            if not self.may_fail(operation):
                 raise Anomaly("a client of a healthy node gets an error", operation)
+
+    def may_fail(self, operation):
+        options = self.options
+        if options.layout == "full":
+            is_with_write = operation.writes or operation.watch or "the write may" in str(operation.reply)
+            return is_with_write or options.ambushes or not options.keeps_reserve
+        if str(operation.reply).startswith("MISCONF "):
+            return False
+        return options.layout not in ("calm", "clean") or operation.node in self.victims
 
     def expiries(self):
         return [Operation(0, Form.TIME, [(str(EPOCH_MS + at_ms),)], start_us=1000 * at_ms,

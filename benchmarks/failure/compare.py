@@ -4,8 +4,9 @@ A table with a line for each fault (faults.py), measured twice: latency at a fix
 throughput with as many commands as are answered (load.py). What is wanted stands in report.py. Load and
 nodes share the machine, so figures are of one machine only; ratios compare moments of the same run.
 
-    python -m benchmarks.failure                            all but overload, in at most 15 minutes
+    python -m benchmarks.failure                            all but the next two, in at most 15 minutes
     python -m benchmarks.failure --case overload            no fault but too much load, for 10 minutes
+    python -m benchmarks.failure --case receipts            what exactly-once costs, in 3 minutes
     python -m benchmarks.failure --case leader,sentinel     only the failover times, in 3 minutes
     python -m benchmarks.failure --case kill,cut --nodes 3 --rate 1000 --json runs.jsonl
 """
@@ -22,7 +23,7 @@ import tempfile
 import time
 from pathlib import Path
 
-from benchmarks.failure import leader, measure, overload, report, sentinel
+from benchmarks.failure import leader, measure, overload, receipts, report, sentinel
 from benchmarks.failure.failover import missed_goals
 from benchmarks.failure.faults import FAULTS
 from benchmarks.failure.handover import handover
@@ -42,7 +43,7 @@ def main(arguments=None):
     cases = options.case or DEFAULT_CASES
     about = describe(options)
     print("\n".join(f"{name:8} {text}" for name, text in about.items()), flush=True)
-    found = {"faults": [], "cases": [], "failovers": [], "overload": []}
+    found = {"faults": [], "cases": [], "failovers": [], "overload": [], "receipts": []}
     for nodes in options.nodes:
         chosen = [fault for fault in FAULTS if fault.name in cases]
         if chosen:
@@ -55,6 +56,8 @@ def main(arguments=None):
             found["failovers"] += FAILOVERS[case](options.rounds)
     if "overload" in cases:
         found["overload"].append(overload.measure(options.minutes))
+    if "receipts" in cases:
+        found["receipts"] = receipts.measure(options.turn_seconds)
     missed = summary(found)
     if options.json:
         with open(options.json, "a", encoding="utf-8") as file:
@@ -65,12 +68,13 @@ def main(arguments=None):
 def parse(arguments):
     parser = argparse.ArgumentParser(prog="benchmarks.failure", description=__doc__.split("\n")[0])
     parser.add_argument("--case", metavar="A,B", type=known_cases,
-                        help="of kill, pause, cut, disk, hints, refill, repair, leader, sentinel, overload")
+                        help=f"of {', '.join(CASES)}")
     parser.add_argument("--nodes", type=lambda text: [int(word) for word in text.split(",")], default=[3, 5])
     parser.add_argument("--rate", type=float, default=1000, help="commands a second, for latency")
     parser.add_argument("--keys", type=int, default=1_000_000, help="of the case repair")
     parser.add_argument("--rounds", type=int, default=2, help="of hints, refill, leader and sentinel")
     parser.add_argument("--minutes", type=float, default=10, help="of the case overload")
+    parser.add_argument("--turn-seconds", type=float, default=1, help="of the case receipts")
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--pictures", metavar="FOLDER", help="write an SVG for each fault there")
     parser.add_argument("--json", metavar="FILE", help="append one line with everything measured")
@@ -160,7 +164,7 @@ def measure_leader(rounds):
 OTHERS = {"hints": measure_handover, "refill": measure_handover, "repair": measure_repair}
 FAILOVERS = {"leader": measure_leader, "sentinel": sentinel.compare}
 DEFAULT_CASES = [*[fault.name for fault in FAULTS], *OTHERS, *FAILOVERS]
-CASES = [*DEFAULT_CASES, "overload"]
+CASES = [*DEFAULT_CASES, "overload", "receipts"]
 
 
 def summary(found):
@@ -169,6 +173,7 @@ def summary(found):
     missed += [f"{row['case']}: {text}" for row in found["cases"] for text in report.missed_case(row)]
     missed += [text for row in found["failovers"] for text in missed_goals(row)]
     missed += [text for row in found["overload"] for text in overload.missed(row)]
+    missed += [text for row in found["receipts"] for text in receipts.missed(row)]
     print("\nas wanted" if not missed else "\nnot as wanted:")
     for text in missed:
         print(f"  {text}")

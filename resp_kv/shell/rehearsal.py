@@ -9,6 +9,8 @@ import os
 import sys
 from subprocess import DEVNULL, PIPE
 
+from resp_kv.shell.cluster.handshake import accepted_secrets
+
 OPTION = "--test-config"
 TIMEOUT_S = 60
 SECRETS_VARIABLE = "RESP_KV_SECRETS_IN_USE"        # their digests, for the trial
@@ -35,8 +37,9 @@ async def rehearse(piped, secrets=()):
 
 def lost_secrets(config):
     """In the trial: yield a sentence if the node would lose a secret that it needs."""
-    secrets = [config.get("cluster-secret"), *filter(None, [config.get("cluster-old-secret")])]
-    kept = {digest_of(secret.encode()) for secret in secrets}
+    secrets = accepted_secrets(config.get("cluster-secret").encode(),
+                               config.get("cluster-old-secret").encode())
+    kept = set(map(digest_of, secrets))
     if not kept.issuperset(os.environ.get(SECRETS_VARIABLE, "").split()):
         yield CUT_OFF
 

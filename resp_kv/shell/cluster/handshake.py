@@ -36,6 +36,7 @@ import json
 import re
 import secrets
 import time
+from enum import Enum
 from typing import NamedTuple
 
 from cluster.placement.cluster_version import NEWEST, OLDEST, SECOND_SECRET
@@ -66,6 +67,18 @@ class OtherCluster(Refusal):
         self.other = other
 
 
+class Purpose(Enum):
+    """What a connection is for. The value is what the roles in its proofs end with."""
+
+    LINK = b""
+    CHANNEL = b" of a channel"
+    TRANSFER = b" of a transfer"
+
+
+WISHES = {Purpose.LINK: {}, Purpose.CHANNEL: {"channel": True},
+          Purpose.TRANSFER: {"channel": True, "transfer": True}}
+
+
 class Identity(NamedTuple):
     """Who a node says it is."""
 
@@ -85,10 +98,9 @@ class Greeting:
     """One side of one connection: how far its handshake is. `other` is who is there, once that is proved,
     and `version` the one of the link. `secret` is the one that both sides have by then."""
 
-    def __init__(self, secret, opens, is_channel=False, old_secret=b"", is_transfer=False):
-        self.secrets = (secret, old_secret) if old_secret else (secret,)
-        self.secret, self.opens, self.is_channel = secret, opens, is_channel
-        self.is_transfer = is_transfer
+    def __init__(self, secret, opens, purpose=Purpose.LINK, old_secret=b""):
+        self.secrets = accepted_secrets(secret, old_secret)
+        self.secret, self.opens, self.purpose = secret, opens, purpose
         self.nonce, self.other_nonce = secrets.token_hex(16).encode(), b""
         self.expected = "I" if opens else "H"
         self.proof = b""                      # the opener's
@@ -97,8 +109,7 @@ class Greeting:
 
     def hello(self):
         words = {"protocol": PROTOCOL_MIN, "newest": PROTOCOL, "nonce": self.nonce.decode()}
-        wishes = {"channel": self.is_channel, "transfer": self.is_transfer}
-        return "H", json.dumps(words | {name: True for name in wishes if wishes[name]}).encode()
+        return "H", json.dumps(words | WISHES[self.purpose]).encode()
 
     def take(self, kind, body, me):
         """What to answer to a frame, (kind, body) or None. Raises BadGreeting, Refusal."""
@@ -106,8 +117,7 @@ class Greeting:
             raise BadGreeting(f"greeting {kind} out of turn")
         if kind == "H":
             self.other_nonce, self.expected = nonce_of(read_hello(body)), "C"
-            self.is_channel = json.loads(body).get("channel") is True
-            self.is_transfer = self.is_channel and json.loads(body).get("transfer") is True
+            self.purpose = purpose_in(json.loads(body))
             return "I", self.nonce
         if kind == "I":
             self.other_nonce, self.expected = nonce_of(body), "J"
@@ -154,9 +164,20 @@ class Greeting:
 
     def prove(self, role, text, secret=None):
         secret = self.secret if secret is None else secret
-        role += b" of a transfer" if self.is_transfer else b" of a channel" if self.is_channel else b""
+        role += self.purpose.value
         nonces = (self.nonce, self.other_nonce) if self.opens else (self.other_nonce, self.nonce)
         return hmac.digest(secret, b"|".join((role, *nonces, self.proof, text)), "sha256").hex().encode()
+
+
+def accepted_secrets(secret: bytes, old_secret: bytes) -> tuple[bytes, ...]:
+    """Return the secrets with which a node lets others in, the newer one first."""
+    return (secret, old_secret) if old_secret else (secret,)
+
+
+def purpose_in(hello: dict[str, object]) -> Purpose:
+    if hello.get("channel") is not True:
+        return Purpose.LINK
+    return Purpose.TRANSFER if hello.get("transfer") is True else Purpose.CHANNEL
 
 
 def read_hello(body):

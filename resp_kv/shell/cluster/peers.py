@@ -32,7 +32,14 @@ from contextlib import suppress
 
 from cluster.bus.wire import BadFrame, frame_of
 from resp_kv.config.addresses import BUS_PORT_OFFSET
-from resp_kv.shell.cluster.handshake import BadGreeting, Greeting, Identity, OtherCluster, Refusal
+from resp_kv.shell.cluster.handshake import (
+    BadGreeting,
+    Greeting,
+    Identity,
+    OtherCluster,
+    Purpose,
+    Refusal,
+)
 from resp_kv.shell.host import is_loopback
 
 log = logging.getLogger("resp_kv.peers")
@@ -65,7 +72,8 @@ class Peers:
         self.retries = {}            # (host, bus port) -> [next try ms, wait ms]
         self.incoming = {}           # Link -> when it came, ms
         self.strangers = {}          # those of them that have not proved themselves, oldest first
-        self.channels = {}           # Link of a channel that is being opened -> the Link beside it, or a Pull
+        self.channels = {}           # Link of a channel that is being opened -> the Link beside it
+        self.transfers = {}          # Link of a transfer connection that is being opened -> its Pull
         self.spared = {}             # Link to a busy member -> until when, ms
         self.listeners = []
         self.complaints = {}
@@ -143,7 +151,7 @@ class Peers:
 
     def close_all(self, reason):
         """Every connection; they are opened again while this node runs."""
-        for link in [*self.outgoing.values(), *self.incoming, *self.channels]:
+        for link in [*self.outgoing.values(), *self.incoming, *self.channels, *self.transfers]:
             self.driver.close_link(link, reason)
         self.retries.clear()
 
@@ -203,17 +211,22 @@ class Peers:
         """Begin to open a channel to the node at the other end of a link, unless that is under way."""
         if beside.closed or beside in self.channels.values():
             return
-        with suppress(OSError):                # the link has just broken
-            host, port = self.driver.socket_of(beside).getpeername()[:2]
-            self.connect(beside.address, host, port, beside)
+        if (link := self.connect_beside(beside, Purpose.CHANNEL)) is not None:
+            self.channels[link] = beside
 
     def open_transfer(self, beside, pull):
         """Begin to open a transfer connection to the node at the other end of a link."""
+        if (link := self.connect_beside(beside, Purpose.TRANSFER)) is not None:
+            self.transfers[link] = pull
+
+    def connect_beside(self, beside, purpose):
+        """Return a new connection to the node at the other end of a link, or None if that has failed."""
         with suppress(OSError):                # the link has just broken
             host, port = self.driver.socket_of(beside).getpeername()[:2]
-            self.connect(beside.address, host, port, pull, is_transfer=True)
+            return self.connect(beside.address, host, port, purpose)
+        return None
 
-    def connect(self, address, host, port, beside=None, is_transfer=False):
+    def connect(self, address, host, port, purpose=Purpose.LINK):
         try:
             sock = socket.socket(numeric(host), socket.SOCK_STREAM)
         except OSError as error:
@@ -222,12 +235,9 @@ class Peers:
         prepare(sock)
         link = self.shell.new_link(True, address)
         link.connecting = True
-        link.state = Greeting(self.secret, opens=True, is_channel=beside is not None,
-                              old_secret=self.old_secret, is_transfer=is_transfer)
-        if beside is None:
+        link.state = Greeting(self.secret, opens=True, purpose=purpose, old_secret=self.old_secret)
+        if purpose is Purpose.LINK:
             self.outgoing[address] = link
-        else:
-            self.channels[link] = beside
         try:
             sock.connect((host, port))
         except BlockingIOError:
@@ -272,8 +282,7 @@ class Peers:
         self.greet(link, *link.state.hello())
 
     def refused(self, link, error):
-        if link.state.is_channel:
-            self.channels.pop(link, None)
+        if link.state.purpose is not Purpose.LINK:
             return
         self.outgoing.pop(link.address, None)
         if isinstance(error, ConnectionRefusedError) or getattr(error, "errno", 0) == 111:
@@ -289,6 +298,7 @@ class Peers:
         self.incoming.pop(link, None)
         self.strangers.pop(link, None)
         self.channels.pop(link, None)
+        self.transfers.pop(link, None)
         self.spared.pop(link, None)
         if link.outgoing and self.outgoing.get(link.address) is link:
             del self.outgoing[link.address]
@@ -313,7 +323,7 @@ class Peers:
         for link in [link for link, until_ms in self.spared.items() if until_ms < self.now_ms]:
             del self.spared[link]
             limit_untaken(self.driver.socket_of(link), UNTAKEN_MS_MAX)
-        for link in [*self.outgoing.values(), *self.incoming, *self.channels]:
+        for link in [*self.outgoing.values(), *self.incoming, *self.channels, *self.transfers]:
             if link.ready:
                 if link not in self.spared and self.retransmits(link) >= RETRANSMITS_MAX:
                     self.driver.close_link(link, "nothing sent arrives there")
@@ -377,19 +387,21 @@ class Peers:
             self.greet(link, *answer)
         if link.state.other is None or link.closed:
             return
-        if link.state.is_channel:
-            self.hand_over(link)
-        else:
+        if link.state.purpose is Purpose.LINK:
             self.ready(link)
+        else:
+            self.hand_over(link)
 
     def hand_over(self, link):
-        """The handshake of a channel is done."""
+        """The handshake of a channel or of a transfer connection is done."""
         sock, keys = self.driver.release_link(link), link.state.channel_keys()
-        owner = self.shell.carrier if link.state.is_transfer else self.shell.busy
-        if not link.state.is_transfer:
+        if link.state.purpose is Purpose.TRANSFER:
+            owner, opening = self.shell.carrier, self.transfers
+        else:
+            owner, opening = self.shell.busy, self.channels
             sock = socket.socket(fileno=sock.detach())         # without TLS
         if link.outgoing:
-            owner.opened(self.channels.pop(link), sock, keys)
+            owner.opened(opening.pop(link), sock, keys)
         else:
             del self.incoming[link], self.strangers[link]
             owner.accepted(link.state.other.node, sock, keys)

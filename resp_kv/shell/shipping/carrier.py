@@ -76,7 +76,7 @@ class ShellCarrier:
 
     def tick(self) -> None:
         now_ms = self.shell.peers.now_ms
-        for pull in [pull for pull in self.opening if pull not in self.shell.peers.channels.values()]:
+        for pull in [pull for pull in self.opening if pull not in self.shell.peers.transfers.values()]:
             self.opening.remove(pull)
             self.env.call_later(0, partial(pull.done, None, "takes no connection for tables"))
         for connection, until_ms in [*self.idle.items(), *self.served.items()]:

@@ -4,7 +4,14 @@ import json
 
 import pytest
 
-from resp_kv.shell.cluster.handshake import PROTOCOL, BadGreeting, Greeting, Identity, Refusal
+from resp_kv.shell.cluster.handshake import (
+    PROTOCOL,
+    BadGreeting,
+    Greeting,
+    Identity,
+    Purpose,
+    Refusal,
+)
 
 SECRET = b"s" * 32
 ANNE, BEN = (Identity("", letter * 40, 7, 1_700_000_000_000) for letter in "ab")
@@ -197,10 +204,11 @@ def test_nodes_meet_while_they_share_a_secret(one, other, used):
 
 
 def test_the_proofs_say_that_a_channel_is_for_a_transfer():
-    opener, acceptor = Greeting(SECRET, True, True, is_transfer=True), Greeting(SECRET, False)
+    opener, acceptor = Greeting(SECRET, True, Purpose.TRANSFER), Greeting(SECRET, False)
     greet(opener, acceptor)
-    assert acceptor.is_transfer and opener.channel_keys() == acceptor.channel_keys()[::-1]
-    opener = Greeting(SECRET, True, True, is_transfer=True)
+    assert acceptor.purpose is Purpose.TRANSFER
+    assert opener.channel_keys() == acceptor.channel_keys()[::-1]
+    opener = Greeting(SECRET, True, Purpose.TRANSFER)
     kind, body = opener.hello()
     opener.hello = lambda: (kind, body.replace(b'"transfer": true', b'"transfer": false'))
     with pytest.raises(Refusal, match="the cluster-secret differs"):

@@ -84,7 +84,7 @@ class Lua:
             b"memory_kb_max": MEMORY_BYTES_MAX >> 10, b"no_memory": NO_MEMORY.encode(),
             b"check": lambda: self.run.check(), b"matches": self.matches, b"setresp": self.setresp,
             b"allows": lambda *words: self.run.allows(list(words)), b"register": self.register,
-            b"log": write_log, b"steps": FIRST_STEPS,
+            b"log": self.write_log, b"steps": FIRST_STEPS,
             b"sha1hex": sha1,
             b"band": lambda a, b: int(a) & int(b), b"bor": lambda a, b: int(a) | int(b),
             b"bxor": lambda a, b: int(a) ^ int(b), b"float_bytes": float_bytes, b"bytes_float": bytes_float,
@@ -104,6 +104,10 @@ class Lua:
         except Interrupted as problem:
             return None, problem.args[0], True
 
+    def write_log(self, level, text):
+        if self.run.should_log(text):
+            log.log(LEVELS[int(level)], "%s", text.decode(errors="backslashreplace"))
+
     def setresp(self, version):
         self.run.client.resp = int(version)
         self.state.resp3 = version == 3
@@ -116,10 +120,6 @@ class Lua:
 
 def source_of(name):
     return files("resp_kv.scripting").joinpath(name).read_bytes()
-
-
-def write_log(level, text):
-    log.log(LEVELS[int(level)], "%s", text.decode(errors="backslashreplace"))
 
 
 def float_bytes(form, number):

@@ -94,6 +94,10 @@ cdef class Run(Caller):
         """Return a seed for its random numbers: on a cluster the same one whenever it is run again."""
         return secrets.randbits(31) if self.instant is None else self.instant.seed()
 
+    def should_log(self, bytes text):
+        """Return whether a line of redis.log is written. Not twice, and not once the run is void."""
+        return not self.must_wait and (self.instant is None or self.instant.is_new_line(text))
+
     # -- commands -----------------------------------------------------------------------------
 
     cdef int call(self, Arg* argv, Py_ssize_t argc, ReplyBuffer reply, Py_ssize_t room) except -1:

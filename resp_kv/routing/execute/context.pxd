@@ -10,6 +10,8 @@ cdef class RunConditions:
     cdef long long draws               # seeds that this run has asked for
     cdef int scripts                   # that this run has begun
     cdef dict killed                   # their number -> the error of those that were killed; or None
+    cdef dict logged                   # their number -> hashes of the lines that they have logged; or None
+    cdef Py_ssize_t lines              # that the script under way has asked to log
     cdef object fault                  # the first that a command of this run has met, or None
     cdef int begin_script(self) except -1
 

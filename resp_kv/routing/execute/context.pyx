@@ -6,6 +6,7 @@ database and protocol version. Handlers that want more than that do not run away
 """
 
 import secrets
+from array import array
 
 from cluster.atomic.keyspace_view cimport KeyspaceView, keyspace_view
 from resp_kv.commands.row cimport SCRIPT
@@ -17,12 +18,13 @@ from resp_kv.errors import CommandError
 
 
 cdef class RunConditions:
-    """What all runs of a job share, its time, its random numbers and the scripts that were killed, and the
-    fault that has made the last run void."""
+    """What all runs of a job share, its time, its random numbers, the scripts that were killed and the lines
+    that were logged, and the fault that has made the last run void."""
 
     cdef int begin_script(self) except -1:
         """Raises the CommandError of a script that was killed in an earlier run, and so does nothing now."""
         self.scripts += 1
+        self.lines = 0
         if self.killed is not None and self.scripts in self.killed:
             raise CommandError(self.killed[self.scripts])
         return 0
@@ -30,6 +32,19 @@ cdef class RunConditions:
     def note_kill(self, text):
         """The script that began last was killed."""
         self.killed = {**(self.killed or {}), self.scripts: text}
+
+    def is_new_line(self, bytes text):
+        """Return whether the script under way did not log this line, at this place, in an earlier run."""
+        self.logged = self.logged or {}
+        hashes = self.logged.setdefault(self.scripts, array("q"))
+        self.lines += 1
+        if self.lines > len(hashes):
+            hashes.append(hash(text))
+        elif hashes[self.lines - 1] == hash(text):
+            return False
+        else:
+            hashes[self.lines - 1] = hash(text)
+        return True
 
     def note_error(self, error):
         """One command has failed. A fault, unlike an error of the command, undoes the whole run."""

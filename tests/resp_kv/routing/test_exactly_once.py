@@ -95,6 +95,17 @@ def test_a_read_of_several_keys_is_sent_again(nodes, fail):
     assert nodes.finish(pending) == [b"1", b"1"]
 
 
+@pytest.mark.parametrize("database", [0, 1])
+@pytest.mark.parametrize("between, reply", [(["PING"], [1]), (["SET absent 1", "DEL absent"], None)])
+def test_the_watch_of_an_absent_key_outlasts_its_leader(nodes, database, between, reply):
+    warm_up(nodes, database)
+    client = nodes.new_client(2)
+    assert nodes.ask(client, f"SELECT {database}", "WATCH absent") == b"OK"
+    nodes.ask(0, f"SELECT {database}", *between)
+    kill(nodes)
+    assert nodes.ask(client, "MULTI", "INCR absent", "EXEC") == reply
+
+
 def test_a_command_outlasts_its_time_out_at_a_leader_that_is_only_slow(nodes):
     """The leader answers probes, and no command."""
     warm_up(nodes)

@@ -202,3 +202,19 @@ def test_a_restricted_user_gains_no_rights_from_other_clients(nodes):  # noqa: F
     for client in admin, bob:
         client.raw(script, go=False)
     assert parsed(admin.output()) == [b"hidden"] and "No permissions" in str(parsed(bob.output())[0])
+
+
+@pytest.mark.parametrize("number", [0, 1])
+def test_one_that_runs_again_for_a_key_logs_and_publishes_once(nodes, caplog, number):  # noqa: F811
+    """No lease serves level ALL, so the first run ends at the key that the script has not declared."""
+    listener = nodes.new_client(0)
+    listener.run("SUBSCRIBE", "news")
+    nodes.clients[0].run("SET", "{a}2", "found")
+    script = """
+        for _ = 1, 2 do redis.log(redis.LOG_WARNING, 'begun') end
+        redis.call('PUBLISH', 'news', 'once')
+        redis.log(redis.LOG_WARNING, select(2, pcall(redis.call, 'GET', '{a}2')))"""
+    assert nodes.clients[number].pipeline("KV.CONSISTENCY READ ALL") == [b"OK"]
+    assert nodes.clients[number].run("EVAL", script, 1, "{a}1") is None
+    assert caplog.messages == ["begun", "begun", "found"]
+    assert parsed(listener.output()) == [[b"message", b"news", b"once"]]

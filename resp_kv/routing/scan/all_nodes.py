@@ -145,14 +145,26 @@ class ClusterScans:
 
     def collect_readings(self, client, then):
         """Call `then` with the maps that the nodes of this data centre have told the client's origin. A node
-        that does not answer is left out."""
+        that does not answer is left out, as soon as it counts as unresponsive."""
+        def hear(member, reply, _):
+            if member in awaited:
+                awaited.pop(member)(reply, None)
+
+        def watch():
+            for member in [member for member in awaited if not roster.is_responsive(member)]:
+                hear(member, None, None)
+            if awaited:
+                self.coordinator.env.call_later(WATCH_MS, watch)
+
         roster, origin = self.roster, origin_of(client)
         others = [member for member, dc in enumerate(roster.dcs)
                   if member != roster.me and dc == roster.dcs[roster.me] and roster.is_responsive(member)]
         answers = ScatterGather(1 + len(others), lambda replies, _: then(
             [reading for reply in replies for reading in decoded_readings(reply)]))
-        for number, member in enumerate(others):
-            self.ask(member, [[b"KNOWS", origin]], client.pipeline.read_timeout_ms, answers.slot(number))
+        awaited = {member: answers.slot(number) for number, member in enumerate(others)}
+        for member in others:
+            self.ask(member, [[b"KNOWS", origin]], client.pipeline.read_timeout_ms, partial(hear, member))
+        watch()
         answers.slot(len(others))(encoded_readings(self.readers.readings_of(origin)), None)
 
     def ask(self, member, lines, timeout_ms, then):

@@ -139,6 +139,15 @@ def test_another_replica_walks_for_a_node_that_dies(nodes, mode):
     assert str(client.run("KEYS", "*")).startswith("CLUSTERDOWN")
 
 
+def test_a_frozen_node_is_not_asked_for_long_what_kind_of_client_it_is(nodes):
+    client = nodes.clients[0]
+    nodes.holding.update((other, 1) for other in (0, 2, 3))
+    assert client.send("DBSIZE") == b""
+    for _ in range(20):
+        nodes.pass_ms(50)
+    assert parsed(client.output()) == [60]
+
+
 @pytest.mark.parametrize("question", [
     "KNOWS", "WALK 0 2 1 4096 4097;FLUSHALL", "WALK 0 2 1 4096 4097;KEYS",
     "WALK 99 2 1 4096 4097;DBSIZE", "WALK 0 2 3 4096 4097;DBSIZE",

@@ -51,8 +51,13 @@ def difference(folder, steps):
                 one.advance(nodes[0].clock.now_ms - before_ms)
                 continue
             lines = step if len(step) == 1 else ["MULTI", *step, "EXEC"]
-            found = nodes.clients[int(away == 0)].pipeline(*lines)[-1]
+            client = nodes.clients[int(away == 0)]
+            if away == 0 and len(step) == 1:       # a plain write waits until the lost leader is replaced
+                found = client.run_patiently(*step[0].split())
+            else:
+                found = client.pipeline(*lines)[-1]
             expected = [one.run(*line.split()) for line in lines][-1]
+            one.advance(nodes[0].clock.now_ms - before_ms)
             if repr(found) != repr(expected):
                 return step, found, expected
     return None

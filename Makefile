@@ -36,7 +36,7 @@ INSTALL := RESP_KV_MODULES=no $(BIN)/python -m pip install -q --disable-pip-vers
 ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
-.PHONY: help build serve cluster test test-fast test-e2e test-lowest test-upgrade sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
+.PHONY: help build serve cluster test test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
 	bench-follow bench-memory bench-scale bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER)
 
 help:  ## print the targets
@@ -62,6 +62,12 @@ test-fast: $(READY)  ## unit and tidy tests only, a minute
 
 test-e2e: $(READY)  ## real processes and real clients only
 	$(BIN)/pytest $(SIDE_BY_SIDE) tests/e2e
+
+test-failover: $(READY)  ## three nodes at their defaults, while a leader is cut off, behind, empty, busy, dead or slow; ARGS="-k spread"
+	$(BIN)/pytest -vv -n 2 -m long tests/e2e/failover/test_scenarios.py $(ARGS)
+
+test-faults: $(READY)  ## the same nodes under commands of all kinds, with cut links, failing followers and faults in a row
+	$(BIN)/pytest -vv -n 2 -m long tests/e2e/failover/test_faults.py $(ARGS)
 
 test-upgrade: $(READY)  ## builds the release before from the history, and upgrades three nodes of it under load
 	$(BIN)/pytest -s -m long tests/upgrade $(ARGS)

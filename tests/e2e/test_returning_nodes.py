@@ -63,9 +63,9 @@ def check_scans(client, keys):
     assert client.randomkey() in keys
 
 
-def check_shares(node, keys):
+def check_shares(node, keys, library="shares"):
     """A cluster client is shown each key by one master."""
-    with redis.RedisCluster(node.host, node.port, driver_info=redis.DriverInfo("shares")) as client:
+    with redis.RedisCluster(node.host, node.port, driver_info=redis.DriverInfo(library)) as client:
         assert sorted(client.keys(target_nodes=client.PRIMARIES)) == keys
         assert sorted(client.scan_iter(count=2000)) == keys
 

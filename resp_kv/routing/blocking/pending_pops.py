@@ -8,9 +8,9 @@ connection, whom the pop is for and which command undoes it. These are the statu
     RETURNED   likewise: undo the pop, because the client is gone or the outcome is unknown
 
 They travel over different connections, so the end may arrive before HELD. A pop is also undone if its
-client's node is lost, or says nothing for HELD_MS. The coordinator may die with the pop in its log and no
-frame sent, so it stores HELD (pop_log.py) and undoes what it finds there at start. A partition may move in
-between, so the end also goes to recent replicas.
+client's node is lost, or says nothing for HELD_MS in which no node was busy. The coordinator may die with the
+pop in its log and no frame sent, so it stores HELD (pop_log.py) and undoes what it finds there at start. A
+partition may move in between, so the end also goes to recent replicas.
 
 The undo is an ordinary command, and wakes the next client. The first live replica runs it and sends
 DELIVERED; each later replica waits TURN_MS longer for that. While the undo waits for its key, the first
@@ -47,11 +47,27 @@ EARLY_ENDS_MAX = 100_000
 PopId = tuple[int, int]              # the member of the client, and a number that it has chosen
 
 
+class PopClock:
+    """A monotonic clock that stands still while any node is busy, since a long command holds up replies and
+    their confirmations. It has to be read in each tick for as long as a reading of it is kept."""
+
+    def __init__(self, roster: Any, env: Any) -> None:
+        self.roster, self.env = roster, env
+        self.read_ms = self.passed_ms = 0
+
+    def now_ms(self) -> int:
+        now_ms = self.env.monotonic_ms
+        if now_ms != self.read_ms and not any(map(self.roster.is_busy, range(len(self.roster.members)))):
+            self.passed_ms += now_ms - self.read_ms
+        self.read_ms = now_ms
+        return self.passed_ms
+
+
 @dataclass(slots=True)
 class PendingPop:
     job: Any                         # undoes the pop
     size: int
-    held_ms: int
+    held_ms: int                     # by the PopClock
     log_index: int | None            # in the PopLog; None if another node has run the pop
     due_ms: int | None = None        # since when it has to be undone
     is_undoing: bool = False
@@ -63,7 +79,7 @@ class PendingPops:
         self.router, self.node = router, router.node
         self.roster, self.env = router.coordinator.roster, router.coordinator.env
         self.pops: dict[PopId, PendingPop] = {}        # the oldest first
-        self.size = 0
+        self.size, self.clock = 0, PopClock(self.roster, self.env)
         self.early_ends: OrderedDict[PopId, tuple[int, int]] = OrderedDict()       # -> (status, when)
         self.log = PopLog(self.env.store, self.env.clock)
         self.plans = self.roster.plans
@@ -150,7 +166,7 @@ class PendingPops:
     def hold(self, pop_id: PopId, undo: Any, size: int, log_index: int | None = None) -> None:
         status, _ = self.early_ends.pop(pop_id, (HELD, 0))
         self.forget(pop_id)
-        pop = self.pops[pop_id] = PendingPop(undo, size + OVERHEAD_BYTES, self.env.monotonic_ms, log_index)
+        pop = self.pops[pop_id] = PendingPop(undo, size + OVERHEAD_BYTES, self.clock.now_ms(), log_index)
         self.size += pop.size
         if status != HELD:
             self.settled(pop_id, status)
@@ -166,7 +182,7 @@ class PendingPops:
 
     def settled(self, pop_id: PopId, status: int) -> None:
         if pop_id not in self.pops:
-            self.early_ends[pop_id] = status, self.env.monotonic_ms
+            self.early_ends[pop_id] = status, self.clock.now_ms()
             if len(self.early_ends) > EARLY_ENDS_MAX:
                 self.early_ends.popitem(last=False)
         elif status == DELIVERED:
@@ -186,13 +202,13 @@ class PendingPops:
             self.recover()
         self.log.flush()
         self.note_plans()
-        now_ms = self.env.monotonic_ms
-        while self.early_ends and next(iter(self.early_ends.values()))[1] + HELD_MS <= now_ms:
+        now_ms, expired_ms = self.env.monotonic_ms, self.clock.now_ms() - HELD_MS
+        while self.early_ends and next(iter(self.early_ends.values()))[1] <= expired_ms:
             self.early_ends.popitem(last=False)
         for pop_id, pop in list(self.pops.items()):
             if pop.is_undoing and (pop.due_ms or 0) + TURN_MS // 2 <= now_ms:
                 self.settle(pop_id, pop.job.stored[0], RETURNED)
-            elif pop.due_ms is not None or pop.held_ms + HELD_MS <= now_ms:
+            elif pop.due_ms is not None or pop.held_ms <= expired_ms:
                 self.undo(pop_id, pop)
 
     # -- undoing ------------------------------------------------------------------------------

@@ -9,7 +9,7 @@ from cluster.commits.leader import LEADER_LEASE_MS
 from cluster.placement.keys import stored_key
 from resp_kv.commands.table import row_of
 from resp_kv.routing.blocking import key_queues as queues
-from resp_kv.routing.blocking.pending_pops import RETURNED
+from resp_kv.routing.blocking.pending_pops import HELD_MS, RETURNED
 from resp_kv.routing.blocking.waiters import RENEW_MS
 from tests.resp_kv.large import repair
 from tests.resp_kv.replicated import Replicated, nodes, parsed
@@ -249,6 +249,22 @@ def test_the_node_of_the_client_dies_with_the_pop_under_way(nodes):
         nodes.pass_ms(500)
     assert heard(other) == [1]
     assert other.run("LRANGE", "q", 0, -1) == [b"1"]
+
+
+def test_a_pop_is_not_undone_because_a_long_command_holds_its_reply_up(nodes):
+    client = nodes.clients[1]
+    client.run("RPUSH", "q", "first", "second")
+    nodes.pass_ms(100)
+    nodes.hold(0, 1)
+    assert client.send("BLPOP", "q", "0") == b""
+    for _ in range(2 * HELD_MS // 100):
+        nodes[0].coordinator.roster.was_busy()
+        for node in nodes.nodes[1:]:
+            node.coordinator.roster.hear_busy(0, 0)
+        nodes.pass_ms(100)
+    nodes.let_go()
+    assert heard(client) == [[b"q", b"first"]]
+    assert client.run_patiently("LRANGE", "q", 0, -1) == [b"second"]
 
 
 def test_the_coordinator_dies_while_clients_wait(nodes):

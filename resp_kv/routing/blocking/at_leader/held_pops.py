@@ -27,7 +27,7 @@ from resp_kv.routing.blocking.at_leader.messages import (
 )
 from resp_kv.routing.blocking.at_leader.receipts import DATABASE_AT, database_key
 from resp_kv.routing.blocking.at_leader.wakeups import send_soon
-from resp_kv.routing.blocking.pending_pops import HELD_MS
+from resp_kv.routing.blocking.pending_pops import HELD_MS, PopClock
 from resp_kv.routing.blocking.pop_log import PopLog
 
 LOG_PREFIX = b"\x40\x04w"
@@ -38,7 +38,7 @@ ANNOUNCE_MS = 5
 @dataclass(slots=True)
 class HeldPop:
     key: bytes
-    held_ms: int
+    held_ms: int                     # by the PopClock
     due_ms: int                      # when the origin is asked next
     log_index: int | None            # in the PopLog; None if another node has run the pop
     is_reclaiming: bool = False
@@ -51,7 +51,7 @@ class HeldPops:
         self.pops: dict[Ticket, HeldPop] = {}
         self.delivered = LaneNumbers()   # DELIVERED may overtake HELD
         self.settled: dict[int, list[int]] = {}        # physical database -> the numbers to be announced
-        self.has_timer = False
+        self.has_timer, self.clock = False, PopClock(self.roster, self.env)
         self.log = PopLog(self.env.store, self.env.clock, LOG_PREFIX)
         messenger.handlers[Message.HELD] = self.receive_held
         messenger.handlers[Message.DELIVERED] = self.receive_delivered
@@ -106,8 +106,7 @@ class HeldPops:
             log_index = self.pops[ticket].log_index
         elif ticket in self.pops:
             self.forget(ticket)
-        now_ms = self.env.monotonic_ms
-        self.pops[ticket] = HeldPop(key, now_ms, now_ms + ASK_MS, log_index)
+        self.pops[ticket] = HeldPop(key, self.clock.now_ms(), self.env.monotonic_ms + ASK_MS, log_index)
 
     def forget(self, ticket: Ticket) -> None:
         pop = self.pops.pop(ticket, None)
@@ -125,11 +124,11 @@ class HeldPops:
             _, _, header, key, _ = split_frame(frame)
             self.hold(ticket_in(header), key, log_index)
         self.log.flush()
-        now_ms = self.env.monotonic_ms
+        now_ms, expired_ms = self.env.monotonic_ms, self.clock.now_ms() - HELD_MS
         for ticket, pop in [pair for pair in self.pops.items() if pair[1].due_ms <= now_ms]:
             pop.due_ms = now_ms + ASK_MS
             self.messenger.send(ticket.origin, Message.ASK, ticket, pop.key)
-            is_silent = not self.roster.is_alive(ticket.origin) or pop.held_ms + HELD_MS <= now_ms
+            is_silent = not self.roster.is_alive(ticket.origin) or pop.held_ms <= expired_ms
             if is_silent and not pop.is_reclaiming and ticket in self.pops:
                 pop.is_reclaiming = True
                 self.router.run(WaitJob.about(self.router, Operation.RECLAIM, ticket, pop.key),

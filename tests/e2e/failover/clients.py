@@ -124,13 +124,13 @@ def kinds_for(cluster):
     return PLAIN if cluster.is_whole else PLAIN + ROUTING
 
 
-def bystanders(cluster, numbers, *, all_run=False):
+def bystanders(cluster, numbers, *, all_run=False, steps=STEPS):
     """Return Counters with each step at each of these nodes, and with each client program at one of them.
     A cluster client gets a key whose master is among them; redis-benchmark is one only if `all_run`."""
     counters = Counters([], "")
     for number in numbers:
         counters += [StepCounter(cluster[number].client(protocol=3), new_name(), step, INTERVAL_S)
-                     for step in STEPS]
+                     for step in steps]
     kinds = kinds_for(cluster) + (RedisBenchmarkCluster,) * (all_run and not cluster.is_whole)
     for place, kind in enumerate(kinds):
         key = new_name()

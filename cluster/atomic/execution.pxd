@@ -43,6 +43,7 @@ cdef class Execution(Proposer):
     cdef bint has_leader(self) except -1
     cdef int begin_locked(self) except -1
     cdef bint defers_reading(self) except -1
+    cdef int complete_writes(self) except -1
     cdef int end_reading(self) except -1
     cdef int commit(self, list changes, uint64_t read_ms) except -1
     cdef int fail_loading(self, error) except -1

@@ -148,6 +148,10 @@ cdef class Execution(Proposer):
         """Return whether `begin` has to wait for something, and is called again."""
         return False
 
+    cdef int complete_writes(self) except -1:
+        """Add to the writes of a run that has seen plain writes (seen_writes.pyx)."""
+        return 0
+
     cdef int end_reading(self) except -1:
         """End a task that writes nothing, with its reply or its `failure`."""
         return self.end(self.failure)
@@ -185,6 +189,8 @@ cdef class Execution(Proposer):
             read_ms = 0                    # that counts as a long run
         if not self.try_run():
             return
+        if view.seen_writes is not None and self.failure is None:
+            self.complete_writes()
         cdef list changes = None if self.failure is not None else view.changes()
         if not changes:
             self.end_reading()

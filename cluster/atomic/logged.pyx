@@ -9,12 +9,17 @@ from functools import partial
 
 from cluster.atomic.execution cimport (
     NO_RETRY, RETRY_AT_LEADER, RETRY_ELSEWHERE, RETRY_UNLOGGED, Retry, bytes_in, refusal_for)
+from cluster.atomic.locks cimport Locks
+from cluster.atomic.seen_writes cimport log_seen_writes, note_logged
+from cluster.atomic.task cimport Levels
+from cluster.bus.key_filter cimport filter_of
 from cluster.bus.results cimport SUCCESS
-from cluster.bus.roster cimport CONFINED, NO_WORK
+from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport SOLE, STRICT
+from cluster.bus.work cimport CONFINED, FILTERED
 from cluster.commits.leader cimport (
     COMMITTED, DEPOSED, VERSION_BYTES, Entry, Leader, Outcome, Proposer, propose)
-from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, unit_of
+from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, unit_of
 from cluster.quorum.need cimport Need
 from cluster.requests.request cimport Request, Sink
 from cluster.storage.replica cimport slot_of
@@ -26,6 +31,8 @@ from cluster.quorum.failure import Failure, as_failure
 from cluster.quorum.levels import BadLevel
 
 LEASE_ROUND_TRIPS = 2                # one for the promises, and one for what the replicas have missed
+cdef enum:
+    FILTERED_KEYS_MAX = 32           # more would fill the filter of a busy signal
 
 
 cdef class LoggedExecution(Execution):
@@ -89,12 +96,24 @@ cdef class LoggedExecution(Execution):
 
     cpdef step(self):
         """Tell the busy signal what this node works on, should the run take long."""
-        self.coordinator.roster.work = work_of(self)
+        begin_work(self)
         try:
             Execution.step(self)
         finally:
-            if self.coordinator.roster.work != NO_WORK:
-                self.coordinator.roster.work &= ~CONFINED
+            self.coordinator.roster.work.is_running = False
+
+    cdef int complete_writes(self) except -1:
+        """A command that only reads needs no more replicas for that than its log does, and is answered
+        without it where the entry would be refused or taken for a pop."""
+        cdef Levels levels = self.levels
+        if not self.view.written:
+            if self.task.is_noted or self.leader.log.slots.store.is_full or (
+                    self.leader.log.slots.has_full_peers):
+                self.view.seen_writes = None
+                return 0
+            self.levels = Levels(levels.read, self.leader.level, levels.read_timeout_ms,
+                                 levels.write_timeout_ms, levels.flags)
+        return log_seen_writes(self.view)
 
     cdef bint may_change(self, dict keys) except -1:
         return self.are_free(keys) or Execution.may_change(self, keys)
@@ -235,6 +254,8 @@ cdef class LoggedExecution(Execution):
         else:
             if changes is not None and result == COMMITTED:
                 self.view.settle(changes)
+                if self.view.seen_writes is not None:
+                    note_logged(self.view)
                 if self.view.overruled:
                     self.coordinator.note_overruled(self.view.overruled)
             self.end(error if changes is not None else self.failure)
@@ -276,13 +297,41 @@ cdef class Resumption(Proposer):
         return 0
 
 
-cdef int work_of(Execution execution) except -1:
-    """Return what the busy signal says about a logged command, should it take long (Roster.work)."""
-    cdef int slot = slot_of(execution.key)
+cdef int begin_work(Execution execution) except -1:
+    """Note what the busy signal says about a logged command, should it take long (bus/work.pyx). A whole
+    database has no plain writes to let through."""
+    cdef int slot = slot_of(execution.key), flags = 0
+    cdef uint64_t keys = 0
+    if unit_of(execution.key) < SLOTS:
+        keys = 0 if execution.view.leaves_filter else keys_in_use(execution)
+        flags = CONFINED * is_confined(execution, slot) | FILTERED * (keys != 0)
+    execution.coordinator.roster.work.begin(slot, flags, keys)
+    return 0
+
+
+cdef bint is_confined(Execution execution, int slot) except -1:
     cdef bytes key
     if len(execution.locks.running) != 1 or execution.leader.queue:
-        return slot
+        return False
     for key in execution.keys:
         if unit_of(key) != slot and <unsigned char>key[DATABASE_AT] != RECEIPTS:
-            return slot
-    return slot | CONFINED
+            return False
+    return True
+
+
+cdef uint64_t keys_in_use(Execution execution) except? 0:
+    """Return the filter of the locked and the staged keys in a command's partition, or 0 if they are many."""
+    cdef Locks locks = execution.locks
+    cdef Roster roster = execution.coordinator.roster
+    cdef dict staged = execution.leader.staged
+    cdef uint64_t keys = 0
+    cdef bytes key
+    cdef dict some
+    if len(locks.queues) + len(locks.latest or ()) + len(staged) > FILTERED_KEYS_MAX:
+        return 0
+    for some in (locks.queues, locks.latest or {}, staged):
+        for key in some:
+            if <unsigned char>key[DATABASE_AT] != RECEIPTS and (
+                    roster.plan_of(key).partition == execution.plan.partition):
+                keys |= filter_of(key, len(key))
+    return keys

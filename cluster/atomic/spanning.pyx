@@ -119,6 +119,7 @@ cdef class SpanningExecution(LoggedExecution):
             return self.end(NOT_TOGETHER)
         if not self.task.is_divisible():
             return self.end(PARTLY_DONE)
+        self.view.seen_writes = None
         self.view.overruled = [(key, sibling) for key, sibling in self.view.overruled or ()
                                if plan_for(key).partition not in self.undone]
         return LoggedExecution.decided(self, leader, COMMITTED, None)

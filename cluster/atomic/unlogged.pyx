@@ -61,6 +61,8 @@ cdef class UnloggedExecution(Execution):
                 self.levels.flags | (SOLE if self.view.builds_on_value else 0))
         except (StoreError, ValueError) as error:
             return self.end(refusal_for(error))
+        # The log would wait for this command's keys, or make a version that its reply does not name.
+        request.avoids_log = request.cold or self.view.late is not None
         return 0 if request.cold else self.unlock()
 
     cdef int write_done(self, Request request) except -1:

@@ -11,6 +11,9 @@ from cluster.versions.state cimport State
 from cluster.versions.version cimport Version
 from libc.stdint cimport int64_t, uint64_t
 
+cdef enum:
+    SEEN_MS = 4000             # for so long after its stamp a plain write may be under way (seen_writes.pyx)
+
 
 cdef class View:
     cdef readonly Clock clock
@@ -51,9 +54,14 @@ cdef class View:
     cdef Py_ssize_t unchecked_bytes        # that the run has written since its size was last added up
     cdef bint is_too_large                 # it has passed the limit of write_limit.py
     cdef Plan stamped_plan                 # in whose partition the clock is known to be past all writes
+    cdef dict seen_writes                  # stored key -> the dot of a plain write that may be under way
+    cdef bint has_broken_filter            # it has used a key that a busy signal had promised to leave alone
+    cdef bint leaves_filter                # it has used a key outside the filter, so later runs promise none
 
     cdef int find(self, bytes key, Row* row) except -1
     cdef int find_own(self, bytes key, Row* row) except -1
+    cdef int note_read(self, bytes key, uint64_t hlc, uint64_t actor) except -1
+    cdef void note_use(self, bytes key) noexcept
     cdef int read_own(self, bytes key, Row* row) except -1
     cdef bint is_synchronous(self) noexcept
     cdef bint has_read(self, bytes key) except -1

@@ -27,9 +27,11 @@ that has seen everything that was read, so later commands of a transaction see t
 from contextlib import suppress
 
 from cluster.atomic import write_limit
+from cluster.bus.key_filter cimport filter_of
+from cluster.bus.work cimport FILTERED, Work
 from cluster.commits.leader cimport VERSION_BYTES, Entry
 from cluster.errors import NeedsDisk, StoreError
-from cluster.placement.keys cimport DATABASE_AT, WHOLE, owner_of, unit_of
+from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, WHOLE, owner_of, unit_of
 from cluster.quorum.levels import ALL, BadLevel
 from cluster.storage.flush_records cimport flush_key, flushed_database
 from cluster.storage.missed_writes cimport horizon_in, missed_in, missed_range, with_write_kept
@@ -98,7 +100,7 @@ cdef class View:
             self.written, self.valued, self.late, self.overruled = {}, {}, None, None
         self.builds_on_value = self.has_run_script = self.is_too_large = False
         self.unchecked_bytes = 0
-        self.stamped_plan = self.flush_record = self.overwritten = None
+        self.stamped_plan = self.flush_record = self.overwritten = self.seen_writes = None
         if self.coordinator is not None:
             self.run_ms = self.coordinator.env.steady_ms()
         if self.used is not None:
@@ -157,8 +159,8 @@ cdef class View:
         return False
 
     cdef bint is_outdated(self) except -1:
-        """Return whether the command has to read anew, because of another log or a flush."""
-        return self.has_read_foreign or (self.leader is not None and (
+        """Return whether the command has to read anew, because of another log, a flush or a busy signal."""
+        return self.has_read_foreign or self.has_broken_filter or (self.leader is not None and (
             self.leader.flush is not None
             or self.coordinator.sweeps.holds.is_any_swept(self.states, self.sweep_rounds)))
 
@@ -173,6 +175,8 @@ cdef class View:
         elif written is None and self.leader is not None and not (
                 key in self.states or self.has_flushed(key)):
             answer = self.find_own(key, row)
+            if answer != PENDING:
+                self.note_read(key, row.hlc if answer == FOUND else 0, row.actor if answer == FOUND else 0)
         if answer == PENDING:
             try:
                 return lend_state(self, key, self.state(key), row)
@@ -201,6 +205,31 @@ cdef class View:
         self.read_staged.add(key)
         row[0] = newer
         return FOUND
+
+    cdef int note_read(self, bytes key, uint64_t hlc, uint64_t actor) except -1:
+        """A logged run is shown the version of a stored key with this dot; hlc 0 if there is none."""
+        cdef Coordinator coordinator = self.coordinator
+        if coordinator is None:
+            return 0
+        self.note_use(key)
+        if actor & (1 | LOG_ACTOR | LOCAL_LOG_ACTOR) or (
+                (hlc >> LOGICAL_BITS) + SEEN_MS + 2 * self.clock.drift_ms_max < self.clock.now_ms):
+            return 0
+        if hlc == coordinator.replica.swept_hlc[<uint8_t>key[DATABASE_AT]] or (
+                actor == coordinator.roster.actor and not coordinator.writes.is_under_way(key)) or (
+                coordinator.replica.staged_hlc(key) == hlc):
+            return 0
+        self.seen_writes = self.seen_writes or {}
+        self.seen_writes[key] = hlc, actor
+        return 0
+
+    cdef void note_use(self, bytes key) noexcept:
+        """A logged run reads or overwrites a stored key. Only a script writes keys that it has not named."""
+        if not self.is_synchronous() or <uint8_t>key[DATABASE_AT] == RECEIPTS:
+            return
+        cdef Work work = self.coordinator.roster.work
+        if work.is_running and work.flags & FILTERED and filter_of(key, len(key)) & ~work.keys:
+            self.leaves_filter, self.has_broken_filter = True, not work.drop_filter()
 
     cdef int read_own(self, bytes key, Row* row) except -1:
         """Return what this node has stored of a key, if its read lease covers that; else PENDING. Nothing is
@@ -360,7 +389,7 @@ cdef class View:
         """All is to be read anew."""
         self.wanted = dict.fromkeys((*self.wanted, *self.states), True)
         self.states.clear()
-        self.read_staged, self.has_read_foreign = None, False
+        self.read_staged, self.has_read_foreign, self.has_broken_filter = None, False, False
         if self.used is not None:
             self.used.forget_read()
 
@@ -385,6 +414,8 @@ cdef class View:
     cpdef State state(self, key):
         """The State of a stored key, own writes included. Raises NeedsDisk until it is read."""
         cdef State state = self.written_state(key)
+        cdef bint is_own = state is not None
+        cdef Sibling shown
         if state is None and self.flush_record is not None and self.has_flushed(<bytes>key):
             state = blind(self.flush_record.hlc, self.flush_record.actor, b"", True)
         if state is None:
@@ -398,6 +429,9 @@ cdef class View:
             raise NeedsDisk
         if self.leader is not None:
             self.valued.setdefault(key, False)
+            if not is_own:
+                shown = winner(state)
+                self.note_read(key, 0 if shown is None else shown.hlc, 0 if shown is None else shown.actor)
         return state
 
     @property
@@ -522,6 +556,8 @@ cdef class View:
         """An entry of a log is never stamped again, so it has to be later than all that the key has. The key
         is read only where the clock alone does not prove that."""
         cdef State state
+        if self.leader is not None and self.coordinator is not None:
+            self.note_use(key)
         if self.leader is not None and not self.has_flushed(key) and (key in self.states or not (
                 is_clock_past(self, key) or key in self.valued)) and key not in self.written:
             state = self.states.get(key) or self.look(key)

@@ -1,4 +1,4 @@
-from libc.stdint cimport uint32_t
+from libc.stdint cimport uint32_t, uint64_t
 
 
 cdef class Defaults:
@@ -6,3 +6,4 @@ cdef class Defaults:
     cdef public uint32_t read_timeout_ms, write_timeout_ms
     cdef public bint sloppy                  # hints count for a level (sloppy-quorum yes)
     cdef public bint wait_for_sync           # a write counts when it is synced (appendfsync always)
+    cpdef bint is_short(self, uint64_t timeout_ms) noexcept

@@ -1,14 +1,11 @@
 from cluster.bus.defaults cimport Defaults
 from cluster.bus.silence cimport MEMBERS_MAX, Silence
+from cluster.bus.work cimport Work
 from cluster.environment cimport Environment
 from cluster.placement.keys cimport SLOTS
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport Plan
-from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
-
-cpdef enum:                                  # Roster.work is one of these, or a slot that may have the flag
-    NO_WORK = -1
-    CONFINED = 1 << 16                       # no other key of the slot's partition is in use at that leader
+from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 
 cdef class Roster:
@@ -28,7 +25,7 @@ cdef class Roster:
     cdef public uint64_t handover_ms         # until then the coordinator before that may hold read leases
     cdef uint64_t commands, logged_commands  # of this node's clients: all with keys, and those for a leader
     cdef Silence silence
-    cdef public int32_t work                 # the slot of the logged command that this node has run last
+    cdef readonly Work work                  # of this node
     cdef uint32_t[SLOTS] demoted             # by partition: the positions that rank last
     cdef readonly uint64_t demotions         # how often those have changed
     cdef dict standing                       # partition -> who stands in for replicas that are down
@@ -44,6 +41,7 @@ cdef class Roster:
     cpdef bint is_patient(self, Plan plan) except -1
     cdef uint64_t patience_ms(self, int member) noexcept
     cdef bint orders_plain_writes(self, const char* key, int level) except -1
+    cpdef bint needs_fallbacks(self, Plan plan) except -1
     cpdef bint ask(self, int member, bytes frame, bint may_wait=*) except -1
     cpdef int quickest(self, Plan plan, int level)
     cpdef int next_answering(self, Plan plan, int level)

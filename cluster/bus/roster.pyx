@@ -4,10 +4,13 @@ Nothing is sent from here and nothing waits. The failure detector and the connec
 topology document who holds what; silence.pyx knows who owes an answer.
 """
 
+from cluster.bus.key_filter cimport filter_of
 from cluster.bus.wire cimport STRICT
+from cluster.bus.work cimport CONFINED, FILTERED, NO_WORK
 from cluster.placement.keys cimport DATABASE_AT, SLOTS, WHOLE, unit_of
 from cluster.quorum.plan cimport readable
 from cpython.bytes cimport PyBytes_AS_STRING
+from libc.stdint cimport int32_t
 
 from cluster.quorum import levels
 from cluster.quorum.stand_ins import choose, in_place
@@ -27,7 +30,7 @@ cdef class Roster:
     def __init__(self, Environment env, Defaults defaults):
         self.env, self.defaults = env, defaults
         self.members, self.plans, self.me, self.favoured = [], [], -1, -1
-        self.silence, self.work = Silence(), NO_WORK
+        self.silence, self.work = Silence(), Work()
 
     def use_members(self, list members, int me, uint64_t actor, list plans):
         """Who is there, which of them is this node, and where each partition is (a power of two of them).
@@ -101,14 +104,10 @@ cdef class Roster:
 
     # -- who is busy --------------------------------------------------------------------------
 
-    @property
-    def work_address(self):
-        """The address of `work`, for the thread that sends the busy signal."""
-        return <size_t>&self.work
-
-    def hear_busy(self, int member, int32_t work):
+    def hear_busy(self, int member, int32_t work, uint64_t keys=0):
         """Take a member's signal that its process runs, although its event loop answers nothing."""
         self.silence.busy_ms[member], self.silence.work[member] = self.env.monotonic_ms, work
+        self.silence.work_keys[member] = keys
 
     def was_busy(self):
         """Note that this node's own loop is back from a stall of which the others were told."""
@@ -128,11 +127,13 @@ cdef class Roster:
                 and (work & SLOTS - 1) >> self.slot_shift == partition)
 
     def is_busy_elsewhere(self, int member, bytes key):
-        """Return whether a member's long command cannot conflict with a write of a stored key of its
-        partition: it uses another slot, and its leader has nothing else in flight there."""
+        """Return whether a member runs a long command of a stored key's partition, and promises that it does
+        not use that key (work.pyx)."""
         cdef int32_t work = self.silence.work[member]
-        return bool(self.is_busy_with(member, self.plan_of(key).partition) and work & CONFINED
-                    and work & SLOTS - 1 != int.from_bytes(key[:2], "big"))
+        if not self.is_busy_with(member, self.plan_of(key).partition):
+            return False
+        return bool((work & CONFINED and work & SLOTS - 1 != int.from_bytes(key[:2], "big"))
+                    or (work & FILTERED and filter_of(key, len(key)) & ~self.silence.work_keys[member]))
 
     cpdef bint is_patient(self, Plan plan) except -1:
         """Return whether time-outs are put off, because this node or a replica was busy a moment ago."""
@@ -208,6 +209,10 @@ cdef class Roster:
     def is_silent(self, int member):
         return bool(self.silence.is_silent(member, self.env.monotonic_ms))
 
+    def owes_since(self, int member, uint64_t at_ms):
+        """Return whether a member has answered nothing that it was asked from a moment on."""
+        return 0 < self.silence.since_ms[member] <= at_ms
+
     cdef Plan plan_of(self, const char* key):
         """Of a stored key, which begins with its slot."""
         cdef int slot = (<uint8_t>key[0] << 8) | <uint8_t>key[1]
@@ -230,19 +235,19 @@ cdef class Roster:
 
     cdef bint orders_plain_writes(self, const char* key, int level) except -1:
         """Return whether a plain write of a stored key goes through the commit log: it does in a whole
-        database in one data centre, at a majority level, while a majority lives or has yet to be met."""
+        database in one data centre, at a majority level, unless fallbacks stand in for a majority."""
         if <uint8_t>key[DATABASE_AT] < WHOLE:
             return False
         cdef Plan plan = self.plan_of(key)
         return plan.near == plan.everywhere and (
             level == QUORUM or level == LOCAL_QUORUM or levels.is_majority(level, max(plan.set_sizes()))
-        ) and (plan.need(QUORUM, True).possible(0, self.expected(plan)) or self.can_only_read(plan))
+        ) and not self.needs_fallbacks(plan)
 
-    def can_only_read(self, Plan plan):
-        """Return whether a quorum can be read but not written, as on one side of a split during a move. Such
-        a read could miss an entry that the log has yet to finish."""
-        return plan.need(QUORUM, False).possible(0, self.expected(plan)) and (
-            not self.can_meet(plan, QUORUM, True))
+    cpdef bint needs_fallbacks(self, Plan plan) except -1:
+        """Return whether writes at QUORUM go on without a majority of the replicas. If they do not, no read
+        may leave the commit log either: it could miss an entry that a leader elsewhere has yet to finish."""
+        return not plan.need(QUORUM, True).possible(0, self.expected(plan)) and (
+            self.can_meet(plan, QUORUM, True))
 
     def plan_for(self, bytes key):
         return self.plan_of(PyBytes_AS_STRING(key))
@@ -330,7 +335,7 @@ cdef class Roster:
         have not failed. A client that has chosen a short time-out keeps it."""
         cdef uint32_t responsive = 0
         cdef int i
-        if 2 * timeout_ms < self.defaults.write_timeout_ms:
+        if self.defaults.is_short(timeout_ms):
             return False
         if self.is_patient(plan):
             return True

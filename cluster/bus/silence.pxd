@@ -10,7 +10,8 @@ cdef class Silence:
     cdef uint64_t[MEMBERS_MAX] tried_ms
     cdef uint64_t[MEMBERS_MAX] refused_ms    # when a read was refused last
     cdef uint64_t[MEMBERS_MAX] busy_ms       # when it was last known to be busy, 0: never
-    cdef int32_t[MEMBERS_MAX] work           # what it was busy with: see Roster.work
+    cdef int32_t[MEMBERS_MAX] work           # what it was busy with: see work.pxd
+    cdef uint64_t[MEMBERS_MAX] work_keys     # the filter of that signal
     cdef uint8_t[MEMBERS_MAX] far            # in another data centre
     cdef int asked(self, int member, uint64_t now_ms) except -1
     cdef int answered(self, int member) except -1

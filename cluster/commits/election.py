@@ -77,6 +77,7 @@ class Election:
         self.ballots: dict[int, Ballot] = {}
         self.ask_ms: dict[int, int] = {}                       # member -> when it is asked next
         self.unable: dict[int, str] = {}
+        self.rivals: dict[int, int] = {}                       # member -> the term that it has asked for last
         self.target, self.target_until_ms = -1, 0
         self.hidden_until_ms = 0                               # only other replicas reach the leader
         self.turned_away_ms = 0                                # since when a demoted candidate gets no vote
@@ -166,6 +167,15 @@ class Election:
         member = member_in(self.log.promised)
         return bool(self.log.promised and member != candidate
                     and self.roster.is_busy_with(member, self.log.partition))
+
+    def busy_rival(self, candidate: int) -> int:
+        """Return another candidate that has won without this node's vote, and runs a long command of this
+        log, or -1."""
+        for member, term in self.rivals.items():
+            if member != candidate and term > self.log.promised and (
+                    self.roster.is_busy_with(member, self.log.partition)):
+                return member
+        return -1
 
     def abstaining(self) -> list[int]:
         """Return the replicas that are known to have no vote, because they have lost their disks."""

@@ -19,7 +19,9 @@ cdef class CommitLogs(FrameHandler):
     cdef object local_logs
     cdef readonly object full_disks
     cdef bint has_lost_disk
-    cdef uint64_t sweep_ms
+    cdef readonly set seen_writes          # the dots of plain writes that this node has logged lately
+    cdef set older_seen_writes
+    cdef uint64_t sweep_ms, forget_seen_ms
     cdef public uint64_t elections
     cpdef Leader leader_for(self, Plan plan, int level, bint may_merge=*)
     cpdef bint has_majority(self, Plan plan, int level) except -1

@@ -38,6 +38,7 @@ cdef int QUORUM = levels.QUORUM, LOCAL_QUORUM = levels.LOCAL_QUORUM
 NOTICE = Struct("<IQQB")       # group, term, the last complete index, the state of the term
 GOING_ON, OVER, CLOSED = range(3)          # a closed term is over, and has left no entry undecided
 SWEEP_MS = 200
+FORGET_SEEN_MS = 5000          # a write that is forgotten too early is merely logged again
 ABANDONED_MS = 1000            # a log that needs a leader and has not changed for so long has none
 
 
@@ -47,6 +48,7 @@ cdef class CommitLogs(FrameHandler):
     def __init__(self, Coordinator coordinator):
         self.coordinator, self.roster = coordinator, coordinator.roster
         self.leaders, self.notices, self.watched, self.campaigns = {}, {}, {}, {}
+        self.seen_writes, self.older_seen_writes = set(), set()
         coordinator.leases.fence = Fence(self)
         self.full_disks = FullDisks(coordinator, self.leaders)
 
@@ -168,6 +170,9 @@ cdef class CommitLogs(FrameHandler):
             self.coordinator.leases.fence.forget_old()
             self.full_disks.tick()
             self.slots.has_full_peers = bool(self.full_disks.until_ms)
+        if now_ms >= self.forget_seen_ms:
+            self.forget_seen_ms = now_ms + FORGET_SEEN_MS
+            self.seen_writes, self.older_seen_writes = set(), self.seen_writes
         return 0
 
     def send_notices(self):

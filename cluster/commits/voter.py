@@ -32,13 +32,15 @@ class Voter:
         self.position = position
 
     def answer(self) -> None:
+        if self.since == SURVEY_SINCE:
+            self.send(Vote.STATE, STATE.pack(*state_of(self.election)))
+            return
+        self.election.rivals[self.member] = self.term
         plan, now_ms = self.election.plan, self.coordinator.env.steady_ms()
         is_preferred = plan.mine >= 0 and self.member == self.roster.responsive(plan, self.leader.level)
         # A process that has just started may have granted a lease that it has forgotten.
         forgotten_ms = self.coordinator.leases.free_ms - now_ms
-        if self.since == SURVEY_SINCE:
-            self.send(Vote.STATE, STATE.pack(*state_of(self.election)))
-        elif plan.since != self.since or plan.mine < 0:
+        if plan.since != self.since or plan.mine < 0:
             self.send(Vote.OTHER_PLAN)
         elif forgotten_ms > 0:
             self.send(Vote.LEASED, timeout_ms=forgotten_ms)
@@ -55,6 +57,8 @@ class Voter:
                       member=(self.log.leader + 1) * self.roster.is_responsive(self.log.leader))
         elif self.election.is_leader_busy(self.member):
             self.send(Vote.LEASED, timeout_ms=LOOK_AGAIN_MS, member=member_in(self.log.promised) + 1)
+        elif (rival := self.election.busy_rival(self.member)) >= 0:
+            self.send(Vote.LEASED, timeout_ms=LOOK_AGAIN_MS, member=rival + 1)
         elif self.term < self.log.promised:
             self.send(Vote.TOO_LOW, annotation=self.log.promised)
         else:

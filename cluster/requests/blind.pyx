@@ -20,9 +20,10 @@ A coordinator that meets something newer answers OVERTAKEN, and only the first n
 if enough replicas for the level had nothing newer after the write began: then the stamp is *final*
 (`is_paired`).
 
-A write that a logged command has overtaken is *delegated*: it is forwarded once more with the same stamp, and
-the coordinator may stamp it again until its time-out is over. It is not taken over from then on, and neither
-are the writes of its key that follow it in a pipeline.
+A write that a logged command has overtaken goes on in the log (logged_writes.pyx). Where that cannot take it,
+it is *delegated*: it is forwarded once more with the same stamp, and the coordinator may stamp it again until
+its time-out is over. It is not taken over from then on, and neither are the writes of its key that follow it
+in a pipeline.
 """
 
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, OVERTAKEN, PAIRED, SUCCESS
@@ -31,6 +32,7 @@ from cluster.bus.wire cimport (
     row_in, zero,
 )
 from cluster.errors import StoreError
+from cluster.requests.logged_writes cimport NEVER_YIELDS
 from cluster.requests.successors cimport note_successor
 from cluster.storage.replica cimport TAKEN, Replica
 from cluster.storage.store cimport ABSENT, FOUND
@@ -132,12 +134,20 @@ cdef class BlindWrites(Course):
         return self.take_over(request)
 
     def delegate(self, Request request, int member):
-        """Let a member stamp a write again that was overtaken."""
+        """Let the leader, or else a member, stamp a write again that was overtaken."""
         self.ended(request)
+        if self.writes.logged.accepts(request):
+            self.writes.logged.take(request, request.hlc if request.is_paired else NEVER_YIELDS, False,
+                                    self.delegate_outside_log)
+            return
         request.tally.begin()
         request.yields |= request.touched != 0
         request.rounds, request.is_delegated, request.cold = request.rounds + 1, True, False
         self.forward(request, member)
+
+    def delegate_outside_log(self, Request request):
+        request.course = self.writes
+        self.writes.follow_command(request, request.newest_hlc)
 
     cdef int judge(self, Request request) except -1:
         """A delegated write counts no more answers of its earlier round."""
@@ -186,6 +196,8 @@ cdef class BlindWrites(Course):
             return 0
         if not self.clock.believes(newest_hlc):
             return self.take_over(request)
+        if self.writes.logged.decides(request):
+            return self.writes.ask_log(request, newest_hlc)
         self.restamps += 1
         self.writes.stamp_past(request, newest_hlc)
         return self.forward(request, request.target)

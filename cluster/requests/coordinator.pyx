@@ -13,13 +13,13 @@ the connection on which they came.
 from contextlib import suppress
 
 from cluster.bus.results cimport OPEN
-from cluster.bus.roster cimport NO_WORK
 from cluster.bus.silence cimport MEMBERS_MAX
 from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, BUNDLE, COMPARE, COMPARED, COMPLETED, CONSULT, CONSULTED, DISK_FULL,
     EXECUTE, FORWARD, GAPS, GAPS_ARE, GRANTED, LEASE, LOAD, NOT_BEGUN, OUTCOME, READ, REPLY, STANDING,
     VERSION, VOTE, VOTED, WRITE, check_frame, take_frame,
 )
+from cluster.bus.work cimport NO_WORK
 from cluster.leases.gaps cimport Gaps
 from cluster.leases.leases cimport UNASKED_READS_MAX
 from cluster.placement.keys cimport PREFIX_BYTES, SLOTS
@@ -82,6 +82,10 @@ cdef class Coordinator:
         self.hints, self.repairer, self.journal = hints, repairer, journal
         self.writes.fallbacks.hints = self.answers.hints = hints
         self.writes.journal, self.replica.overruled, self.commits.repairer = journal, journal.losers, repairer
+
+    def use_log(self, log):
+        """Let plain writes go on in the commit log (logged_writes.pyx)."""
+        self.writes.logged.log = log
 
     # -- its own requests ---------------------------------------------------------------------
 
@@ -281,7 +285,7 @@ cdef class Coordinator:
 
     def tick(self, uint64_t monotonic_ms):
         """Time-outs and hedges; every 10 ms or so."""
-        self.env.monotonic_ms, self.roster.work = monotonic_ms, NO_WORK
+        self.env.monotonic_ms, self.roster.work.slot = monotonic_ms, NO_WORK
         self.pace.refill(monotonic_ms, self.reads.begun + self.writes.begun)
         self.behind.tick()
         self.requests.tick()

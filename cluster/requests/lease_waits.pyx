@@ -49,8 +49,8 @@ cdef class LeaseWaits:
         waiting, self.waiting = self.waiting, []
         for request in waiting:
             if request.result != OPEN or not request.tally.bound or not request.due_ms:
-                continue
-            if request.due_ms > now_ms:
+                request.due_ms = 0         # a later acknowledgement may be held back again
+            elif request.due_ms > now_ms:
                 self.waiting.append(request)
             else:
                 yield request

@@ -22,6 +22,7 @@ from cluster.quorum.failure import as_failure
 
 FAR_MS = 100.0                 # for an answer from another data centre, until it is known better
 LATE_AT_ONCE = 100
+SLOW_TIMEOUTS = 8              # for which a write waits for a slow lease holder
 MEET_MS, LOOK_AGAIN_MS = 1000, 5
 
 cdef double HEDGE_MS_MIN = 10.0
@@ -169,7 +170,8 @@ cdef class Requests:
         """Let go of all requests and tell nobody, for a node that ends before its process does. The garbage
         collector does not see requests, so each would keep the whole node alive."""
         cdef Request request
-        for request in (*self.pending.values(), *self.slow, *self.far_slow, *self.late):
+        for request in (*filter(None, self.recent), *self.displaced.values(), *self.slow, *self.far_slow,
+                        *self.late):
             if request.queue is not None:
                 request.queue.remove(request)
             request.course = request.sink = request.successor = None
@@ -333,7 +335,7 @@ cdef class Requests:
         cdef int member
         cdef uint64_t now_ms = self.env.monotonic_ms
         for timeout_ms, queue in self.queues.items():
-            request = queue.first if 2 * timeout_ms >= self.defaults.write_timeout_ms else None
+            request = None if self.defaults.is_short(timeout_ms) else queue.first
             while request is not None:
                 request.expires_ms = min(request.expires_ms + pause_ms, now_ms + timeout_ms)
                 request = request.later
@@ -351,8 +353,8 @@ cdef class Requests:
             self.await_expiry(request, least_ms - self.env.monotonic_ms)
             request.timeout_ms = least_ms - request.began_ms
             return
-        if request.result == OPEN and 2 * request.timeout_ms >= self.defaults.write_timeout_ms and (
-                self.roster.is_patient(request.plan)):
+        if request.result == OPEN and not self.defaults.is_short(request.timeout_ms) and (
+                self.roster.is_patient(request.plan) or self.waits_for_slow_holder(request)):
             request.queue.remove(request)
             self.await_expiry(request, request.timeout_ms)
             return
@@ -366,6 +368,13 @@ cdef class Requests:
             self.forget(request)
         if text is not None:
             self.finish(request, TIMED_OUT, text)
+
+    def waits_for_slow_holder(self, Request request):
+        """Return whether enough replicas have stored a write, and only a lease holder that is slow but works
+        has yet to hear of it."""
+        return (request.tally.bound != 0 and request.tally.need.met(request.tally.acks)
+                and self.env.monotonic_ms < request.began_ms + SLOW_TIMEOUTS * request.timeout_ms
+                and self.roster.is_worth_waiting(request.plan, request.level, request.timeout_ms))
 
 
 cdef Py_ssize_t bytes_in(Request request) except -1:

@@ -94,13 +94,8 @@ cdef class IncomingCommand(Sink):
 cdef bint is_excused(IncomingCommand command) except -1:
     """Return whether the sender still waits because this node has signalled that it was busy."""
     cdef Roster roster = command.remote.roster
-    return waits_for_busy(roster, command.timeout_ms) and roster.silence.was_busy_within(
+    return not roster.defaults.is_short(command.timeout_ms) and roster.silence.was_busy_within(
         roster.me, command.remote.patience_ms(command.timeout_ms) // 2, roster.env.monotonic_ms)
-
-
-cdef inline bint waits_for_busy(Roster roster, uint32_t timeout_ms) noexcept:
-    """A client that has chosen a short time-out keeps it."""
-    return 2 * timeout_ms >= roster.defaults.write_timeout_ms
 
 
 cdef class RemoteCommands(Course):
@@ -252,7 +247,7 @@ cdef class RemoteCommands(Course):
         if is_over:
             self.requests.finish(request, TIMED_OUT, outcome.unanswered(
                 self.roster.name_of(member), request.timeout_ms if has_ticket else self.silence_ms_max()))
-        elif self.roster.is_busy(member) and waits_for_busy(self.roster, request.timeout_ms):
+        elif self.roster.is_busy(member) and not self.roster.defaults.is_short(request.timeout_ms):
             self.prolong(request)
 
     def withdrawn(self, int member, uint64_t after_id, uint64_t through_id, error):

@@ -58,6 +58,7 @@ cdef class Request:
     cdef bint yields                       # delegated, it is not stamped past another blind write
     cdef bint is_logged                    # an entry of a commit log: it is never stamped again or refused
     cdef bint is_delegated                 # the node that it was forwarded to may stamp it again
+    cdef bint avoids_log                   # a plain write that must not go on in the commit log
     cdef bint was_missed                   # it is OVERTAKEN by a logged command that has not seen it
     cdef bint is_counted                   # among the writes that are under way from here
     cdef Request successor                 # its client's next blind write of the key

@@ -10,23 +10,26 @@ cannot tell the two cases apart. So the node first reads the key at the write's 
                       stamped again
 
 A write in doubt also succeeds with a later write of its key from this node, which replaces it anyway. If the
-coordinator cannot tell, and no such write follows within DOUBT_MS, the outcome is unknown.
+coordinator is lost, or answers nothing for COORDINATOR_MS, the commit log decides (logged_writes.pyx). Where
+that cannot take the write, and no later one follows within DOUBT_MS, the outcome is unknown.
 
 A key that is written more often than the coordinator answers would overtake a write for ever. So one that is
-overtaken again and again, and that nobody has stored, is delegated (blind.pyx). If the coordinator has no
-read lease, it is stamped after the read instead, and goes on from here. Over the work of commands without a
-log it keeps the right to be stamped again, or they would hide it.
+overtaken again and again, and that nobody has stored, is stamped after the read instead, and goes on from
+here, or in the log if the key was written there. Without a log it is delegated first (blind.pyx), and over
+the work of commands without a log it keeps the right to be stamped again, or they would hide it.
 
 Sources: Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly in Message-Passing Systems", 1995.
 """
 
-from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
+from functools import partial
+
+from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.requests.blind cimport BlindWrites
 from cluster.requests.reads cimport Reads
 from cluster.requests.request cimport Request, Sink, lend
 from cluster.requests.successors cimport end_with_successor
 from cluster.requests.writes cimport Writes
-from cluster.versions.row cimport Row
+from cluster.versions.row cimport LOG_ACTOR, Row
 from cluster.versions.state cimport is_built_on
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
@@ -34,6 +37,7 @@ from cluster.quorum import levels, outcome
 
 ROUNDS_FORWARDED = 4           # of a write that is overtaken each time, unless it is hedged
 DOUBT_MS = 600                 # later writes may wait for the lease of the lost coordinator
+COORDINATOR_MS, LOOK_MS = 400, 20
 
 
 cdef class HedgedWrites(BlindWrites):
@@ -49,12 +53,22 @@ cdef class HedgedWrites(BlindWrites):
     cdef int write(self, bytes key, bytes value, uint64_t deadline_ms, bint tombstone, int level,
                    uint32_t timeout_ms, uint8_t flags, Sink sink) except -1:
         cdef Replacing replacing
+        if self.writes.logged.followers and sink.follows_id and self.writes.logged.holds_back(sink, partial(
+                self.write_later, key, value, deadline_ms, tombstone, level, timeout_ms, flags, sink)):
+            return 0
         if not self.doubted or key not in self.doubted:
             return BlindWrites.write(self, key, value, deadline_ms, tombstone, level, timeout_ms, flags, sink)
         replacing = Replacing(sink, self.doubted[key])
         BlindWrites.write(self, key, value, deadline_ms, tombstone, level, timeout_ms, flags, replacing)
         sink.write_id = replacing.write_id
         return 0
+
+    def write_later(self, key, value, deadline_ms, tombstone, level, timeout_ms, flags, Sink sink):
+        try:
+            self.write(key, value, deadline_ms, tombstone, level, timeout_ms, flags, sink)
+        except levels.BadLevel as error:   # the key has other replicas now
+            request = self.writes.make(self.roster.plan_of(<bytes>key), sink, level, timeout_ms)
+            self.requests.finish(request, FAILED, f"ERR {error}")
 
     cdef int hedge(self, Request request) except -1:
         if request.is_delegated:
@@ -73,10 +87,11 @@ cdef class HedgedWrites(BlindWrites):
             return self.probe(request, True)
         self.ended(request)
         cdef bint is_free = not request.touched and may_pass(request, newest_hlc, self)
-        if is_free and request.rounds == ROUNDS_FORWARDED - 1 and not request.hedged:
+        cdef bint is_last = is_free and request.rounds == ROUNDS_FORWARDED - 1 and not request.hedged
+        if is_last and not self.writes.logged.accepts(request):
             self.delegate(request, request.target)
             return 0
-        if is_free and request.rounds >= (1 if request.hedged else ROUNDS_FORWARDED):
+        if is_last or (is_free and request.rounds >= (1 if request.hedged else ROUNDS_FORWARDED)):
             self.restamps += 1
             self.writes.stamp_past(request, newest_hlc)
             return self.read_key(request, Probe(self, request.id, True, False))
@@ -139,6 +154,7 @@ cdef class Probe(Sink):
 
     cdef HedgedWrites course
     cdef uint64_t number
+    cdef uint64_t newest_hlc               # of what the read has found
     cdef bint is_orphan, was_sent, is_in_doubt, has_met_newer
 
     def __init__(self, HedgedWrites course, uint64_t number, bint is_orphan, bint was_sent):
@@ -158,9 +174,14 @@ cdef class Probe(Sink):
         self.has_met_newer = read.result == SUCCESS and read.found and (
             (read.hlc, read.actor) > (request.hlc, request.actor))
         if self.has_met_newer:
+            self.newest_hlc = read.hlc
             lend(read, &row)
             self.has_met_newer = not is_built_on(&row, request.hlc, request.actor)
         if not self.was_sent and read.result == SUCCESS and may_pass(request, read.hlc, self.course):
+            if read.found and read.actor & LOG_ACTOR and self.course.writes.logged.accepts(request):
+                self.course.ended(request)
+                return self.course.writes.logged.take(request, read.hlc, False,
+                                                      self.course.delegate_outside_log)
             if self.has_met_newer:
                 self.course.writes.stamp_past(request, read.hlc)
             request.is_paired = not read.actor & 1
@@ -175,24 +196,53 @@ cdef class Probe(Sink):
             return end_with_successor(self.course.requests, request)
         self.is_in_doubt = True
         self.course.doubted.setdefault(request.key, []).append(self)
-        return self.await_end() if self.is_orphan else 0
+        if self.is_orphan:
+            return self.await_end()
+        if self.has_met_newer:
+            self.course.env.call_later(LOOK_MS, self.look_at_coordinator)
+        return 0
+
+    def look_at_coordinator(self):
+        """A coordinator that is frozen, busy or cut off is not waited for if the log can decide."""
+        cdef Request request = self.write()
+        if request is None or self.is_orphan:
+            return
+        cdef uint64_t since_ms = self.course.roster.silence.since_ms[request.target] or (
+            request.began_ms + COORDINATOR_MS)             # it has answered something else meanwhile
+        if self.course.env.monotonic_ms < since_ms + COORDINATOR_MS or not self.ask_log(request):
+            self.course.env.call_later(LOOK_MS, self.look_at_coordinator)
+
+    cdef bint ask_log(self, Request request) except -1:
+        """Return whether the write has ended, or goes on in the log."""
+        if request.successor is not None:
+            end_with_successor(self.course.requests, request)
+            return True
+        if not self.course.writes.logged.accepts(request):
+            return False
+        self.course.ended(request)
+        self.course.writes.logged.take(request, self.newest_hlc, True, self.end_in_doubt)
+        return True
 
     cdef int lose_coordinator(self) except -1:
         was_orphan, self.is_orphan = self.is_orphan, True
         return self.await_end() if self.is_in_doubt and not was_orphan else 0
 
     cdef int await_end(self) except -1:
-        if self.has_met_newer:
-            self.course.env.call_later(DOUBT_MS, self.give_up)
-        else:
+        cdef Request request = self.write()
+        if not self.has_met_newer:
             self.give_up()
+        elif request is not None and not self.ask_log(request):
+            self.course.env.call_later(DOUBT_MS, self.give_up)
         return 0
 
     def give_up(self):
         cdef Request request = self.write()
         if request is not None:
-            self.course.requests.finish(request, NO_QUORUM, outcome.not_alone(request) if self.has_met_newer
-                                        else outcome.no_quorum(request, True))
+            self.end_in_doubt(request)
+
+    def end_in_doubt(self, Request request):
+        self.course.requests.finish(request, NO_QUORUM, outcome.not_alone(request) if self.has_met_newer
+                                    else outcome.no_quorum(request, True))
 
 
 cdef class Replacing(Sink):

@@ -6,6 +6,7 @@ from cluster.quorum.plan cimport Plan
 from cluster.requests.commits cimport Commits
 from cluster.requests.fallbacks cimport Fallbacks
 from cluster.requests.lease_waits cimport LeaseWaits
+from cluster.requests.logged_writes cimport LoggedWrites
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request, Sink
 from cluster.storage.replica cimport Replica
@@ -27,6 +28,7 @@ cdef class Writes(Course):
     cdef Replica replica
     cdef Clock clock
     cdef Fallbacks fallbacks
+    cdef LoggedWrites logged
     cdef public object journal
     cdef object delegate                   # BlindWrites.delegate
     cdef readonly uint64_t begun, restamps
@@ -51,6 +53,7 @@ cdef class Writes(Course):
     cdef int ask_again(self, Request request) except -1
     cdef int meet_newer(self, Request request, uint32_t bit, uint64_t newest_hlc) except -1
     cdef bint end_if_spent(self, Request request, bint is_late) except -1
+    cdef int ask_log(self, Request request, uint64_t newest_hlc) except -1
     cdef bint has_precedence(self, Request request) except -1
     cdef bint is_replaced_here(self, Request request) except -1
     cdef int follow_command(self, Request request, uint64_t newest_hlc) except -1

@@ -10,7 +10,8 @@ round is not counted in a later one: acknowledgements name the stamp.
 
 A write that the holder of a read lease has taken is not stamped again. The holder had all that was
 acknowledged, so whatever is newer came later; and clients may have read the write there already. At other
-levels than QUORUM it is stamped again only while nothing has followed it at the holder.
+levels than QUORUM it is stamped again only while nothing has followed it at the holder. Any other write that
+a logged command may have seen is left to the commit log (logged_writes.pyx).
 
 A write that a logged command has overtaken without having seen it is always stamped again, and by the leader:
 a counter that is written all the time would overtake the stamps of any other node.
@@ -30,6 +31,7 @@ from cluster.leases.coverage cimport has_all
 from cluster.leases.grants cimport VETO
 from cluster.quorum.tally cimport Tally
 from cluster.requests.lease_waits cimport heard_by, hold_ack, release_acks
+from cluster.requests.logged_writes cimport NEVER_YIELDS
 from cluster.requests.request cimport Sink
 from cluster.requests.successors cimport end_with_successor
 from cluster.storage.missed_writes cimport missed_in
@@ -60,7 +62,7 @@ cdef class Writes(Course):
 
     def __init__(self, Requests requests, Replica replica, Leases leases, Commits commits):
         self.leases, self.waits = leases, LeaseWaits(leases)
-        self.fallbacks = Fallbacks(requests.roster, commits)
+        self.fallbacks, self.logged = Fallbacks(requests.roster, commits), LoggedWrites(requests)
         self.requests, self.roster, self.commits = requests, requests.roster, commits
         self.env, self.replica, self.clock = requests.env, replica, requests.env.clock
 
@@ -248,7 +250,8 @@ cdef class Writes(Course):
                 answer = TAKEN
             while ((answer == OLDER or (answer == STAGED and not request.touched and not request.forwarded))
                    and request.rounds < ROUNDS_MAX and restampable(request) and request.successor is None
-                   and self.clock.believes(self.replica.newest_hlc)):
+                   and self.clock.believes(self.replica.newest_hlc)
+                   and not (is_plain(request) and self.logged.decides(request))):
                 self.stamp_past(request, self.replica.newest_hlc)
                 answer = self.apply_changes(request)
             if answer == COLD and not request.cold:
@@ -405,7 +408,8 @@ cdef class Writes(Course):
             return self.requests.finish(request, OVERTAKEN, None)
         if self.end_if_spent(request, False):
             return 0
-        if request.changes is None and not request.is_delegated and 0 <= member != self.roster.me:
+        if request.changes is None and not request.is_delegated and (
+                0 <= member != self.roster.me or (request.rounds and self.logged.accepts(request))):
             if request.is_counted:
                 self.count(request, -1)
             self.delegate(request, member)
@@ -414,6 +418,18 @@ cdef class Writes(Course):
         request.stamped_elsewhere = request.is_delegated = request.is_paired = request.cold = False
         self.stamp_past(request, newest_hlc)
         return self.send_round(request)
+
+    cdef int ask_log(self, Request request, uint64_t newest_hlc) except -1:
+        """Leave a write that replicas have stored, and others have superseded, to the commit log."""
+        if request.is_counted:
+            self.count(request, -1)
+        return self.logged.take(request, NEVER_YIELDS, True, partial(self.stamp_outside_log, newest_hlc))
+
+    def stamp_outside_log(self, uint64_t newest_hlc, Request request):
+        self.restamps += 1
+        request.course = self
+        self.stamp_past(request, newest_hlc)
+        self.begin_again(request)
 
     cdef bint end_if_spent(self, Request request, bint is_late) except -1:
         """End a write that was overtaken if it can have no further round, and return whether it has ended."""
@@ -445,6 +461,8 @@ cdef class Writes(Course):
         if tally.older and request.successor is not None:
             return end_with_successor(self.requests, request)
         if tally.older and may_restamp(request) and restampable(request):
+            if is_plain(request) and self.logged.decides(request):
+                return self.ask_log(request, request.newest_hlc)
             self.restamps += 1
             self.stamp_past(request, request.newest_hlc)
             return self.send_round(request)

@@ -63,13 +63,18 @@ cdef bint has_kept(const Row* there, const Row* row) except -1:
 
 cdef bint has_missed(const Row* there, const Row* row) except -1:
     """Return whether a logged command has written what is there without having seen an older blind write. No
-    later command of that log can see its value then, so a new stamp does not make it take effect twice."""
+    later command of that log can see its value then, so a new stamp does not make it take effect twice.
+
+    A later write that the command has missed, too, hides whether it has seen this one. That counts as missed,
+    and the leader then goes by the receipt of a write that was seen (atomic/seen_writes.pyx)."""
     if not there.actor & 1 or not there.actor & (LOG_ACTOR | LOCAL_LOG_ACTOR):
         return False
     cdef State state = state_of(there)
     cdef Sibling last = state.siblings[-1]
     if state.head is not None:
         return state.head.birth_hlc < row.hlc or state.head.cover.get(ALL, 0) < row.hlc
+    if missed_in(state) is not None and last.hlc > row.hlc:
+        return True
     return not winner(state).is_kept and (
         not state.covers(row.hlc, row.actor) or (last.hlc == row.hlc and last.actor == row.actor))
 

@@ -35,6 +35,7 @@ from resp_kv.routing.causal_write import CausalWrite
 from resp_kv.routing.durability.counting import Durability
 from resp_kv.routing.durability.questions import DURABILITY
 from resp_kv.routing.execute.command_keys import KEY_TOO_LONG
+from resp_kv.routing.execute.plain_writes import PlainWriteLog
 from resp_kv.routing.flush import start_flush
 from resp_kv.routing.migrate import ClusterMigration
 from resp_kv.routing.move import CrossDatabaseMove
@@ -65,6 +66,7 @@ class Router:
         self.batches = Batches(self, node.traffic)
         self.services = {SCAN_REQUEST: self.scans.answer,
                          DURABILITY: lambda body, then, _: self.durability.questions.answer(body, then)}
+        coordinator.use_log(PlainWriteLog(self))
 
     def new_pipeline(self, client):
         node = self.node

@@ -21,6 +21,7 @@
     elements  lists, sets, sorted sets and streams in any weather: see elements/
     growth    the same, and hashes, large and with tiny pages
     transactions   banks and locks, which must be strictly serializable: see transactions/
+    register  plain SETs beside logged commands of one key: see failover/register.py
     twins     two coordinators of a key do not hear each other, their clocks show the same in steps of 50 ms,
               and clients give the same versions deadlines at both: at times in the same moment
     skewed    the same with clocks as far apart as is permitted: what the slow one stamps comes late
@@ -57,6 +58,7 @@ from tests.sim.changes import draw_changes
 from tests.sim.clock import stream
 from tests.sim.elements.growth import growth
 from tests.sim.elements.scenario import elements
+from tests.sim.failover.register import register
 from tests.sim.failover.scenario import failover
 from tests.sim.faults import Fault, draw_schedule
 from tests.sim.scans.scenario import scans
@@ -410,7 +412,7 @@ def draw_storm(options, random):
 SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lonely": lonely, "bare": bare,
             "astray": astray, "mates": mates, "minority": minority, "frozen": frozen, "untold": untold,
             "elements": elements, "waiting": waiting, "growth": growth, "transactions": transactions,
-            "hedged": hedged, "failover": failover, "scans": scans, "whole": whole,
+            "hedged": hedged, "failover": failover, "register": register, "scans": scans, "whole": whole,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,

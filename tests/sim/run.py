@@ -28,7 +28,7 @@ from tests.sim.whole.world import WholeWorld
 from tests.sim.world import World
 
 WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": FailoverWorld, "scans": ScanWorld,
-          "whole": WholeWorld, "whole-full": WholeWorld}
+          "whole": WholeWorld, "whole-full": WholeWorld, "register": FailoverWorld}
 AROUND_MS = 400
 TASKS_A_PROCESS = 64            # of eight seeds; now and then a crashed node is still not freed
 # Hash trees are megabytes of zeros that a run hardly touches. Left to itself glibc clears them byte by byte.

@@ -200,7 +200,7 @@ cdef class RoutedJob(Task):
         if has_time or self.attempts > ATTEMPTS_MAX:
             return self.attempts <= ATTEMPTS_MAX
         if error.cause == Cause.TRY_AGAIN:
-            return 2 * timeout_ms >= self.coordinator.defaults.write_timeout_ms
+            return not self.coordinator.defaults.is_short(timeout_ms)
         return self.coordinator.roster.is_worth_waiting(self.plan, self.job.level(), timeout_ms)
 
     def refuse(self, error):

@@ -25,8 +25,7 @@ def is_for_leader(coordinator: Any, job: Any, key: bytes) -> bool:
     if plan.count == 1 or plan.near != plan.everywhere or asks_for_many(job):
         return False
     return all(level == LOCAL_QUORUM or is_majority(level, plan.count) for level in levels) and (
-        coordinator.logs.has_majority(plan, LOCAL_QUORUM) or roster.can_only_read(plan)
-        or not roster.can_meet(plan, levels[0], False))
+        not roster.needs_fallbacks(plan))
 
 
 def asks_for_many(job: Any) -> bool:

@@ -28,7 +28,7 @@ KEEPALIVE_S = 30               # a channel is silent for days, and firewalls for
 
 class Kind(IntEnum):
     # From the node that has opened the channel.
-    BUSY = stalls.BUSY         # what its loop is running
+    BUSY = stalls.BUSY         # what its loop is running, and the filter of its keys (cluster/bus/work.pyx)
     SCRIPT = 2                 # the number of its long script, and the script's state (scripts.py)
     WITHDRAWN = 3              # it will not run the requests above the first id, up to the second
     # To that node.

@@ -11,7 +11,7 @@ import socket
 import time
 from typing import Any
 
-from cluster.bus.roster import NO_WORK
+from cluster.bus.work import NO_WORK
 from resp_kv.shell.busy.channels import BrokenChannel, Channel, Kind, Message, WatchedChannel
 from resp_kv.shell.busy.scripts import OwnScript, RemoteScripts
 from resp_kv.shell.busy.stalls import StallDetector
@@ -26,7 +26,7 @@ class BusySignals:
 
     def __init__(self, shell: Any) -> None:
         self.shell, self.roster, self.driver = shell, shell.coordinator.roster, shell.driver
-        self.detector = StallDetector(self.driver, self.roster.work_address)
+        self.detector = StallDetector(self.driver, self.roster.work)
         self.outgoing: dict[Any, Channel] = {}         # by the link that it is beside
         self.missing: dict[Any, int] = {}              # links without one -> when to try again, in ms
         self.incoming: list[Channel] = []
@@ -111,11 +111,11 @@ class BusySignals:
             return
         for message in messages:
             if message.kind == Kind.BUSY:
-                self.hear_busy(member, as_int32(message.first))
+                self.hear_busy(member, as_int32(message.first), message.second)
             self.remote_scripts.receive(channel, member, message)
 
-    def hear_busy(self, member: int, work: int) -> None:
-        self.roster.hear_busy(member, work)
+    def hear_busy(self, member: int, work: int, keys: int) -> None:
+        self.roster.hear_busy(member, work, keys)
         self.shell.membership.note_busy(member)
         self.shell.heartbeats.monitor.hear_busy(member, self.shell.node.monotonic_ms)
         self.shell.peers.spare(member)

@@ -16,6 +16,7 @@ leaders would not help. A disk that hangs, or stalls again and again, soon uses 
 The thread writes to the channels of channels.py, which has the format of their messages.
 """
 
+from cluster.bus.work cimport PROMISE_AFTER_MS, Work
 from cpython.pythread cimport (
     WAIT_LOCK, PyThread_acquire_lock, PyThread_allocate_lock, PyThread_free_lock, PyThread_release_lock,
     PyThread_type_lock,
@@ -57,10 +58,10 @@ cdef struct Outlet:
 
 cdef class StallDetector:
     """Watches the thread that creates it, whose loop runs `turns`. It sets `turns.has_stalled` before each
-    signal. `work_address` is that of an int32 which the signals carry, and which outlives the thread."""
+    signal. The signals say what the node's `work` is."""
 
     cdef Turns turns
-    cdef const int32_t* work
+    cdef Work work
     cdef clockid_t cpu_clock
     cdef int stat_fd               # -1 without /proc: then only the CPU time counts
     cdef PyThread_type_lock lock   # guards the outlets and their sockets
@@ -77,8 +78,8 @@ cdef class StallDetector:
         if self.lock == NULL:
             raise MemoryError
 
-    def __init__(self, Turns turns, size_t work_address):
-        self.turns, self.work = turns, <const int32_t*>work_address
+    def __init__(self, Turns turns, Work work):
+        self.turns, self.work = turns, work
         self.cpu_clock = time.pthread_getcpuclockid(threading.get_ident())
 
     def __dealloc__(self):
@@ -155,22 +156,28 @@ cdef class StallDetector:
 
     cdef void follow_stall(self, uint64_t batch_ms) noexcept nogil:
         """Signal for as long as the loop's thread works on the batch that began at this time."""
-        cdef uint64_t cpu_ms, wait_ms = STALE_MS
+        cdef uint64_t cpu_ms, stalled_ms, wait_ms = STALE_MS
         while not self.is_stopped:
             cpu_ms = self.cpu_ms()
             sleep_ms(wait_ms)
             if self.turns.told_monotonic_ms != batch_ms or not (
                     self.cpu_ms() >= cpu_ms + wait_ms // WORKING_SHARE or self.is_working(wait_ms)):
                 return
-            self.signal()
+            stalled_ms = monotonic_ns() // 1000000 - batch_ms
+            self.signal(stalled_ms)
             wait_ms = SIGNAL_MS
+            if stalled_ms < PROMISE_AFTER_MS < stalled_ms + SIGNAL_MS:     # plain writes wait for that signal
+                wait_ms = max(PROMISE_AFTER_MS - stalled_ms, <uint64_t>WORKING_SHARE)
 
-    cdef void signal(self) noexcept nogil:
+    cdef void signal(self, uint64_t stalled_ms) noexcept nogil:
+        cdef int32_t named = self.work.begin_signal(stalled_ms)
+        cdef uint64_t keys = self.work.keys
         cdef int i
+        self.work.end_signal()
         self.turns.has_stalled = True
         PyThread_acquire_lock(self.lock, WAIT_LOCK)
         for i in range(self.count):
-            send_message(&self.outlets[i], BUSY, <uint32_t>self.work[0], 0)
+            send_message(&self.outlets[i], BUSY, <uint32_t>named, keys)
         PyThread_release_lock(self.lock)
 
     cdef bint is_working(self, uint64_t waited_ms) noexcept nogil:

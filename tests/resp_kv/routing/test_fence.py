@@ -3,7 +3,7 @@ Node 0 is the leader."""
 
 import pytest
 
-from cluster.bus.roster import CONFINED, NO_WORK
+from cluster.bus.work import CONFINED, NO_WORK
 from cluster.placement.databases import numbers_of
 from cluster.placement.keys import slot_of
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
@@ -140,14 +140,14 @@ def test_a_set_does_not_wait_for_an_election_that_a_lost_disk_prevents(nodes):
     assert nodes.ask(1, "SET n 2") == b"OK"
 
 
-def keep_busy(nodes, work, until):
+def keep_busy(nodes, work, until, keys=0):
     """Node 0 answers nothing and signals. Return for how long."""
     nodes.lose_frames(lambda frame: 0 in (frame.source, frame.target))
     waited_ms = 0
     while waited_ms < 6000 and not until():
         waited_ms += STEP_MS
         for node in nodes.nodes[1:]:
-            node.coordinator.roster.hear_busy(0, work)
+            node.coordinator.roster.hear_busy(0, work, keys)
         nodes[0].coordinator.roster.was_busy()
         nodes.wait_ms(STEP_MS)
     return waited_ms
@@ -184,3 +184,11 @@ def test_a_plain_command_with_a_ticket_does_not_wait_for_a_node_that_is_busy_els
     pending = nodes.begin(asked, command)
     assert keep_busy(nodes, NO_WORK, pending.is_done) <= 800
     assert nodes.finish(pending) == reply
+
+
+def test_a_replica_without_a_majority_does_not_read_a_whole_database_under_its_read_lease(nodes):
+    """Another node may lead, with an entry in flight that a read would have to wait for."""
+    warm_up(nodes, "SET n 1", 1)
+    nodes[0].logs.leaders[0].drain()
+    nodes.split([0], [1, 2, 3])
+    assert str(nodes.ask(0, "SELECT 1", "GET n")).startswith("NOQUORUM")

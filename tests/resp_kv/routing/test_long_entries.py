@@ -5,8 +5,8 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.atomic import write_limit
-from cluster.bus.roster import NO_WORK
 from cluster.bus.wire import BadFrame, frame_of, split_frame
+from cluster.bus.work import NO_WORK
 from cluster.commits import log, voter
 from cluster.placement.databases import numbers_of
 from resp_kv.shell.sockets import link

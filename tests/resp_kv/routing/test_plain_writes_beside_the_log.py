@@ -2,6 +2,8 @@
 
 import pytest
 
+from cluster.placement.cluster_version import NEWEST
+from resp_kv.routing.execute import plain_writes
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, parsed
 
 SILENT_MS = 250                # after so long new writes go to the next replica
@@ -12,6 +14,18 @@ def nodes(tmp_path):
     made = FaultyNodes(tmp_path, 4, range(3))
     yield made
     made.close()
+
+
+@pytest.fixture
+def delegating(monkeypatch):
+    """As at cluster version 1, plain writes do not go on in the log."""
+    monkeypatch.setattr(plain_writes, "PLAIN_WRITES_IN_LOG", NEWEST + 1)
+
+
+@pytest.fixture(params=["logged", "delegated"])
+def either_way(request):
+    if request.param == "delegated":
+        request.getfixturevalue("delegating")
 
 
 def warm_up(nodes, *commands):
@@ -58,7 +72,7 @@ def check_overtaken_set(nodes, asked, first, *commands):
 @pytest.mark.parametrize("asked", [1, 3])
 @pytest.mark.parametrize("first, command", [("SET n 1", "INCR n"), ("DEL n", "INCR n"),
                                             ("INCR n", "APPEND n 0"), ("SADD n a", "SADD n b")])
-def test_a_hedged_set_follows_the_command_that_missed_it(nodes, asked, first, command):
+def test_a_hedged_set_follows_the_command_that_missed_it(nodes, either_way, asked, first, command):
     check_overtaken_set(nodes, asked, first, command)
 
 
@@ -97,7 +111,7 @@ def test_a_write_around_a_silent_leader_follows_it_too(nodes, asked, write, left
 
 @pytest.mark.parametrize("asked", [1, 3])
 @pytest.mark.parametrize("writes", [["SET n 500"], ["SET n 300", "SET n 400", "SET n 500"]])
-def test_a_set_gets_through_to_a_counter_that_is_always_ahead_of_it(nodes, asked, writes):
+def test_a_set_gets_through_to_a_counter_that_is_always_ahead_of_it(nodes, either_way, asked, writes):
     """Whenever a frame reaches the leader, that has counted again."""
     warm_up(nodes, "SET n 1")
     nodes.lose_frames(is_for_leader)
@@ -111,7 +125,7 @@ def test_a_set_gets_through_to_a_counter_that_is_always_ahead_of_it(nodes, asked
 
 
 @pytest.mark.parametrize("asked", [1, 3])
-def test_a_set_keeps_behind_the_one_that_the_leader_may_stamp(nodes, asked):
+def test_a_set_keeps_behind_the_one_that_the_leader_may_stamp(nodes, either_way, asked):
     warm_up(nodes, "SET n 1")
     nodes.lose_frames(is_for_leader)
     client = nodes.new_client(asked)
@@ -127,7 +141,7 @@ def test_a_set_keeps_behind_the_one_that_the_leader_may_stamp(nodes, asked):
     assert shown(nodes) == {b"60"}
 
 
-def test_the_leader_does_not_stamp_a_write_whose_client_has_given_up(nodes):
+def test_the_leader_does_not_stamp_a_write_whose_client_has_given_up(nodes, delegating):
     warm_up(nodes, "SET n 1")
     nodes.lose_frames(is_for_leader)
     written = nodes.begin(1, "SET n 50")
@@ -141,7 +155,7 @@ def test_the_leader_does_not_stamp_a_write_whose_client_has_given_up(nodes):
     assert shown(nodes) == {b"3"}
 
 
-def test_a_missed_set_does_not_return_after_a_later_one(nodes):
+def test_a_missed_set_does_not_return_after_a_later_one(nodes, either_way):
     warm_up(nodes, "SET n 1")
     nodes.lose_frames(is_for_leader)
     written = nodes.begin(1, "SET n 50")
@@ -171,7 +185,7 @@ def test_a_set_follows_a_command_that_has_only_looked_at_its_key(nodes, asked, f
 
 
 @pytest.mark.parametrize("asked", [1, 3])
-def test_a_set_gets_through_although_counts_and_other_sets_overtake_it_in_turns(nodes, asked):
+def test_a_set_gets_through_although_counts_and_other_sets_overtake_it_in_turns(nodes, either_way, asked):
     warm_up(nodes, "SET n 1")
     nodes.lose_frames(is_for_leader)
     written = nodes.begin(asked, "SET n 500")
@@ -197,7 +211,7 @@ def test_a_set_at_level_all_takes_effect_once(nodes):
 
 
 @pytest.mark.parametrize("asked", [1, 3])
-def test_the_leader_stamps_a_set_that_other_sets_overtake_again_and_again(nodes, asked):
+def test_the_leader_stamps_a_set_that_other_sets_overtake_again_and_again(nodes, delegating, asked):
     warm_up(nodes, "SET n 1")
     nodes.lose_frames(is_for_leader)
     written = nodes.begin(asked, "SET n 500")
@@ -206,6 +220,20 @@ def test_the_leader_stamps_a_set_that_other_sets_overtake_again_and_again(nodes,
         deliver_lost(nodes)
     assert parsed(written.output) == [b"OK"]
     assert shown(nodes) == {b"500"}
+
+
+@pytest.mark.parametrize("asked", [1, 3])
+def test_the_log_takes_a_set_that_other_sets_overtake_again_and_again(nodes, asked):
+    """It may count as written just before the last of them."""
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(is_for_leader)
+    written = nodes.begin(asked, "SET n 500")
+    for _ in range(8):
+        if not written.is_done():
+            run_at_leader(nodes, "SET n 7", "INCR n")
+            deliver_lost(nodes)
+    assert written.is_done() and parsed(written.output) == [b"OK"]
+    assert shown(nodes) in ({b"500"}, {b"8"})
 
 
 def test_a_set_that_a_causal_write_has_kept_as_a_sibling_is_not_stamped_again(nodes):

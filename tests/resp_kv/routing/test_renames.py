@@ -52,7 +52,8 @@ def test_only_the_heads_a_claim_and_a_receipt_are_written(nodes, name, before):
         client.run(before[0], "{k}b", *before[1:])
     expected, writes = client.pipeline(read.format("{k}a")), nodes[2].coordinator.replica.writes
     assert client.pipeline("RENAME {k}a {k}b", "EXISTS {k}a", "TTL {k}b") == [b"OK", 0, 1000]
-    assert nodes[2].coordinator.replica.writes - writes == 4
+    has_seen_set = before[:1] == ("SET",)              # which gets a receipt of its own
+    assert nodes[2].coordinator.replica.writes - writes == 4 + has_seen_set
     settle(nodes)
     assert items_there(nodes, 2, b"{k}b") == 0
     forget(nodes, 1)

@@ -5,19 +5,28 @@
     no-replies       receipts keep no replies
     no-fence         a plain SET goes around a silent leader
     no-signal        a busy node sends no signal
+    empty-filter     its signal promises that no key is in use
+    delegated        plain writes that a command has missed, or that are in doubt, do not go on in the log
+    always-anew      the log writes them anew although a command has seen them
+    seen-not-logged  a command that has seen a plain write adds nothing to its entry
 """
 
 from unittest.mock import patch
 
 from cluster.atomic.receipts import REPLIED, REPLY_DROPPED
+from cluster.bus.wire import split_frame
+from cluster.bus.work import FILTERED
 from cluster.commits.fence import COUNTS
-from resp_kv.routing.execute import recovery
+from resp_kv.routing.execute import plain_writes, recovery
 from tests.sim.transactions import canaries
 
 
 class Honest(canaries.Honest):
     def signals(self):
         return True
+
+    def promises(self, work, keys):
+        return work, keys
 
     def running(self):
         """Return the context of the whole run."""
@@ -57,5 +66,34 @@ class NoSignal(Honest):
         return False
 
 
+class EmptyFilter(Honest):
+    def promises(self, work, keys):
+        return work | FILTERED, 0
+
+
+class Delegated(Honest):
+    def running(self):
+        return patch.object(plain_writes.PlainWriteLog, "accepts", lambda *_: False)
+
+
+class AlwaysAnew(Honest):
+    def running(self):
+        return patch.multiple(plain_writes, was_seen=lambda *_: False, rests_on_later_write=lambda *_: False)
+
+
+class SeenNotLogged(Honest):
+    """A node takes every plain write that it sends or receives for logged already."""
+
+    def sends(self, node, member, frame):
+        if frame[8:9] in b"FW":
+            header = split_frame(frame)[2]
+            node.whole.logs.seen_writes.add((header["hlc"], header["actor"]))
+
+    def tampers(self, node, member, link, frame):
+        self.sends(node, member, frame)
+        return False
+
+
 CANARIES = {"": Honest, "no-tickets": NoTickets, "no-cancelling": NoCancelling, "no-replies": NoReplies,
-            "no-fence": NoFence, "no-signal": NoSignal}
+            "no-fence": NoFence, "no-signal": NoSignal, "empty-filter": EmptyFilter, "delegated": Delegated,
+            "always-anew": AlwaysAnew, "seen-not-logged": SeenNotLogged}

@@ -18,15 +18,20 @@ class RegisterClient(Client):
 
 class RegisterWorkload(Workload):
     def add_any(self, call):
-        if is_kept_from_log(call):
+        if is_kept_from_log(call) or (call.world.options.set_share and (
+                self.random.random() < call.world.options.set_share)):
             self.set_register(call)
+        elif call.world.options.set_share:
+            self.random.choice((self.append_to_register, read_register))(call)
         elif self.random.random() < REGISTER_SHARE:
             self.random.choice((self.set_register, self.append_to_register, read_register))(call)
         else:
             super().add_any(call)
 
     def watch(self, call):
-        return self.set_register(call) if is_kept_from_log(call) else super().watch(call)
+        if is_kept_from_log(call) or call.world.options.set_share:
+            return self.set_register(call)
+        return super().watch(call)
 
     def set_register(self, call):
         """In the layout `sets` a SET waits for the one before, since it would hide the loss of that."""

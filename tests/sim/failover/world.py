@@ -2,7 +2,7 @@
 
 from dataclasses import replace
 
-from cluster.bus.roster import CONFINED, NO_WORK
+from cluster.bus.work import NO_WORK, PROMISE_AFTER_MS
 from cluster.placement.partitions import partition_of
 from tests.sim.failover.canaries import CANARIES
 from tests.sim.failover.checker import check_register
@@ -23,18 +23,17 @@ SIGNAL_MS = 100
 class BusyNode(BankNode):
     """A turn that takes long is a pause before its frames leave, during which the node signals."""
 
-    work, busy_until_ms, held_frames = NO_WORK, 0, ()
+    work, promise, busy_until_ms, held_frames = NO_WORK, (NO_WORK, 0), 0, ()
 
     def turn(self):
-        self.work = NO_WORK
+        self.work, self.promise = NO_WORK, (NO_WORK, 0)
         super().turn()
 
     def steady_ms(self):
         """An execution reads this clock while it runs, which is when the signal's thread would look. The last
         command of the turn is the one that takes long."""
-        work = self.coordinator.roster.work if self.world.running is self else NO_WORK
-        if work != NO_WORK and work != self.work & ~CONFINED:
-            self.work = work
+        if self.world.running is self and (work := self.coordinator.roster.work).is_running:
+            self.work, self.promise = work.slot, (work.slot | work.flags, work.keys)
         return super().steady_ms()
 
     def take_long(self, duration_ms):
@@ -42,21 +41,22 @@ class BusyNode(BankNode):
         self.busy_until_ms = self.loop.now_ms + duration_ms
         self.inbox.insert(0, (self.end_long_turn, (self.work,)))
         self.machine.pause(duration_ms)
-        self.after(SIGNAL_MS, self.signal, self.work)
+        self.after(SIGNAL_MS, self.signal, self.work, self.promise, self.loop.now_ms + PROMISE_AFTER_MS)
 
-    def signal(self, work):
+    def signal(self, work, promise, promises_ms):
         if self.loop.now_ms >= self.busy_until_ms:
             return
+        named = self.world.canary.promises(*promise) if self.loop.now_ms >= promises_ms else (work, 0)
         for member in self.members:
             other = self.world.machines[member].node
             if other not in (None, self) and not self.world.network.cut[self.number][member] and (
                     self.world.canary.signals()):
-                other.deliver(other.coordinator.roster.hear_busy, self.number, work)
-        self.after(SIGNAL_MS, self.signal, work)
+                other.deliver(other.coordinator.roster.hear_busy, self.number, *named)
+        self.after(SIGNAL_MS, self.signal, work, promise, promises_ms)
 
     def end_long_turn(self, work):
         if self.world.options.layout == "busy":
-            self.check_still_leads(2 * partition_of(work & ~CONFINED, PARTITIONS))
+            self.check_still_leads(2 * partition_of(work, PARTITIONS))
         self.coordinator.roster.was_busy()
         self.frames[:0], self.held_frames = self.held_frames, ()
 

@@ -47,8 +47,9 @@ class Leaders:
                 self.check_lease(node, leader)
         if self.ambushes and self.ambushes[0].at_ms <= self.world.loop.now_ms:
             frame = next((frame for _, frame in node.frames if frame[8:9] in self.ambushes[0].frames), None)
-            if frame is not None:
-                self.spring(node, node.coordinator.roster.plan_for(split_frame(frame)[3]))
+            if frame is not None:          # an outcome has no key
+                self.spring(node, node.coordinator.roster.plan_for(
+                    split_frame(frame)[3] or self.world.keys[0].stored))
 
     def spring(self, node, plan):
         """Without a delay, a cut stops the frames of this very turn."""

@@ -43,6 +43,11 @@ def test_reads_go_on_beside_writes_that_full_disks_refuse(seed):
     assert failure_of(whole_full(seed)) is None
 
 
+def test_a_node_without_a_majority_does_not_read_alone_while_another_one_leads():
+    """It has the read lease, and the leader has renamed a key just before that expired."""
+    assert failure_of(whole(56003847)) is None
+
+
 @pytest.mark.long
 def test_many_histories_are():
     assert not list(run_many(len(LAYOUTS), 200, "whole", processes=1))

@@ -4,7 +4,7 @@ from unittest.mock import MagicMock
 
 import pytest
 
-from cluster.bus.roster import NO_WORK
+from cluster.bus.work import NO_WORK
 from resp_kv.shell.busy.channels import Kind
 from resp_kv.shell.busy.signals import BusySignals, as_int32
 

@@ -9,6 +9,7 @@ import time
 
 import pytest
 
+from cluster.bus.work import Work
 from resp_kv.shell.busy.channels import (
     MESSAGE,
     BrokenChannel,
@@ -27,8 +28,9 @@ KEYS = b"o" * 16, b"a" * 16
 @pytest.fixture
 def ends():
     """The opener's and the acceptor's end. The loop of this thread never turns."""
-    work = ctypes.c_int32(77)
-    detector = StallDetector(Turns(), ctypes.addressof(work))
+    work = Work()
+    work.slot = 77
+    detector = StallDetector(Turns(), work)
     with socket.create_server(("127.0.0.1", 0)) as listener:
         opener = WatchedChannel(socket.create_connection(listener.getsockname()), "b", KEYS, detector)
         acceptor = Channel(listener.accept()[0], "a", KEYS[::-1])

@@ -1,0 +1,11 @@
+NO_WORK: int
+CONFINED: int
+FILTERED: int
+PROMISE_AFTER_MS: int
+
+class Work:
+    slot: int
+    flags: int
+    keys: int
+    is_running: bool
+    signals: int

@@ -1,0 +1,89 @@
+"""Plain writes that go on in the commit log, where they take effect exactly once whichever node fails.
+
+    missed      a logged command has overtaken the write without seeing it. Only the leader can stamp it past
+                a key that is written all the time
+    in doubt    its coordinator is lost, and the key has something newer (takeover.pyx). Only the log can tell
+                whether a command has built on the write before that (atomic/seen_writes.pyx)
+    superseded  some replicas have stored the write, and too many have something newer. It is in doubt, too:
+                with a new stamp it would undo a command that has seen it
+
+The client's next writes of the key wait until it has ended.
+"""
+
+from functools import partial
+
+from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
+from cluster.bus.wire cimport Frame
+
+from cluster.quorum.failure import NOTHING_DONE, Failure, as_failure
+
+
+cdef class LoggedWrites(Course):
+    """`log` has `accepts(request)`, `may_have_seen(request)` and `write(request, yields_above, is_in_doubt,
+    then)`, which calls `then(Failure or None)` once. It is None at a node that runs no commands.
+
+    `followers` maps the number of each request in the log to [(Sink, start), ...]."""
+
+    def __init__(self, Requests requests):
+        self.requests, self.followers = requests, {}
+
+    cdef bint accepts(self, Request request) except -1:
+        """Precondition: the request is one blind write."""
+        return (self.log is not None and not request.stamped_elsewhere and not request.avoids_log
+                and self.log.accepts(request))
+
+    cdef bint decides(self, Request request) except -1:
+        """Return whether a superseded write goes on in the log, instead of being stamped again."""
+        return request.touched != 0 and self.accepts(request) and self.log.may_have_seen(request)
+
+    cdef int take(self, Request request, uint64_t yields_above, bint is_in_doubt, go_on) except -1:
+        """Hand a write to the log, which has time-outs of its own. Any plain write with a stamp above
+        `yields_above` has come after it began, and may stand in its place. If the log refuses it in time,
+        `go_on(request)` is called."""
+        request.tally.begin()
+        request.course, request.target, request.cold = self, -1, False
+        request.queue.remove(request)
+        self.followers[request.id] = []
+        self.log.write(request, yields_above, is_in_doubt, partial(self.has_ended, request, go_on))
+        return 0
+
+    cdef bint holds_back(self, Sink sink, start) except -1:
+        """Return whether a write follows one that is in the log. `start()` is then called later."""
+        cdef list followers = self.followers.get(sink.follows_id)
+        if followers is None:
+            return False
+        sink.write_id = sink.follows_id
+        followers.append((sink, start))
+        return True
+
+    def has_ended(self, Request request, go_on, error):
+        cdef uint64_t now_ms = self.requests.env.monotonic_ms, last_id = request.id
+        cdef list followers = self.followers.pop(request.id)
+        cdef Sink sink
+        if error is None:
+            self.requests.finish(request, SUCCESS, None)
+        elif as_failure(error).definite and now_ms < request.expires_ms and request.result == OPEN:
+            request.avoids_log = True
+            self.requests.await_expiry(request, request.timeout_ms)
+            go_on(request)
+        else:
+            failure = of_stored_write(as_failure(error))
+            self.requests.finish(request, TIMED_OUT if failure.code == "TIMEOUT" else NO_QUORUM, failure)
+        for sink, start in followers:
+            sink.follows_id = last_id
+            start()
+            last_id = sink.write_id
+
+    cdef int receive(self, Request request, int position, const Frame* frame) except -1:
+        """Answers to its earlier rounds count no more."""
+        return 0
+
+    cdef int judge(self, Request request) except -1:
+        return 0
+
+
+cdef object of_stored_write(failure):
+    """Return the error of a write that replicas may have, whatever the log has done with it."""
+    if not failure.definite:
+        return failure
+    return Failure(f"{failure.removesuffix(NOTHING_DONE)}; the write may still take effect", relayed=True)

@@ -31,8 +31,8 @@ from cluster.quorum.levels import BadLevel
 
 ANSWER_MS = 300                # after which a replica counts as absent
 STATE = Struct("<QQQQQ???")
-UNDECIDED = refusal("MISCONF this key may have an unfinished write, and too many of its replicas are down or "
-                    "have a full disk to decide it. Make room on the nodes that `resp-kv status` names",
+UNDECIDED = refusal("MISCONF the latest writes cannot be confirmed, because too many replicas are down or "
+                    "have a full disk. Make room on the nodes that `resp-kv status` names",
                     Cause.TRY_AGAIN)
 
 
@@ -70,11 +70,18 @@ class Survey:
         self.states: dict[int, LogState] = {}      # the answers of the current round
         self.awaited: set[int] = set()
 
-    def begin(self, then: Callable[[bool], None]) -> None:
+    def begin(self, may_scan: bool, then: Callable[[bool], None]) -> None:
+        """A scan reads this node's replica alone, so that must also have all that is complete by then."""
+        def make_complete(is_at_rest: bool) -> None:
+            if is_at_rest and may_scan:
+                self.election.coordinator.standings.confirm([self.plan.partition], True, then)
+            else:
+                then(is_at_rest)
+
         if self.plan.mine < 0 or self.election.logs.awaited_election(self.plan, self.election.log.is_local):
             then(False)
         else:
-            self.ask(self.is_at_rest, then)
+            self.ask(self.is_at_rest, make_complete)
 
     def confirm(self, then: Callable[[bool], None]) -> None:
         self.before = self.states

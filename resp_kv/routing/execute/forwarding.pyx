@@ -21,6 +21,7 @@ from cluster.bus.results cimport DECLINED, MOVED, SUCCESS
 from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport PLAIN, SHA_ONLY
 from cluster.commits.logs cimport CommitLogs
+from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, WHOLE
 from cluster.requests.request cimport Request, Sink
 from cluster.storage.shared cimport Shared
 from resp_kv.commands.messages.report cimport deliver
@@ -325,7 +326,7 @@ cdef class RoutedJob(Task):
             self.answer(None, NOT_TOGETHER)
         else:
             self.survey = Survey(self.leader.election)
-            self.survey.begin(partial(self.read_without_leader, refused))
+            self.survey.begin(may_scan_whole(self.job), partial(self.read_without_leader, refused))
 
     def read_without_leader(self, Execution refused, bint is_log_at_rest):
         if is_log_at_rest:
@@ -392,6 +393,12 @@ cdef bint spans_partitions(Roster roster, list stored) except -1:
         if roster.plan_of(<bytes>key) is not plan:
             return True
     return False
+
+
+cdef bint may_scan_whole(Job job) except -1:
+    """Return whether a job may list the keys of a whole database. The empty key stands for all of them."""
+    return <unsigned char>(<bytes>job.stored[0])[DATABASE_AT] >= WHOLE and (
+        job.may_run_script() or PREFIX_BYTES in map(len, job.stored))
 
 
 cdef tuple outcome_of(Request request):

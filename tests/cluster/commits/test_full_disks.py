@@ -82,11 +82,11 @@ def test_reads_go_on_when_all_disks_are_full(nodes):
     assert nodes.ask(1, "MGET {t}a {t}b") == [b"old", b"old"]
 
 
-def fill_all(nodes):
+def fill_all(nodes, numbers=(0, 1, 2)):
     """Leave no room even for a vote, and have the leader resign."""
     nodes.wait_ms(1000)
-    for node in nodes:
-        node.leave_room(0)
+    for number in numbers:
+        nodes[number].leave_room(0)
     nodes.wait_ms(1000)
     assert str(nodes.ask(1, ("SET", "{t}a", "N" * 2000, "XX"))).startswith("MISCONF")
     nodes.wait_ms(500)
@@ -142,6 +142,18 @@ def test_a_read_without_a_leader_shows_no_half_of_a_commit(nodes, monkeypatch, h
     nodes.lose_frames()
     nodes.deliver_late([frame for frame in nodes.lost if frame[0] == 2])
     assert nodes.finish(reading) == replies
+
+
+@pytest.mark.parametrize("scan", [["KEYS *"], ["MULTI", "KEYS *", "EXEC"]])
+def test_a_full_replica_that_lacks_a_key_is_not_scanned_without_a_leader(nodes, scan):
+    for node in nodes:
+        node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
+    nodes[2].leave_room(0)
+    assert nodes.ask(0, "SELECT 1", ("SET", "k", "N" * 2000)) == b"OK"
+    fill_all(nodes, (0, 1))
+    assert nodes.ask(2, "SELECT 1", "STRLEN k") == 2000
+    reply = nodes.ask(2, "SELECT 1", *scan)
+    assert reply in ([b"k"], [[b"k"]]) or str(reply) == UNDECIDED
 
 
 def test_a_comparison_ends_in_an_error_if_a_missed_flush_cannot_be_stored(nodes):

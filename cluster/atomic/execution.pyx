@@ -17,6 +17,7 @@ still see each other where one node runs them all.
 """
 
 from cluster.atomic import write_limit
+from cluster.atomic.command_time cimport command_time_ms
 from cluster.atomic.large import LargeCollections, MustLock
 from cluster.bus.wire cimport STRICT
 from cluster.commits.leader cimport VERSION_BYTES
@@ -168,12 +169,14 @@ cdef class Execution(Proposer):
     # -- running ------------------------------------------------------------------------------
 
     cpdef step(self):
-        """Run it, as far as what is read allows. At level SERIAL keys expire by the timestamps, which never
-        go back from one leader to the next."""
+        """Run it, as far as what is read allows. At level SERIAL keys expire by the timestamps however far
+        ahead these are, since they never go back from one leader to the next."""
         cdef Clock clock = self.coordinator.clock
         cdef uint64_t now_ms = clock.now_ms
         if self.levels.read == SERIAL or self.levels.write == SERIAL:
             clock.now_ms = max(now_ms, clock.last >> LOGICAL_BITS)
+        elif self.keys:
+            clock.now_ms = command_time_ms(clock)
         try:
             self.run_once()
         except Exception:

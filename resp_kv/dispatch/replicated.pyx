@@ -7,8 +7,10 @@
 routing/route.pyx chooses the route. Whatever is unusual about a command or its client is left to the router.
 """
 
+from cluster.atomic.command_time cimport command_time_ms
 from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, key_slot
 from cluster.storage.database cimport Database
+from cluster.versions.hlc cimport Clock
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from posix.strings cimport strncasecmp
 from resp_kv.commands.call cimport DONE, MUST_WAIT, is_option
@@ -117,11 +119,16 @@ cdef inline Access access_of(Connection c, Command row, bint has_one_key) noexce
 
 
 cdef bint read_here(Connection c, Command row, Access access) except -1:
-    """Return whether this node has answered a read alone. Raises the command's error."""
+    """Return whether this node has answered a read alone. A leader does that at the time of its other
+    commands, so that no key returns after one of them has found it expired. Raises the command's error."""
     cdef Database own = c.keyspace
+    cdef Clock clock = own.shared.clock
+    cdef uint64_t now_ms = clock.now_ms
     if not c.pipeline.open_leased(own.database, c.reads_one_replica, access):
         return False
     c.keyspace = c.pipeline.leased
+    if c.pipeline.leased.leader is not None:
+        clock.now_ms = command_time_ms(clock)
     try:
         if row.body == NULL:
             reply = row.handler(c, c.arguments())
@@ -131,7 +138,7 @@ cdef bint read_here(Connection c, Command row, Access access) except -1:
     except NeedsDisk:
         return False
     finally:
-        c.keyspace = own
+        c.keyspace, clock.now_ms = own, now_ms
     c.pipeline.count_lease_read()
     return True
 

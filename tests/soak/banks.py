@@ -32,6 +32,7 @@ class Banks:
         with self.lock:
             if not self.banks or len(self.banks[-1].operations) >= OPERATIONS_PER_BANK:
                 self.banks.append(Bank(f"bank{len(self.banks)}", len(self.banks) % 2, "default"))
+                self.banks[-1].has_one_order = self.banks[-1].database == 1
             return self.banks[-1]
 
     def blame(self, bank, anomaly):

@@ -9,11 +9,11 @@ DEMOTION_MS = 5000
 
 def wrong_listing(world, listing):
     """A key is listed if it was there from the first call to the last, and not if it never was in between.
-    Nothing is promised to the clients of a node that is cut off."""
+    Only of the spread database 0 may a node that is cut off show what it has."""
     first, last = listing.calls[0], listing.calls[-1]
     if last.end_us == NEVER:
         return f"it fails: {last.reply}" if str(last.reply).startswith(("LOADING", "TRYAGAIN")) else None
-    if any(fault.kind == "isolate" and first.machine.number in fault.nodes
+    if any(first.db == 0 and fault.kind == "isolate" and first.machine.number in fault.nodes
            and fault.at_ms <= last.end_us / 1000
            and first.start_us / 1000 <= fault.at_ms + fault.duration_ms + RECONNECT_MS
            for fault in world.options.schedule):

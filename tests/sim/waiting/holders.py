@@ -1,4 +1,4 @@
-"""Who has held each pop, and who has died with it: the one case in which its elements may be lost.
+"""Who has held each pop, and who has died with it: the one case in which a spread database may lose it.
 
 Its coordinator has lost power before the pop was synced there, and every other node that held it has died,
 too. That no other one held it counts only where single frames are lost or overtaken, unlike with TCP.

@@ -92,7 +92,7 @@ class WaitingWorld(World):
         for key in self.keys:
             if key.mode in BEGUN:
                 self.read(BEGUN, key)
-        check_delivered(self.calls, self.holders.excused())
+        check_delivered(self.calls, set() if self.options.whole_database else self.holders.excused())
         check_awake(sleepers, fresh)
         if self.is_calm and self.options.whole_database and not self.options.handovers:
             check_order(self.calls)

@@ -8,8 +8,9 @@ wait for an entry in flight (transactions/leaders.py). Seeds take the layouts in
     clean      the leader is killed, frozen or cut off once. No command through another node may fail
     three      overlapping faults among three replicas on three or four nodes, and long commands
     five       the same with five replicas
-    link       the leader and one follower do not hear each other, or only one way
-    slow       a node is stopped for most of the time, or a link is slow
+    link       the leader and one follower do not hear each other, or only one way. Only the clients of a
+               leader that hears nobody may get errors
+    slow       a node is stopped for most of the time, or a link is slow. Only its clients may get errors
     wipe       a disk is lost
     moves      the database goes to other nodes
 
@@ -18,7 +19,7 @@ The scenario `whole-full` has one more layout:
     full       most disks fill up, with or without a reserve, and in half of the runs the leader is struck.
                Where only disks with a reserve fill up, a read fails only in a batch with an unknown outcome
 
-Keys expire during a run only if its clocks agree, since each node reads a deadline by its own clock.
+Keys expire during a run only if its clocks agree or its leader stays, since the next one may be behind.
 """
 
 from dataclasses import dataclass, fields, replace
@@ -43,6 +44,10 @@ class WholeOptions(Options):
     write_share: float = 0.6
     readers: int = 2                       # so many of the clients only read
     has_true_clocks: bool = False
+
+    @property
+    def lets_keys_expire(self):
+        return self.has_true_clocks or (self.layout == "calm" and not self.handovers)
 
     def __str__(self):
         return f"{Options.__str__(self)}, layout {self.layout}, families {self.families}, {self.ambushes}"

@@ -2,11 +2,13 @@
 
 from dataclasses import replace
 from functools import partial
+from math import ceil
 
 from cluster.placement.keys import stored_key
 from tests.resp_kv.replicated import WAIT_DISK, WAIT_TURN
 from tests.sim.checkers import Violation
 from tests.sim.clock import EPOCH_MS
+from tests.sim.failover.scenario import LONG
 from tests.sim.failover.world import BusyLeaders, BusyNode
 from tests.sim.history import OK, Key
 from tests.sim.scenario import PARTITIONS
@@ -25,6 +27,7 @@ AUDITS_MAX, AUDIT_PAUSE_MS = 30, 150
 DEADLINES_APART_MS = 200
 DAY_MS = 86_400_000
 CLOCK_STEP_US = 1000            # a key has expired at its deadline, or one step of the clock after it
+HARMLESS = LONG, "link", "successors"      # ambushes that leave the leader with a majority
 CALM_MS = 30                    # between two times that clients are hurried
 
 
@@ -83,7 +86,7 @@ class WholeWorld(World):
 
     def draw_deadline(self):
         """Near deadlines are few, since each is a step that no other operation is independent of."""
-        if not self.options.has_true_clocks or self.random.random() < 0.3:
+        if not self.options.lets_keys_expire or self.random.random() < 0.3:
             return EPOCH_MS + DAY_MS + self.loop.now_ms
         at_ms = (self.loop.now_ms // DEADLINES_APART_MS + self.random.randint(1, 2)) * DEADLINES_APART_MS
         self.deadlines.add(at_ms)
@@ -156,8 +159,16 @@ class WholeWorld(World):
             return is_with_write or options.ambushes or not options.keeps_reserve
         if str(operation.reply).startswith("MISCONF "):
             return False
-        return options.layout not in ("calm", "clean") or operation.node in self.victims
+        if options.layout == "slow":
+            return any(fault.kind == "pause" and operation.node in fault.nodes for fault in options.schedule)
+        if options.layout in ("calm", "clean", "link"):
+            return operation.node in self.victims and options.ambushes[0].kind not in HARMLESS
+        return True
 
     def expiries(self):
-        return [Operation(0, Form.TIME, [(str(EPOCH_MS + at_ms),)], start_us=1000 * at_ms,
-                          end_us=1000 * at_ms + CLOCK_STEP_US, result=OK) for at_ms in sorted(self.deadlines)]
+        """Each deadline is reached at one moment for all, between those of the fastest and slowest clock."""
+        options = self.options
+        error_us = 1000 * ceil(options.offset_ms + options.drift * self.loop.now_ms)
+        return [Operation(0, Form.TIME, [(str(EPOCH_MS + at_ms),)], start_us=1000 * at_ms - error_us,
+                          end_us=1000 * at_ms + error_us + CLOCK_STEP_US, result=OK)
+                for at_ms in sorted(self.deadlines)]

@@ -88,6 +88,8 @@ cdef class RoutedJob(Task):
         if job.anywhere and self.plan.is_read_here and not job.is_serial():
             return roster.me
         if member >= 0 and roster.silence.is_silent(member, roster.env.monotonic_ms) and self.is_plain():
+            if self.plan.is_read_here and roster.is_busy(member) and job.is_single() and len(job.stored) == 1:
+                return roster.me           # it gets no ticket, so it shall not depend on a third node
             answering = roster.next_answering(self.plan, job.levels.write)
             return answering if answering >= 0 else member
         return member

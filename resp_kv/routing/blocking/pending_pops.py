@@ -27,8 +27,10 @@ from typing import Any
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.errors import StoreError
+from cluster.quorum.levels import QUORUM
 from resp_kv.errors import CommandError
 from resp_kv.routing.blocking.arguments import UNDOING, rewriting_scores, score_query, undo_of
+from resp_kv.routing.blocking.missed_ends import MissedEnds
 from resp_kv.routing.blocking.pop_log import PopLog
 from resp_kv.routing.execute.command_keys import known_row
 from resp_kv.routing.execute.decoding import decoded_job
@@ -39,6 +41,7 @@ from resp_kv.routing.scatter import ScatterGather
 HELD, DELIVERED, RETURNED = 0, 1, 2
 HELD_MS = 15_000                     # longer than any reply is in flight
 TURN_MS = 1000
+RETURN_MS = 2000                     # in which a replica that was away hears of the ends that it has missed
 BYTES_MAX = 128 << 20                # beyond this the oldest pops are forgotten
 POP_BYTES_MAX = 60 << 20             # of one pop, which travels in a frame
 OVERHEAD_BYTES = 500                 # of one pop, beside its command
@@ -82,6 +85,7 @@ class PendingPops:
         self.size, self.clock = 0, PopClock(self.roster, self.env)
         self.early_ends: OrderedDict[PopId, tuple[int, int]] = OrderedDict()       # -> (status, when)
         self.log = PopLog(self.env.store, self.env.clock)
+        self.missed = MissedEnds(self.roster, self.env)
         self.plans = self.roster.plans
         self.former_plans: deque[tuple[Any, int]] = deque()        # with the time at which they ended
 
@@ -127,7 +131,10 @@ class PendingPops:
         holders = dict.fromkeys(plan.replicas)
         for plans, _ in self.former_plans:
             holders.update(dict.fromkeys(plans[plan.partition].replicas))
-        self.send(holders, frame_of("P", key, request=pop_id[1], member=pop_id[0], status=status))
+        frame = frame_of("P", key, request=pop_id[1], member=pop_id[0], status=status)
+        self.send(holders, frame)
+        if status == DELIVERED:
+            self.missed.note(holders, frame)
         if pop_id in self.pops or self.roster.me in holders:
             self.settled(pop_id, status)
 
@@ -192,6 +199,7 @@ class PendingPops:
             self.undo(pop_id, self.pops[pop_id])
 
     def member_lost(self, member: int) -> None:
+        self.missed.member_lost(member)
         for pop_id, pop in list(self.pops.items()):
             if pop_id[0] == member:
                 pop.is_orphan = True
@@ -201,6 +209,7 @@ class PendingPops:
         if self.roster.plans:
             self.recover()
         self.log.flush()
+        self.missed.tick()
         self.note_plans()
         now_ms, expired_ms = self.env.monotonic_ms, self.clock.now_ms() - HELD_MS
         while self.early_ends and next(iter(self.early_ends.values()))[1] <= expired_ms:
@@ -217,6 +226,8 @@ class PendingPops:
         """Undo a pop if it is this node's turn."""
         if pop.due_ms is None:
             pop.due_ms = self.env.monotonic_ms
+        if not pop.is_undoing and self.is_away(pop.job):
+            pop.due_ms = self.env.monotonic_ms + RETURN_MS
         ahead = self.count_ahead(pop.job.stored[0], pop_id[0] if pop.is_orphan else -1)
         if pop.is_undoing or pop.due_ms + TURN_MS * ahead > self.env.monotonic_ms:
             return
@@ -225,6 +236,14 @@ class PendingPops:
             self.run(pop, score_query(pop.job.args), partial(self.found_scores, pop_id, pop))
         else:
             self.run(pop, pop.job.args, partial(self.undone, pop_id, pop))
+
+    def is_away(self, undo: Any) -> bool:
+        """Return whether too few replicas answer this node for the undo to be written."""
+        coordinator, roster = self.router.coordinator, self.roster
+        plan, level = roster.plan_for(undo.stored[0]), undo.levels.write
+        if not coordinator.logs.has_majority(plan, QUORUM):
+            return not roster.can_meet(plan, level, True)
+        return not roster.is_worth_waiting(plan, level, coordinator.defaults.write_timeout_ms)
 
     def count_ahead(self, key: bytes, lost: int) -> int:
         """Return how many live replicas, other than the member `lost`, have their turn before this node."""

@@ -267,6 +267,26 @@ def test_a_pop_is_not_undone_because_a_long_command_holds_its_reply_up(nodes):
     assert client.run_patiently("LRANGE", "q", 0, -1) == [b"second"]
 
 
+def test_a_replica_that_was_cut_off_does_not_undo_a_pop_that_was_delivered(nodes):
+    client = nodes.clients[1]
+    client.run("RPUSH", "q", "first", "second")
+    nodes.pass_ms(100)
+    nodes.hold(1, 2)                               # DELIVERED never gets there
+    assert client.run("BLPOP", "q", "0") == [b"q", b"first"]
+    nodes.pass_ms(100)
+    assert nodes[2].blocked.pending_pops.pops
+    nodes.lose_held()
+    for is_alive in False, True:
+        for other in 0, 1:
+            for one, two in (2, other), (other, 2):
+                nodes[one].coordinator.set_alive(two, is_alive)
+                if not is_alive:
+                    nodes[one].blocked.member_lost(two)
+        for _ in range(50):
+            nodes.pass_ms(100)
+    assert client.run_patiently("LRANGE", "q", 0, -1) == [b"second"]
+
+
 def test_the_coordinator_dies_while_clients_wait(nodes):
     client = nodes.clients[1]
     client.send("BLPOP", "q", "0")

@@ -2,6 +2,7 @@
 
     follower-reads   followers answer plain reads, under a shared lease or from a quorum, and not the leader
     endless-lease    a leader's steady clock stops while it is cut off, so it goes on answering reads
+    busy-lease       it stops during a long command, as if the busy signal extended the lease
     two-batches      a connection's next batch leaves while one is in flight
     low-stamps       a leader stamps a SET by its own clock, and not above what the replicas have stored
 
@@ -13,6 +14,7 @@ from cluster.commits.entries import tail_versions
 from cluster.commits.votes import member_in
 from cluster.versions.hlc import wall_ms
 from tests.sim.failover import canaries
+from tests.sim.failover.scenario import LONG
 from tests.sim.transactions.canaries import WallClock
 from tests.sim.whole.client import Call, Reader
 
@@ -48,6 +50,15 @@ class EndlessLease(Honest):
         return self.connected_ms[node.number]
 
 
+class BusyLease(Honest):
+    def __init__(self, world):
+        super().__init__(world)
+        self.long_ms = sum(ambush.duration_ms for ambush in world.options.ambushes if ambush.kind == LONG)
+
+    def steady_ms(self, node, true_ms):
+        return true_ms - self.long_ms * (0 < node.busy_until_ms <= node.loop.now_ms)
+
+
 class TwoBatches(Honest):
     def carrier(self, call):
         if not call.awaited:
@@ -68,4 +79,4 @@ class LowStamps(Honest, WallClock):
 
 
 CANARIES = {"": Honest, "follower-reads": FollowerReads, "endless-lease": EndlessLease,
-            "two-batches": TwoBatches, "low-stamps": LowStamps}
+            "busy-lease": BusyLease, "two-batches": TwoBatches, "low-stamps": LowStamps}

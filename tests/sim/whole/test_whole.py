@@ -4,8 +4,11 @@ from dataclasses import replace
 
 import pytest
 
+from tests.sim.failover.scenario import LONG
+from tests.sim.faults import Fault
 from tests.sim.history import OK
 from tests.sim.run import digest_of, failure_of, run_many, world_of
+from tests.sim.scenario import PARTITIONS
 from tests.sim.transactions.leaders import Ambush
 from tests.sim.whole.scenario import LAYOUTS, whole, whole_full
 
@@ -56,6 +59,8 @@ def test_many_histories_are():
 @pytest.mark.parametrize("canary, changes", [
     ("follower-reads", struck("successors", 200)),
     ("endless-lease", struck("isolate", 800, write_share=0.3, roaming=0.6)),
+    ("busy-lease", struck(LONG, 900, write_share=0.3, roaming=0.6, heal_ms=2000, layout="three",
+                          places=[[0, 1, 2]] * PARTITIONS, schedule=[Fault(850, "isolate", (0,), 1150)])),
     ("two-batches", struck("isolate", 500)),
     ("low-stamps", struck("kill", 600, has_true_clocks=False, offset_ms=240, extreme_clocks=True)),
 ], ids=lambda value: value if isinstance(value, str) else "")

@@ -5,10 +5,10 @@ from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
-from tests.e2e.counters import UNHARMED
+from tests.e2e.counters import UNHARMED, Counters
 from tests.e2e.failover.clients import bystanders, go_on
 from tests.e2e.failover.rig import needs_network, new_name
-from tests.e2e.failover.steps import STEPS, blpop
+from tests.e2e.failover.steps import STEPS, StepCounter, blpop
 from tests.e2e.server import eventually
 from tests.e2e.test_busy import WORK, runs_of
 
@@ -76,3 +76,28 @@ def test_a_node_fails_during_a_long_script(cluster, fault, place):
         go_on(counters, 1)
     assert counters.harm() == UNHARMED, cluster.logs
     assert client.incr(key) == 2
+
+
+def on_shared_keys(name, *words):
+    """Return a step with this command for three keys in turn, which all counters use."""
+    def step(client, key, number):
+        client.execute_command(name, f"shared:{number % 3}", *words)
+        return number
+
+    step.__name__ = name
+    return step
+
+
+@pytest.mark.parametrize("fault", ["kill", "freeze", pytest.param("cut", marks=needs_network)])
+def test_clients_of_two_nodes_write_the_same_keys(cluster, fault):
+    victim, *others = cluster.ranked("shared:0")
+    counters = Counters([], "")
+    counters += [StepCounter(cluster[number].client(), "", on_shared_keys(*words), 0.002)
+                 for number in others for words in [("SET", 1), ("SET", 2), ("INCR",), ("DEL",)]]
+    with counters:
+        go_on(counters, 1)
+        FAULTS[fault](cluster, victim, others[0])
+        go_on(counters, LASTING_S)
+        cluster.recover()
+        go_on(counters, 1)
+    assert counters.harm() == UNHARMED, cluster.logs

@@ -129,7 +129,8 @@ class Survey:
             need = self.plan.need_of(self.election.leader.level, True)
         except BadLevel:
             return False
-        return self.election.plan.since == self.plan.since and need.is_met(positions_of(self.plan, members))
+        is_same_plan = self.election.plan.since == self.plan.since
+        return bool(is_same_plan and need.is_met(positions_of(self.plan, members)))
 
     def is_at_rest(self) -> bool:
         return all(map(self.is_finished, self.states.values())) and (

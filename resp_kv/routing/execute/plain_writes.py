@@ -73,7 +73,7 @@ class PlainWriteJob(Job):
             return OK
         if write.flags & Flag.IN_DOUBT and may_be_forgotten(view, write.hlc):
             raise StoreError(TOO_OLD)
-        del view.valued[key]               # it is still blind, so it may replace a plain write that it misses
+        view.valued.pop(key, None)         # it is still blind, so it may replace a plain write that it misses
         view.put_blind(key, self.value, bool(write.flags & Flag.TOMBSTONE), write.deadline_ms)
         return OK
 

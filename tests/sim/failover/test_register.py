@@ -1,0 +1,52 @@
+"""Plain SETs and logged commands of one busy key: histories pass, and fail with one rule broken."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.sim.failover.register import LAYOUTS, register
+from tests.sim.failover.scenario import LONG, failover
+from tests.sim.history import OK
+from tests.sim.run import failure_of, world_of
+from tests.sim.transactions.leaders import Ambush
+
+pytestmark = pytest.mark.slow
+
+SEEDS = 200
+
+
+def struck(ambush, **changes):
+    return lambda seed: replace(register(seed, "clean"), ambushes=(ambush,), **changes)
+
+
+def with_long_commands(seed):
+    options = failover(seed, "sets")
+    ambushes = tuple(ambush._replace(kind=LONG, duration_ms=550) for ambush in options.ambushes)
+    return replace(options, ambushes=ambushes)
+
+
+KILLED = struck(Ambush(800, "kill", 0, 300, b"a"), heal_ms=1100, think_ms=10, clients=8, set_share=0.5)
+UNHEARD = struck(Ambush(800, "successors", 0, 600, b"a"), heal_ms=1400, think_ms=20, clients=8, set_share=0.5)
+CUT_OFF = struck(Ambush(900, "isolate", 0, 700, b"W"), heal_ms=1600, think_ms=60, clients=4, set_share=0.15)
+
+
+@pytest.mark.parametrize("layout", dict.fromkeys(LAYOUTS))
+def test_a_history_passes(layout):
+    world = world_of(register(LAYOUTS.index(layout))).run()
+    assert sum(operation.result == OK for operation in world.operations) > 10
+
+
+@pytest.mark.parametrize("canary, options_of, first_seed, what", [
+    ("delegated", KILLED, 7, "gets an error"),
+    ("always-anew", UNHEARD, 29, "built on the same value"),
+    ("seen-not-logged", CUT_OFF, 118, "an older value came back"),
+    ("empty-filter", with_long_commands, 49, "a SET was lost"),
+], ids=["delegated", "always-anew", "seen-not-logged", "empty-filter"])
+def test_a_canary_is_caught(canary, options_of, first_seed, what):
+    """Few seeds catch it, so the search begins at one that is known to. The same seed passes without it."""
+    for seed in range(first_seed, first_seed + SEEDS):
+        options = options_of(seed)
+        if what in (failure_of(replace(options, canary=canary)) or ""):
+            assert failure_of(options) is None
+            return
+    pytest.fail(f"{SEEDS} seeds did not catch it")

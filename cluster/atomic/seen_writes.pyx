@@ -15,12 +15,12 @@ from cluster.atomic.execution cimport Execution
 from cluster.atomic.receipts cimport RECEIPT_MS, receipt_key
 from cluster.atomic.view cimport SEEN_MS
 from cluster.commits.logs cimport CommitLogs
-from cluster.storage.missed_writes cimport missed_in
+from cluster.storage.missed_writes cimport missed_in, range_key, range_start
+from cluster.versions.fields cimport Dot
 from cluster.versions.hlc cimport LOGICAL_BITS
-from cluster.versions.row cimport LOCAL_LOG_ACTOR, LOG_ACTOR
 from cluster.versions.state cimport State, winner
 from cluster.versions.version cimport Version
-from libc.stdint cimport uint64_t
+from libc.stdint cimport UINT64_MAX, uint64_t
 
 from cluster.atomic.receipts import REPLIED
 
@@ -58,20 +58,26 @@ def was_seen(View view, bytes key, uint64_t hlc, uint64_t actor):
     return winner(view.state(receipt_of(view, key, hlc, actor))) is not None
 
 
-def rests_on_later_write(View view, bytes key, uint64_t hlc):
-    """Return whether a string is a plain write with a later stamp, or was built on one. Raises NeedsDisk.
+def rests_on_later_write(View view, bytes key, uint64_t above_hlc):
+    """Return whether a string is a blind write with a stamp above `above_hlc`, or was built on one, so that an
+    earlier plain write may count as written just before that. Raises NeedsDisk.
 
     The horizon may also be a write that a command has missed. That stays a sibling for as long as its client
-    may wait (View.replaced_in). A blind write of the log does not count, since it may have been decided by
-    what its command has seen."""
+    may wait (View.replaced_in). Or it is that of a command which has looked at the key and may have missed
+    the earlier write, as its missed range tells (storage/missed_writes.pyx)."""
     cdef State state = view.state(key)
-    cdef uint64_t horizon_hlc = state.seen.horizon.hlc
-    cdef uint64_t actor = state.seen.horizon.actor         # 0 after a change of type
-    if state.head is not None or horizon_hlc <= hlc or missed_in(state) is not None or (
-            not actor or actor & (LOG_ACTOR | LOCAL_LOG_ACTOR)):
+    cdef Dot horizon = state.seen.horizon
+    if state.head is not None or horizon.hlc <= above_hlc or missed_in(state) is not None:
         return False
-    return not winner(state).actor & 1 or (
-        (horizon_hlc >> LOGICAL_BITS) + view.coordinator.defaults.write_timeout_ms >= view.clock.now_ms)
+    if winner(state).actor & 1 and (
+            (horizon.hlc >> LOGICAL_BITS) + view.coordinator.defaults.write_timeout_ms < view.clock.now_ms):
+        return False
+    while horizon.hlc > above_hlc:
+        missed = winner(view.state(range_key(key, horizon.hlc)))
+        if missed is None:
+            return horizon.actor != 0 and horizon.actor != UINT64_MAX      # or else a change of type
+        horizon = range_start(missed.value, horizon.hlc)
+    return False
 
 
 def may_be_forgotten(View view, uint64_t hlc):

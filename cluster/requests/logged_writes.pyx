@@ -37,7 +37,7 @@ cdef class LoggedWrites(Course):
         return request.touched != 0 and self.accepts(request) and self.log.may_have_seen(request)
 
     cdef int take(self, Request request, uint64_t yields_above, bint is_in_doubt, go_on) except -1:
-        """Hand a write to the log, which has time-outs of its own. Any plain write with a stamp above
+        """Hand a write to the log, which has time-outs of its own. Any blind write with a stamp above
         `yields_above` has come after it began, and may stand in its place. If the log refuses it in time,
         `go_on(request)` is called."""
         request.tally.begin()

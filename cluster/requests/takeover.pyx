@@ -10,8 +10,8 @@ cannot tell the two cases apart. So the node first reads the key at the write's 
                       stamped again
 
 A write in doubt also succeeds with a later write of its key from this node, which replaces it anyway. If the
-coordinator is lost, or answers nothing for COORDINATOR_MS, the commit log decides (logged_writes.pyx). Where
-that cannot take the write, and no later one follows within DOUBT_MS, the outcome is unknown.
+coordinator is lost or silent, and COORDINATOR_MS have passed, the commit log decides (logged_writes.pyx).
+Where that cannot take the write, and no later one follows within DOUBT_MS, the outcome is unknown.
 
 A key that is written more often than the coordinator answers would overtake a write for ever. So one that is
 overtaken again and again, and that nobody has stored, is stamped after the read instead, and goes on from
@@ -196,19 +196,19 @@ cdef class Probe(Sink):
             return end_with_successor(self.course.requests, request)
         self.is_in_doubt = True
         self.course.doubted.setdefault(request.key, []).append(self)
-        if self.is_orphan:
-            return self.await_end()
         if self.has_met_newer:
             self.course.env.call_later(LOOK_MS, self.look_at_coordinator)
-        return 0
+        return self.await_end() if self.is_orphan else 0
 
     def look_at_coordinator(self):
-        """A coordinator that is frozen, busy or cut off is not waited for if the log can decide."""
+        """Ask the log once the coordinator is lost, or is frozen, busy or cut off. Its lease holds up the log
+        for as long anyway, and a later write of the key may end the doubt meanwhile."""
         cdef Request request = self.write()
-        if request is None or self.is_orphan:
+        if request is None:
             return
-        cdef uint64_t since_ms = self.course.roster.silence.since_ms[request.target] or (
-            request.began_ms + COORDINATOR_MS)             # it has answered something else meanwhile
+        cdef uint64_t since_ms = request.began_ms
+        if not self.is_orphan:             # one that has answered something else meanwhile gets more time
+            since_ms = self.course.roster.silence.since_ms[request.target] or since_ms + COORDINATOR_MS
         if self.course.env.monotonic_ms < since_ms + COORDINATOR_MS or not self.ask_log(request):
             self.course.env.call_later(LOOK_MS, self.look_at_coordinator)
 
@@ -228,11 +228,10 @@ cdef class Probe(Sink):
         return self.await_end() if self.is_in_doubt and not was_orphan else 0
 
     cdef int await_end(self) except -1:
-        cdef Request request = self.write()
-        if not self.has_met_newer:
-            self.give_up()
-        elif request is not None and not self.ask_log(request):
+        if self.has_met_newer:
             self.course.env.call_later(DOUBT_MS, self.give_up)
+        else:
+            self.give_up()
         return 0
 
     def give_up(self):

@@ -15,3 +15,5 @@ cdef Dot horizon_in(const Row* row) except *
 cdef Version missed_range(bytes key, Dot before, uint64_t after_hlc, Dot dot, uint64_t now_ms)
 cdef int find_missed_range(Store store, const char* key, uint32_t key_bytes, uint64_t horizon_hlc,
                            const Row* row) except -1
+cdef bytes range_key(bytes key, uint64_t horizon_hlc)
+cdef Dot range_start(bytes value, uint64_t horizon_hlc) except *

@@ -111,12 +111,25 @@ cdef Dot horizon_in(const Row* row) except *:
 
 cdef Version missed_range(bytes key, Dot before, uint64_t after_hlc, Dot dot, uint64_t now_ms):
     """Return the record, written with `dot`, of a command that has moved the horizon of a stored key."""
-    cdef char[RANGE_KEY_BYTES] name
     cdef char[RANGE_VALUE_BYTES] value
-    name_range(name, key, len(key), after_hlc)
     put_dot(value, before)
-    return Version(name[:RANGE_KEY_BYTES], dot.hlc, dot.actor, now_ms + RANGE_MS, 0, False,
+    return Version(range_key(key, after_hlc), dot.hlc, dot.actor, now_ms + RANGE_MS, 0, False,
                    value[:RANGE_VALUE_BYTES])
+
+
+cdef bytes range_key(bytes key, uint64_t horizon_hlc):
+    """Return the stored key of the missed range that ends at a horizon of a stored key."""
+    cdef char[RANGE_KEY_BYTES] name
+    name_range(name, key, len(key), horizon_hlc)
+    return name[:RANGE_KEY_BYTES]
+
+
+cdef Dot range_start(bytes value, uint64_t horizon_hlc) except *:
+    """Return the earlier horizon that the missed range of a horizon names, or (0, 0) if it has expired."""
+    cdef const uint8_t* at = value
+    if len(value) != RANGE_VALUE_BYTES or u64_at(at) >= horizon_hlc:
+        return Dot(0, 0)
+    return Dot(u64_at(at), u64_at(at + 8))
 
 
 cdef int find_missed_range(Store store, const char* key, uint32_t key_bytes, uint64_t horizon_hlc,

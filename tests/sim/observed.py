@@ -2,16 +2,19 @@
 
 Nothing here decides anything. It looks at two places below the router:
 
-    handlers   before and after each run of a command, at the states of its key (Witness)
+    handlers   before and after each run of a command, or of a plain write in the log, at the states of its
+               key (Witness)
     requests   at the request of a plain GET, or of a write that may be stamped again (ObservedNode)
 """
 
 from contextlib import contextmanager
 from functools import partial
+from unittest.mock import patch
 
 from cluster.placement.keys import DATABASE_AT, RECEIPTS
 from cluster.storage.keyspace import Keyspace
 from cluster.versions.state import State, from_record, winner
+from resp_kv.routing.execute.plain_writes import PlainWriteJob
 from tests.sim.checkers import check_alive
 from tests.sim.clock import EPOCH_MS
 from tests.sim.elements import observed as elements
@@ -174,8 +177,10 @@ class Witness:
         handlers = [row.handler for row in rows]
         for row in rows:
             row.handler = partial(self.run, row, row.handler)
+        run_for = PlainWriteJob.run_for
         try:
-            yield
+            with patch.object(PlainWriteJob, "run_for", lambda *words: self.write_anew(run_for, *words)):
+                yield
         finally:
             for row, handler in zip(rows, handlers):
                 row.handler = handler
@@ -193,6 +198,17 @@ class Witness:
         if operation.key.mode == "bag":
             return self.change_hash(operation, keyspace.view, call)
         return self.write_string(operation, keyspace.view, call)
+
+    def write_anew(self, run_for, job, context, view):
+        """Note the dot that the log gives to a plain write."""
+        reply, first = run_for(job, context, view), (job.write.hlc, job.write.actor)
+        operation = next((one for one in self.world.operations if first in one.dots), None)
+        if operation is not None and not view.unread:
+            written = view.written_state(job.stored[0])
+            operation.stamped(*(first if written is None else (winner(written).hlc, winner(written).actor)))
+            if operation.kind == "SET":
+                operation.restamped_us = 0 if written is None else self.world.loop.now_us
+        return reply
 
     def change_hash(self, operation, view, call):
         before = view.state(operation.key.stored).head

@@ -37,7 +37,7 @@ class PlainWrite(NamedTuple):
     flags: int
     hlc: int
     actor: int
-    yields_above: int                      # a plain write with a greater stamp may stand in its place
+    yields_above: int                      # a blind write with a greater stamp may stand in its place
     deadline_ms: int
 
 

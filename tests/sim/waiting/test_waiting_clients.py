@@ -31,6 +31,10 @@ def test_a_pop_is_put_back_once_though_that_takes_seconds():
     assert failure_of(waiting(6052, whole_database=False)) is None
 
 
+def test_a_waiter_that_came_after_its_leader_had_resigned_is_not_served_in_a_later_term():
+    assert failure_of(waiting(57100269)) is None
+
+
 CANARIES = [(PopLog, "write", KILLS, "is lost"),
             (PendingPops, "count_ahead", HANG_UPS, "delivered twice"),
             (BlockedClients, "notify", (), "sleeps beside a filled key")]

@@ -93,13 +93,13 @@ class LeaderQueues:
 
     def is_leading(self, leader: Any) -> bool:
         """Return whether a Leader, or None, is in the term of its waiters."""
-        return leader in self.terms and self.terms[leader] == leader.term
+        return bool(self.terms.get(leader) and self.terms[leader] == leader.term)
 
     def follow_term(self, leader: Any) -> None:
+        """A job may still run when its leader has resigned. Its waiter gets the term 0, and is dismissed."""
         if not self.is_leading(leader):
             self.dismiss_all(leader)
-            if leader.term:
-                self.terms[leader] = leader.term
+            self.terms[leader] = leader.term
 
     def is_reachable(self, member: int) -> bool:
         return bool(member == self.roster.me or self.roster.is_responsive(member))

@@ -211,8 +211,8 @@ cdef class Execution(Proposer):
         cdef Levels levels = self.levels
         cdef uint64_t run_ms = self.coordinator.env.steady_ms() - self.began_ms - read_ms
         if 2 * run_ms > levels.write_timeout_ms:
-            self.levels = Levels(levels.read, levels.write, levels.read_timeout_ms,
-                                 levels.write_timeout_ms + run_ms, levels.flags)
+            self.levels = type(levels)(levels.read, levels.write, levels.read_timeout_ms,
+                                       levels.write_timeout_ms + run_ms, levels.flags)
         return 0
 
     cdef bint try_run(self) except -1:

@@ -18,7 +18,7 @@ from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport SOLE, STRICT
 from cluster.bus.work cimport CONFINED, FILTERED
 from cluster.commits.leader cimport (
-    COMMITTED, DEPOSED, VERSION_BYTES, Entry, Leader, Outcome, Proposer, propose)
+    COMMITTED, DEPOSED, UNKNOWN, VERSION_BYTES, Entry, Leader, Outcome, Proposer, propose)
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, unit_of
 from cluster.quorum.need cimport Need
 from cluster.requests.request cimport Request, Sink
@@ -33,6 +33,10 @@ from cluster.quorum.levels import BadLevel
 LEASE_ROUND_TRIPS = 2                # one for the promises, and one for what the replicas have missed
 cdef enum:
     FILTERED_KEYS_MAX = 32           # more would fill the filter of a busy signal
+
+
+cdef class ReadingLevels(Levels):
+    """The levels of a run that writes nothing but the plain writes which it has seen."""
 
 
 cdef class LoggedExecution(Execution):
@@ -96,6 +100,8 @@ cdef class LoggedExecution(Execution):
 
     cpdef step(self):
         """Tell the busy signal what this node works on, should the run take long."""
+        if type(self.levels) is ReadingLevels and self.task is not None:
+            self.levels = self.task.levels                 # this run may write
         begin_work(self)
         try:
             Execution.step(self)
@@ -108,12 +114,17 @@ cdef class LoggedExecution(Execution):
         cdef Levels levels = self.levels
         if not self.view.written:
             if self.task.is_noted or self.leader.log.slots.store.is_full or (
-                    self.leader.log.slots.has_full_peers):
+                    self.leader.log.slots.has_full_peers
+                    and not self.coordinator.logs.full_disks.most_have_room(self.plan, self.leader.level)):
                 self.view.seen_writes = None
                 return 0
-            self.levels = Levels(levels.read, self.leader.level, levels.read_timeout_ms,
-                                 levels.write_timeout_ms, levels.flags)
+            self.levels = ReadingLevels(levels.read, self.leader.level, levels.read_timeout_ms,
+                                        levels.write_timeout_ms, levels.flags)
         return log_seen_writes(self.view)
+
+    def has_own_writes(self):
+        """Return whether what it has proposed is an effect of the task, which then must not run again."""
+        return self.changes is not None and type(self.levels) is not ReadingLevels
 
     cdef bint may_change(self, dict keys) except -1:
         return self.are_free(keys) or Execution.may_change(self, keys)
@@ -236,13 +247,13 @@ cdef class LoggedExecution(Execution):
 
     def run_late(self, timeout_ms):
         """Its client waits less long than an entry may take."""
-        self.end(outcome.not_committed(timeout_ms, self.changes is not None))
+        self.end(outcome.not_committed(timeout_ms, self.has_own_writes()))
 
     cdef int decided(self, Leader leader, Outcome result, object error) except -1:
         cdef list changes = self.changes
         if self.task is None:
             return 0
-        if result == DEPOSED:
+        if result == DEPOSED or (result == UNKNOWN and not self.has_own_writes()):
             self.changes = None
             if changes is not None and self.task.is_noted:
                 self.end(outcome.MOVED_ON)

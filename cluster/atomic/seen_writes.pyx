@@ -8,12 +8,14 @@ write's node would store it again although a command has built on it. So the com
                         the coordinator of its write can find out whether that has taken effect
 
 A leader does that once for each write that is younger than SEEN_MS. It leaves out its own clients' writes
-once they have ended, so clients that go to the key's coordinator pay nothing.
+once they have ended, so clients that go to the key's coordinator pay nothing. It also leaves out what
+would take more than half of the write limit, so that no command fails because of what it has read.
 """
 
 from cluster.atomic.execution cimport Execution
 from cluster.atomic.receipts cimport RECEIPT_MS, receipt_key
 from cluster.atomic.view cimport SEEN_MS
+from cluster.commits.leader cimport VERSION_BYTES
 from cluster.commits.logs cimport CommitLogs
 from cluster.storage.missed_writes cimport missed_in, range_key, range_start
 from cluster.versions.fields cimport Dot
@@ -22,7 +24,9 @@ from cluster.versions.state cimport State, winner
 from cluster.versions.version cimport Version
 from libc.stdint cimport UINT64_MAX, uint64_t
 
+from cluster.atomic import write_limit
 from cluster.atomic.receipts import REPLIED
+from cluster.atomic.view import version_of
 
 cdef bytes SEEN = bytes(8) + REPLIED
 
@@ -31,14 +35,21 @@ cdef int log_seen_writes(View view) except -1:
     """Add them to the writes of a run that has ended, and keep only these in `view.seen_writes`."""
     cdef CommitLogs logs = <CommitLogs>view.coordinator.logs
     cdef dict seen = view.seen_writes
+    cdef Py_ssize_t room = write_limit.BYTES_MAX // 2, size
+    cdef Version write
     view.seen_writes = None
     for key, dot in seen.items():
         if dot in logs.seen_writes or dot in logs.older_seen_writes or (
                 not (<Execution>view.execution).is_in_scope(key)):
             continue
-        if key not in view.written:
-            view.written[key] = view.states.get(key) or view.look(key)
         receipt = receipt_of(view, key, dot[0], dot[1])
+        write = None if key in view.written else version_of(key, view.states.get(key) or view.look(key))
+        size = len(receipt) + len(SEEN) + VERSION_BYTES + (0 if write is None else write.size + VERSION_BYTES)
+        if size > room:
+            continue
+        room -= size
+        if write is not None:
+            view.written[key] = write
         view.written[receipt] = Version(receipt, view.stamp(), view.actor, view.clock.now_ms + RECEIPT_MS,
                                         value=SEEN)
         view.seen_writes = view.seen_writes or {}
@@ -59,8 +70,8 @@ def was_seen(View view, bytes key, uint64_t hlc, uint64_t actor):
 
 
 def rests_on_later_write(View view, bytes key, uint64_t above_hlc):
-    """Return whether a string is a blind write with a stamp above `above_hlc`, or was built on one, so that an
-    earlier plain write may count as written just before that. Raises NeedsDisk.
+    """Return whether a string is a blind write with a stamp above `above_hlc`, or was built on one, so that
+    an earlier plain write may count as written just before that. Raises NeedsDisk.
 
     The horizon may also be a write that a command has missed. That stays a sibling for as long as its client
     may wait (View.replaced_in). Or it is that of a command which has looked at the key and may have missed

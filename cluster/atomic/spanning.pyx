@@ -103,7 +103,7 @@ cdef class SpanningExecution(LoggedExecution):
     cdef int decided(self, Leader leader, Outcome result, object error) except -1:
         if self.task is None:
             return 0
-        if result == UNKNOWN:
+        if result == UNKNOWN and self.has_own_writes():
             self.open_error = error
         elif result != COMMITTED:
             self.undone = [*(self.undone or ()), leader.log.partition]

@@ -3,9 +3,11 @@ Node 0 is the coordinator and the leader, and node 3 has no replica."""
 
 import pytest
 
+from cluster.atomic import write_limit
 from cluster.bus.wire import BadFrame
 from resp_kv.routing.execute.plain_writes import PlainWriteJob
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, parsed
+from tests.resp_kv.routing.test_exactly_once import made_of
 from tests.resp_kv.routing.test_plain_writes_beside_the_log import (
     deliver_lost,
     is_for_leader,
@@ -143,6 +145,57 @@ def test_a_read_that_logs_a_write_needs_no_more_replicas_than_before(nodes):
     nodes.split([0, 1, 3], [2])
     nodes.ask(1, "SET n 2")
     assert nodes.ask(0, "KV.CONSISTENCY WRITE ALL", "MGET n n") == [b"2", b"2"]
+
+
+@pytest.mark.parametrize("full, entries", [([3], 1), ([2], 1), ([1, 2], 0)])
+def test_a_read_logs_a_write_unless_most_replicas_have_a_full_disk(nodes, full, entries):
+    for member in full:
+        nodes[0].coordinator.logs.full_disks.receive(member, True)
+    nodes.wait_ms(4 * STEP_MS)
+    nodes.ask(1, "SET n 2")
+    assert entries_of(nodes, *LOGGED_READ) == entries
+
+
+def lose_acknowledgements(nodes, *commands):
+    """Return the replies of commands at the leader whose first entries time out."""
+    nodes.lose_frames(lambda frame: frame.target == 0)
+    pending = nodes.begin(0, *commands)
+    assert not pending.is_done()
+    nodes.lose_frames()
+    nodes.finish(pending)
+    return parsed(pending.output)
+
+
+@pytest.mark.parametrize("command, reply", [("MGET n n", [b"2", b"2"]), ("SETNX n 3", 0)])
+def test_a_read_runs_again_if_the_entry_with_the_write_that_it_saw_fails(nodes, command, reply):
+    nodes.ask(1, "SET n 2")
+    assert lose_acknowledgements(nodes, command) == [reply]
+
+
+def test_so_do_the_reads_of_a_batch_that_spans_partitions(tmp_path):
+    nodes, keys = made_of(tmp_path, 3, [[0, 1, 2]] * 4, partitions=4), "abcd"
+    warm_up(nodes, *[f"INCR {key}" for key in keys], *[f"GET {key}" for key in keys] * 20)
+    nodes.ask(1, *[f"SET {key} 2" for key in keys])
+    assert lose_acknowledgements(nodes, *[f"SETNX {key} 3" for key in keys]) == [0] * 4
+    nodes.close()
+
+
+def test_a_command_that_writes_only_in_its_second_run_keeps_its_level(nodes):
+    nodes.ask(1, "SET n 2 PX 100")
+    nodes.lose_frames(lambda frame: frame.target == 0)
+    pending = nodes.begin(0, "KV.CONSISTENCY WRITE ALL", "SETNX n 3")
+    nodes.lose_frames()
+    nodes.split([0, 1, 3], [2])
+    assert str(nodes.finish(pending)).startswith("NOQUORUM 3 responses are required")
+
+
+@pytest.mark.parametrize("asked", [0, 1])
+def test_the_writes_that_a_command_has_seen_do_not_take_it_past_the_write_limit(nodes, monkeypatch, asked):
+    monkeypatch.setattr(write_limit, "BYTES_MAX", 2500)
+    keys, value = ["{n}a", "{n}b", "{n}c"], b"x" * 1000
+    nodes.ask(1, *[("SET", key, value) for key in keys])
+    assert nodes.ask(asked, "MULTI", ("EXISTS", *keys), "INCR n", "EXEC") == [3, 2]
+    assert nodes.ask(asked, ("MGET", *keys)) == [value] * 3
 
 
 def test_a_leader_that_does_not_know_the_job_stamps_the_write_itself(nodes, monkeypatch):

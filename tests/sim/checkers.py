@@ -56,6 +56,7 @@ sees anything on a node which has not heard that it is no replica any more, sinc
 from cluster.placement.keys import hint_key
 from cluster.versions.head import shown
 from cluster.versions.state import State
+from resp_kv.routing.execute.recovery import ATTEMPTS_MAX
 from tests.sim.clock import EPOCH_MS
 from tests.sim.history import CLOCKS_US, NO, OK
 from tests.sim.linear import is_linearizable, steps_of
@@ -291,11 +292,17 @@ def check_serial(key):
             one for one in key.reads + key.writes if last_us - 1_500_000 < one.start_us <= last_us], last_us)
 
 
-def check_answered(operations, machines):
-    for operation in operations:
-        machine = machines[operation.node]
-        if (operation.text == "no answer" and operation.generation == machine.generation
-                and machine.resumed_us < operation.start_us):
+def unanswered(operations, machines):
+    """Return the operations whose clients have given up although their nodes were running."""
+    return [one for one in operations if one.text == "no answer" and (
+        one.generation == machines[one.node].generation and machines[one.node].resumed_us < one.start_us)]
+
+
+def check_answered(operations, machines, loses_frames):
+    """Where standing links lose frames, each attempt of a command may take a time-out."""
+    for operation in unanswered(operations, machines):
+        due_us = operation.end_us + 1000 * ATTEMPTS_MAX * operation.timeout_ms
+        if not (loses_frames and operation.late_us is not None and operation.late_us <= due_us):
             raise Violation("a client was forgotten", operation.key, [operation], operation.end_us)
 
 

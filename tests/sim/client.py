@@ -142,7 +142,8 @@ class Client:
     def answered(self, operation, outcome):
         result, text, replies = outcome
         if operation.result != "open":
-            return                         # too late
+            operation.late_us = self.world.loop.now_us
+            return
         if result == OK:
             self.note_replies(operation, replies)
         self.end(operation, result, text)

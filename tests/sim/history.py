@@ -35,7 +35,8 @@ class Operation:
                  "value", "dots", "dot", "siblings", "node", "generation", "start_us", "end_us",
                  "result", "text", "tombstone", "reply", "taken", "deadline_ms", "final", "annotation",
                  "deadlines", "others", "shown", "item", "items", "shows_nothing", "at_former_replica",
-                 "asked_deadline_ms", "life_ms", "seen", "answered_ms", "restamped_us", "is_once")
+                 "asked_deadline_ms", "life_ms", "seen", "answered_ms", "restamped_us", "is_once",
+                 "late_us")
 
     def __init__(self, client, number, kind, key, level, need, timeout_ms):
         self.client, self.number, self.kind, self.key = client, number, kind, key
@@ -47,6 +48,7 @@ class Operation:
         self.deadline_ms = 0               # since the beginning of the run; 0: it does not expire
         self.life_ms = 0                   # of a SET with PX, whose deadline goes by its node's clock
         self.seen = None                   # of a read: the State that it met, if that was observed
+        self.late_us = None                # when its answer came, after its client had given up
         self.restamped_us = 0              # of a plain SET: when it was last stamped again
         self.is_once = False               # and whether nobody may have read it before that
         self.final = False                 # a read after everything was healed

@@ -26,6 +26,7 @@ from tests.sim.checkers import (
     check_sole,
     check_steady,
     check_taken,
+    unanswered,
 )
 from tests.sim.client import Client
 from tests.sim.clock import Loop, stream
@@ -198,6 +199,8 @@ class World:
             self.agreement.lose_hints()
         self.faults.heal()
         self.loop.run(self.loop.now_ms + 120_000, lambda: all(c.done for c in self.clients))
+        if late := [one for one in unanswered(self.operations, self.machines) if one.late_us is None]:
+            self.loop.run(self.loop.now_ms + 10_000, lambda: all(one.late_us for one in late))
         self.loop.run(self.loop.now_ms + SETTLE_MS)
         self.moves.settle()
         self.epochs.check()
@@ -228,7 +231,7 @@ class World:
             check_converged(key, self.loop.now_us)
 
     def judge(self):
-        check_answered(self.operations, self.machines)
+        check_answered(self.operations, self.machines, self.options.loss > 0)
         self.check_converged()
         usual = check_elements if self.options.elements_max else check_key
         for key in self.keys:

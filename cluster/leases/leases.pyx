@@ -147,6 +147,8 @@ cdef class Leases:
         if leader == member or leader == self.roster.me:
             return named
         if leader + 1 != UNDECIDED and plan.position(leader) >= 0 and self.roster.alive[leader]:
+            if self.roster.is_busy(leader) and self.roster.is_busy_elsewhere(leader, key[:key_bytes]):
+                return named
             if not silent:
                 return leader + 1 if named == 0 or named == leader + 1 else ANYBODY
             if not is_among(leader, silent, plan):

@@ -70,6 +70,13 @@ def partly_done(error: str, done: str) -> str:
     return Failure(f"{error.removesuffix(NOTHING_DONE)}; {done}", relayed=True)
 
 
+def of_stored_write(failure: Failure) -> Failure:
+    """Return the error of a write that replicas may have stored, whatever became of its last attempt."""
+    if not failure.definite:
+        return failure
+    return Failure(f"{failure.removesuffix(NOTHING_DONE)}; the write may still take effect", relayed=True)
+
+
 def as_failure(error: str) -> Failure:
     """Return an error as a Failure. A plain text promises nothing about what was done."""
     return error if isinstance(error, Failure) else Failure(error)

@@ -40,7 +40,7 @@ from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 from cluster.quorum import levels, outcome
-from cluster.quorum.failure import Failure
+from cluster.quorum.failure import Failure, of_stored_write
 from cluster.versions.state import DamagedState
 
 cdef int SERIAL = levels.SERIAL
@@ -174,8 +174,10 @@ cdef class BlindWrites(Course):
             return self.target_lost(request) if request.touched else self.take_back(request)
         if request.far and status == SUCCESS:
             self.requests.learn_usual(request)     # where nobody reads across, writes tell how far it is
-        return self.requests.finish(request, status, Failure(
-            complaint_in(frame), frame.header.flags & DEFINITE != 0) if frame.body_bytes else None)
+        if not frame.body_bytes:
+            return self.requests.finish(request, status, None)
+        failure = Failure(complaint_in(frame), frame.header.flags & DEFINITE != 0)
+        return self.requests.finish(request, status, of_stored_write(failure) if request.yields else failure)
 
     cdef int receive_overtaken(self, Request request, const Frame* frame) except -1:
         """The coordinator has met something newer: a logged command that has missed the write, or another

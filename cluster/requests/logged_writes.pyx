@@ -15,7 +15,7 @@ from functools import partial
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.bus.wire cimport Frame
 
-from cluster.quorum.failure import NOTHING_DONE, Failure, as_failure
+from cluster.quorum.failure import as_failure, of_stored_write
 
 
 cdef class LoggedWrites(Course):
@@ -81,9 +81,6 @@ cdef class LoggedWrites(Course):
     cdef int judge(self, Request request) except -1:
         return 0
 
-
-cdef object of_stored_write(failure):
-    """Return the error of a write that replicas may have, whatever the log has done with it."""
-    if not failure.definite:
-        return failure
-    return Failure(f"{failure.removesuffix(NOTHING_DONE)}; the write may still take effect", relayed=True)
+    cdef int begin_again(self, Request request) except -1:
+        """Its job follows the key to other replicas by itself."""
+        return 0

@@ -429,7 +429,7 @@ cdef class Writes(Course):
         self.restamps += 1
         request.course = self
         self.stamp_past(request, newest_hlc)
-        self.begin_again(request)
+        self.requests.begin_again(request)
 
     cdef bint end_if_spent(self, Request request, bint is_late) except -1:
         """End a write that was overtaken if it can have no further round, and return whether it has ended."""

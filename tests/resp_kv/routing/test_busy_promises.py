@@ -65,3 +65,12 @@ def test_a_script_runs_again_if_it_uses_a_key_that_a_signal_has_let_go(nodes, mo
     nodes.ask(0, "SET {n}b 1", *["GET {n}a", "GET {n}b"] * 2)
     reply, signals = signals_of(nodes, monkeypatch, PAUSE + "return redis.call('INCR', '{n}b')", is_sent=True)
     assert reply == 2 and [bool(work & FILTERED) for work, _ in signals] == [True, False]
+
+
+def test_later_writes_do_not_wait_for_a_replica_that_shares_the_read_lease(nodes, monkeypatch):
+    _, signals = signals_of(nodes, monkeypatch, PAUSE)
+    assert not waits(nodes, signals[-1], "{n}b")
+    for _ in range(8):
+        nodes.begin(2, *["GET {n}c"] * 30)
+        keep_busy(nodes, signals[-1][0], iter((False, True)).__next__, signals[-1][1])
+    assert nodes[2].coordinator.stats()["leases_shared"] and nodes.begin(1, "SET {n}b 3").is_done()

@@ -305,3 +305,18 @@ def test_a_script_sees_the_set_that_came_while_it_loaded_a_collection(nodes):
     nodes.lose_frames()
     deliver_lost(nodes)
     assert nodes.finish(counted) == 51
+
+
+def test_a_delegated_set_that_replicas_have_stored_is_not_refused_as_undone(nodes):
+    warm_up(nodes, "SET n 1")
+    nodes.lose_frames(is_for_leader)
+    nodes.begin(1, "SET probe 1")
+    nodes.wait_ms(SILENT_MS)
+    nodes.lost.clear()
+    written = nodes.begin(1, "KV.CONSISTENCY WRITE ALL", "SET n 50")
+    assert run_at_leader(nodes, "INCR n").is_done()
+    deliver_lost(nodes)
+    nodes[0].coordinator.set_alive(2, False)
+    nodes.lose_frames()
+    deliver_lost(nodes)
+    assert str(nodes.finish(written)).endswith("may still take effect")

@@ -23,6 +23,7 @@ from cluster.standing.format import Kind, send, set_of
 
 PING_MS, PING_MS_PER_MEMBER = 150, 25
 LOST_MS = 3000                 # a ping that is not answered by then is sent again
+OVERDUE_MS = 1000
 ACTIVE_MS = 1000               # pings go on for so long after the last request
 WINDOW_MS, SPAN_MS_MIN, SAMPLES_MIN = 4000, 1500, 3
 SLOW_MS, VERY_SLOW_MS, SLOW_FACTOR = 30, 200, 10
@@ -42,7 +43,8 @@ class Peer:
 
     def __init__(self) -> None:
         self.samples: deque[Sample] = deque()
-        self.sent_ms: int | None = None        # of the ping that is not answered yet
+        self.sent_ms: int | None = None        # of the first ping that is not answered yet
+        self.repeated_ms = 0                   # of the last one
         self.was_busy = False                  # since then
         self.heard_ms = self.cpu_ms = 0        # of the last answer
         self.slow_until_ms = self.hold_ms = 0
@@ -53,13 +55,21 @@ class Peer:
         self.sent_ms, self.heard_ms, self.cpu_ms = None, now_ms, cpu_ms
 
     def recent(self, now_ms: int) -> list[Sample]:
-        """Return the samples of the last seconds, or none if they are too few to judge by."""
+        """Return the samples of the last seconds, or none if they are too few to judge by.
+
+        The pings of a member that falls ever further behind take longer than that. So the time counts back
+        from the last one that was answered, and one that is overdue counts with its wait so far."""
         samples = self.samples
-        while samples and samples[0].sent_ms + samples[0].waited_ms < now_ms - WINDOW_MS:
+        if samples and self.heard_ms < (self.sent_ms or now_ms) - WINDOW_MS:
+            samples.clear()
+        while samples and samples[0].sent_ms + samples[0].waited_ms < samples[-1].sent_ms - WINDOW_MS:
             samples.popleft()
-        if len(samples) < SAMPLES_MIN or self.heard_ms - samples[0].sent_ms < SPAN_MS_MIN:
+        found = list(samples)
+        if found and self.sent_ms is not None and now_ms >= self.sent_ms + OVERDUE_MS:
+            found.append(Sample(self.sent_ms, now_ms - self.sent_ms, self.was_busy or found[-1].has_worked))
+        if len(found) < SAMPLES_MIN or self.heard_ms - found[0].sent_ms < SPAN_MS_MIN:
             return []
-        return list(samples)
+        return found
 
     def hold(self, now_ms: int) -> None:
         if now_ms >= self.slow_until_ms:
@@ -104,10 +114,12 @@ class Slowness:
         self.judge(living, now_ms)
 
     def ping(self, member: int, peer: Peer, now_ms: int) -> None:
-        is_due = peer.sent_ms is None or now_ms >= peer.sent_ms + LOST_MS
+        is_due = peer.sent_ms is None or now_ms >= peer.repeated_ms + LOST_MS
         flags = HAS_CLIENTS * (now_ms < self.own_until_ms)
         if is_due and send(self.env, member, Kind.PING, request=now_ms, flags=flags):
-            peer.sent_ms, peer.was_busy = now_ms, False
+            peer.repeated_ms = now_ms
+            if peer.sent_ms is None:
+                peer.sent_ms, peer.was_busy = now_ms, False
 
     def answer(self, member: int, header: dict[str, int]) -> None:
         if header["flags"] & HAS_CLIENTS:
@@ -116,7 +128,7 @@ class Slowness:
 
     def hear(self, member: int, header: dict[str, int]) -> None:
         peer = self.peers.get(member)
-        if peer is not None and peer.sent_ms == header["request"]:
+        if peer is not None and peer.sent_ms is not None and header["request"] >= peer.sent_ms:
             peer.take(self.env.monotonic_ms, header["request"], header["annotation"])
 
     def judge(self, living: dict[int, Peer], now_ms: int) -> None:

@@ -62,6 +62,19 @@ def test_a_member_that_stalls_is_slow_within_five_seconds(observer, delay):
     assert observer.run(4500, {1: delay}) == [1]
 
 
+@pytest.mark.parametrize("first_ms", [900, 3500])
+def test_a_member_that_falls_ever_further_behind_is_slow_within_five_seconds(observer, first_ms):
+    delays = iter((first_ms, 20_000, 30_000))
+    assert observer.run(5000, {1: lambda _: next(delays)}) == [1]
+    assert observer.run(2 * HOLD_MS_MIN, {1: lambda _: 30_000}) == [1]
+
+
+@pytest.mark.parametrize("first_ms, cpu_share", [(0, 0.0), (900, 0.9)], ids=["frozen", "at work"])
+def test_a_long_wait_alone_is_not_slowness(observer, first_ms, cpu_share):
+    delays = iter((first_ms, *[20_000] * 9))
+    assert observer.run(12_000, {1: lambda _: next(delays)}, cpu_share) == []
+
+
 def test_one_long_stall_is_not_slowness(observer):
     assert observer.run(200, {1: lambda _: 2500}) == observer.run(4000, {}) == []
 

@@ -109,7 +109,7 @@ def finish(operation, steps, replies, now_us, expected=EXPECTED_ERRORS):
     if error:
         is_refused = error.endswith("nothing was done") or error.startswith("CLUSTERDOWN ")
         operation.result = NO if is_refused else UNKNOWN
-        operation.is_cut_off = not is_refused
+        operation.is_cut_off = not is_refused and not error.endswith("broke while it ran the command")
     elif steps[-1].words == ("EXEC",) and replies[-1] is None:
         operation.result = NO
     else:

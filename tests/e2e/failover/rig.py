@@ -1,8 +1,6 @@
 """Three nodes with every directive at its default, and what the tests ask them about leaders."""
 
 import itertools
-import threading
-from contextlib import contextmanager
 
 import pytest
 import redis
@@ -96,23 +94,6 @@ class DefaultCluster(Cluster):
         eventually(lambda: accepted(lambda: self.catch_up() is None), PATIENCE_S)
         for number in range(len(self)):
             eventually(lambda number=number: not self.info(number)["partitions_behind"], PATIENCE_S)
-
-    @contextmanager
-    def stalling(self, number):
-        """Stop a node for 0.9 s of each second."""
-        def stall():
-            while not is_over.wait(0.1):
-                self.freeze(number)
-                is_over.wait(0.9)
-                self.thaw(number)
-
-        is_over, thread = threading.Event(), threading.Thread(target=stall)
-        thread.start()
-        try:
-            yield
-        finally:
-            is_over.set()
-            thread.join()
 
 
 def address_of(node):

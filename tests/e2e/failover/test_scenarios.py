@@ -17,7 +17,7 @@ from tests.e2e.failover.rig import PATIENCE_S, needs_network, new_name
 from tests.e2e.server import eventually
 from tests.e2e.test_busy import TROUBLE, WORK, begin_endless, is_refused, runs_of
 from tests.e2e.test_network_cuts import outcome
-from tests.e2e.test_returning_nodes import check_scans, check_shares, names, run_all
+from tests.e2e.test_returning_nodes import check_scans, check_shares, names, run_all, stalling
 
 pytestmark = [pytest.mark.slow, pytest.mark.long, pytest.mark.timeout(900)]
 
@@ -221,7 +221,7 @@ def test_384_connections_outlast_the_leader(cluster, fault):
 def test_a_leader_that_is_stopped_for_nine_tenths_of_each_second_loses_the_lead(cluster):
     first, *others = cluster.ranked("any")
     slots = cluster.slots(0)
-    with unnoticed(cluster, others, all_run=True), cluster.stalling(first):
+    with unnoticed(cluster, others, all_run=True), stalling(cluster, first):
         eventually(lambda: all(cluster.info(number)["slow_members"] for number in others))
         for _ in range(20):
             assert cluster.runner_of("any", others[0]) != first and cluster.slots(others[1]) == slots

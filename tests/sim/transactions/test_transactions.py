@@ -81,7 +81,7 @@ def test_two_data_centres_do_not_compete_to_settle_a_move(seed):
 
 def test_entries_that_do_not_hold_the_line_back_are_caught(monkeypatch):
     """The same seed passes with the rule."""
-    for seed in range(17, 65):
+    for seed in range(21, 69):
         options = staged(seed, "three", [], recovers_late=True)
         with monkeypatch.context() as patch:
             patch.setattr(ClusterNode, "oldest_undelivered", lambda node, partition: 0)

@@ -86,6 +86,7 @@ class PendingPops:
         self.early_ends: OrderedDict[PopId, tuple[int, int]] = OrderedDict()       # -> (status, when)
         self.log = PopLog(self.env.store, self.env.clock)
         self.missed = MissedEnds(self.roster, self.env)
+        self.probe_ms = 0                              # when silent members may be probed again
         self.plans = self.roster.plans
         self.former_plans: deque[tuple[Any, int]] = deque()        # with the time at which they ended
 
@@ -228,6 +229,7 @@ class PendingPops:
             pop.due_ms = self.env.monotonic_ms
         if not pop.is_undoing and self.is_away(pop.job):
             pop.due_ms = self.env.monotonic_ms + RETURN_MS
+            self.probe_silent()
         ahead = self.count_ahead(pop.job.stored[0], pop_id[0] if pop.is_orphan else -1)
         if pop.is_undoing or pop.due_ms + TURN_MS * ahead > self.env.monotonic_ms:
             return
@@ -244,6 +246,13 @@ class PendingPops:
         if not coordinator.logs.has_majority(plan, QUORUM):
             return not roster.can_meet(plan, level, True)
         return not roster.is_worth_waiting(plan, level, coordinator.defaults.write_timeout_ms)
+
+    def probe_silent(self) -> None:
+        """A member whose answer was lost in a cut counts as silent until it is asked something else."""
+        if self.env.monotonic_ms >= self.probe_ms:
+            self.probe_ms = self.env.monotonic_ms + TURN_MS
+            for member in filter(self.roster.is_silent, range(len(self.roster.members))):
+                self.router.coordinator.remote.suspect(member, 0)
 
     def count_ahead(self, key: bytes, lost: int) -> int:
         """Return how many live replicas, other than the member `lost`, have their turn before this node."""

@@ -66,3 +66,7 @@ def test_a_canary_at_the_leader_is_caught(monkeypatch, owner, name, broken, ambu
 
 def test_a_seed_is_a_history():
     assert digest_of(staged("ranking", KILLS)) == digest_of(staged("ranking", KILLS))
+
+
+def test_a_pop_is_undone_although_its_node_has_lost_the_last_answers_of_the_others():
+    assert failure_of(waiting(58000096)) is None

@@ -70,3 +70,7 @@ def test_a_seed_is_a_history():
 
 def test_a_pop_is_undone_although_its_node_has_lost_the_last_answers_of_the_others():
     assert failure_of(waiting(58000096)) is None
+
+
+def test_a_repeated_pop_does_not_wait_again_while_its_receipt_is_being_read():
+    assert failure_of(waiting(59000199)) is None

@@ -15,7 +15,7 @@ from typing import Any
 from cluster.atomic.receipts import CANCELLED, REPLIED
 from cluster.atomic.task import Levels
 from cluster.bus.wire import RESP3, STRICT, BadFrame
-from cluster.errors import StoreError
+from cluster.errors import NeedsDisk, StoreError
 from cluster.placement.keys import PREFIX_BYTES, stored_key
 from cluster.quorum.levels import QUORUM
 from resp_kv.errors import CommandError
@@ -103,6 +103,9 @@ class WaitJob(Job):
             return self.sweep()
         self.queues.known.advance(self.ticket)
         receipt = receipts.read(view, self.ticket, self.stored[0])
+        refuse_guesses(view)
+        if receipt is not None:
+            self.drop_waiter()
         if self.operation == Operation.ATTEMPT:
             return receipt or self.attempt(view, leader)
         if self.operation == Operation.CANCEL:
@@ -120,6 +123,7 @@ class WaitJob(Job):
         context = self.queues.new_context(view, self.stored[0], self.resp)
         context.serves_other = False
         reply = run_waiter(context, waiter, waiter.args, has_waited=self.rank != 0)
+        refuse_guesses(view)
         if isinstance(reply, bytes):
             self.queues.remove(waiter)
             if reply.startswith(b"-"):
@@ -133,6 +137,12 @@ class WaitJob(Job):
     def place_of(self, waiter: Waiter) -> bytes:
         words = encoded_reply(waiter.args, False) if waiter.row.name == "xread" else b""
         return b"".join([WAITING, PLACE.pack(self.queues.roster.me, waiter.demand.number), words])
+
+    def drop_waiter(self) -> None:
+        """A ticket that has its receipt must not be served again. A held waiter leaves with its own job."""
+        waiter = self.queues.waiters.get(self.ticket)
+        if waiter is not None and not waiter.is_held:
+            self.queues.remove(waiter)
 
     def cancel(self, view: Any) -> bytes:
         if self.ticket in self.queues.waiters:
@@ -162,6 +172,13 @@ class WaitJob(Job):
         for key in self.stored if self.wakeups is not None else ():
             mark_changed(self.wakeups, key)
         return WAITING + PLACE.pack(self.queues.roster.me, 0)
+
+
+def refuse_guesses(view: Any) -> None:
+    """Raise NeedsDisk if the run has gone on with this replica's copy of a key that is not read yet. The next
+    run would undo its writes, but not what it has done to the queues."""
+    if view.unread:
+        raise NeedsDisk
 
 
 def blocking_row(words: list[bytes]) -> Any:

@@ -22,6 +22,7 @@
     growth    the same, and hashes, large and with tiny pages
     transactions   banks and locks, which must be strictly serializable: see transactions/
     register  plain SETs beside logged commands of one key: see failover/register.py
+    bystanders   blocked clients get each element once while another node fails (waiting/bystanders.py)
     twins     two coordinators of a key do not hear each other, their clocks show the same in steps of 50 ms,
               and clients give the same versions deadlines at both: at times in the same moment
     skewed    the same with clocks as far apart as is permitted: what the slow one stamps comes late
@@ -64,6 +65,7 @@ from tests.sim.faults import Fault, draw_schedule
 from tests.sim.scans.scenario import scans
 from tests.sim.scenario import KINDS_OF, PARTITIONS, draw_options
 from tests.sim.transactions.scenario import transactions
+from tests.sim.waiting.bystanders import bystanders
 from tests.sim.waiting.scenario import waiting
 from tests.sim.whole.scenario import whole, whole_full
 
@@ -416,4 +418,4 @@ SCENARIOS = {"away": away, "wiped": wiped, "keeper": keeper, "heir": heir, "lone
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,
-             "shipped": shipped, "tempest": tempest, "whole-full": whole_full}
+             "shipped": shipped, "tempest": tempest, "whole-full": whole_full, "bystanders": bystanders}

@@ -8,7 +8,6 @@ from hashlib import blake2b
 from typing import Any
 
 from cluster.collections.stream import LEAST
-from resp_kv.commands.lists.moving import is_left, several
 from resp_kv.commands.permission import check
 from resp_kv.commands.streams.ids import parsed
 from resp_kv.commands.streams.reading import ReadOptions
@@ -96,21 +95,8 @@ def denial_of(client: Any, command: Any, args: list[bytes]) -> CommandError | No
     return None
 
 
-def undo_of(command: Any, args: list[bytes], reply: Any) -> list[bytes] | None:
-    """Return the command that puts back the elements in a pop's reply value, or None if there are none."""
-    if not isinstance(reply, list):
-        return None
-    key, *rest = reply
-    if command.name in ("blpop", "brpop"):
-        return [b"LPUSH" if command.name == "blpop" else b"RPUSH", key, *rest]
-    if command.name == "blmpop":
-        return [b"LPUSH" if several(args, 2, is_left)[1] else b"RPUSH", key, *reversed(rest[0])]
-    pairs = rest[0] if command.name == "bzmpop" else [rest]
-    return [b"ZADD", key, b"NX", *[word for member, score in pairs for word in (b"%r" % score, member)]]
-
-
 def score_query(undo: list[bytes]) -> list[bytes]:
-    """Return the ZMSCORE for the members of a ZADD that `undo_of` has made."""
+    """Return the ZMSCORE for the members of a ZADD that undoes a pop."""
     return [b"ZMSCORE", undo[1], *undo[4::2]]
 
 

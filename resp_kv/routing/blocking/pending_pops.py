@@ -1,22 +1,20 @@
 """Elements that were popped for a blocked client, remembered until the client has them.
 
 A node may die between a pop and its reply. So each replica learns, before the pop and over the same
-connection, whom the pop is for and which command undoes it. These are the statuses of a `P` frame:
+connection, whom the pop is for and which command undoes it (HELD). The coordinator may die with the pop in
+its log and no frame sent, so it also stores HELD (pop_log.py).
 
-    HELD       coordinator -> the other replicas, ahead of the pop
-    DELIVERED  the client's node -> all replicas: forget the pop
-    RETURNED   likewise: undo the pop, because the client is gone or the outcome is unknown
+The client's node, the *origin*, decides how a pop ends. It sends DELIVERED when the client has the elements,
+or when it has put them back itself because the client is gone. If it has not learnt the outcome of the pop,
+it sends RETURNED, and the replicas undo it. The end may arrive before HELD, and it also goes to recent
+replicas, since a partition may move in between. A replica that misses it asks (inquiry.py). It undoes the pop
+by itself only if the origin is lost, or answers nothing for HELD_MS in which no node was busy.
 
-They travel over different connections, so the end may arrive before HELD. A pop is also undone if its
-client's node is lost, or says nothing for HELD_MS in which no node was busy. The coordinator may die with the
-pop in its log and no frame sent, so it stores HELD (pop_log.py) and undoes what it finds there at start. A
-partition may move in between, so the end also goes to recent replicas.
-
-The undo is an ordinary command, and wakes the next client. The first live replica runs it and sends
-DELIVERED; each later replica waits TURN_MS longer for that. While the undo waits for its key, the first
+The undo is an ordinary command, and wakes the next client. Of the replicas, the first live one runs it and
+sends DELIVERED; each later one waits TURN_MS longer for that. While the undo waits for its key, the first
 replica repeats RETURNED, which restarts their wait. So an element is delivered at least once whichever nodes
-die, and twice only if a node died or was cut off around the reply. It is lost only if the coordinator's disk
-forgets HELD while another disk keeps the pop, and that other node dies, too.
+die, and twice only if the origin has failed or the outcome of a command is unknown. It is lost only if the
+coordinator's disk forgets HELD while another disk keeps the pop, and that other node dies, too.
 """
 
 from collections import OrderedDict, deque
@@ -29,8 +27,11 @@ from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.errors import StoreError
 from cluster.quorum.levels import QUORUM
 from resp_kv.errors import CommandError
-from resp_kv.routing.blocking.arguments import UNDOING, rewriting_scores, score_query, undo_of
-from resp_kv.routing.blocking.missed_ends import MissedEnds
+from resp_kv.resp.encoding import encoded_reply
+from resp_kv.routing.blocking.arguments import UNDOING, rewriting_scores, score_query
+from resp_kv.routing.blocking.at_leader import receipts
+from resp_kv.routing.blocking.inquiry import ASK_AGAIN_MS, FIRST_ASK_MS, whom_to_ask
+from resp_kv.routing.blocking.own_pops import OwnPops, Status
 from resp_kv.routing.blocking.pop_log import PopLog
 from resp_kv.routing.execute.command_keys import known_row
 from resp_kv.routing.execute.decoding import decoded_job
@@ -38,10 +39,10 @@ from resp_kv.routing.execute.executor import check_keys
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.scatter import ScatterGather
 
-HELD, DELIVERED, RETURNED = 0, 1, 2
+QUESTION = 1                         # the flag with which RETURNED asks; older nodes know no other status
 HELD_MS = 15_000                     # longer than any reply is in flight
 TURN_MS = 1000
-RETURN_MS = 2000                     # in which a replica that was away hears of the ends that it has missed
+RETURN_MS = 2000                     # in which a replica that was away hears that another has undone a pop
 BYTES_MAX = 128 << 20                # beyond this the oldest pops are forgotten
 POP_BYTES_MAX = 60 << 20             # of one pop, which travels in a frame
 OVERHEAD_BYTES = 500                 # of one pop, beside its command
@@ -70,22 +71,25 @@ class PopClock:
 class PendingPop:
     job: Any                         # undoes the pop
     size: int
-    held_ms: int                     # by the PopClock
+    ask_ms: int                      # by the PopClock: when its end is asked for next
     log_index: int | None            # in the PopLog; None if another node has run the pop
     due_ms: int | None = None        # since when it has to be undone
     is_undoing: bool = False
+    unanswered: int = 0              # questions
     is_orphan: bool = False          # the node of its client is lost
 
 
 class PendingPops:
-    def __init__(self, router: Any) -> None:
+    """The pops of this node's clients are numbered from `start` on."""
+
+    def __init__(self, router: Any, start: int) -> None:
         self.router, self.node = router, router.node
         self.roster, self.env = router.coordinator.roster, router.coordinator.env
         self.pops: dict[PopId, PendingPop] = {}        # the oldest first
         self.size, self.clock = 0, PopClock(self.roster, self.env)
-        self.early_ends: OrderedDict[PopId, tuple[int, int]] = OrderedDict()       # -> (status, when)
+        self.early_ends: OrderedDict[PopId, tuple[Status, int]] = OrderedDict()    # -> (status, when)
         self.log = PopLog(self.env.store, self.env.clock)
-        self.missed = MissedEnds(self.roster, self.env)
+        self.own = OwnPops(start)
         self.probe_ms = 0                              # when silent members may be probed again
         self.plans = self.roster.plans
         self.former_plans: deque[tuple[Any, int]] = deque()        # with the time at which they ended
@@ -94,29 +98,35 @@ class PendingPops:
 
     def record(self, job: Any, reply: Any) -> None:
         """Announce what a job has popped, before any of its writes is stored. Raises StoreError."""
-        args = undo_of(job.row, job.args, reply)
-        if args is None:
+        if not isinstance(reply, list):
             return
-        undo = Job(known_row(args), args, job.db, 2, None, job.levels)
-        undo.prepare(self.node)
+        undo = self.undo_of(job, bytes(encoded_reply(reply, False)))
         key, body, (member, number) = undo.stored[0], undo.encoded(), job.taker
         if len(body) > POP_BYTES_MAX:
             raise StoreError(f"ERR on a cluster a blocking command pops at most {POP_BYTES_MAX >> 20} MB; "
                              "nothing was done")
-        frame = frame_of("P", key, body, request=number, member=member, status=HELD, flags=undo.flags(),
-                         level=job.levels.write, timeout_ms=job.levels.write_timeout_ms)
+        frame = frame_of("P", key, body, request=number, member=member, status=Status.HELD,
+                         flags=undo.flags(), level=job.levels.write, timeout_ms=job.levels.write_timeout_ms)
         log_index = self.log.add(frame)
         self.send(self.roster.plan_for(key).replicas, frame)
         self.hold(job.taker, undo, len(body), log_index)
 
+    def undo_of(self, job: Any, reply: bytes) -> Any:
+        """Return the job that puts back the elements in the encoded reply of a pop."""
+        args = receipts.undo_of(receipts.outcome_of(job.row, job.args) + reply)
+        undo = Job(known_row(args), args, job.db, 2, None, job.levels)
+        undo.prepare(self.node)
+        return undo
+
     def recover(self) -> None:
-        """Undo the pops that the last run has left in the log."""
+        """Hold the pops that the last run has left in the log, and ask for their ends."""
         while self.log.recovered:
             log_index, frame = self.log.recovered.popitem()
             _, _, header, key, body = split_frame(frame)
             pop_id = header["member"], header["request"]
             self.hold(pop_id, self.decode_undo(header, key, body), len(body), log_index)
-            self.settled(pop_id, RETURNED)
+            if pop_id in self.pops:
+                self.pops[pop_id].ask_ms = 0
 
     def send(self, members: Iterable[int], frame: bytes) -> None:
         for member in members:
@@ -125,17 +135,35 @@ class PendingPops:
 
     # -- at the client's node -----------------------------------------------------------------
 
-    def settle(self, pop_id: PopId, key: bytes, status: int) -> None:
+    def begin(self) -> PopId:
+        """Return the name of a new pop. It is open until `settle`, `give_back` or `took_nothing`."""
+        return self.roster.me, self.own.begin()
+
+    def took_nothing(self, pop_id: PopId) -> None:
+        """A replica holds it only if an earlier attempt was cancelled, and then asks."""
+        self.own.end(pop_id[1], Status.DELIVERED)
+
+    def give_back(self, pop_id: PopId, job: Any, reply: bytes) -> None:
+        """Put back the elements in the encoded reply of a job. The replicas hold the pop until then."""
+        held = self.pops.pop(pop_id, None)
+        self.size -= 0 if held is None else held.size
+        self.own.begin_return(pop_id[1])
+        pop = self.pops[pop_id] = PendingPop(self.undo_of(job, reply), 0, 0, held and held.log_index)
+        self.undo(pop_id, pop)
+
+    def is_given_back(self, pop_id: PopId) -> bool:
+        return pop_id[0] == self.roster.me and pop_id[1] in self.own.returning
+
+    def settle(self, pop_id: PopId, key: bytes, status: Status) -> None:
         """Tell the current and recent replicas of a stored key how a pop has ended."""
         self.note_plans()
         plan = self.roster.plan_for(key)
         holders = dict.fromkeys(plan.replicas)
         for plans, _ in self.former_plans:
             holders.update(dict.fromkeys(plans[plan.partition].replicas))
-        frame = frame_of("P", key, request=pop_id[1], member=pop_id[0], status=status)
-        self.send(holders, frame)
-        if status == DELIVERED:
-            self.missed.note(holders, frame)
+        self.send(holders, frame_about(pop_id, key, status))
+        if pop_id[0] == self.roster.me:
+            self.own.end(pop_id[1], status)
         if pop_id in self.pops or self.roster.me in holders:
             self.settled(pop_id, status)
 
@@ -150,15 +178,18 @@ class PendingPops:
 
     # -- at every replica ---------------------------------------------------------------------
 
-    def receive(self, header: dict[str, int], key: bytes, body: bytes) -> None:
+    def receive(self, member: int, header: dict[str, int], key: bytes, body: bytes) -> None:
         """Handle a `P` frame. Raises BadFrame, ValueError."""
         pop_id = header["member"], header["request"]
-        if header["status"] == HELD:
-            self.hold(pop_id, self.decode_undo(header, key, body), len(body))
-        elif header["status"] <= RETURNED:
-            self.settled(pop_id, header["status"])
-        else:
+        if header["status"] > max(Status) or pop_id[0] >= len(self.roster.members):
             raise BadFrame("a damaged end of a pop")
+        status = Status(header["status"])
+        if status == Status.HELD:
+            self.hold(pop_id, self.decode_undo(header, key, body), len(body))
+        elif header["flags"] & QUESTION:
+            self.answer(member, pop_id, key)
+        else:
+            self.settled(pop_id, status)
 
     def decode_undo(self, header: dict[str, int], key: bytes, body: bytes) -> Any:
         try:
@@ -172,14 +203,17 @@ class PendingPops:
         return undo
 
     def hold(self, pop_id: PopId, undo: Any, size: int, log_index: int | None = None) -> None:
-        status, _ = self.early_ends.pop(pop_id, (HELD, 0))
+        if self.is_given_back(pop_id):   # this HELD is late, and may be that of a cancelled attempt
+            return
+        end = self.early_ends.pop(pop_id, None)
         self.forget(pop_id)
-        pop = self.pops[pop_id] = PendingPop(undo, size + OVERHEAD_BYTES, self.clock.now_ms(), log_index)
+        pop = self.pops[pop_id] = PendingPop(undo, size + OVERHEAD_BYTES, self.clock.now_ms() + FIRST_ASK_MS,
+                                             log_index)
         self.size += pop.size
-        if status != HELD:
-            self.settled(pop_id, status)
+        if end is not None:
+            self.settled(pop_id, end[0])
         while self.size > BYTES_MAX:
-            self.forget(next(iter(self.pops)))
+            self.forget(next(held for held, pop in self.pops.items() if pop.size))
 
     def forget(self, pop_id: PopId) -> None:
         pop = self.pops.pop(pop_id, None)
@@ -188,38 +222,81 @@ class PendingPops:
             if pop.log_index is not None:
                 self.log.remove(pop.log_index)
 
-    def settled(self, pop_id: PopId, status: int) -> None:
-        if pop_id not in self.pops:
-            self.early_ends[pop_id] = status, self.clock.now_ms()
+    def settled(self, pop_id: PopId, status: Status) -> None:
+        """Act on the end of a pop, or on the answer to a question about it."""
+        pop = self.pops.get(pop_id)
+        if pop is None:
+            if status in (Status.DELIVERED, Status.RETURNED):
+                self.early_ends[pop_id] = status, self.clock.now_ms()
             if len(self.early_ends) > EARLY_ENDS_MAX:
                 self.early_ends.popitem(last=False)
-        elif status == DELIVERED:
+        elif status == Status.DELIVERED:
+            if self.is_given_back(pop_id):
+                self.own.end(pop_id[1], status)
             self.forget(pop_id)
-        else:
-            self.pops[pop_id].due_ms = self.env.monotonic_ms
-            self.undo(pop_id, self.pops[pop_id])
+        elif status == Status.OPEN:
+            pop.unanswered = 0
+        elif status == Status.RETURNED:
+            pop.due_ms = self.env.monotonic_ms
+            self.undo(pop_id, pop)
+        elif not self.roster.is_alive(pop_id[0]):
+            pop.is_orphan = True
+            self.undo(pop_id, pop)
 
     def member_lost(self, member: int) -> None:
-        self.missed.member_lost(member)
         for pop_id, pop in list(self.pops.items()):
-            if pop_id[0] == member:
-                pop.is_orphan = True
-                self.undo(pop_id, pop)
+            if pop_id[0] == member and pop.due_ms is None:
+                self.ask(pop_id, pop)
 
     def tick(self) -> None:
         if self.roster.plans:
             self.recover()
         self.log.flush()
-        self.missed.tick()
         self.note_plans()
-        now_ms, expired_ms = self.env.monotonic_ms, self.clock.now_ms() - HELD_MS
-        while self.early_ends and next(iter(self.early_ends.values()))[1] <= expired_ms:
+        now_ms, passed_ms = self.env.monotonic_ms, self.clock.now_ms()
+        while self.early_ends and next(iter(self.early_ends.values()))[1] + HELD_MS <= passed_ms:
             self.early_ends.popitem(last=False)
         for pop_id, pop in list(self.pops.items()):
-            if pop.is_undoing and (pop.due_ms or 0) + TURN_MS // 2 <= now_ms:
-                self.settle(pop_id, pop.job.stored[0], RETURNED)
-            elif pop.due_ms is not None or pop.held_ms <= expired_ms:
+            if pop.is_undoing:
+                if (pop.due_ms or 0) + TURN_MS // 2 <= now_ms and not self.is_given_back(pop_id):
+                    self.settle(pop_id, pop.job.stored[0], Status.RETURNED)
+            elif pop.due_ms is not None:
                 self.undo(pop_id, pop)
+            elif pop.ask_ms <= passed_ms:
+                self.ask(pop_id, pop)
+
+    # -- questions ----------------------------------------------------------------------------
+
+    def ask(self, pop_id: PopId, pop: PendingPop) -> None:
+        """Ask how a pop has ended. Silence means nothing while this node is cut off."""
+        key, (origin, number) = pop.job.stored[0], pop_id
+        pop.ask_ms = self.clock.now_ms() + ASK_AGAIN_MS
+        if origin == self.roster.me:
+            self.settled(pop_id, self.own.status_of(number))
+            return
+        members = whom_to_ask(self.roster, key, origin)
+        self.send(members, frame_about(pop_id, key, Status.RETURNED, QUESTION))
+        if self.is_away(pop.job):
+            self.probe_silent()
+            return
+        pop.unanswered += 1
+        if not members or pop.unanswered * ASK_AGAIN_MS > HELD_MS:
+            pop.is_orphan = True
+            self.undo(pop_id, pop)
+
+    def answer(self, member: int, pop_id: PopId, key: bytes) -> None:
+        """Answer as the origin, or as a witness. A witness that asks the origin has the answer next time."""
+        origin, number = pop_id
+        if origin == self.roster.me:
+            status = self.own.status_of(number)
+        elif pop_id in self.early_ends:
+            status = self.early_ends[pop_id][0]
+        elif self.roster.is_alive(origin):
+            self.env.send_to(origin, frame_about(pop_id, key, Status.RETURNED, QUESTION))
+            return
+        else:
+            status = Status.ORIGIN_LOST
+        self.env.send_to(member, frame_about(pop_id, key, status))
 
     # -- undoing ------------------------------------------------------------------------------
 
@@ -230,7 +307,8 @@ class PendingPops:
         if not pop.is_undoing and self.is_away(pop.job):
             pop.due_ms = self.env.monotonic_ms + RETURN_MS
             self.probe_silent()
-        ahead = self.count_ahead(pop.job.stored[0], pop_id[0] if pop.is_orphan else -1)
+        ahead = 0 if self.is_given_back(pop_id) else self.count_ahead(
+            pop.job.stored[0], pop_id[0] if pop.is_orphan else -1)
         if pop.is_undoing or pop.due_ms + TURN_MS * ahead > self.env.monotonic_ms:
             return
         pop.is_undoing = True
@@ -276,6 +354,11 @@ class PendingPops:
         """Try again after an error, unless the key has another type by now."""
         pop.is_undoing = False
         if error is None or error.startswith("WRONGTYPE"):
-            self.settle(pop_id, pop.job.stored[0], DELIVERED)
+            self.settle(pop_id, pop.job.stored[0], Status.DELIVERED)
         else:
             pop.due_ms = self.env.monotonic_ms + TURN_MS
+
+
+def frame_about(pop_id: PopId, key: bytes, status: Status, flags: int = 0) -> bytes:
+    frame: bytes = frame_of("P", key, request=pop_id[1], member=pop_id[0], status=status, flags=flags)
+    return frame

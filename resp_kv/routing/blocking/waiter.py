@@ -41,7 +41,7 @@ from resp_kv.routing.blocking.arguments import (
     with_ids,
     with_keys,
 )
-from resp_kv.routing.blocking.pending_pops import DELIVERED, RETURNED, PopId
+from resp_kv.routing.blocking.own_pops import Status
 from resp_kv.routing.execute.context import CommandContext
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.scatter import ScatterGather, concatenated, failure_in
@@ -66,7 +66,7 @@ class BlockedClient:
         self.skipped_pop = False         # it has joined its group without trying the keys itself
         self.is_busy = self.is_pop_sent = self.is_gone = False
         self.answer: Any = None          # the reply value or CommandError that it has ended with
-        self.served: tuple[PopId, list[bytes]] | None = None       # the successful pop, and its keys
+        self.served: tuple[Any, list[bytes]] | None = None         # the job that has succeeded, and its keys
 
     @cached_property
     def keys(self) -> list[bytes]:
@@ -198,16 +198,17 @@ class BlockedClient:
         if denial := self.denial():
             self.finish(denial)
             return
-        units, router, pop_id = by_unit(keys), self.blocked.router, self.blocked.new_pop_id()
+        router = self.blocked.router
+        jobs = [router.job_of(self.client, self.command, with_keys(self.command, self.args, names))
+                for names in by_unit(keys).values()]
+        if pops(self.command):
+            jobs[0].taker = self.blocked.pending_pops.begin()
         self.is_busy = self.is_pop_sent = True
-        parts = ScatterGather(len(units), partial(self.popped, pop_id, keys))
-        for number, names in enumerate(units.values()):
-            job = router.job_of(self.client, self.command, with_keys(self.command, self.args, names))
-            if pops(self.command):
-                job.taker = pop_id
+        parts = ScatterGather(len(jobs), partial(self.popped, jobs[0], keys))
+        for number, job in enumerate(jobs):
             router.run(job, parts.slot(number))
 
-    def popped(self, pop_id: PopId, keys: list[bytes], replies: list[bytes | None], error: Any) -> None:
+    def popped(self, job: Any, keys: list[bytes], replies: list[bytes | None], error: Any) -> None:
         self.is_busy = self.is_pop_sent = False
         found = [reply for reply in replies
                  if reply is not None and reply[:1] != b"-" and reply not in NOTHING]
@@ -216,12 +217,11 @@ class BlockedClient:
         may_withhold = found and not self.is_gone and (pops(self.command) or not self.command.is_write)
         denial = self.denial() if may_withhold else None
         if found and not self.is_gone and denial is None:
-            self.served = pop_id, keys
+            self.served = job, keys
             self.finish(Encoded(found[0] if len(found) == 1 else concatenated(found)))
             return
-        if pops(self.command) and (found or error is not None):
-            status = RETURNED if found or error.is_open else DELIVERED
-            self.blocked.pending_pops.settle(pop_id, keys[0], status)
+        if pops(self.command):
+            self.end_undelivered(job, keys[0], found, error)
         if self.is_gone:
             return
         if denial is not None:
@@ -232,6 +232,15 @@ class BlockedClient:
             self.retry_later()
         else:
             self.failed(error, error.is_transient and not (error.is_open and self.command.is_write))
+
+    def end_undelivered(self, job: Any, key: bytes, found: list[bytes], error: Any) -> None:
+        pending_pops = self.blocked.pending_pops
+        if found:
+            pending_pops.give_back(job.taker, job, found[0])
+        elif error is None:
+            pending_pops.took_nothing(job.taker)
+        else:
+            pending_pops.settle(job.taker, key, Status.RETURNED if error.is_open else Status.DELIVERED)
 
     # -- errors -------------------------------------------------------------------------------
 
@@ -302,11 +311,15 @@ class BlockedClient:
     def leave(self) -> None:
         """The client has its reply, or is gone."""
         self.is_gone = True
-        pop_id, keys = self.served or (None, [])
+        job, keys = self.served or (None, [])
         if self.group is not None:
             self.group.remove(self, keys)
-        if pop_id is not None and pops(self.command):
-            self.blocked.pending_pops.settle(pop_id, keys[0], RETURNED if self.client.closing else DELIVERED)
+        if job is None or not pops(self.command):
+            return
+        if self.client.closing:
+            self.blocked.pending_pops.give_back(job.taker, job, self.answer.text)
+        else:
+            self.blocked.pending_pops.settle(job.taker, keys[0], Status.DELIVERED)
 
 
 def by_unit(keys: list[bytes]) -> dict[Any, list[bytes]]:

@@ -26,7 +26,7 @@ from resp_kv.routing.blocking.at_leader.leader_wait import GRACE_MS
 from resp_kv.routing.blocking.at_leader.messages import Message
 from resp_kv.routing.blocking.at_leader.origin import Origin
 from resp_kv.routing.blocking.key_queues import LEAVE, KeyQueues
-from resp_kv.routing.blocking.pending_pops import PendingPops, PopId
+from resp_kv.routing.blocking.pending_pops import PendingPops
 from resp_kv.routing.blocking.wait_group import WaitGroup
 from resp_kv.routing.blocking.waiter import BlockedClient
 from resp_kv.routing.execute.command_keys import are_together, is_in_whole
@@ -42,11 +42,12 @@ class BlockedClients:
     def __init__(self, router: Any) -> None:
         self.router, self.node, self.coordinator = router, router.node, router.coordinator
         self.env, self.waiting = self.coordinator.env, self.node.waiting
-        self.queues, self.pending_pops = KeyQueues(self.coordinator, self.notify), PendingPops(router)
         self.groups: OrderedDict[int, WaitGroup] = OrderedDict()   # by number, the next to be renewed first
         self.by_signature: dict[Hashable, WaitGroup] = {}
         self.lingering: dict[WaitGroup, int] = {}                  # group -> when it became empty
         self.number = self.env.random.getrandbits(62)  # other nodes may still know the last run's numbers
+        self.queues = KeyQueues(self.coordinator, self.notify)
+        self.pending_pops = PendingPops(router, self.number)
         self.notifications: deque[tuple[int, bytes, int, int]] = deque()
         self.is_notifying = False
         self.membership: Any = None      # plans, favoured, live and responsive members, as of the last tick
@@ -128,10 +129,6 @@ class BlockedClients:
         self.start_again(client)
         return True
 
-    def new_pop_id(self) -> PopId:
-        self.number += 1
-        return self.coordinator.roster.me, self.number
-
     # -- groups -------------------------------------------------------------------------------
 
     def group_for(self, blocked: BlockedClient) -> WaitGroup:
@@ -198,7 +195,7 @@ class BlockedClients:
             self.queues.receive((member, number), header["status"], key, body, header["hlc"],
                                 header["annotation"])
         elif kind == "P":
-            self.pending_pops.receive(header, key, body)
+            self.pending_pops.receive(member, header, key, body)
         elif number in self.groups:
             self.groups[number].notify(key, header["hlc"], header["annotation"])
         else:

@@ -9,7 +9,8 @@ from cluster.commits.leader import LEADER_LEASE_MS
 from cluster.placement.keys import stored_key
 from resp_kv.commands.table import row_of
 from resp_kv.routing.blocking import key_queues as queues
-from resp_kv.routing.blocking.pending_pops import HELD_MS, RETURNED
+from resp_kv.routing.blocking.own_pops import Status
+from resp_kv.routing.blocking.pending_pops import HELD_MS
 from resp_kv.routing.blocking.waiters import RENEW_MS
 from tests.resp_kv.large import repair
 from tests.resp_kv.replicated import Replicated, nodes, parsed
@@ -361,7 +362,7 @@ def return_pop(nodes, number, line, taken):
     job = nodes[0].router.job_of(nodes.clients[0].connection, row_of(words), words)
     job.taker = number, 1
     nodes[0].blocked.pending_pops.record(job, taken)
-    nodes[number].blocked.pending_pops.settle(job.taker, stored_key(0, b"q"), RETURNED)
+    nodes[number].blocked.pending_pops.settle(job.taker, stored_key(0, b"q"), Status.RETURNED)
     nodes.run()
 
 

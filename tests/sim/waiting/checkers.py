@@ -4,7 +4,8 @@
     at least once  an acknowledged element was in a reply that has left its node, or is still there: to be
                    had, in the second list of BLMOVE, or pending in its group. One exception: holders.py
     exactly once   while no node fails nothing is delivered twice, or delivered and still to be had, and no
-                   command ends in an error; though clients hang up, or their time is over, in any instant
+                   command ends in an error; though clients hang up, or their time is over, in any instant.
+                   The same holds while one node fails that has no clients (bystanders.py)
     awake          in the end nobody waits beside a key that has something, nor for longer than it asked to.
                    While no node fails that takes no renewal
     in order       in a whole database, while no node fails and none hands over, nobody gets an element while
@@ -43,12 +44,12 @@ def check_once(calls):
     counts = Counter(element for call in calls for element in call.taken)
     for call in calls:
         if call.reply.startswith(b"-"):
-            raise Violation("nothing fails, and a command does", call.keys[0], [call], call.end_us)
+            raise Violation("a command fails at a healthy node", call.keys[0], [call], call.end_us)
         for element in call.taken:
             if counts[element] > 1:
                 both = [one for one in calls if element in one.taken]
-                raise Violation(f"nothing fails, and {element.decode()} is delivered twice", call.keys[0],
-                                both, both[-1].end_us)
+                raise Violation(f"{element.decode()} is delivered twice", call.keys[0], both,
+                                both[-1].end_us)
 
 
 def check_order(calls):

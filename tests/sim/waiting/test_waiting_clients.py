@@ -36,7 +36,7 @@ def test_a_waiter_that_came_after_its_leader_had_resigned_is_not_served_in_a_lat
 
 
 CANARIES = [(PopLog, "write", KILLS, "is lost"),
-            (PendingPops, "count_ahead", HANG_UPS, "delivered twice"),
+            (PendingPops, "give_back", HANG_UPS, "held for ever"),
             (BlockedClients, "notify", (), "sleeps beside a filled key")]
 
 

@@ -1,5 +1,7 @@
 """One run with clients that wait. After the healing none sends anything new, and who waits goes on."""
 
+from contextlib import nullcontext
+
 from cluster.placement.keys import stored_key
 from resp_kv.routing.blocking.pending_pops import HELD_MS
 from resp_kv.routing.blocking.waiters import RENEW_MS
@@ -22,7 +24,9 @@ class WaitingWorld(World):
     def __init__(self, options, keep_trace=False):
         super().__init__(options, keep_trace)
         self.calls, self.ambush, self.holders = [], Ambush(self), Holders(self)
-        self.is_calm = options.weather == "calm" and all(kind == "hang up" for kind, *_ in options.ambushes)
+        self.is_calm = options.weather == "calm" and not options.schedule and all(
+            kind == "hang up" for kind, *_ in options.ambushes)
+        self.delivers_once = self.is_calm
 
     def draw_key(self, number):
         key = super().draw_key(number)
@@ -39,8 +43,10 @@ class WaitingWorld(World):
             if call.node is node:
                 call.answered(b"")
 
-    def run(self):
-        """Raises Violation."""
+    def watching(self):
+        return nullcontext()
+
+    def run_phases(self):
         try:
             self.live()
             self.heal()
@@ -87,7 +93,7 @@ class WaitingWorld(World):
         self.pass_ms(100)
         self.let_pops_end()
         fresh = {key: self.read(FRESH, key) for key in self.keys}
-        if self.is_calm:
+        if self.delivers_once:
             check_once(self.calls)
         for key in self.keys:
             if key.mode in BEGUN:

@@ -2,9 +2,9 @@
 
 The leader stores HELD before the entry of the pop (pop_log.py), and sends it to the other replicas ahead of
 that entry. The client's node, the *origin*, answers DELIVERED within ANNOUNCE_MS of the reply. A replica
-that misses that asks the origin. If the origin is down, the replica has the leader put the elements back,
+that misses that asks (inquiry.py). If the origin is down, the replica has the leader put the elements back,
 which the receipt makes safe to repeat (receipts.py). So they are delivered twice only if the origin died, or
-was cut off, between the reply and DELIVERED.
+was cut off from most replicas, between the reply and DELIVERED.
 """
 
 from dataclasses import dataclass
@@ -14,6 +14,7 @@ from typing import Any
 from cluster.atomic.receipts import CANCELLED
 from cluster.bus.wire import split_frame
 from cluster.errors import StoreError
+from cluster.quorum.levels import QUORUM
 from resp_kv.routing.blocking.at_leader.jobs import Operation, WaitJob, outcome_in
 from resp_kv.routing.blocking.at_leader.messages import (
     LaneNumbers,
@@ -27,11 +28,11 @@ from resp_kv.routing.blocking.at_leader.messages import (
 )
 from resp_kv.routing.blocking.at_leader.receipts import DATABASE_AT, database_key
 from resp_kv.routing.blocking.at_leader.wakeups import send_soon
+from resp_kv.routing.blocking.inquiry import ASK_AGAIN_MS, FIRST_ASK_MS, whom_to_ask
 from resp_kv.routing.blocking.pending_pops import HELD_MS, PopClock
 from resp_kv.routing.blocking.pop_log import PopLog
 
 LOG_PREFIX = b"\x40\x04w"
-ASK_MS = 1000
 ANNOUNCE_MS = 5
 
 
@@ -55,6 +56,7 @@ class HeldPops:
         self.log = PopLog(self.env.store, self.env.clock, LOG_PREFIX)
         messenger.handlers[Message.HELD] = self.receive_held
         messenger.handlers[Message.DELIVERED] = self.receive_delivered
+        messenger.handlers[Message.ORIGIN_LOST] = self.receive_origin_lost
 
     def record(self, ticket: Ticket, key: bytes) -> None:
         """Announce a pop before its entry is proposed. A store that refuses this refuses the entry, too, and
@@ -106,7 +108,7 @@ class HeldPops:
             log_index = self.pops[ticket].log_index
         elif ticket in self.pops:
             self.forget(ticket)
-        self.pops[ticket] = HeldPop(key, self.clock.now_ms(), self.env.monotonic_ms + ASK_MS, log_index)
+        self.pops[ticket] = HeldPop(key, self.clock.now_ms(), self.env.monotonic_ms + FIRST_ASK_MS, log_index)
 
     def forget(self, ticket: Ticket) -> None:
         pop = self.pops.pop(ticket, None)
@@ -126,13 +128,33 @@ class HeldPops:
         self.log.flush()
         now_ms, expired_ms = self.env.monotonic_ms, self.clock.now_ms() - HELD_MS
         for ticket, pop in [pair for pair in self.pops.items() if pair[1].due_ms <= now_ms]:
-            pop.due_ms = now_ms + ASK_MS
-            self.messenger.send(ticket.origin, Message.ASK, ticket, pop.key)
-            is_silent = not self.roster.is_alive(ticket.origin) or pop.held_ms <= expired_ms
-            if is_silent and not pop.is_reclaiming and ticket in self.pops:
-                pop.is_reclaiming = True
-                self.router.run(WaitJob.about(self.router, Operation.RECLAIM, ticket, pop.key),
-                                partial(self.reclaimed, ticket, pop))
+            members = whom_to_ask(self.roster, pop.key, ticket.origin)
+            pop.due_ms = now_ms + (FIRST_ASK_MS if ticket.origin in members else ASK_AGAIN_MS)
+            for member in members:
+                self.messenger.send(member, Message.ASK, ticket, pop.key)
+            if pop.held_ms <= expired_ms or (
+                    not members and self.roster.can_meet(self.roster.plan_for(pop.key), QUORUM, True)):
+                self.reclaim(ticket)
+
+    def answer_as_witness(self, member: int, ticket: Ticket, key: bytes) -> None:
+        """A witness that asks the origin has the answer next time."""
+        if self.delivered.last_in(ticket) >= ticket.number:
+            self.messenger.send(member, Message.DELIVERED, ticket, key, packed_numbers([ticket.number]))
+        elif self.roster.is_alive(ticket.origin):
+            self.messenger.send(ticket.origin, Message.ASK, ticket, key)
+        else:
+            self.messenger.send(member, Message.ORIGIN_LOST, ticket, key)
+
+    def receive_origin_lost(self, member: int, ticket: Ticket, key: bytes, body: bytes, fields: Any) -> None:
+        if not self.roster.is_alive(ticket.origin):
+            self.reclaim(ticket)
+
+    def reclaim(self, ticket: Ticket) -> None:
+        pop = self.pops.get(ticket)
+        if pop is not None and not pop.is_reclaiming:
+            pop.is_reclaiming = True
+            self.router.run(WaitJob.about(self.router, Operation.RECLAIM, ticket, pop.key),
+                            partial(self.reclaimed, ticket, pop))
 
     def reclaimed(self, ticket: Ticket, pop: HeldPop, reply: bytes | None, error: Any) -> None:
         """A later run may have popped for the same ticket meanwhile, and is then held anew."""

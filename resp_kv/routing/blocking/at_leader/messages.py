@@ -11,8 +11,9 @@ All of them may be lost. A frame names a Ticket, and its key is any stored key o
     ENDED      to the origin   the ticket has left its queue without being served
     SERVED     to the origin   the reply, whose entry is complete
     HELD       to the replicas elements are about to be popped for the ticket; the body is as for DELIVERED
-    ASK        to the origin   has the client got them?
+    ASK        to the origin   has the client got them? A replica that has lost the origin asks the others
     DELIVERED  to the replicas these tickets' elements are with their clients, or back in their keys
+    ORIGIN_LOST  to who asks   the sender does not reach the origin either
 """
 
 from collections.abc import Callable
@@ -42,6 +43,7 @@ class Message(IntEnum):
     HELD = 23
     ASK = 24
     DELIVERED = 25
+    ORIGIN_LOST = 26                 # only as an answer, so that no older node gets it
 
 
 class Ticket(NamedTuple):

@@ -122,7 +122,9 @@ class Origin:
             if outcome_in(reply) == CANCELLED:
                 confirm()
 
-        if ticket.session == self.session:
+        if ticket.origin != self.roster.me:
+            self.held.answer_as_witness(member, ticket, key)
+        elif ticket.session == self.session:
             if ticket.number in self.waits:
                 self.waits[ticket.number].dismissed()
             else:

@@ -9,6 +9,7 @@ its own replica is always read.
 Such a task builds on what it has read for LEASE_MS. A process that was frozen between reading and writing
 would else write what was true before others took its place. The lease goes by the steady clock, since the
 time of a turn stands still while a script runs; a run that outlasts it asks for another one (renewal.py).
+A task whose read has waited that long for a busy replica reads again.
 """
 
 from functools import partial
@@ -34,6 +35,9 @@ cdef class UnloggedExecution(Execution):
         if read_ms <= LEASE_MS < now_ms - self.began_ms:
             self.began_ms = now_ms
             Renewal(self, self.levels.flags | SOLE, partial(self.write_in_time, changes)).start()
+        elif read_ms > LEASE_MS and self.plan is not None and self.coordinator.roster.is_patient(self.plan):
+            self.forget_read()
+            self.begin()
         else:
             self.prolong_after(read_ms)
             self.write_in_time(changes, True)

@@ -145,10 +145,10 @@ class PendingPops:
 
     def give_back(self, pop_id: PopId, job: Any, reply: bytes) -> None:
         """Put back the elements in the encoded reply of a job. The replicas hold the pop until then."""
-        held = self.pops.pop(pop_id, None)
-        self.size -= 0 if held is None else held.size
+        undo = self.undo_of(job, reply)
+        pop = self.pops.setdefault(pop_id, PendingPop(undo, 0, 0, None))
+        pop.job = undo                   # what this node holds may be the pop of a cancelled attempt
         self.own.begin_return(pop_id[1])
-        pop = self.pops[pop_id] = PendingPop(self.undo_of(job, reply), 0, 0, held and held.log_index)
         self.undo(pop_id, pop)
 
     def is_given_back(self, pop_id: PopId) -> bool:
@@ -213,10 +213,15 @@ class PendingPops:
         if end is not None:
             self.settled(pop_id, end[0])
         while self.size > BYTES_MAX:
-            self.forget(next(held for held, pop in self.pops.items() if pop.size))
+            oldest = next((held for held in self.pops if not self.is_given_back(held)), None)
+            if oldest is None:
+                break
+            self.forget(oldest)
 
     def forget(self, pop_id: PopId) -> None:
         pop = self.pops.pop(pop_id, None)
+        if self.is_given_back(pop_id):
+            self.own.end(pop_id[1], Status.DELIVERED)
         if pop is not None:
             self.size -= pop.size
             if pop.log_index is not None:
@@ -231,8 +236,6 @@ class PendingPops:
             if len(self.early_ends) > EARLY_ENDS_MAX:
                 self.early_ends.popitem(last=False)
         elif status == Status.DELIVERED:
-            if self.is_given_back(pop_id):
-                self.own.end(pop_id[1], status)
             self.forget(pop_id)
         elif status == Status.OPEN:
             pop.unanswered = 0

@@ -242,6 +242,19 @@ def test_what_was_read_long_ago_is_not_built_on(nodes):
     assert nodes.command(0, increment(b"a"), b"a") == [(b"5", None)]
 
 
+def test_a_read_that_has_waited_for_busy_replicas_is_repeated(nodes):
+    nodes.write(0, b"a", b"1")
+    nodes.hold(1, 0)
+    nodes.hold(2, 0)
+    ended = nodes.command(0, increment(b"a"), b"a")
+    for _ in range(LEASE_MS // 100 + 1):
+        for busy in 1, 2:
+            nodes[0].coordinator.roster.hear_busy(busy, 0)
+        nodes.pass_ms(100)
+    nodes.let_go()
+    assert ended == [(b"2", None)]
+
+
 @pytest.mark.parametrize("is_replaced", [False, True])
 def test_a_long_run_writes_only_if_nobody_else_has(nodes, is_replaced):
     """The time of a turn stands still while a script runs."""

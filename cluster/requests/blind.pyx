@@ -198,7 +198,7 @@ cdef class BlindWrites(Course):
             return 0
         if not self.clock.believes(newest_hlc):
             return self.take_over(request)
-        if self.writes.logged.decides(request):
+        if request.touched and self.writes.logged.decides(request):
             return self.writes.ask_log(request, newest_hlc)
         self.restamps += 1
         self.writes.stamp_past(request, newest_hlc)

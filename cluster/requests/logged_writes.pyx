@@ -33,8 +33,10 @@ cdef class LoggedWrites(Course):
                 and self.log.accepts(request))
 
     cdef bint decides(self, Request request) except -1:
-        """Return whether a superseded write goes on in the log, instead of being stamped again."""
-        return request.touched != 0 and self.accepts(request) and self.log.may_have_seen(request)
+        """Return whether a superseded write goes on in the log, instead of being stamped again. One that has
+        begun again, at other replicas or at this node, may have been stored before."""
+        return (request.touched != 0 or request.forwarded) and self.accepts(request) and (
+            self.log.may_have_seen(request))
 
     cdef int take(self, Request request, uint64_t yields_above, bint is_in_doubt, go_on) except -1:
         """Hand a write to the log, which has time-outs of its own. Any blind write with a stamp above

@@ -359,7 +359,7 @@ cdef class Writes(Course):
             self.meet_newer(request, bit, frame.header.annotation)
         else:
             tally.refuse(bit)
-            if request.rounds == 0:
+            if request.rounds == 0 and not request.had & bit:
                 request.touched &= ~bit
             request.text = complaint_in(frame)
         return self.judge(request)
@@ -398,7 +398,8 @@ cdef class Writes(Course):
             state.seen.greatest().hlc, self.replica.staged_hlc(request.key)) > request.hlc
 
     cdef int follow_command(self, Request request, uint64_t newest_hlc) except -1:
-        """Put a write behind the logged command that has overtaken it. The leader does that if it can."""
+        """Put a write behind the logged command that has overtaken it. The leader does that if it can.
+        One that was stored may only seem missed (`has_missed`), so it goes by its receipt in the log."""
         cdef int member = self.roster.quickest(request.plan, request.level)
         if request.result != OPEN:
             return self.judge(request)
@@ -408,12 +409,16 @@ cdef class Writes(Course):
             return self.requests.finish(request, OVERTAKEN, None)
         if self.end_if_spent(request, False):
             return 0
+        cdef bint is_in_doubt = is_plain(request) and self.logged.decides(request)
         if request.changes is None and not request.is_delegated and (
-                0 <= member != self.roster.me or (request.rounds and self.logged.accepts(request))):
+                0 <= member != self.roster.me or is_in_doubt
+                or (request.rounds and self.logged.accepts(request))):
             if request.is_counted:
                 self.count(request, -1)
             self.delegate(request, member)
             return 0
+        if is_in_doubt:
+            return self.ask_log(request, newest_hlc)
         self.restamps += 1
         request.stamped_elsewhere = request.is_delegated = request.is_paired = request.cold = False
         self.stamp_past(request, newest_hlc)

@@ -8,6 +8,7 @@ so that several of them are always under way. A run is short. Seeds take the lay
     link       the leader and one follower do not hear each other, or only one way
     busy       a command takes seconds. No command may fail, and the leader stays
     three, five     overlapping faults among so many replicas
+    moves      the same while the key goes to other nodes, and on again
 """
 
 from dataclasses import replace
@@ -17,7 +18,7 @@ from tests.sim.failover.scenario import LONG, failover
 from tests.sim.transactions.leaders import Ambush
 from tests.sim.transactions.scenario import FIRST_MS
 
-LAYOUTS = ("clean", "three", "plain", "five", "link", "three", "busy", "clean")
+LAYOUTS = ("clean", "three", "plain", "five", "link", "three", "busy", "clean", "moves", "moves")
 HEAL_MS = 1600
 
 
@@ -39,4 +40,6 @@ def register(seed, layout=None):
     faults = [fault._replace(at_ms=random.randint(FIRST_MS, HEAL_MS - 400)) for fault in options.schedule[:2]]
     ambushes = [ambush._replace(at_ms=at_ms + 200 * number, frames=random.choice((b"a", b"aT", b"O", b"W")))
                 for number, ambush in enumerate(options.ambushes[:2])]
-    return replace(options, schedule=sorted(faults), ambushes=tuple(ambushes))
+    moves = tuple((FIRST_MS + 400 * number + random.randint(0, 200), aim)
+                  for number, (_, aim) in enumerate(options.moves))
+    return replace(options, schedule=sorted(faults), moves=moves, ambushes=tuple(ambushes))

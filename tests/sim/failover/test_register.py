@@ -36,6 +36,11 @@ def test_a_history_passes(layout):
     assert sum(operation.result == OK for operation in world.operations) > 10
 
 
+@pytest.mark.parametrize("seed", [19, 1085], ids=["it only seems missed", "it has begun again"])
+def test_a_set_that_a_command_has_seen_gets_no_second_stamp(seed):
+    assert failure_of(register(seed, "moves")) is None
+
+
 @pytest.mark.parametrize("canary, options_of, first_seed, what", [
     ("delegated", KILLED, 7, "gets an error"),
     ("always-anew", UNHEARD, 29, "built on the same value"),

@@ -56,7 +56,6 @@ sees anything on a node which has not heard that it is no replica any more, sinc
 from cluster.placement.keys import hint_key
 from cluster.versions.head import shown
 from cluster.versions.state import State
-from resp_kv.routing.execute.recovery import ATTEMPTS_MAX
 from tests.sim.clock import EPOCH_MS
 from tests.sim.history import CLOCKS_US, NO, OK
 from tests.sim.linear import is_linearizable, steps_of
@@ -298,12 +297,11 @@ def unanswered(operations, machines):
         one.generation == machines[one.node].generation and machines[one.node].resumed_us < one.start_us)]
 
 
-def check_answered(operations, machines, loses_frames):
-    """Where standing links lose frames, each attempt of a command may take a time-out."""
+def check_answered(operations, machines):
     for operation in unanswered(operations, machines):
-        due_us = operation.end_us + 1000 * ATTEMPTS_MAX * operation.timeout_ms
-        if not (loses_frames and operation.late_us is not None and operation.late_us <= due_us):
-            raise Violation("a client was forgotten", operation.key, [operation], operation.end_us)
+        late = "" if operation.late_us is None else (
+            f", and answered only after {(operation.late_us - operation.start_us) // 1000} ms")
+        raise Violation(f"a client was forgotten{late}", operation.key, [operation], operation.end_us)
 
 
 def check_steady(key, options, servers):

@@ -231,7 +231,7 @@ class World:
             check_converged(key, self.loop.now_us)
 
     def judge(self):
-        check_answered(self.operations, self.machines, self.options.loss > 0)
+        check_answered(self.operations, self.machines)
         self.check_converged()
         usual = check_elements if self.options.elements_max else check_key
         for key in self.keys:

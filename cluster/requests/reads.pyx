@@ -436,7 +436,12 @@ cdef class Reads(Course):
     cdef int hedge(self, Request request) except -1:
         """Ask one replica more. What such a one has won says how long the hedge waited, not how long replicas
         take: learnt from (`judge`), it would make the next hedge wait longer, and so on, for as long as one
-        member does not answer."""
+        member does not answer.
+
+        A lease makes only this node's own answer enough, so a read that waits for the disk becomes one of a
+        quorum first."""
+        if request.leased:
+            self.ask_others(request)
         cdef uint32_t others = self.others(request), silent
         self.roster.asked_last(request.plan, &silent)
         others = (others & ~silent) or others

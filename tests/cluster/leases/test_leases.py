@@ -50,6 +50,23 @@ def test_the_holder_asks_nobody(nodes):
     assert nodes.read(1, b"a").request.value == b"v" and asked(nodes)
 
 
+def test_a_holder_that_waits_for_its_disk_believes_no_single_other_replica(nodes):
+    with_holder(nodes, b"a")
+    nodes.hold(0, 1)
+    assert nodes.write(0, b"a", b"new").succeeded
+    nodes.lose_held()
+    nodes[0].engine.seal()
+    nodes[0].engine.run_steps()
+    nodes[0].disk.never_cached, nodes[0].load_soon = True, lambda: None
+    read = nodes.read(0, b"a")
+    assert not read.done and not asked(nodes)
+    nodes.hold(2, 0)
+    nodes.pass_ms(100)
+    assert asked(nodes) and not read.done
+    nodes.let_go()
+    assert read.request.value == b"new"
+
+
 def test_what_it_has_not_written_it_reads_from_a_quorum_once(nodes):
     nodes.write(1, b"a", b"v")
     with_holder(nodes)

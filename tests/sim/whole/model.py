@@ -102,9 +102,10 @@ class Database:
     def store(self, key, entry):
         """Replace a key, or delete it if `entry` is None, empty or expired. Return whether it existed."""
         has_existed = self.entries.pop(key, None) is not None
-        if entry and entry.value != EMPTY[entry.type] and not 0 < entry.deadline_ms <= self.now_ms:
+        is_written = entry and entry.value != EMPTY[entry.type]    # Redis 7 stores even what has expired
+        if is_written and not 0 < entry.deadline_ms <= self.now_ms:
             self.entries[key] = entry
-        if self.watches and (has_existed or key in self.entries):
+        if self.watches and (has_existed or is_written):
             self.watches = {number: watch for number, watch in self.watches.items() if key not in watch.keys}
         return has_existed
 

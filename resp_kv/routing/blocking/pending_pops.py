@@ -39,7 +39,7 @@ from resp_kv.routing.execute.executor import check_keys
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.scatter import ScatterGather
 
-QUESTION = 1                         # the flag with which RETURNED asks; older nodes know no other status
+QUESTION = 1                         # the flag of a frame that asks how a pop has ended
 HELD_MS = 15_000                     # longer than any reply is in flight
 TURN_MS = 1000
 RETURN_MS = 2000                     # in which a replica that was away hears that another has undone a pop
@@ -187,7 +187,7 @@ class PendingPops:
         if status == Status.HELD:
             self.hold(pop_id, self.decode_undo(header, key, body), len(body))
         elif header["flags"] & QUESTION:
-            self.answer(member, pop_id, key)
+            self.answer(member, (header["member"], header["annotation"]), key)
         else:
             self.settled(pop_id, status)
 
@@ -278,7 +278,7 @@ class PendingPops:
             self.settled(pop_id, self.own.status_of(number))
             return
         members = whom_to_ask(self.roster, key, origin)
-        self.send(members, frame_about(pop_id, key, Status.RETURNED, QUESTION))
+        self.send(members, question_about(pop_id, key))
         if self.is_away(pop.job):
             self.probe_silent()
             return
@@ -295,7 +295,7 @@ class PendingPops:
         elif pop_id in self.early_ends:
             status = self.early_ends[pop_id][0]
         elif self.roster.is_alive(origin):
-            self.env.send_to(origin, frame_about(pop_id, key, Status.RETURNED, QUESTION))
+            self.env.send_to(origin, question_about(pop_id, key))
             return
         else:
             status = Status.ORIGIN_LOST
@@ -362,6 +362,14 @@ class PendingPops:
             pop.due_ms = self.env.monotonic_ms + TURN_MS
 
 
-def frame_about(pop_id: PopId, key: bytes, status: Status, flags: int = 0) -> bytes:
-    frame: bytes = frame_of("P", key, request=pop_id[1], member=pop_id[0], status=status, flags=flags)
+def frame_about(pop_id: PopId, key: bytes, status: Status) -> bytes:
+    frame: bytes = frame_of("P", key, request=pop_id[1], member=pop_id[0], status=status)
+    return frame
+
+
+def question_about(pop_id: PopId, key: bytes) -> bytes:
+    """Older nodes refuse an unknown status and ignore the flag. To them this frame is the end of the pop with
+    the number 0, which none has."""
+    frame: bytes = frame_of("P", key, annotation=pop_id[1], member=pop_id[0], status=Status.RETURNED,
+                            flags=QUESTION)
     return frame

@@ -288,6 +288,20 @@ def test_a_replica_that_was_cut_off_does_not_undo_a_pop_that_was_delivered(nodes
     assert client.run_patiently("LRANGE", "q", 0, -1) == [b"second"]
 
 
+def test_an_older_node_does_not_undo_a_pop_that_it_is_asked_about(nodes, monkeypatch):
+    pending_pops = nodes[0].blocked.pending_pops
+    receive = pending_pops.receive
+
+    def receive_without_flags(member, header, key, body):
+        receive(member, {**header, "flags": 0}, key, body)
+
+    monkeypatch.setattr(pending_pops, "receive", receive_without_flags)
+    record_pop(nodes, pending_pops.begin(), "BLPOP q 0", [b"q", b"1"])         # its reply takes long
+    for _ in range(40):
+        nodes.pass_ms(100)
+    assert nodes.clients[0].run("LRANGE", "q", 0, -1) == []
+
+
 def test_the_coordinator_dies_while_clients_wait(nodes):
     client = nodes.clients[1]
     client.send("BLPOP", "q", "0")
@@ -358,12 +372,16 @@ def test_a_member_that_is_put_back_outlives_a_pop_that_arrives_later(nodes):
 
 def return_pop(nodes, number, line, taken):
     """As if node 0 had popped that for a client of node `number`, which is gone."""
+    record_pop(nodes, (number, 1), line, taken)
+    nodes[number].blocked.pending_pops.settle((number, 1), stored_key(0, b"q"), Status.RETURNED)
+    nodes.run()
+
+
+def record_pop(nodes, pop_id, line, taken):
     words = line.encode().split()
     job = nodes[0].router.job_of(nodes.clients[0].connection, row_of(words), words)
-    job.taker = number, 1
+    job.taker = pop_id
     nodes[0].blocked.pending_pops.record(job, taken)
-    nodes[number].blocked.pending_pops.settle(job.taker, stored_key(0, b"q"), Status.RETURNED)
-    nodes.run()
 
 
 @pytest.mark.parametrize(("status", "key", "turn"), [

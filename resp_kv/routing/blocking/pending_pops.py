@@ -8,7 +8,8 @@ The client's node, the *origin*, decides how a pop ends. It sends DELIVERED when
 or when it has put them back itself because the client is gone. If it has not learnt the outcome of the pop,
 it sends RETURNED, and the replicas undo it. The end may arrive before HELD, and it also goes to recent
 replicas, since a partition may move in between. A replica that misses it asks (inquiry.py). It undoes the pop
-by itself only if the origin is lost, or answers nothing for HELD_MS in which no node was busy.
+by itself only if the origin is lost, if no answer comes for HELD_MS in which no node was busy, or if there is
+nobody to ask for CONNECT_MS and the level of the pop needs no other replica.
 
 The undo is an ordinary command, and wakes the next client. Of the replicas, the first live one runs it and
 sends DELIVERED; each later one waits TURN_MS longer for that. While the undo waits for its key, the first
@@ -41,6 +42,7 @@ from resp_kv.routing.scatter import ScatterGather
 
 QUESTION = 1                         # the flag of a frame that asks how a pop has ended
 HELD_MS = 15_000                     # longer than any reply is in flight
+CONNECT_MS = 3000                    # in which a node that has just started meets the others
 TURN_MS = 1000
 RETURN_MS = 2000                     # in which a replica that was away hears that another has undone a pop
 BYTES_MAX = 128 << 20                # beyond this the oldest pops are forgotten
@@ -271,7 +273,7 @@ class PendingPops:
     # -- questions ----------------------------------------------------------------------------
 
     def ask(self, pop_id: PopId, pop: PendingPop) -> None:
-        """Ask how a pop has ended. Silence means nothing while this node is cut off."""
+        """Ask how a pop has ended. Silence means nothing while too few replicas answer for the undo."""
         key, (origin, number) = pop.job.stored[0], pop_id
         pop.ask_ms = self.clock.now_ms() + ASK_AGAIN_MS
         if origin == self.roster.me:
@@ -283,7 +285,7 @@ class PendingPops:
             self.probe_silent()
             return
         pop.unanswered += 1
-        if not members or pop.unanswered * ASK_AGAIN_MS > HELD_MS:
+        if pop.unanswered * ASK_AGAIN_MS > (HELD_MS if members else CONNECT_MS):
             pop.is_orphan = True
             self.undo(pop_id, pop)
 

@@ -118,3 +118,18 @@ def test_a_new_pop_at_a_leader_that_is_cut_off_gets_an_error(nodes):
     nodes.wait_ms(4000)
     assert popping.is_done()
     assert str(nodes.finish(popping)).startswith("NOQUORUM")
+
+
+@pytest.mark.parametrize("level", ["ONE", "QUORUM"])
+def test_a_node_that_restarts_waits_for_its_connections_before_it_undoes_a_pop(nodes, level):
+    nodes.ask(0, "RPUSH {t}q first second")
+    nodes.lose_frames(lambda frame: frame.kind == "P" and frame.target == 0)
+    assert nodes.ask(1, f"KV.CONSISTENCY WRITE {level}", "BLPOP {t}q 0") == [b"{t}q", b"first"]
+    assert nodes[0].blocked.pending_pops.pops
+    nodes.restart(0)
+    nodes.split([0], [1, 2])
+    nodes.wait_ms(500)
+    nodes.heal()
+    nodes.wait_ms(3000)
+    assert not nodes[0].blocked.pending_pops.pops
+    assert nodes.ask(0, "LRANGE {t}q 0 -1") == [b"second"]

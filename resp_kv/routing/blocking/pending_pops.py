@@ -14,8 +14,9 @@ nobody to ask for CONNECT_MS and the level of the pop needs no other replica.
 The undo is an ordinary command, and wakes the next client. Of the replicas, the first live one runs it and
 sends DELIVERED; each later one waits TURN_MS longer for that. While the undo waits for its key, the first
 replica repeats RETURNED, which restarts their wait. So an element is delivered at least once whichever nodes
-die, and twice only if the origin has failed or the outcome of a command is unknown. It is lost only if the
-coordinator's disk forgets HELD while another disk keeps the pop, and that other node dies, too.
+die. It comes twice only if a replica undoes it by itself, if the origin has restarted before a replica asks,
+or if the outcome of a command is unknown. It is lost only if the coordinator's disk forgets HELD while
+another disk keeps the pop, and that other node dies, too.
 """
 
 from collections import OrderedDict, deque

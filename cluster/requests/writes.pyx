@@ -489,7 +489,8 @@ cdef class Writes(Course):
 
     cdef int ask_again(self, Request request) except -1:
         """Resend the write to the replicas whose acknowledgements are held back by a silent lease holder.
-        A plain write goes to all that have it, since an election may have committed what has missed it."""
+        A plain write goes to all that have it, since an election may have committed what has missed it.
+        A replica that cannot be asked counts no more, because it may have renewed the lease meanwhile."""
         cdef Tally tally = request.tally
         cdef uint32_t bound = tally.bound, silent
         cdef bytes frame = None
@@ -510,9 +511,9 @@ cdef class Writes(Course):
                 continue
             if frame is None:
                 frame = self.frame_of(request, INSISTS, silent | NOBODY)
+            tally.acks &= ~(1 << i)
+            request.had |= 1 << i
             if self.env.send(request.plan.members[i], frame):
-                tally.acks &= ~(1 << i)
-                request.had |= 1 << i
                 tally.ask(1 << i)
         return self.judge(request)
 

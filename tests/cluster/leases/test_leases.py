@@ -321,6 +321,19 @@ def test_a_write_waits_for_whoever_shares_it(nodes):
     assert nodes.read(1, b"a").request.value == b"x"
 
 
+def test_a_replica_that_is_lost_may_have_renewed_the_lease_that_a_write_waits_for(nodes):
+    sharing(nodes, b"a")
+    nodes.cut |= {(0, 1), (1, 0)}
+    read_much(nodes, 1, 500)
+    nodes.read(1, b"a")                    # from now on the promise of node 2 alone covers the key
+    written = nodes.write(0, b"a", b"w")
+    read_much(nodes, 1, 250)
+    nodes.cut |= {(0, 2), (2, 0)}
+    read_much(nodes, 1, 250)
+    assert nodes.read(1, b"a").request.value == b"v"
+    assert written.done and not written.succeeded
+
+
 def test_the_holder_keeps_its_lease_when_one_that_shares_it_is_silent(nodes):
     sharing(nodes, b"a")
     nodes.cut |= {(0, 1), (2, 1), (1, 0), (1, 2)}

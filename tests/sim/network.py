@@ -4,7 +4,8 @@ A Link is the connection that one node opened to another: requests go forth on i
 What TCP promises is kept only in a mild form, so that the protocol rests on as little as possible:
 
     loss, doubles, disorder   of single frames, at the rates of the run (a doubled EXECUTE excepted:
-                              no command that reads and writes is repeated by a connection)
+                              no command that reads and writes is repeated by a connection; nor is a
+                              FORWARD after the answer that nothing was done)
     a cut, in one direction   frames wait at it (TCP sends again) until it heals or the link breaks,
                               or are lost with some probability
     a broken link             is noticed after a while, by the side that opened it: `set_alive(False)`;
@@ -13,6 +14,8 @@ What TCP promises is kept only in a mild form, so that the protocol rests on as 
 """
 
 from math import log
+
+from cluster.bus.wire import DEFINITE, split_frame
 
 WATCH_MS = 80
 CLOCKS_MS = 2000                # between two comparisons of clocks that are right
@@ -24,13 +27,14 @@ class Link:
     """`epoch` counts how often it was opened; `peer` is the generation at the other end."""
 
     __slots__ = ("source", "target", "open", "epoch", "peer", "held", "broken_at_ms", "doubted",
-                 "last_us", "compared_ms")
+                 "last_us", "compared_ms", "doubled", "spent")
 
     def __init__(self, source, target):
         self.source, self.target = source, target
         self.open = self.doubted = False
         self.epoch = self.peer = self.compared_ms = 0
         self.held, self.broken_at_ms, self.last_us = [], None, [0, 0]
+        self.doubled, self.spent = {}, set()       # FORWARD frames by request; those that were refused
 
 
 class Network:
@@ -54,6 +58,10 @@ class Network:
         if not link.open or link.epoch != epoch:
             return
         one, other = (link.target, link.source) if back else (link.source, link.target)
+        if link.doubled and frame[8:9] == b"O":
+            header = split_frame(frame)[2]
+            if header["flags"] & DEFINITE and header["request"] in link.doubled:
+                link.spent.add(link.doubled.pop(header["request"]))
         if self.cut[one][other]:
             if len(link.held) < HELD_MAX and self.random.random() < self.options.resent:
                 link.held.append((epoch, back, frame))
@@ -63,6 +71,8 @@ class Network:
             return
         self.depart(link, epoch, back, one, other, frame)
         if self.lossy and frame[8:9] not in b"XY" and self.random.random() < self.options.doubles:
+            if frame[8:9] == b"F":
+                link.doubled[split_frame(frame)[2]["request"]] = frame
             self.depart(link, epoch, back, one, other, frame)
 
     def depart(self, link, epoch, back, one, other, frame):
@@ -81,7 +91,7 @@ class Network:
             return
         one, other = (link.target, link.source) if back else (link.source, link.target)
         node = self.world.machines[other].node
-        if node is None or (not back and node.generation != link.peer):
+        if node is None or (not back and node.generation != link.peer) or (link.spent and frame in link.spent):
             return
         if self.world.trace.lines is not None:
             self.world.trace.note(f"node {other}", f"from {one}", frame)

@@ -440,8 +440,10 @@ cdef class Reads(Course):
 
         A lease makes only this node's own answer enough, so a read that waits for the disk becomes one of a
         quorum first."""
+        cdef uint32_t asked = request.asked
         if request.leased:
             self.ask_others(request)
+            request.hedged |= request.asked & ~asked
         cdef uint32_t others = self.others(request), silent
         self.roster.asked_last(request.plan, &silent)
         others = (others & ~silent) or others

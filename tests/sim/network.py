@@ -91,7 +91,7 @@ class Network:
             return
         one, other = (link.target, link.source) if back else (link.source, link.target)
         node = self.world.machines[other].node
-        if node is None or (not back and node.generation != link.peer) or (link.spent and frame in link.spent):
+        if node is None or (not back and node.generation != link.peer) or frame in link.spent:
             return
         if self.world.trace.lines is not None:
             self.world.trace.note(f"node {other}", f"from {one}", frame)

@@ -91,8 +91,10 @@ cdef class Execution(Proposer):
         cdef uint64_t now_ms = self.coordinator.env.steady_ms(), timeout_ms = self.levels.write_timeout_ms
         if now_ms <= self.due_ms or self.coordinator.roster.is_patient(self.plan):
             return
-        if now_ms > self.due_ms + SLOW_TIMEOUTS * timeout_ms or not self.coordinator.roster.is_worth_waiting(
-                self.plan, self.levels.write, timeout_ms):
+        cdef uint64_t overdue_ms = now_ms - self.due_ms
+        if (overdue_ms > SLOW_TIMEOUTS * timeout_ms
+                or self.coordinator.roster.has_waited_enough(self.plan, timeout_ms, timeout_ms + overdue_ms)
+                or not self.coordinator.roster.is_worth_waiting(self.plan, self.levels.write, timeout_ms)):
             self.end(STUCK)
 
     def abandon(self):

@@ -372,8 +372,10 @@ cdef class Requests:
     def waits_for_slow_holder(self, Request request):
         """Return whether enough replicas have stored a write, and only a lease holder that is slow but works
         has yet to hear of it."""
+        cdef uint64_t waited_ms = self.env.monotonic_ms - request.began_ms
         return (request.tally.bound != 0 and request.tally.need.met(request.tally.acks)
-                and self.env.monotonic_ms < request.began_ms + SLOW_TIMEOUTS * request.timeout_ms
+                and waited_ms < SLOW_TIMEOUTS * request.timeout_ms
+                and not self.roster.has_waited_enough(request.plan, request.timeout_ms, waited_ms)
                 and self.roster.is_worth_waiting(request.plan, request.level, request.timeout_ms))
 
 

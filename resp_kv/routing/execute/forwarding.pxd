@@ -23,7 +23,8 @@ cdef class RoutedJob(Task):
     cdef Ticket ticket                 # of its current attempt at another node
     cdef dict receipts                 # partition -> the stored key of its receipt there, or None
     cdef int attempts                  # that have ended without an answer
-    cdef uint64_t began_ms
+    cdef uint64_t began_ms             # of the current attempt
+    cdef uint64_t waiting_ms           # of the first one, plus the time for which leaders have worked on it
     cdef int prepare(self, router, Job job, then) except -1
     cdef int start(self) except -1
     cdef int answer(self, bytes reply, error) except -1

@@ -32,7 +32,7 @@ from cluster.atomic.spanning import NOT_TOGETHER
 from cluster.commits.survey import UNDECIDED, Survey
 from cluster.quorum.failure import Cause, Failure, refusal
 from cluster.quorum.levels import LOCAL, LOCAL_QUORUM, QUORUM, SERIAL, blind_read_level
-from cluster.quorum.outcome import MOVED_ON, NOT_MERGEABLE
+from cluster.quorum.outcome import GIVEN_UP, MOVED_ON, NOT_MERGEABLE
 from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.values import Encoded
 from resp_kv.routing.execute.job import NOBODY
@@ -57,6 +57,7 @@ cdef class RoutedJob(Task):
         self.router, self.job, self.then = router, job, then
         self.node, self.coordinator = router.node, router.coordinator
         self.began_ms, self.origin = self.coordinator.env.monotonic_ms, -1
+        self.waiting_ms = self.began_ms
         return 0
 
     cdef int start(self) except -1:
@@ -179,10 +180,13 @@ cdef class RoutedJob(Task):
     cdef int recover(self, Request request) except -1:
         """Go on after an attempt that has given no reply. Return False if there is no time or no way."""
         cdef Job job = self.job
+        self.waiting_ms += request.expires_ms - request.timeout_ms - request.began_ms
         if not self.may_try_again(request.text, self.coordinator.env.monotonic_ms < request.expires_ms):
             return False
         job.unpack(self.node, self.coordinator.roster)
         if request.text.definite or not job.has_effects():
+            if self.has_waited_enough():
+                return False
             self.coordinator.env.call_later(RETRY_MS * self.attempts, self.run_again)
             return True
         if not self.ticket.session or request.expires_ms > request.began_ms + RECEIPT_MS // 2:
@@ -191,8 +195,8 @@ cdef class RoutedJob(Task):
                    for partition, key in self.receipt_keys(self.coordinator.roster.me, self.ticket).items()}
         for query in queries.values():
             query.is_all_blind = self.is_plain()           # like the job, it avoids a busy node
-        Recovery(self.router, job, queries, request.text, self.recovered, self.run_again).start(
-            request.expires_ms)
+        Recovery(self.router, job, queries, request.text, self.recovered, self.cancelled).start(
+            request.expires_ms, self.waiting_ms)
         return True
 
     def may_try_again(self, error, bint has_time):
@@ -206,9 +210,15 @@ cdef class RoutedJob(Task):
             return not self.coordinator.defaults.is_short(timeout_ms)
         return self.coordinator.roster.is_worth_waiting(self.plan, self.job.level(), timeout_ms)
 
+    def has_waited_enough(self):
+        cdef uint64_t now_ms = max(self.coordinator.env.monotonic_ms, self.waiting_ms)
+        return self.coordinator.roster.has_waited_enough(self.plan, self.job.levels.write_timeout_ms,
+                                                         now_ms - self.waiting_ms)
+
     def refuse(self, error):
         """End the job with an error after which nothing was done, unless it has only met a slow cluster."""
-        if error.cause == Cause.TRY_AGAIN and self.plan is not None and self.may_try_again(error, False):
+        if error.cause == Cause.TRY_AGAIN and self.plan is not None and self.may_try_again(error, False) and (
+                not self.has_waited_enough()):
             self.coordinator.env.call_later(RETRY_MS * self.attempts, self.run_again)
         else:
             self.answer(None, error)
@@ -216,6 +226,12 @@ cdef class RoutedJob(Task):
 
     def recovered(self, reply, error):
         self.answer(reply, error)
+
+    def cancelled(self):
+        if self.has_waited_enough():
+            self.answer(None, GIVEN_UP)
+        else:
+            self.run_again()
 
     def run_again(self):
         self.began_ms = self.coordinator.env.monotonic_ms

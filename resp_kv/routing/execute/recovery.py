@@ -62,7 +62,9 @@ class Recovery:
         self.outcomes: dict[int, bytes] = {}
         self.has_ended, self.began_ms = False, self.env.monotonic_ms
 
-    def start(self, due_ms: int) -> None:
+    def start(self, due_ms: int, waiting_ms: int) -> None:
+        """Begin to ask. The job's client has waited since `waiting_ms`."""
+        self.waiting_ms = waiting_ms
         self.env.call_later(max(0, due_ms - self.env.monotonic_ms), self.give_up)
         for partition in self.queries:
             self.ask(partition)
@@ -114,6 +116,9 @@ class Recovery:
 
     def may_wait(self, plan: Any) -> bool:
         levels = self.queries[plan.partition].levels
+        waited_ms = self.env.monotonic_ms - self.waiting_ms - levels.write_timeout_ms  # a question is quick
+        if self.roster.has_waited_enough(plan, levels.write_timeout_ms, max(0, waited_ms)):
+            return False
         return bool(self.roster.is_patient(plan) or (
             self.env.monotonic_ms < self.began_ms + ATTEMPTS_MAX * levels.write_timeout_ms
             and self.roster.is_worth_waiting(plan, levels.write, levels.write_timeout_ms)))

@@ -18,7 +18,7 @@ class Observer:
         self.env = self.roster = self.requests = self
         self.clock, self.replica = SimpleNamespace(last=0), SimpleNamespace(writes=0)
         self.monotonic_ms, self.next_id, self.pongs, self.busy = 1000, 1, [], ()
-        self.slowness = Slowness(self)
+        self.slowness, self.overload_ms = Slowness(self), 0
         self.slowness.use_members([1, 2])
 
     def is_alive(self, member):
@@ -47,6 +47,14 @@ class Observer:
 
 def stopped(for_ms, of_ms):
     return lambda now_ms: max(0, for_ms - now_ms % of_ms)
+
+
+@pytest.mark.parametrize("late, cpu_share, is_overloaded", [((), 0.1, False), ((), 0.9, True),
+                                                            ((1,), 0.1, False), ((1, 2), 0.1, True)])
+def test_a_cluster_is_overloaded_if_a_member_works_hard_or_all_answer_late(late, cpu_share, is_overloaded):
+    observer = Observer()
+    observer.run(5000, dict.fromkeys(late, lambda _: 300), cpu_share)
+    assert (observer.monotonic_ms < observer.overload_ms) == is_overloaded
 
 
 @pytest.fixture

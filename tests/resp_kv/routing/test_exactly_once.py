@@ -118,6 +118,21 @@ def test_a_command_outlasts_its_time_out_at_a_leader_that_is_only_slow(nodes):
     assert nodes.finish(pending) == 2 and nodes.ask(2, "GET n") == b"2"
 
 
+@pytest.mark.parametrize("is_overloaded", [False, True])
+def test_only_an_overload_makes_a_client_wait_for_more_than_four_time_outs(nodes, is_overloaded):
+    warm_up(nodes)
+    nodes[1].coordinator.roster.overload_ms = is_overloaded * (nodes[1].monotonic_ms + 10_000)
+    nodes.lose_frames(lambda frame: frame.target == 0 and frame.kind == "X" and frame.body != b"")
+    pending = nodes.begin(1, "INCR n")
+    nodes.wait_ms(8000)
+    assert pending.is_done() != is_overloaded
+    nodes.lose_frames()
+    nodes.deliver_late(nodes.lost)
+    if is_overloaded:
+        assert nodes.finish(pending) == 2
+    assert nodes.ask(2, "GET n") == (b"2" if is_overloaded else b"1")
+
+
 def test_a_late_attempt_does_not_follow_a_retry_that_changed_nothing(nodes):
     warm_up(nodes)
     nodes.lose_frames(lambda frame: frame.target == 0 and frame.kind == "X")

@@ -61,7 +61,7 @@ cdef class RemoteSink(Sink):
         header.request, header.sent_hlc = self.request_id, self.env.clock.last
         header.status, header.hlc, header.actor = request.result, self.hlc, request.actor
         header.annotation, header.since = request.newest_hlc, request.plan.since
-        header.deadline_ms, header.member = request.tally.acks, may_be_stored(request)
+        header.deadline_ms, header.member = request.tally.acks | request.had, may_be_stored(request)
         header.flags = self.flags | WAS_MISSED * request.was_missed | (
             DEFINITE if request.text and request.text.definite else 0)
         self.env.answer(self.link, make_frame(

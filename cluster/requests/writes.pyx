@@ -123,7 +123,8 @@ cdef class Writes(Course):
         """It keeps its dot, and its replicas may have it already."""
         request.plan = self.roster.plan_of(PyBytes_AS_STRING(request.key))
         request.forwarded = request.forwarded or request.touched != 0
-        request.is_paired |= request.changes is None and request.tally.need.met(request.tally.acks)
+        request.is_paired |= request.changes is None and request.tally.need.met(
+            request.tally.acks | request.had)
         request.touched, request.text = 0, None
         request.tally.begin()
         return self.begin(request)
@@ -132,6 +133,7 @@ cdef class Writes(Course):
         """A new dot, greater than all seen."""
         cdef Version change
         request.hlc, request.was_newest, request.is_at_holder = self.clock.tick(), False, False
+        request.had = 0
         if request.changes is None:
             request.actor = self.roster.actor
             return 0

@@ -109,6 +109,15 @@ def test_a_get_is_not_judged_by_the_forwarded_reads_of_other_clients():
     assert failure_of(SCENARIOS["hedged"](37)) is None
 
 
+def test_a_stamp_stays_final_while_a_replica_that_has_it_is_asked_again():
+    assert failure_of(draw_options(64001209)) is None
+
+
+@pytest.mark.parametrize("seed", [64000866, long(64000137), long(63000597)])
+def test_a_series_of_faults_does_not_keep_a_client_waiting(seed):
+    assert failure_of(draw_options(seed)) is None
+
+
 def test_a_hedged_set_is_not_acknowledged_as_the_older_sibling_of_an_earlier_write():
     assert failure_of(SCENARIOS["tempest"](3002605)) is None
 

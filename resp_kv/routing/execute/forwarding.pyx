@@ -149,9 +149,12 @@ cdef class RoutedJob(Task):
         return keys
 
     cdef int done(self, Request request) except -1:
+        cdef uint64_t prolonged_ms = request.expires_ms - request.timeout_ms - request.began_ms
+        if prolonged_ms > request.timeout_ms:              # its leader has worked on it for long
+            self.waiting_ms += prolonged_ms
         if request.result == MOVED:
             return self.retry_moved()
-        if request.result == DECLINED and not self.was_declined:
+        if request.result == DECLINED and not self.was_declined and not self.has_waited_enough():
             self.was_declined = request.text.cause != Cause.STARTING
             if self.try_next():
                 return 0
@@ -180,7 +183,6 @@ cdef class RoutedJob(Task):
     cdef int recover(self, Request request) except -1:
         """Go on after an attempt that has given no reply. Return False if there is no time or no way."""
         cdef Job job = self.job
-        self.waiting_ms += request.expires_ms - request.timeout_ms - request.began_ms
         if not self.may_try_again(request.text, self.coordinator.env.monotonic_ms < request.expires_ms):
             return False
         job.unpack(self.node, self.coordinator.roster)
@@ -212,8 +214,8 @@ cdef class RoutedJob(Task):
 
     def has_waited_enough(self):
         cdef uint64_t now_ms = max(self.coordinator.env.monotonic_ms, self.waiting_ms)
-        return self.coordinator.roster.has_waited_enough(self.plan, self.job.levels.write_timeout_ms,
-                                                         now_ms - self.waiting_ms)
+        return self.plan is not None and self.coordinator.roster.has_waited_enough(
+            self.plan, self.job.levels.write_timeout_ms, now_ms - self.waiting_ms)
 
     def refuse(self, error):
         """End the job with an error after which nothing was done, unless it has only met a slow cluster."""
@@ -240,7 +242,7 @@ cdef class RoutedJob(Task):
     cdef int retry_moved(self) except -1:
         """Its key has moved. Each try has a time-out of its own, so together they need an end."""
         timeout_ms = max(self.job.levels.write_timeout_ms, RETRIED_MS_MIN)
-        if self.coordinator.env.monotonic_ms - self.began_ms > timeout_ms:
+        if self.coordinator.env.monotonic_ms - self.began_ms > timeout_ms or self.has_waited_enough():
             return self.refuse(MOVED_ON)
         return self.start()
 

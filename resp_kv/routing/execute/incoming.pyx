@@ -11,7 +11,7 @@ from resp_kv.resp.encoding cimport encoded_reply, text_bytes_in
 from resp_kv.routing.execute.job cimport Job
 
 from cluster.errors import StoreError
-from cluster.quorum.outcome import GIVEN_UP, NO_LOG
+from cluster.quorum.outcome import GIVEN_UP, MOVED_ON, NO_LOG
 from cluster.versions.causal import settled
 from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.values import Encoded
@@ -76,6 +76,10 @@ cdef class IncomingJob(RoutedJob):
         return self.command.answer(reply, error)
 
     cdef int redirect(self, int member) except -1:
+        """A job that has only joined this node's log can do without one. Unless it has a ticket it is not
+        relayed, since its outcome would be lost with that member."""
+        if not self.command.ticket.session and self.leader_of_job() is None:
+            return self.command.decline(MOVED_ON)
         return self.command.relay(member)
 
     cdef int failed(self, Execution execution, error) except -1:

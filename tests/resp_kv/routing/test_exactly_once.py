@@ -133,6 +133,25 @@ def test_only_an_overload_makes_a_client_wait_for_more_than_four_time_outs(nodes
     assert nodes.ask(2, "GET n") == (b"2" if is_overloaded else b"1")
 
 
+def test_a_plain_write_that_avoids_a_silent_node_is_not_relayed_there(nodes):
+    """Node 1 is about to give the lead back to node 0, which has answered for a moment."""
+    warm_up(nodes)
+    freeze(nodes)
+    assert nodes.ask(3, "INCR n") == 2
+    nodes.lose_frames(lambda frame: 0 in (frame.source, frame.target) or frame.kind == "b")
+    in_flight = nodes.begin(3, "INCR n")
+    nodes.wait_ms(STEP_MS)
+    leader = nodes[1].whole.logs.leaders[0]
+    leader.election.redirect(0)
+    leader.drain()
+    pending = nodes.begin(3, "MSET a 1 b 2")
+    assert leader.holds_lease() and not pending.is_done()
+    freeze(nodes)
+    nodes.deliver_late([frame for frame in nodes.lost if frame[:2] == (2, 1)])
+    assert nodes.finish(pending) == b"OK" and nodes.finish(in_flight) == 3
+    assert nodes.ask(2, "GET a") == b"1"
+
+
 def test_a_late_attempt_does_not_follow_a_retry_that_changed_nothing(nodes):
     warm_up(nodes)
     nodes.lose_frames(lambda frame: frame.target == 0 and frame.kind == "X")

@@ -249,9 +249,12 @@ cdef class RoutedJob(Task):
     cdef bint try_next(self) except -1:
         """A coordinator that has just been started, or is cut off, may reach fewer nodes than others do
         and decline: nothing was done, so the next replica in line runs it, which is the same one for
-        whoever asks."""
-        for self.member in self.coordinator.roster.next_in_rank(self.plan, self.member):
-            if self.coordinator.roster.alive[self.member] and (
+        whoever asks. A plain write passes over a silent one, since it may get no ticket there."""
+        cdef Roster roster = self.coordinator.roster
+        for self.member in roster.next_in_rank(self.plan, self.member):
+            if self.is_plain() and roster.silence.is_silent(self.member, roster.env.monotonic_ms):
+                continue
+            if roster.alive[self.member] and (
                     self.job.level() not in LOCAL or self.plan.is_near(self.member)):
                 return self.send_or_run()
         return False

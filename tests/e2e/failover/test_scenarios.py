@@ -92,6 +92,8 @@ def test_a_list_takes_writes_while_its_leader_catches_up_on_300_000_pushes(clust
     cluster[first].stop()
     run_all(client, [("RPUSH", key, *range(100))] * 3000)
     length = 301_000
+    # A new ioredis Cluster repeats its handshake while the map names a master that does not run.
+    eventually(lambda: cluster.is_whole or slots not in map(cluster.slots, others))
     with unnoticed(cluster, others) as counters:
         cluster.start(first)
         for node in cluster.nodes * 20:

@@ -53,6 +53,7 @@ cdef enum:
     SLOT_BYTES = 2         # of a stored key, at its beginning
     ROUNDS_MAX = 8
     BUSY_REQUESTS = 8
+    SILENCE_LOOK_MS = 50
     REFUSED_HERE = 5       # beside what Replica.apply answers: this node's own store takes no writes
     NOBODY = 1 << 15       # among the positions of those who are silent: no replica has it
 
@@ -461,6 +462,8 @@ cdef class Writes(Course):
             if tally.older and request.changes is None:
                 self.journal.note(request.key, request.hlc, request.actor, request.tombstone, request.value)
             return self.requests.finish(request, SUCCESS, None)
+        if tally.older and tally.open and not tally.need.met(tally.acks):
+            pass_over_silent(self, request)
         if tally.hopeful():
             return self.waits.await_lease_end(request) if tally.bound else 0
         if tally.fenced:
@@ -478,6 +481,10 @@ cdef class Writes(Course):
         if tally.beside:
             return self.requests.finish(request, NO_QUORUM, outcome.not_alone(request))
         return self.requests.finish(request, NO_QUORUM, outcome.no_quorum(request, True))
+
+    def judge_again(self, Request request):
+        if request.result == OPEN and request.course is self and request.tally.older and not request.cold:
+            self.judge(request)
 
     cdef object give_up(self, Request request):
         return outcome.timed_out(request, True)
@@ -530,6 +537,20 @@ cdef class Writes(Course):
         if missed or request.tally.hinted:
             self.leases.gaps.note(request.plan.partition)
         return self.fallbacks.keep_for(request, missed) if missed else 0
+
+
+cdef int pass_over_silent(Writes writes, Request request) except -1:
+    """Stop waiting for silent replicas if the others, which have something newer, suffice for a new round."""
+    cdef Tally tally = request.tally
+    cdef uint32_t silent
+    if not (request.stamped_elsewhere or (restampable(request) and may_restamp(request))):
+        return 0
+    writes.roster.asked_last(request.plan, &silent)
+    if tally.need.met((tally.acks | tally.older | tally.open) & ~silent):
+        tally.lose(silent)
+    if tally.hopeful():
+        writes.env.call_later(SILENCE_LOOK_MS, partial(writes.judge_again, request))
+    return 0
 
 
 cdef bint is_vetoed(Request request) noexcept:

@@ -377,6 +377,22 @@ def test_a_set_takes_effect_though_another_clock_was_ahead(nodes, number):
     assert nodes.values(b"a") == [b"new"] * 3
 
 
+def test_a_write_that_meets_a_newer_one_does_not_wait_for_a_silent_replica(nodes):
+    nodes[1].clock.now_ms += 300
+    nodes.hold(1, 0)
+    nodes.cut.add((1, 2))
+    nodes[1].coordinator.set_alive(0, False)
+    assert nodes.write(1, b"a", b"ahead", level=1).succeeded
+    nodes.hold(0, 2)
+    written = nodes.write(0, b"a", b"later", run=False)
+    nodes.holding.remove((1, 0))
+    nodes.run()
+    assert not written.done
+    for _ in range(8):
+        nodes.pass_ms(50)
+    assert written.succeeded and nodes.values(b"a")[:2] == [b"later", b"later"]
+
+
 def test_a_clock_that_is_too_far_ahead_is_refused(nodes):
     for node in nodes[1], nodes[2]:
         node.clock.now_ms -= 10_000

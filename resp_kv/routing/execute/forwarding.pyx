@@ -126,8 +126,7 @@ cdef class RoutedJob(Task):
         if self.is_unticketed or (job.anywhere and not job.is_serial()) or level not in (
                 QUORUM, LOCAL_QUORUM, SERIAL, self.plan.count // 2 + 1):
             return False
-        if job.is_single() and len(job.stored) == 1 and self.is_plain() and (
-                self.member != self.coordinator.roster.preferred(self.plan, level)):
+        if job.is_single() and len(job.stored) == 1 and self.is_plain() and avoids_silent(self, level):
             return False
         return (<CommitLogs>self.coordinator.logs).has_majority(self.plan, level)
 
@@ -408,6 +407,13 @@ cdef Execution new_execution(bint is_logged, bint spans):
     if is_logged:
         return LoggedExecution.__new__(LoggedExecution)
     return UnloggedExecution.__new__(UnloggedExecution)
+
+
+cdef bint avoids_silent(RoutedJob routed, int level) except -1:
+    """Return whether a job goes to another member because the preferred one is silent."""
+    cdef Roster roster = routed.coordinator.roster
+    cdef int first = roster.preferred(routed.plan, level)
+    return 0 <= first != routed.member and roster.silence.is_silent(first, roster.env.monotonic_ms)
 
 
 cdef bint spans_partitions(Roster roster, list stored) except -1:

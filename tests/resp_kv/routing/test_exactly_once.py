@@ -152,12 +152,14 @@ def test_a_plain_write_that_avoids_a_silent_node_is_not_relayed_there(nodes):
     assert nodes.ask(2, "GET a") == b"1"
 
 
-def test_a_plain_write_that_is_declined_does_not_go_on_to_a_silent_node(nodes):
+@pytest.mark.parametrize("is_known", [False, True])
+def test_a_plain_write_that_is_declined_survives_a_silent_next_node(nodes, is_known):
     nodes.down(1, 2, seen_by=[0])
     nodes.down(0, seen_by=[1, 2])
     nodes.wait_ms(1500)
     nodes.lose_frames(lambda frame: {frame.source, frame.target} == {1, 3})
-    nodes[3].coordinator.remote.suspect(1, 300)
+    if is_known:
+        nodes[3].coordinator.remote.suspect(1, 300)
     assert nodes.ask(3, "MSET a 1 b 2") == b"OK"
     assert nodes.ask(2, "GET a") == b"1"
 

@@ -187,7 +187,7 @@ cdef class BlindWrites(Course):
                 self.delegate(request, request.target)
             return 0
         request.is_delegated = False
-        if request.is_paired or is_final(request, frame):
+        if request.is_paired or is_final(request, self.roster.plan_of(<bytes>request.key), frame):
             request.is_paired = True
             return self.take_over(request)
         return self.overtaken(request, frame.header.annotation)
@@ -294,8 +294,13 @@ cdef class BlindWrites(Course):
             return self.requests.finish(request, FAILED, f"ERR {error}")
 
 
-cdef bint is_final(Request request, const Frame* frame) noexcept:
-    """Whether the replicas that an OUTCOME names as having taken it, and this node's, meet the level."""
-    cdef uint32_t mine = 1 << request.plan.mine if request.was_newest else 0
+cdef bint is_final(Request request, Plan newest, const Frame* frame) except -1:
+    """Whether the replicas that an OUTCOME names as having taken it, and this node's, meet the level. It may
+    name them by the `newest` plan, if that has the same replicas as the request's."""
+    cdef Plan plan = request.plan
+    if frame.header.since != plan.since and set(newest.replicas) == set(plan.replicas):
+        plan = newest
+    cdef uint32_t mine = 1 << plan.mine if request.was_newest else 0
     cdef uint32_t taken = <uint32_t>frame.header.deadline_ms
-    return taken != 0 and frame.header.since == request.plan.since and request.tally.need.met(taken | mine)
+    return taken != 0 and frame.header.since == plan.since and (
+        plan.need(request.level, True).met(taken | mine))

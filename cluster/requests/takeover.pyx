@@ -156,6 +156,7 @@ cdef class Probe(Sink):
     cdef uint64_t number
     cdef uint64_t newest_hlc               # of what the read has found
     cdef bint is_orphan, was_sent, is_in_doubt, has_met_newer
+    cdef bint has_met_unlogged             # a command outside the log, which leaves no receipt of what it saw
 
     def __init__(self, HedgedWrites course, uint64_t number, bint is_orphan, bint was_sent):
         self.course, self.number, self.is_orphan, self.was_sent = course, number, is_orphan, was_sent
@@ -175,6 +176,7 @@ cdef class Probe(Sink):
             (read.hlc, read.actor) > (request.hlc, request.actor))
         if self.has_met_newer:
             self.newest_hlc = read.hlc
+            self.has_met_unlogged = read.actor & 1 and not read.actor & LOG_ACTOR
             lend(read, &row)
             self.has_met_newer = not is_built_on(&row, request.hlc, request.actor)
         if not self.was_sent and read.result == SUCCESS and may_pass(request, read.hlc, self.course):
@@ -217,7 +219,7 @@ cdef class Probe(Sink):
         if request.successor is not None:
             end_with_successor(self.course.requests, request)
             return True
-        if not self.course.writes.logged.accepts(request):
+        if self.has_met_unlogged or not self.course.writes.logged.accepts(request):
             return False
         self.course.ended(request)
         self.course.writes.logged.take(request, self.newest_hlc, True, self.end_in_doubt)

@@ -122,10 +122,12 @@ cdef class Writes(Course):
 
     cdef int begin_again(self, Request request) except -1:
         """It keeps its dot, and its replicas may have it already."""
+        cdef Plan former = request.plan
+        cdef uint32_t taken = request.tally.acks | request.had
         request.plan = self.roster.plan_of(PyBytes_AS_STRING(request.key))
         request.forwarded = request.forwarded or request.touched != 0
-        request.is_paired |= request.changes is None and request.tally.need.met(
-            request.tally.acks | request.had)
+        request.is_paired |= request.changes is None and request.tally.need.met(taken)
+        request.had = positions_in(request.plan, former, taken)
         request.touched, request.text = 0, None
         request.tally.begin()
         return self.begin(request)
@@ -153,7 +155,6 @@ cdef class Writes(Course):
             return self.requests.begin_again(request)
         request.tally.begin()
         request.beat, request.due_ms, request.left_ms = self.leases.beat, 0, 0
-        request.had = 0
         if not request.is_counted and request.plan.partition >= 0:
             self.count(request, 1)
         return self.send_to_rest(request)
@@ -275,6 +276,7 @@ cdef class Writes(Course):
             request.tally.beside |= bit
             request.touched |= bit
         elif answer == TAKEN:
+            request.had |= bit
             request.tally.ask(bit)
             self.waits.hold_own_ack(request, is_plain(request), 0)
             self.commits.add(request)
@@ -551,6 +553,16 @@ cdef int pass_over_silent(Writes writes, Request request) except -1:
     if tally.hopeful():
         writes.env.call_later(SILENCE_LOOK_MS, partial(writes.judge_again, request))
     return 0
+
+
+cdef uint32_t positions_in(Plan plan, Plan former, uint32_t positions) except? 0:
+    """Return the positions in `plan` of some replicas of `former`, or none if the replicas have changed."""
+    cdef uint32_t found = 0
+    cdef int i
+    if set(plan.replicas) == set(former.replicas):
+        for i in range(former.count):
+            found |= (positions >> i & 1) << plan.position(former.members[i])
+    return found
 
 
 cdef bint is_vetoed(Request request) noexcept:

@@ -109,8 +109,9 @@ def test_a_get_is_not_judged_by_the_forwarded_reads_of_other_clients():
     assert failure_of(SCENARIOS["hedged"](37)) is None
 
 
-def test_a_stamp_stays_final_while_a_replica_that_has_it_is_asked_again():
-    assert failure_of(draw_options(64001209)) is None
+@pytest.mark.parametrize("seed", [64001209, long(67001028), long(67000095)])
+def test_a_set_that_was_read_is_not_written_again(seed):
+    assert failure_of(draw_options(seed)) is None
 
 
 @pytest.mark.parametrize("seed", [64000866, long(64000137), long(63000597)])

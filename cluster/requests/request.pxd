@@ -51,7 +51,7 @@ cdef class Request:
     cdef readonly bint leased              # a read that this node answers alone
     cdef uint16_t[REPLICAS_MAX] named      # who has to hear of a write, by those who count only then
     cdef uint32_t left_ms                  # so long at most
-    cdef uint32_t had                      # replicas that have taken this stamp, and were asked once more
+    cdef uint32_t had                      # replicas that took this stamp, whether or not they count now
     cdef bint was_newest                   # with this stamp, at this node's replica, when it was forwarded
     cdef bint is_paired                    # and at the first replica, which has it: it is never stamped again
     cdef bint is_at_holder                 # this node has taken it while it held the read lease

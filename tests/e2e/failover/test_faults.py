@@ -8,7 +8,7 @@ import pytest
 from tests.e2e.counters import UNHARMED, Counters
 from tests.e2e.failover.clients import bystanders, go_on
 from tests.e2e.failover.rig import needs_network, new_name
-from tests.e2e.failover.steps import STEPS, StepCounter
+from tests.e2e.failover.steps import StepCounter
 from tests.e2e.server import eventually
 from tests.e2e.test_busy import WORK, runs_of
 
@@ -33,7 +33,7 @@ def test_a_node_fails_and_returns(cluster, fault, place):
     """In the whole database, place 0 is the leader. In the spread one each node leads a third."""
     others = cluster.ranked("any")
     victim = others.pop(place)
-    with bystanders(cluster, others, steps=STEPS) as counters:
+    with bystanders(cluster, others) as counters:
         go_on(counters)
         FAULTS[fault](cluster, victim, others[0])
         go_on(counters, LASTING_S)

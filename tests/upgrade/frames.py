@@ -25,6 +25,8 @@ def shape_of(frame):
     _, kind, header, _, body = split_frame(frame)
     if kind == "G" or (kind == "X" and body[:1] != b"*"):
         return f"{kind} {body[:1].decode()}".strip()
+    if kind == "s" and body.startswith(status.READ_PORT_MARK):
+        return "s read port"
     if kind in "MN":
         return f"{kind} step {body[0]} status {body[1]}"
     return f"{kind} status {header['status']} flags {header['flags']}"

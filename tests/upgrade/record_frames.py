@@ -12,6 +12,7 @@ import socket
 import tempfile
 import threading
 import time
+from concurrent.futures import ThreadPoolExecutor
 from functools import partial
 from pathlib import Path
 
@@ -27,6 +28,7 @@ from tests.upgrade.releases import BEFORE, InstalledCluster
 
 RECORDING = Path(__file__).with_name(f"frames-{BEFORE}.jsonl")
 FRAME_BYTES_MAX = 1200
+RACES = 300
 # These take an entry of 64 MB and a full disk. All that they have is in the header.
 UNPROVOKED = [frame_of("+", body=b"part", annotation=70 << 20), frame_of("f", flags=1)]
 
@@ -74,6 +76,8 @@ class Relay(threading.Thread):
 
 def use_everything(cluster):
     clients = cluster.clients(protocol=3)
+    for client in clients:
+        client.config_set("leader-affinity-rate", 10)
     for number in range(300):              # nodes without a replica ask the holder of the lease
         reads = clients[number % 4].pipeline(transaction=False)
         for key in range(10):
@@ -98,6 +102,18 @@ def use_everything(cluster):
     cluster[0].client(db=2).flushdb()
     cluster[0].client().flushdb()
     cluster[0].client().hset("large", mapping=dict.fromkeys(range(300), "value"))
+
+
+def race_on_one_key(cluster):
+    """Without a favoured node, plain writes are forwarded. Those that commands miss go on in the log."""
+    def repeat(client, *words):
+        for _ in range(RACES):
+            accepted(partial(client.execute_command, *words))
+
+    with ThreadPoolExecutor(3 * len(cluster)) as pool:
+        for words in ("SET", "raced", 1), ("INCR", "raced"), ("DEL", "raced"):
+            for client in cluster.clients():
+                pool.submit(repeat, client, *words)
 
 
 def let_nodes_fail(cluster):
@@ -125,14 +141,15 @@ def record():
     seen, greetings = {frames.shape_of(frame): frame for frame in UNPROVOKED}, []
     with tempfile.TemporaryDirectory() as folder:
         cluster = InstalledCluster(Path(folder), "--cluster-partitions", "4", "--sloppy-quorum", "yes",
-                                   "--leader-affinity-rate", "10", nodes=4)
+                                   "--leader-affinity-rate", "0", nodes=4)
         relays = [Relay(node.port + 10_000, seen, greetings) for node in cluster.nodes]
         seeds = " ".join(f"127.0.0.1:{relay.port}" for relay in relays)
         for node, relay in zip(cluster.nodes, relays, strict=True):
             relay.start()
             node.options = (*node.options[:-1], seeds, "--cluster-announce-bus-port", str(relay.port),
-                            "--sentinel-port", str(free_port()))
+                            "--sentinel-port", str(free_port()), "--sentinel-read-port", str(free_port()))
         with cluster:
+            race_on_one_key(cluster)
             use_everything(cluster)
             let_nodes_fail(cluster)
     return [*greetings, *[seen[shape] for shape in sorted(seen)]]

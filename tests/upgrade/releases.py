@@ -1,24 +1,36 @@
-"""The release before this one, built from the repository's history, and nodes that can run either."""
+"""The release before this one, built from the repository's history, and nodes that can run either.
 
+`python -m tests.upgrade.releases` builds it, so that tests which run side by side find it ready.
+"""
+
+import subprocess
 import sys
 from functools import cache
 
-from benchmarks.server.revisions import REPOSITORY, check_origin, git, tree
+import pytest
+
+from benchmarks.server.revisions import check_origin, tree
 from resp_kv.cli.running import restart
 from tests.e2e.cluster import Cluster, accepted, reached_by
+from tests.e2e.released.release import RELEASES, VERSIONS
 from tests.e2e.server import ROOT
 
-BEFORE = "0.2.0"
+COMMIT_BEFORE = RELEASES[-1]
+BEFORE = VERSIONS[COMMIT_BEFORE]
 FOLDER = ROOT / "build" / "releases"
 
 
+def is_in_history():
+    found = subprocess.run(["git", "cat-file", "-e", COMMIT_BEFORE], cwd=ROOT, capture_output=True)
+    return found.returncode == 0
+
+
 @cache
-def built(version):
-    """Return the folder of the commit that first had this version. The first call compiles it."""
-    commits = git(REPOSITORY, "log", "--format=%H", f'-S__version__ = "{version}"', "--",
-                  "resp_kv/__init__.py").split()
-    assert commits, f"the history has no release {version}: fetch all of it (git fetch --unshallow)"
-    return tree(FOLDER, commits[-1])
+def release_before():
+    """Return the folder of the release before. The first call compiles it."""
+    if not is_in_history():
+        pytest.skip(f"release {BEFORE} is built from commit {COMMIT_BEFORE}: git fetch --unshallow")
+    return tree(FOLDER, COMMIT_BEFORE)
 
 
 class InstalledCluster(Cluster):
@@ -28,7 +40,7 @@ class InstalledCluster(Cluster):
         node = super().make_node(place, number, options)
         node.name, node.address = f"node {number}", f"{node.host}:{node.port}"
         node.program = place / "program"
-        node.program.symlink_to(built(BEFORE))
+        node.program.symlink_to(release_before())
         node.command = lambda: ["env", f"PYTHONPATH={node.program}", sys.executable, "-P", "-m", "resp_kv",
                                 "serve", "--port", str(node.port), "--dir", str(node.data), *node.options]
         return node
@@ -51,3 +63,7 @@ class InstalledCluster(Cluster):
 
     def wait_until_well(self, asked=0):
         restart.wait_until_well(self[asked].address, "", as_json=False)
+
+
+if __name__ == "__main__" and is_in_history():
+    release_before()

@@ -1,4 +1,4 @@
-"""The frames of the release before, as it has sent them (record_frames.py), mean the same today."""
+"""The frames of each release from 0.2.0 on, as it has sent them (record_frames.py), mean the same today."""
 
 import json
 import re
@@ -9,21 +9,26 @@ import pytest
 from cluster.bus.wire import frame_of, split_frame
 from resp_kv.shell.cluster.handshake import PROOF_BYTES, Greeting, Identity
 from tests.e2e.cluster import SECRET
+from tests.e2e.released.release import VERSIONS
 from tests.upgrade import frames
+from tests.upgrade.releases import BEFORE
 
 HERE = Path(__file__).parent
-RECORDED = [json.loads(line) for path in sorted(HERE.glob("frames-*.jsonl"))
-            for line in path.read_text().splitlines()]
+RECORDINGS = {version: list(map(json.loads, (HERE / f"frames-{version}.jsonl").read_text().splitlines()))
+              for version in VERSIONS.values() if version != "0.1.0"}
 
 
-@pytest.mark.parametrize("recorded", RECORDED, ids=[recorded["shape"] for recorded in RECORDED])
+@pytest.mark.parametrize("recorded", [
+    pytest.param(recorded, id=f"{version} {recorded['shape']}")
+    for version, recording in RECORDINGS.items() for recorded in recording])
 def test_a_frame_is_read_and_written_as_it_was(recorded):
     frame = bytes.fromhex(recorded["bytes"])
     assert frames.read(frame) == (recorded["meaning"], frame)
 
 
-def test_the_handshake_has_the_same_bytes():
-    said = [bytes.fromhex(recorded["bytes"]) for recorded in RECORDED[:4]]
+@pytest.mark.parametrize("version", RECORDINGS)
+def test_the_handshake_has_the_same_bytes(version):
+    said = [bytes.fromhex(recorded["bytes"]) for recorded in RECORDINGS[version][:4]]
     hello, nonce, *proofs = [split_frame(frame)[4] for frame in said]
     opening, accepting = [Identity(**json.loads(body[PROOF_BYTES:])) for body in proofs]
     opener, acceptor = Greeting(SECRET.encode(), opens=True), Greeting(SECRET.encode(), opens=False)
@@ -37,4 +42,4 @@ def test_the_handshake_has_the_same_bytes():
 def test_each_kind_of_the_manual_is_recorded():
     manual = (HERE.parents[1] / "docs" / "wire-format.md").read_text().partition("## Kinds")[2]
     kinds = set(re.findall(r"^\| `(.)` \|", manual, re.MULTILINE))
-    assert len(kinds) > 30 and kinds <= {recorded["shape"][0] for recorded in RECORDED}
+    assert len(kinds) > 30 and kinds <= {recorded["shape"][0] for recorded in RECORDINGS[BEFORE]}

@@ -7,14 +7,14 @@ import shutil
 import pytest
 import redis
 
-from cluster.placement.cluster_version import NEWEST, OLDEST
+from cluster.placement.cluster_version import NEWEST
 from resp_kv import __version__
 from tests.e2e import forking
 from tests.e2e.server import ROOT, eventually
 from tests.upgrade.loads import Loads
-from tests.upgrade.releases import BEFORE, InstalledCluster, built
+from tests.upgrade.releases import BEFORE, InstalledCluster, release_before
 
-pytestmark = [pytest.mark.long, pytest.mark.timeout(1800)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 LARGE = {b"field %d" % number: b"\xff%d" % number for number in range(5000)}
 
 
@@ -55,7 +55,7 @@ class Upgrade:
             self.cluster.wait_until_well()
 
     def install(self, number, version):
-        self.cluster.install(number, built(BEFORE) if version == BEFORE else ROOT)
+        self.cluster.install(number, release_before() if version == BEFORE else ROOT)
 
     def tool(self, *words):
         return forking.run(*words, "--at", self.cluster[0].address)
@@ -66,9 +66,12 @@ class Upgrade:
         return json.loads(done.stdout)
 
 
-@pytest.mark.parametrize(("options", "databases"), [((), (0, 1)), (("--cluster-standalone", "yes"), (0,))],
-                         ids=["spread and whole", "standalone"])
-def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, options, databases):
+@pytest.mark.parametrize(("options", "databases", "cluster_version"), [
+    pytest.param((), (0, 1), 2, id="spread and whole"),
+    pytest.param(("--cluster-standalone", "yes"), (0,), 2, id="standalone"),
+    pytest.param(("--cluster-version", "1"), (0, 1), 1, id="never raised")])
+def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, options, databases, cluster_version):
+    """A cluster of 0.3.0 that has never run `cluster upgrade` is still at the version of 0.2.0."""
     with InstalledCluster(tmp_path, "--cluster-partitions", "32", "--cluster-unknown-outcome", "disconnect",
                           *options) as cluster:
         for database in databases:
@@ -76,7 +79,7 @@ def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, options, 
         with Loads(cluster.nodes, databases) as loads:
             upgrade = Upgrade(cluster, loads)
             loads.go_on()
-            upgrade_and_go_back(upgrade)
+            upgrade_and_go_back(upgrade, cluster_version)
             upgrade_with_faults(upgrade)
             raise_the_version(upgrade)
         assert loads.errors() == []
@@ -88,11 +91,11 @@ def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, options, 
               "the clients of the other nodes saw no error")
 
 
-def upgrade_and_go_back(upgrade):
+def upgrade_and_go_back(upgrade, cluster_version):
     for number in range(3):
         upgrade.restart(number, __version__)
         shown = upgrade.status()
-        assert shown["cluster_version"] == OLDEST
+        assert shown["cluster_version"] == cluster_version
         assert [node["version"] for node in shown["nodes"]].count(BEFORE) == 2 - number
         if number < 2:
             assert upgrade.cluster[2].address in shown["next_step"]

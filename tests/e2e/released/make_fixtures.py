@@ -2,11 +2,12 @@
 
     python -m tests.e2e.released.make_fixtures COMMIT CHECKOUT
 
-CHECKOUT is a folder with that commit, built by `make build`. Each fixture is an archive of
+CHECKOUT is a folder with that commit, of 0.2.0 or later, built by `make build`. Each fixture is an archive of
 
     node0/data, ...   data folders after kill -9: tables, and newer writes that are only in the log
-    backups           a backup from before those writes, if the release has `resp-kv backup`
-    expected.json     read commands with the release's replies: at the end, and at the time of the backup
+    backups           two backups from before those writes. The second has the log since the first
+    expected.json     read commands with the release's replies: at the end, at the time of the last backup,
+                      and at a point in time between the two backups
 
 In the cluster, the last node is killed before the newer writes, so the other two keep hints for it.
 The very last transactions are only in their leader's commit log, since its follower is frozen. What the
@@ -21,9 +22,11 @@ import json
 import shutil
 import tarfile
 import tempfile
+import time
 from functools import partial
 from pathlib import Path
 
+from resp_kv.cli.backups.points import written
 from tests.e2e.released import contents
 from tests.e2e.released.release import (
     RECORDED,
@@ -45,6 +48,8 @@ SIZES = {"small": 5, "large": 300}   # large collections are stored as several r
 RENAMED = {0: ("hash", "list"), 1: ("set", "zset", "stream")}      # database: types
 RENAMED_ITEMS = 2010                 # a cluster moves the items of a shorter collection, and leaves no claim
 ADDING = {"hash": ("HSET", 2), "zset": ("ZADD", 2), "set": ("SADD", 1), "list": ("RPUSH", 1)}  # words an item
+KEEP_LOG = ("--log-keep-bytes", "1gb")
+QUIET_S = 0.2                        # without writes, before and after the point in time
 UNFINISHED = "only in the commit log of database {}"
 LIBRARY = ("#!lua name=fixture\nredis.register_function{function_name='echo', flags={'no-writes'}, "
            "callback=function(keys, args) return args[1] end}")
@@ -56,9 +61,6 @@ class Writer:
     def __init__(self, node):
         self.link, self.keys, self.database = node.link(), {}, 0
 
-    def knows(self, command):
-        return ask(self.link, "COMMAND", "INFO", command) != [None]
-
     def select(self, database):
         self.database = database
         ask(self.link, "SELECT", database)
@@ -68,8 +70,7 @@ class Writer:
         return ask(self.link, *command.split(), key, *words)
 
     def record(self, *others):
-        functions = [["FCALL_RO", "echo", 0, "hello"]] if self.knows("FCALL_RO") else []
-        return contents.record(self.link, self.keys, [*functions, *others])
+        return contents.record(self.link, self.keys, [["FCALL_RO", "echo", 0, "hello"], *others])
 
 
 def write_first(write):
@@ -77,7 +78,7 @@ def write_first(write):
     for database in (*DATABASES, FLUSHED):
         write.select(database)
         write_strings(write)
-        if database < 2 and write.knows("HSET"):
+        if database < 2:
             for size, count in SIZES.items():
                 write_collections(write, size, range(count))
                 write("PEXPIREAT", f"{size}:hash", FAR_MS + count)
@@ -85,13 +86,11 @@ def write_first(write):
                 consume(write, f"{size}:stream", "first")
             write("PFADD", "hyperloglog", *range(50))
             write("GEOADD", "places", 13.361389, 38.115556, "Palermo", 15.087269, 37.502669, "Catania")
-        if database < 2 and write.knows("HPEXPIREAT"):
             write_field_deadlines(write)
             write_renamed(write)
     ask(write.link, "FLUSHDB")
     write("SET", "after the flush", "stays")
-    if write.knows("FCALL_RO"):
-        ask(write.link, "FUNCTION", "LOAD", LIBRARY)
+    ask(write.link, "FUNCTION", "LOAD", LIBRARY)
 
 
 def write_strings(write):
@@ -173,7 +172,7 @@ def write_tail(write):
         write("PERSIST", "persisted")
         write("INCR", "counter")
         write("KV.SET", "siblings:later", "third", "CONTEXT", "")
-        if database < 2 and write.knows("HSET"):
+        if database < 2:
             for size, count in SIZES.items():
                 write_collections(write, size, [count])
                 write("HINCRBY", f"{size}:hash", "field 1", 10)
@@ -183,7 +182,6 @@ def write_tail(write):
                 write("LPOP", f"{size}:list")
                 write("XDEL", f"{size}:stream", "5-1")
                 consume(write, f"{size}:stream", "second")
-        if database < 2 and write.knows("HPEXPIREAT"):
             for size in SIZES:
                 write("HPERSIST", f"fields:{size}", "FIELDS", 1, "field 1")
                 write("HPEXPIREAT", f"fields:{size}", FAR_MS + 5, "FIELDS", 2, "field 2", "field 4")
@@ -255,40 +253,69 @@ def record_after_restart(cluster, write, unfinished):
 
 
 def save_and_back_up(program, folder, nodes, write):
-    """Put everything into tables. Return the replies that belong to the backup, or None without one."""
-    for node in nodes:
-        ask(node.link(), "SAVE")
-    if not write.knows("KV.BACKUP"):
-        return None
-    program.tool("backup", folder / "backups", "--at", f"127.0.0.1:{nodes[0].port}")
-    return write.record()
+    """Take two backups of saved nodes, with writes before and after a point in time between them. Return the
+    replies that belong to that point, and to the second backup."""
+    def back_up():
+        for node in nodes:
+            ask(node.link(), "SAVE")
+        program.tool("backup", folder / "backups", "--at", f"127.0.0.1:{nodes[0].port}")
+
+    back_up()
+    write_archived(write, "before the point", 0)
+    point = {"replies": write.record(), "time": quiet_time(write)}
+    write_archived(write, "after the point", 1)
+    back_up()
+    return {"point": point, "backup": write.record()}
+
+
+def write_archived(write, text, turn):
+    """The writes that a restore to a point in time finds only in the archived log."""
+    for database in DATABASES:
+        write.select(database)
+        write("SET", "archived", text)
+        write("INCR", "archived counter")
+        write("DEL", f"key:{10 + turn}")
+        if database < 2:
+            for size in SIZES:
+                write("HSET", f"{size}:hash", text, turn)
+                write("RPUSH", f"{size}:list", text)
+                write("SREM", f"{size}:set", f"member {3 + turn}")
+                write("HPEXPIREAT", f"fields:{size}", FAR_MS + 6 + turn, "FIELDS", 1, "field 0")
+
+
+def quiet_time(write):
+    """Return a time by the nodes' clock that is after all writes so far, and before all that follow."""
+    time.sleep(QUIET_S)
+    time_ms = pairs(ask(write.link, "KV.CLOCK"))["time-ms"]
+    time.sleep(QUIET_S)
+    return written(time_ms)
 
 
 def one_node(program, folder):
     (folder / "node0").mkdir()
-    with ReleaseNode(program, folder / "node0") as node:
+    with ReleaseNode(program, folder / "node0", *KEEP_LOG) as node:
         write = Writer(node)
         write_first(write)
         ask(write.link, "SWAPDB", 2, 15)
-        backup = save_and_back_up(program, folder, [node], write)
+        backed_up = save_and_back_up(program, folder, [node], write)
         write_tail(write)
-        return {"backup": backup, "end": write.record()}
+        return backed_up | {"end": write.record()}
 
 
 def three_nodes(program, folder, options=()):
-    with ReleaseCluster(program, folder, *options) as cluster:
+    with ReleaseCluster(program, folder, *KEEP_LOG, *options) as cluster:
         write = Writer(cluster[0])
         ask(write.link, "KV.CONSISTENCY", "WRITE", "ALL")
         write_first(write)
         for _ in range(2):                 # the second round sets the line below which tombstones may go
             repair(cluster)
-        backup = save_and_back_up(program, folder, cluster.nodes, write)
+        backed_up = save_and_back_up(program, folder, cluster.nodes, write)
         cluster.kill(2)
         cluster.wait_for_down(2)
         ask(write.link, "KV.CONSISTENCY", "WRITE", "QUORUM")
         write_tail(write)
         assert sum(row["count"] for node in cluster.running() for row in maps(node.link(), "KV.HINTS"))
-        return {"backup": backup} | record_after_restart(cluster, write, leave_unfinished(cluster, write))
+        return backed_up | record_after_restart(cluster, write, leave_unfinished(cluster, write))
 
 
 def repair(cluster):

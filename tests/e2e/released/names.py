@@ -22,7 +22,7 @@ MODULES = ("engine", *[f"engine.{name}" for name in "batch disk errors options r
            *[f"resp_kv.client.{name}" for name in "aio codec errors resolvers sync".split()])
 INTERNAL = {"make_scan", "make_snapshot", "make_memtable", "make_segment", "start_numbers", "take_number"}
 # Tried on every directive, beside the words of an enumeration.
-VALUES = ("", "0", "1", "-1", "100", "15000", "1000000", "1mb", "1gb", "yes", "no", "QUORUM")
+VALUES = ("", "0", "1", "2", "-1", "100", "15000", "1000000", "1mb", "1gb", "yes", "no", "QUORUM")
 
 
 def directives():

@@ -13,7 +13,10 @@ from tests.e2e.server import Node, eventually
 from tests.e2e.two_servers import TIMEOUT_S, Link
 
 RECORDED = Path(__file__).parent
-RELEASES = ("aec4b5b", "4d75ed3", "db749e9d")        # oldest first; each has a folder in RECORDED
+# The released commits, oldest first, with the version that each reports. Each has a folder in RECORDED.
+VERSIONS = {"aec4b5b": "0.1.0", "4d75ed3": "0.1.0", "db749e9d": "0.1.0", "ae7cf418": "0.2.0",
+            "b671f77f": "0.3.0"}
+RELEASES = tuple(VERSIONS)
 STANDALONE = ("--cluster-standalone", "yes")
 
 

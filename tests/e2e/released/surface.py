@@ -35,7 +35,7 @@ from tests.e2e.two_servers import TIMEOUT_S, free_port
 ORDERED = ("fields of ", "parameters of ")
 REPLIES = ("KV.VERSIONS cart", "KV.CONFLICTS cart", "KV.WHERE cart", "KV.CONSISTENCY", "KV.RING", "KV.NODES",
            "KV.PARTITIONS", "KV.REPAIR", "KV.CLOCK", "KV.TOPOLOGY STATUS", "KV.TOPOLOGY PLAN REPLICATION 2",
-           "HELLO 3")
+           "KV.LEADERS", "HELLO 3")
 ROUTES = {"metrics-port": ("/metrics", "/healthz", "/readyz"),
           "console-port": ("/", "/console.css", "/console.js", "/ask")}
 # Fields of INFO whose names depend on the data or on the traffic.

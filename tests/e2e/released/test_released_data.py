@@ -5,6 +5,7 @@ import tarfile
 
 import pytest
 
+from cluster.placement.cluster_version import NEWEST
 from engine import Engine
 from tests.e2e.cluster import SMALL
 from tests.e2e.released.contents import differences, live_keys
@@ -23,6 +24,8 @@ from tests.e2e.two_servers import free_port
 
 TODAY = Program()
 WITH_BACKUPS = RELEASES[1:]
+WITH_ARCHIVED_LOGS = RELEASES[3:]
+CLUSTER_VERSIONS = {"ae7cf418": 1, "b671f77f": 2}
 CLUSTERS = [*((release, "three-nodes") for release in RELEASES),
             *((release, "three-standalone") for release in RELEASES[2:])]
 LOG_SLOTS = b"\x40\x06"      # what the stored keys of commit log entries begin with
@@ -161,18 +164,47 @@ def test_the_unfinished_transactions_of_a_fixture_are_only_in_one_commit_log(rel
     assert [prefix for _, prefix in set(holders)] == [LOG_SLOTS]
 
 
-@pytest.mark.parametrize("release", WITH_BACKUPS)
-def test_the_backup_of_a_single_node_is_restored(release, tmp_path):
-    expected = unpack(release, "one-node", tmp_path)
-    TODAY.tool("restore", tmp_path / "backups", tmp_path / "restored/data")
-    with ReleaseNode(TODAY, tmp_path / "restored", *OPTIONS) as node:
-        assert_whole(node, expected["backup"])
-
-
-@pytest.mark.parametrize(("release", "name"), [each for each in CLUSTERS if each[0] in WITH_BACKUPS])
-def test_the_backup_of_a_cluster_is_restored(release, name, tmp_path):
+@pytest.mark.parametrize(("release", "name"), [each for each in CLUSTERS if each[0] in CLUSTER_VERSIONS])
+def test_a_cluster_keeps_its_version_until_that_is_raised_in_one_step(release, name, tmp_path):
     expected = unpack(release, name, tmp_path)
-    TODAY.tool("restore", tmp_path / "backups", tmp_path / "restored", "--port", free_port(3))
+    with stopped_cluster(tmp_path, name) as cluster:
+        cluster.mend()
+        wait_for_unfinished(cluster[0], expected)
+        clients = cluster.clients()
+        assert {each.info("cluster")["cluster_version"] for each in clients} == {CLUSTER_VERSIONS[release]}
+        assert ask(cluster[0].link(), "KV.TOPOLOGY", "UPGRADE") == NEWEST
+        eventually(lambda: {each.info("cluster")["cluster_version"] for each in clients} == {NEWEST})
+        cluster[1].restart()
+        cluster.wait_for("ok")
+        assert_whole(cluster[1], expected["end"])
+        assert_takes_writes(cluster[2])
+
+
+def restore(folder, expected, moment, *options):
+    """Restore the last "backup", or the "point" in time before it. Return the replies of that moment."""
+    when = ("--time", expected["point"]["time"]) if moment == "point" else ()
+    TODAY.tool("restore", folder / "backups", *options, *when)
+    return expected["point"]["replies"] if moment == "point" else expected["backup"]
+
+
+def moments_of(release):
+    return ["backup"] * (release in WITH_BACKUPS) + ["point"] * (release in WITH_ARCHIVED_LOGS)
+
+
+@pytest.mark.parametrize(("release", "moment"), [
+    (release, moment) for release in RELEASES for moment in moments_of(release)])
+def test_the_backup_of_a_single_node_is_restored(release, moment, tmp_path):
+    expected = unpack(release, "one-node", tmp_path)
+    replies = restore(tmp_path, expected, moment, tmp_path / "restored/data")
+    with ReleaseNode(TODAY, tmp_path / "restored", *OPTIONS) as node:
+        assert_whole(node, replies)
+
+
+@pytest.mark.parametrize(("release", "name", "moment"), [
+    (release, name, moment) for release, name in CLUSTERS for moment in moments_of(release)])
+def test_the_backup_of_a_cluster_is_restored(release, name, moment, tmp_path):
+    expected = unpack(release, name, tmp_path)
+    replies = restore(tmp_path, expected, moment, tmp_path / "restored", "--port", free_port(3))
     layout = json.loads((tmp_path / "restored/cluster.json").read_text())
     assert layout["standalone"] == (name == "three-standalone")
     for number in range(3):
@@ -180,4 +212,4 @@ def test_the_backup_of_a_cluster_is_restored(release, name, tmp_path):
         (tmp_path / f"restored/node-{number + 1}").rename(tmp_path / f"restored/node{number}/data")
     with stopped_cluster(tmp_path / "restored", name) as cluster:
         cluster.mend()
-        assert_whole(cluster[0], expected["backup"])
+        assert_whole(cluster[0], replies)

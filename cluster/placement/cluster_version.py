@@ -10,7 +10,7 @@ because the members learn of a new document one after the other. Decision 0048 h
 """
 
 OLDEST = 1                     # that this release can share a cluster in
-NEWEST = 2                     # with which new clusters begin
+NEWEST = 3                     # with which new clusters begin
 
 # What waits for version 2 (release 0.3.0). docs/upgrading.md has the list for operators.
 TABLE_TRANSFER = 2
@@ -18,3 +18,5 @@ REDIS_7_4 = 2
 SECOND_SECRET = 2
 READ_PORT = 2
 PLAIN_WRITES_IN_LOG = 2
+
+# Version 3 is that of release 0.4.0. Everything that 0.3.0 cannot read shares it.

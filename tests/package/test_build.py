@@ -1,0 +1,156 @@
+"""The build takes from its caches what it has built before, and never what was built from something else.
+
+Each test builds a tiny project with the real setup.py, Cython and compiler, and asks the compiled module.
+"""
+
+import os
+import re
+import shutil
+import subprocess
+import sys
+from pathlib import Path
+
+import Cython
+import pytest
+
+ROOT = Path(__file__).parents[2]
+SOURCES = {
+    "cluster/inner.pxd": "cdef inline int number():\n    return 1\n",
+    "cluster/outer.pxd": "from cluster.inner cimport number\n",
+    "engine/probe.pyx": '''from libc.stdint cimport int64_t
+from cluster.outer cimport number
+
+cdef extern from *:
+    """
+    #ifndef FLAG
+    #define FLAG 0
+    #endif
+    """
+    int FLAG
+
+def shown(int64_t dividend=-7):
+    return {"pxd": number(), "flag": FLAG, "quotient": dividend // 2}
+'''}
+AT_FIRST = {"pxd": 1, "flag": 0, "quotient": -4}
+LONG_AGO = (1, 1)
+
+pytestmark = pytest.mark.slow
+needs_ccache = pytest.mark.skipif(not shutil.which("ccache"),
+                                  reason="ccache is not installed (apt-get install ccache)")
+
+
+class Clone:
+    """Like a real clone, it has a Cython of its own. `caches` stands for the user's home."""
+
+    def __init__(self, folder, caches):
+        self.folder = folder
+        for package in ("engine", "cluster", "resp_kv", "tools"):
+            (folder / package).mkdir(parents=True)
+            (folder / package / "__init__.py").touch()
+        for name, text in SOURCES.items():
+            (folder / name).write_text(text)
+        shutil.copy(ROOT / "setup.py", folder)
+        (folder / "setup.cfg").write_text("[options]\npackages = engine\n")
+        (folder / "tools/Cython").symlink_to(Path(Cython.__file__).parent)
+        self.environment = {name: value for name, value in os.environ.items() if "CCACHE" not in name} | {
+            "CYTHON_CACHE_DIR": str(caches / "cython"), "CCACHE_DIR": str(caches / "ccache"),
+            "PYTHONPATH": str(folder / "tools"), "CPPFLAGS": f"-I{folder / 'tools'}"}
+
+    def run(self, *command, **variables):
+        done = subprocess.run(command, cwd=self.folder, env=self.environment | variables, text=True,
+                              capture_output=True)
+        assert done.returncode == 0, done.stdout + done.stderr
+        return done.stdout
+
+    def build(self, **variables):
+        """Return how many modules Cython has translated, and how many were handed to the compiler."""
+        printed = self.run(sys.executable, "setup.py", "-q", "build_ext", "--inplace", **variables)
+        return sum(map(int, re.findall(r"translating (\d+)", printed))), len(re.findall(r"\[\d+/", printed))
+
+    def edit(self, name, old, new):
+        """The file looks older than all that was built, as after unpacking an archive."""
+        path = self.folder / name
+        assert old in path.read_text()
+        path.write_text(path.read_text().replace(old, new))
+        os.utime(path, LONG_AGO)
+
+    def shown(self):
+        return eval(self.run(sys.executable, "-c", "import engine.probe; print(engine.probe.shown())"))
+
+    def ccache_misses(self):
+        return int(re.search(r"^cache_miss\t(\d+)", self.run("ccache", "--print-stats"), re.MULTILINE)[1])
+
+
+@pytest.fixture(scope="module")
+def caches(tmp_path_factory):
+    """They have the unchanged project."""
+    folder = tmp_path_factory.mktemp("caches")
+    first = Clone(tmp_path_factory.mktemp("first"), folder)
+    assert first.build() == (2, 2) and first.shown() == AT_FIRST
+    return folder
+
+
+@pytest.fixture
+def clone(tmp_path, caches):
+    return Clone(tmp_path, caches)
+
+
+def test_a_second_clone_translates_nothing_and_a_second_build_does_nothing(clone):
+    assert clone.build() == (0, 2) and clone.shown() == AT_FIRST
+    for name in SOURCES:
+        (clone.folder / name).touch()
+    assert clone.build() == (0, 0)
+
+
+@needs_ccache
+def test_a_second_clone_compiles_nothing(clone):
+    misses = clone.ccache_misses()
+    clone.build()
+    assert clone.ccache_misses() == misses > 0
+
+
+@pytest.mark.parametrize(("name", "old", "new", "effect"), [
+    ("cluster/inner.pxd", "return 1", "return 2", {"pxd": 2}),
+    ("setup.py", 'LEAN = [', 'FAST += ["-DFLAG=3"]\nLEAN = [', {"flag": 3}),
+    ("setup.py", '"auto_pickle": False', '"auto_pickle": False, "cdivision": True', {"quotient": -3}),
+    ("engine/probe.pyx", "from libc", "# cython: cdivision=True\nfrom libc", {"quotient": -3}),
+], ids=["pxd", "flag", "directive", "directive in the source"])
+def test_a_change_is_not_served_from_the_caches_and_the_way_back_is(clone, name, old, new, effect):
+    clone.build()
+    clone.edit(name, old, new)
+    clone.build()
+    assert clone.shown() == AT_FIRST | effect
+    clone.edit(name, new, old)
+    translated, compiled = clone.build()
+    assert translated == 0 < compiled and clone.shown() == AT_FIRST
+
+
+def test_a_flag_from_the_environment_is_not_served_from_the_caches(clone):
+    clone.build()
+    assert clone.build(CPPFLAGS="-DFLAG=4") == (0, 2) and clone.shown() == AT_FIRST | {"flag": 4}
+
+
+def test_a_damaged_cache_counts_as_empty(tmp_path, caches):
+    shutil.copytree(caches, tmp_path / "caches")
+    for kept in (tmp_path / "caches").rglob("probe.c-*.gz"):
+        kept.write_bytes(kept.read_bytes()[:-100])
+    clone = Clone(tmp_path / "clone", tmp_path / "caches")
+    assert clone.build() == (1, 2) and clone.shown() == AT_FIRST
+
+
+def test_the_build_does_without_caches_that_it_cannot_write(tmp_path):
+    (tmp_path / "file").touch()
+    clone = Clone(tmp_path / "clone", tmp_path / "file")
+    assert clone.build() == (2, 2) and clone.shown() == AT_FIRST
+
+
+def test_the_fingerprints_of_our_modules_have_every_pxd_that_cython_has_read():
+    """The fingerprint relies on a search for `cimport` lines. The C names what the compiler has found."""
+    script = "import setup; print({ext.name: list(setup.sources_of(ext)) for ext in setup.extensions()})"
+    sources = eval(subprocess.check_output([sys.executable, "-c", script], cwd=ROOT))
+    assert sources
+    for module, paths in sources.items():
+        text = (ROOT / module.replace(".", "/")).with_suffix(".c").read_text()
+        read = {name.replace(".", "/") + ".pxd"
+                for name in re.findall(r'^/\* Module declarations from "(.*)" \*/', text, re.MULTILINE)}
+        assert {name for name in read if (ROOT / name).exists()} <= set(map(os.path.normpath, paths)), module

@@ -4,6 +4,7 @@
     python -m tests.sim --seed 17 --trace      everything; --word causal3 for lines with that word
     python -m tests.sim --seed 17 --without 2  without the third fault of the schedule
     python -m tests.sim --scenario away --seed 3   one of the named scenarios (named.py)
+    python -m tests.sim --fixed late-increment     one whose faults are written down (fixed.py)
     python -m tests.sim --seeds 10000          many, on all cores; prints the seeds that fail
 """
 
@@ -19,6 +20,7 @@ from multiprocessing import get_context
 from tests.sim.bound import Hang
 from tests.sim.checkers import Violation
 from tests.sim.failover.world import FailoverWorld
+from tests.sim.fixed import FIXED
 from tests.sim.named import SCENARIOS
 from tests.sim.scans.world import ScanWorld
 from tests.sim.scenario import draw_options, fast_clock
@@ -40,8 +42,12 @@ MALLOC = {"MALLOC_MMAP_THRESHOLD_": str(1 << 20), "MALLOC_TRIM_THRESHOLD_": str(
 def options_of(seed, arguments):
     if arguments.fast_clock:
         return fast_clock(seed)
-    options = (SCENARIOS[arguments.scenario](seed) if arguments.scenario
-               else draw_options(seed, nodes=arguments.nodes))
+    if arguments.fixed:
+        options = FIXED[arguments.fixed]()
+    elif arguments.scenario:
+        options = SCENARIOS[arguments.scenario](seed)
+    else:
+        options = draw_options(seed, nodes=arguments.nodes)
     options.canary, options.tables = arguments.canary, options.tables or arguments.tables
     without = arguments.without or ()
     options.schedule = [f for i, f in enumerate(options.schedule) if i not in without]
@@ -54,6 +60,8 @@ def world_of(options, keep_trace=False):
 
 def command_of(options):
     """The one command that replays a run."""
+    if options.fixed:
+        return f".venv/bin/python -m tests.sim --fixed {options.fixed}"
     return (f".venv/bin/python -m tests.sim --seed {options.seed}"
             + (f" --scenario {options.scenario}" if options.scenario else "")
             + (" --tables" if options.tables and options.scenario != "shipped" else "")
@@ -152,6 +160,7 @@ def main():
     parser.add_argument("--without", type=int, nargs="*", help="numbers of faults to leave out")
     parser.add_argument("--canary", default="")
     parser.add_argument("--scenario", choices=SCENARIOS, default="")
+    parser.add_argument("--fixed", choices=FIXED, default="")
     parser.add_argument("--fast-clock", action="store_true")
     parser.add_argument("--tables", action="store_true", help="copy partitions as tables, in any scenario")
     parser.add_argument("--digest", action="store_true", help="print that of the history, and no more")

@@ -97,6 +97,7 @@ class Options:
     ambushes: tuple = ()                   # faults that wait for a pop, see waiting/ambush.py
     canary: str = ""
     scenario: str = ""                     # see named.py
+    fixed: str = ""                        # see fixed.py
     places: list = ()                      # replicas of each partition; drawn if there are none
     servers: tuple = ()                    # the physical server of each node; its own if there are none
     down: tuple = ()                       # nodes that are down in the steady time

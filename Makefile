@@ -17,7 +17,11 @@ BIN := .venv/bin
 # In the order of tests/conftest.py: by itself xdist would begin with all that waits, and end with all that computes.
 SIDE_BY_SIDE := -n $(WORKERS) --dist loadgroup --no-loadscope-reorder
 # Thousands of small nodes in one process: their large tables shall come from the system, which has them zeroed.
-PYTEST := MALLOC_MMAP_THRESHOLD_=4000000 $(BIN)/pytest
+# .ci/install unpacks promtool into build/tools.
+TESTING := MALLOC_MMAP_THRESHOLD_=4000000 PATH="$$PATH:$(CURDIR)/build/tools/usr/bin"
+PYTEST := $(TESTING) $(BIN)/pytest
+# These keep both cores busy with nodes at their default time-outs, so nothing else runs beside them.
+UNDER_LOAD := tests/e2e/failover/test_scenarios.py tests/upgrade/test_upgrade.py
 SOURCES := $(shell find resp_kv engine cluster -name '*.pyx' -o -name '*.pxd' -o -name '*.h')
 # Compiled modules whose source is gone: Python would import them in place of what has come instead.
 LEFT_OVER := $(shell find resp_kv engine cluster -name '*.so' | while read -r file; do \
@@ -30,14 +34,20 @@ RUNTIME := .venv/.runtime
 RUNNABLE := .venv/.runnable
 READY := .venv/.ready
 LOWEST := build/lowest
+# What the environment tells the compiler. The file changes when that does, and the modules are built again.
+FLAGS := .venv/.flags
+export FLAGS_NOW := $(strip $(foreach name,CC CFLAGS CPPFLAGS LDFLAGS LDSHARED,$(name)=$($(name))))
 INSTALL := RESP_KV_MODULES=no $(BIN)/python -m pip install -q --disable-pip-version-check --no-compile --no-build-isolation
 
 .DEFAULT_GOAL := help
 ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
-.PHONY: help build serve cluster test test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
+.PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
 	bench-follow bench-memory bench-scale bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER)
+ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
+.PHONY: $(FLAGS)
+endif
 
 help:  ## print the targets
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## / { printf "  make %-14s %s\n", $$1, $$2 }' Makefile
@@ -50,8 +60,19 @@ serve: $(RUNNABLE)  ## run one node; PORT=6379 DIR=./data ARGS="--appendfsync al
 cluster: $(RUNNABLE)  ## run a cluster of NODES=3 with Sentinels on this machine; ARGS=--standalone, see resp-kv local --help
 	@exec $(BIN)/resp-kv local --nodes $(NODES) --port $(CLUSTER_PORT) --dir "$(CLUSTER_DIR)" --sentinel $(ARGS)
 
-test: $(READY) lint  ## everything that CI runs; WORKERS=4 at a time
-	$(PYTEST) $(SIDE_BY_SIDE) tests
+test: $(READY) lint  ## linters and the quick tests, within 5 minutes on two cores; WORKERS=4 at a time
+	$(PYTEST) $(SIDE_BY_SIDE) --level quick tests
+
+test-ci: $(READY)  ## what CI runs after make test: the slow tests, the failover scenarios and the upgrade
+	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests $(addprefix --ignore ,$(UNDER_LOAD))
+	$(BIN)/python -m tests.upgrade.releases
+	$(PYTEST) -n $$(nproc) --level ci $(UNDER_LOAD)
+
+test-release: $(READY)  ## the long tests and SEEDS=5000 new seeds, in hours; goes on where it was interrupted
+	@$(TESTING) $(BIN)/python -m tests.release $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(ARGS)
+
+test-cost: $(READY)  ## CPU time of each test file, with its servers; LEVEL=quick, ci or release
+	$(PYTEST) $(SIDE_BY_SIDE) -p tests.cost --level $(or $(LEVEL),quick) $(or $(ARGS),tests)
 
 sim: $(READY)  ## simulated clusters under faults: SEEDS=10000 SCENARIO=tempest, SEED=1 the first; see python -m tests.sim --help
 	$(BIN)/python -m tests.sim --seed $(or $(SEED),1) --seeds $(or $(SEEDS),1000) $(if $(SCENARIO),--scenario $(SCENARIO))
@@ -64,13 +85,13 @@ test-e2e: $(READY)  ## real processes and real clients only
 	$(BIN)/pytest $(SIDE_BY_SIDE) tests/e2e
 
 test-failover: $(READY)  ## three nodes at their defaults, while a leader is cut off, behind, empty, busy, dead or slow; ARGS="-k spread"
-	$(BIN)/pytest -vv -n 2 -m long tests/e2e/failover/test_scenarios.py $(ARGS)
+	$(BIN)/pytest -vv -n 2 tests/e2e/failover/test_scenarios.py $(ARGS)
 
 test-faults: $(READY)  ## the same nodes under commands of all kinds, with cut links, failing followers and faults in a row
 	$(BIN)/pytest -vv -n 2 -m long tests/e2e/failover/test_faults.py $(ARGS)
 
 test-upgrade: $(READY)  ## builds the release before from the history, and upgrades three nodes of it under load
-	$(BIN)/pytest -s -m long tests/upgrade $(ARGS)
+	$(BIN)/pytest -s tests/upgrade/test_upgrade.py $(ARGS)
 
 # The libraries come first on the path, so that the compiled modules and the test tools of .venv are reused.
 test-lowest: $(READY) $(LOWEST)/.installed  ## the lowest versions of libraries that pyproject.toml allows
@@ -181,19 +202,22 @@ distclean: clean  ## remove .venv as well; keeps data
 	rm -rf .venv
 
 # The compiler takes both cores for minutes and pip one for a minute: they share them.
-$(READY): $(SOURCES) setup.py pyproject.toml $(TOOLS) $(LEFT_OVER)
+$(READY): $(SOURCES) setup.py $(FLAGS) pyproject.toml $(TOOLS) $(LEFT_OVER)
 	@$(MAKE) -s --no-print-directory -j 2 $(COMPILED) $(INSTALLED)
 	@touch $@
 
 # The same without the tools for tests and docs, which a server does not need.
-$(RUNNABLE): $(SOURCES) setup.py pyproject.toml $(TOOLS) $(LEFT_OVER)
+$(RUNNABLE): $(SOURCES) setup.py $(FLAGS) pyproject.toml $(TOOLS) $(LEFT_OVER)
 	@$(MAKE) -s --no-print-directory -j 2 $(COMPILED) $(RUNTIME)
 	@touch $@
 
-$(COMPILED): $(SOURCES) setup.py $(TOOLS) $(LEFT_OVER)
+$(COMPILED): $(SOURCES) setup.py $(FLAGS) $(TOOLS) $(LEFT_OVER)
 	@echo "compiling (the first time takes a few minutes)"
 	@$(BIN)/python setup.py -q build_ext --inplace
 	@touch $@
+
+$(FLAGS): | $(NEEDED)
+	@printf '%s\n' "$$FLAGS_NOW" > $@
 
 $(LEFT_OVER):
 	@rm -f $@

@@ -11,10 +11,13 @@ import random
 import shutil
 import sys
 import tempfile
+from collections import Counter
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
+
+from tests import levels
 
 # Hundreds of processes start here. Each would compile all modules anew where nothing may be kept.
 os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
@@ -25,7 +28,7 @@ TESTS = Path(__file__).parent
 # and those of real processes.
 IN_MEMORY = ("cluster", "resp_kv", "property", "fuzz")
 MEMORY, MEMORY_BYTES_MIN = Path("/dev/shm"), 1 << 30
-ONE_BY_ONE = ("sim", "soak")
+ONE_BY_ONE = ("sim", "soak", "release", "upgrade")
 # The share of the run over which the tests of a folder are spread, if not all of it.
 SPREAD = {"soak": 0.5, "tidy": 0.5, "e2e": 0.75, "property": 0.9, "fuzz": 0.9, "sim": 0.9}
 
@@ -46,12 +49,29 @@ def group_of(item):
     return item.nodeid if folder_of(item) in ONE_BY_ONE else item.nodeid.partition("::")[0]
 
 
+def pytest_addoption(parser):
+    parser.addoption("--level", choices=levels.LEVELS, help="run one level of tests/levels.py")
+
+
+def pytest_configure(config):
+    if config.option.level:
+        config.option.markexpr = "" if config.option.markexpr == "not long" else config.option.markexpr
+
+
+def pytest_ignore_collect(collection_path, config):
+    return (config.option.level == "quick" and levels.has_no_quick_test(collection_path)) or None
+
+
 def pytest_collection():
     """Nearly all that is made now stays."""
     gc.disable()
 
 
-def pytest_collection_modifyitems(items):
+def pytest_collection_modifyitems(config, items):
+    if config.option.level:
+        if missing := levels.missing_entries(items):
+            raise pytest.UsageError(f"tests/levels.py names tests that are gone or long: {missing}")
+        items[:] = [item for item in items if levels.level_of(item) == config.option.level]
     folders = {}
     for item in items:
         folders.setdefault(folder_of(item), {})[group_of(item)] = None
@@ -79,6 +99,16 @@ def pytest_runtest_makereport(item):
     report = yield
     item.has_failed = getattr(item, "has_failed", False) or report.failed
     return report
+
+
+def pytest_terminal_summary(terminalreporter):
+    """A line for each reason, where pytest would print one for each place."""
+    stats = terminalreporter.stats
+    reasons = Counter([
+        *[("skipped", report.longrepr[2].removeprefix("Skipped: ")) for report in stats.get("skipped", [])],
+        *[("expected to fail", report.wasxfail) for report in stats.get("xfailed", [])]])
+    for (outcome, reason), count in sorted(reasons.items()):
+        terminalreporter.write_line(f"{count:4} {outcome}: {reason}")
 
 
 def is_in_memory(item):

@@ -33,6 +33,7 @@ def client(port):
         yield client
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("row", [row for row in ROWS if row.situation is Situation.AT_LEADER],
                          ids=lambda row: row.name)
 def test_a_row_has_no_errors_or_misses(generator, port, client, row):

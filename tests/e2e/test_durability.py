@@ -405,7 +405,8 @@ def test_a_data_folder_that_vanishes_is_an_error_and_not_a_silence(make_node):
     node = make_node(*SMALL)
     client = node.client()
     client.set("a", "1")
-    shutil.rmtree(node.data)
+    while node.data.exists():              # the node may add a file meanwhile
+        shutil.rmtree(node.data, ignore_errors=True)
     with pytest.raises(redis.RedisError) as caught:
         fill(client, 100_000)
     assert "MISCONF" in str(caught.value), caught.value

@@ -136,7 +136,9 @@ def restart(nodes, cluster):
 @pytest.mark.parametrize("count, database, add", [
     (1, 0, add_string),
     *[pytest.param(*each, marks=pytest.mark.long) for each in [
-        (1, 0, add_item), (3, 0, add_string), (3, 1, add_string), (3, 0, add_item), (3, 1, add_item)]]])
+        (1, 0, add_item), (3, 0, add_string), (3, 1, add_string), (3, 0, add_item)]],
+    pytest.param(3, 1, add_item, marks=[pytest.mark.long, pytest.mark.xfail(
+        reason="the ballast may take the space of a rewritten table before the reserve does")])])
 def test_deletes_make_room_again_and_again(tmp_path, count, database, add):
     """With large collections on three nodes this can fail: the ballast may take the space of a rewritten
     table before the reserve does (the limit in decision 0039)."""

@@ -1,9 +1,9 @@
-"""Sloppy quorum and hinted handoff on three real nodes."""
+"""Sloppy quorum and hinted handoff on real nodes."""
 
 import pytest
 import redis
 
-from tests.e2e.cluster import Cluster
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster, accepted, texts
 from tests.e2e.server import eventually
 
 
@@ -62,3 +62,31 @@ def test_two_of_three_are_dead(cluster):
     for number in (1, 2):
         assert cluster[number].client().get("one") in (b"1", "1")
     assert client.get("quorum") is None
+
+
+def test_fallbacks_stand_in_for_two_replicas_that_are_down(tmp_path):
+    with Cluster(tmp_path, *FEW_PARTITIONS, nodes=5) as five:
+        numbers = {f"{node.host}:{node.port}": number for number, node in enumerate(five.nodes)}
+        replicas = texts(five[0].client().execute_command("KV.WHERE", "cart"))["replicas"]
+        left, *lost = [numbers[texts(replica)["address"]] for replica in replicas]
+        for number in lost:
+            five.kill(number)
+        for client in five.clients():
+            eventually(lambda client=client: len(declared_down(client)) == 2)
+
+        client = five[left].client(single_connection_client=True)
+        client.execute_command("KV.CONSISTENCY", "SLOPPY", "no")
+        with pytest.raises(redis.ResponseError, match="^NOQUORUM"):
+            client.set("cart", "refused")
+        client.execute_command("KV.CONSISTENCY", "SLOPPY", "yes")
+        assert client.set("cart", "milk") and client.get("cart") == b"milk"
+        assert kept(five, set(range(5)) - {left, *lost})
+
+        five.kill(left)                                 # only the fallbacks have the write now
+        for number in lost:
+            five.start(number)
+        eventually(lambda: accepted(lambda: five[lost[0]].client().get("cart")) == b"milk")
+
+
+def declared_down(client):
+    return [row for row in map(texts, client.execute_command("KV.NODES")) if row["state"] == "down"]

@@ -131,6 +131,7 @@ def heard_by_a_link(pieces):
     return listener.heard, None
 
 
+@pytest.mark.slow
 def test_a_link():
     for name, streams, stream in cases(3500):
         whole = heard_by_a_link([stream])
@@ -168,6 +169,7 @@ class Driver:
         link.closed = True
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("outgoing", [False, True])
 def test_a_handshake_with_a_stranger(outgoing):
     """Never ready, never anything but BadFrame; a frame of another kind ends it."""

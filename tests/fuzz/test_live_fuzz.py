@@ -59,6 +59,7 @@ def record(cluster):
     eventually(lambda: set("WARVFOXYDGMN") <= set(cluster.frames))
 
 
+@pytest.mark.slow
 def test_a_mad_member(cluster):
     own_id = cluster[2].client().cluster("MYID").decode()
     client = cluster[0].client()

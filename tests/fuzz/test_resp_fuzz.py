@@ -127,6 +127,7 @@ def parsed(pieces, trusted):
     return found, kept
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 @pytest.mark.parametrize("trusted", [True, False])
 def test_the_parser_knows_no_other_errors(cases, trusted):
@@ -142,6 +143,7 @@ def test_the_parser_knows_no_other_errors(cases, trusted):
 # -- a connection ---------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 @pytest.mark.timeout(300)
 def test_whole_and_in_pieces_get_the_same_replies(cases, tmp_path):
     one, other = Rig(tmp_path / "one"), Rig(tmp_path / "other")

@@ -265,6 +265,7 @@ def test_replicas_agree_and_forget_nothing(strings):
     assert +report - Counter({"deleted unseen": 26}) == {}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rule, count, finding", [
     ("remove-by-time", 300, "an add is missing"),
     ("cover-at-birth", 150, "an add is missing"),

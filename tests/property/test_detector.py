@@ -36,6 +36,7 @@ def declared(nodes):
     return [change for node in nodes for change in node.events.changes if change[3] == DOWN]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("count", "seeds", "refuses"), [
     (2, 20, True), (2, 20, False), (3, 20, True), (3, 20, False), (10, 6, True), (10, 6, False),
     (30, 2, False), (100, 1, False)])
@@ -135,6 +136,7 @@ def bytes_per_second(count):
     return (sum(node.bytes_sent for node in nodes) - before) / count / 2
 
 
+@pytest.mark.slow
 def test_traffic_of_a_node_is_bounded_whatever_the_size_of_the_cluster():
     """It grows until a message carries `marks_max` heartbeats, and hardly from there on."""
     sent = {count: bytes_per_second(count) for count in (5, 100, 200)}

@@ -11,6 +11,8 @@ import os
 import random
 from itertools import combinations
 
+import pytest
+
 from cluster.placement.claim import Member, claim
 from cluster.placement.shares import capped_shares, replica_shares
 from cluster.placement.spread import Spread
@@ -167,10 +169,12 @@ def test_plain_memberships():
     check_moves(range(SEEDS), 16, True)
 
 
+@pytest.mark.slow
 def test_racks_and_data_centres():
     check_moves(range(SEEDS), 16, False)
 
 
+@pytest.mark.slow
 def test_many_members():
     check_moves(range(SEEDS // 10), 60, True)
     check_moves(range(SEEDS // 10), 60, False)

@@ -118,6 +118,7 @@ def anomalies(operations):
             yield f"the SET of era {reset.era} is lost"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(SEEDS))
 @pytest.mark.parametrize("leader", ["with a lease", "without a lease", "changing"])
 def test_no_reset_is_lost(tmp_path, leader, seed):

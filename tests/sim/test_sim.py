@@ -27,6 +27,7 @@ ROOT = Path(__file__).parents[2]
 PROCESSES = 1 if "PYTEST_XDIST_WORKER" in os.environ else 2      # tests run side by side already
 FIRST = int(os.environ.get("SIM_FIRST", "0"))
 DIGESTS: set[str] = set()
+slow = partial(pytest.param, marks=pytest.mark.slow)
 long = partial(pytest.param, marks=pytest.mark.long)
 # These have tests of their own, which run several seeds.
 ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
@@ -38,17 +39,15 @@ REGRESSIONS = [("lonely", 1), long("lonely", 4), ("heir", 1), long("heir", 4),
                ("keeper", 3), long("keeper", 10)]
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("scenario, first, count", [
-    *[("", first, 4) for first in (0, 4, 8)], *[("tempest", first, 8) for first in (0, 8)],
-    ("shipped", 1, 5), long("shipped", 6, 120), long("", 12, 20), long("tempest", 16, 284)])
+    ("", 0, 4), slow("", 4, 4), slow("", 8, 4), ("tempest", 0, 8), slow("tempest", 8, 8),
+    slow("shipped", 1, 5), long("shipped", 6, 120), long("", 12, 20), long("tempest", 16, 284)])
 def test_nothing_is_lost_and_nothing_is_made_up(scenario, first, count):
     failures = list(run_many(FIRST + first, count, scenario, PROCESSES))
     assert not failures, "\n\n".join(failures[:5])
 
 
-@pytest.mark.slow
 @pytest.mark.timeout(3600)
 @pytest.mark.parametrize("name, first, count", [
     *[(name, 0, 1) for name in SCENARIOS if name not in ELSEWHERE],
@@ -59,6 +58,7 @@ def test_a_named_scenario(name, first, count):
     assert not failures, "\n\n".join(failures[:5])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name, seed", REGRESSIONS)
 def test_what_was_found_once(name, seed):
     options = SCENARIOS[name](seed)
@@ -67,6 +67,7 @@ def test_what_was_found_once(name, seed):
     assert failure is None, failure
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", KINDS)
 def test_a_tempest_makes_each_kind_of_change(kind):
     options, change = next((options, change) for options in map(SCENARIOS["tempest"], range(300, 600))
@@ -109,11 +110,13 @@ def test_a_get_is_not_judged_by_the_forwarded_reads_of_other_clients():
     assert failure_of(SCENARIOS["hedged"](37)) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [64001209, long(67001028), long(67000095)])
 def test_a_set_that_was_read_is_not_written_again(seed):
     assert failure_of(draw_options(seed)) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [64000866, long(64000137), long(63000597)])
 def test_a_series_of_faults_does_not_keep_a_client_waiting(seed):
     assert failure_of(draw_options(seed)) is None
@@ -123,6 +126,7 @@ def test_a_hedged_set_is_not_acknowledged_as_the_older_sibling_of_an_earlier_wri
     assert failure_of(SCENARIOS["tempest"](3002605)) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 1, 35, *map(long, range(2, 12))])
 def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):
     """With seed 35 an EXPIRE once took that clock's time over."""
@@ -130,6 +134,7 @@ def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):
     assert failure is None, failure
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name, seed", [
     ("", 4), ("churn", 1), long("", 2), long("", 5),
     *[long(name, 1) for name in ("bare", "frozen", "dawn", "return", "swept", "serial")]])
@@ -144,6 +149,7 @@ def test_a_seed_is_a_history(name, seed):
     DIGESTS.add(digest)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("canary, scenario", [
     ("impatient", "away"), ("squeamish", "away"), ("amnesiac", "heir"), ("boastful", "lonely"),
     ("deaf", "bare"), ("generous", "minority"), ("credulous", "frozen"), ("placid", "untold"),
@@ -172,6 +178,7 @@ def test_acknowledgements_that_name_no_sharer_are_caught():
     assert any("write is not found" in failure for failure in run_many(0, 12, "sharer", 1, "silent"))
 
 
+@pytest.mark.slow
 def test_a_hedged_write_that_takes_effect_twice_is_caught():
     assert any("takes effect again" in failure for failure in run_many(0, 12, "hedged", 1, "repeating"))
 
@@ -180,6 +187,7 @@ def test_replicas_that_deny_their_gaps_are_caught():
     assert any("write is not found" in failure for failure in run_many(0, 16, "truant", 1, "complacent"))
 
 
+@pytest.mark.slow
 def test_a_node_that_stands_in_for_two_is_caught(monkeypatch):
     """The last one of three took writes at QUORUM, with hints for both others in its own store."""
     def choose(plan, healthy, servers, dcs):
@@ -193,6 +201,7 @@ def test_a_node_that_stands_in_for_two_is_caught(monkeypatch):
         assert any("only 1 servers have taken it" in failure for failure in failures if failure), scenario
 
 
+@pytest.mark.slow
 def test_counters_of_two_coordinators():
     """Where two of them hear no word of each other, and the third node hears both. Without the commit log,
     as with fallbacks, the replicas' own checks and the merge keep a counter right."""
@@ -212,6 +221,7 @@ def counter_failures(canary, count):
         yield failure_of(options)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [153, long(272), long(333)])
 def test_hashes(seed):
     """Up to some hundred fields, so that they become large; each seed once found a fault."""
@@ -236,6 +246,7 @@ def seeds_of(weathers, count, first=0):
 OUTAGES = [Fault(at_ms, "outage", (0, 1, 2), 50) for at_ms in (1000, 2000)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("canary, weathers, changes, what", [
     ("forgetful", ("calm", "network"), {}, "have taken it"),
     ("hasty", ("crashes",), {"always": True, "slow_syncs": 1, "schedule": OUTAGES, "think_ms": 60,

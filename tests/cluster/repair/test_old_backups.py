@@ -41,6 +41,7 @@ def read_everywhere(nodes: FaultyNodes, command: str) -> list[object]:
     return [nodes.ask(number, "KV.CONSISTENCY READ ONE", command) for number in range(3)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("written", ["before", "proved before", "meanwhile"])
 @pytest.mark.parametrize("before, deleting, after, reading, expected", [
     (["SADD k a b"], "SREM k a", "SADD k b", "SMEMBERS k", [b"b"]),

@@ -19,7 +19,7 @@ from tests.e2e.test_busy import TROUBLE, WORK, begin_endless, is_refused, runs_o
 from tests.e2e.test_network_cuts import outcome
 from tests.e2e.test_returning_nodes import check_scans, check_shares, names, run_all, stalling
 
-pytestmark = [pytest.mark.slow, pytest.mark.long, pytest.mark.timeout(900)]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(900)]
 
 
 @contextmanager

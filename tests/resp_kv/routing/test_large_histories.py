@@ -64,6 +64,7 @@ def let_time_pass(nodes, draw):
         forget(nodes, draw.randrange(3))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", WRITES)
 @pytest.mark.parametrize("seed", SEEDS)
 def test_a_cluster_gives_what_one_node_gives(nodes, tmp_path, monkeypatch, seed, kind):

@@ -36,6 +36,7 @@ def violation_of(seed, mode, canary, **changes):
     return ""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("canary, mode, changes, what", [
     ("peeking", "queue", {}, "is back"),
     ("thorough", "queue", SPLIT, "is lost"),
@@ -60,6 +61,7 @@ def test_an_element_that_is_delivered_twice_is_caught():
     assert any("delivered twice" in violation_of(seed, "jobs", "peeking") for seed in range(8))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1, 2, long(5)])
 def test_nothing_is_lost_or_comes_back_at_a_new_level(seed):
     assert failure_of(growth(seed)) is None

@@ -10,8 +10,6 @@ from tests.sim.history import OK
 from tests.sim.run import failure_of, world_of
 from tests.sim.transactions.leaders import Ambush
 
-pytestmark = pytest.mark.slow
-
 SEEDS = 200
 
 
@@ -41,6 +39,7 @@ def test_a_set_that_a_command_has_seen_gets_no_second_stamp(seed):
     assert failure_of(register(seed, "moves")) is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("canary, options_of, first_seed, what", [
     ("delegated", KILLED, 7, "gets an error"),
     ("always-anew", UNHEARD, 29, "built on the same value"),

@@ -12,8 +12,6 @@ from tests.sim.run import failure_of, world_of
 from tests.sim.scans.client import NEVER
 from tests.sim.scans.scenario import scans
 
-pytestmark = pytest.mark.slow
-
 
 @cache
 def honest_failure(seed, layout):
@@ -25,6 +23,7 @@ def test_scans_succeed_beside_lost_frames():
     assert sum(listing.calls[-1].end_us != NEVER for listing in world.listings) > 15
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("canary, layout, first_seed", [
     ("no-inquiry", "spare", 0), ("absent-trusted", "spare", 0), ("early-answer", "unconfirmed", 4),
     ("hints-untold", "return", 1), ("no-demotion", "return", 1), ("writes-uncounted", "return", 3),

@@ -17,8 +17,6 @@ from tests.sim.transactions import canaries
 from tests.sim.transactions.leaders import Ambush, lost_entry, uninformed_successor
 from tests.sim.transactions.scenario import LAYOUTS, transactions
 
-pytestmark = pytest.mark.slow
-
 MOMENTS_MS = (800, 1700)
 
 
@@ -36,12 +34,15 @@ def twice(kind):
     return [Ambush(at_ms, kind, 0, 700) for at_ms in MOMENTS_MS]
 
 
-@pytest.mark.parametrize("layout", dict.fromkeys(LAYOUTS))
+@pytest.mark.parametrize("layout", [
+    pytest.param(layout, marks=() if layout == "three" else pytest.mark.slow)
+    for layout in dict.fromkeys(LAYOUTS)])
 def test_a_history_is_strictly_serializable(layout):
     world = world_of(transactions(LAYOUTS.index(layout) + len(LAYOUTS))).run()
     assert sum(operation.result == OK for operation in world.operations) > 20
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("canary, layout, ambushes, changes", [
     ("no-log", "three", twice("isolate"), {}),
     ("early-apply", "three", twice("isolate"), {}),
@@ -61,6 +62,7 @@ def test_a_canary_is_caught(canary, layout, ambushes, changes):
     pytest.fail("16 seeds did not catch it")
 
 
+@pytest.mark.slow
 def test_batches_span_partitions(monkeypatch):
     sizes = []
 
@@ -73,12 +75,14 @@ def test_batches_span_partitions(monkeypatch):
     assert failure_of(next(spread)) is None and max(sizes) > 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [1162, 1999])
 def test_two_data_centres_do_not_compete_to_settle_a_move(seed):
     """Their candidates for the log over all replicas once split the votes for ever."""
     assert failure_of(transactions(seed)) is None
 
 
+@pytest.mark.slow
 def test_entries_that_do_not_hold_the_line_back_are_caught(monkeypatch):
     """The same seed passes with the rule."""
     for seed in range(21, 69):

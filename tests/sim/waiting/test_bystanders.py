@@ -13,6 +13,7 @@ def no_witnesses(roster, key, origin):
     return [origin] if origin == roster.me or roster.is_alive(origin) else []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("owner, name, broken, kind, whole, first", [
     (pending_pops, "whom_to_ask", no_witnesses, "link", False, 1),
     (held_pops, "whom_to_ask", no_witnesses, "link", True, 5),

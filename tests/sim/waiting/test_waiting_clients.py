@@ -40,6 +40,7 @@ CANARIES = [(PopLog, "write", KILLS, "is lost"),
             (BlockedClients, "notify", (), "sleeps beside a filled key")]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("owner, skipped, ambushes, what", CANARIES)
 def test_a_canary_is_caught(monkeypatch, owner, skipped, ambushes, what):
     monkeypatch.setattr(owner, skipped, lambda *_: 0)

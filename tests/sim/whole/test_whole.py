@@ -12,8 +12,6 @@ from tests.sim.scenario import PARTITIONS
 from tests.sim.transactions.leaders import Ambush
 from tests.sim.whole.scenario import LAYOUTS, whole, whole_full
 
-pytestmark = pytest.mark.slow
-
 SEEDS = 40
 
 
@@ -56,6 +54,7 @@ def test_many_histories_are():
     assert not list(run_many(len(LAYOUTS), 200, "whole", processes=1))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("canary, changes", [
     ("follower-reads", struck("successors", 200)),
     ("endless-lease", struck("isolate", 800, write_share=0.3, roaming=0.6)),

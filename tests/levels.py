@@ -1,0 +1,96 @@
+"""The three levels of tests. Each test is in exactly one.
+
+    quick     `make test`: all that has no mark, and the tests that MISSION names
+    ci        `make test-ci`: all that is marked `slow`, which every other test with real processes is
+    release   `make test-release`: all that is marked `long`
+
+`pytest --level quick` chooses one. Without that option, pytest runs the first two.
+"""
+
+from pathlib import Path
+
+TESTS = Path(__file__).parent
+LEVELS = ("quick", "ci", "release")
+REAL_PROCESSES = "e2e/"
+
+# Each part of the product is tested at least once with real processes and real clients in the quick level.
+# An entry is a file of tests/e2e, a function, or one case of a function. None of them needs root.
+MISSION = {
+    "Redis clients at one node": [
+        "test_redis_py.py", "test_redis_cli.py", "test_readme.py",
+        "test_redis_benchmark.py::test_its_default_list_runs_to_the_end"],
+    "Redis clients at a cluster": [
+        "test_cluster_clients.py::test_plain_redis_py_on_any_node",
+        "test_cluster_clients.py::test_redis_py_cluster_pipelines",
+        "test_cluster_clients.py::test_redis_cli_follows_the_map",
+        "test_cluster_clients.py::test_node_js",
+        "test_cluster_clients.py::test_the_counter_is_exact",
+        "sentinel/test_port.py"],
+    "pairs of up to 10 KB": ["test_redis_benchmark.py::test_values_of_9000_bytes"],
+    "more data than memory": ["test_larger_than_memory.py::test_ten_times_the_memory"],
+    "commit log": [
+        "test_kill.py::test_kill_twice_while_starting",
+        "test_durability.py::test_a_torn_last_record_is_cut_and_logged"],
+    "memtable, SSTables, bloom filters and compression": ["test_tables.py"],
+    "always available": [
+        "test_cluster_failures.py::test_a_node_dies_under_load_and_comes_back",
+        "test_unnoticed_failover.py::test_redis_cli_counts_exactly"],
+    "low latency beside a frozen node": [
+        "test_cluster_failures.py::test_blind_commands_go_round_a_node_that_froze"],
+    "servers added and removed with traffic": [
+        "test_growing.py::test_a_cluster_grows_and_shrinks_under_load", "test_autoscale.py"],
+    "tunable consistency and quorums": [
+        "test_versions.py::test_levels_of_a_connection", "test_versions.py::test_levels_of_one_command",
+        "test_hints.py::test_two_of_three_are_dead"],
+    "consistent hashing": [
+        "test_versions.py::test_the_ring_is_the_same_from_everywhere",
+        "test_versions.py::test_where_a_key_is"],
+    "replicas across data centres": [
+        "test_data_centres.py::test_one_of_two_data_centres_is_killed_under_load"],
+    "vector clocks": [
+        "test_versions.py::test_the_textbook_story",
+        "test_versions.py::test_an_old_context_through_any_node_leaves_a_sibling"],
+    "gossip and sloppy quorum": ["test_hints.py::test_fallbacks_stand_in_for_two_replicas_that_are_down"],
+    "hinted handoff": ["test_hints.py::test_what_a_dead_node_missed_is_handed_over"],
+    "Merkle repair": ["test_anti_entropy.py::test_a_node_that_was_away_has_everything_after_a_repair"],
+    "a whole database is one Redis": [
+        "test_standalone.py::test_every_node_looks_standalone",
+        "test_standalone.py::test_commands_may_touch_any_keys_of_database_0"],
+    "backups": [
+        "test_backup.py::test_one_node", "test_backup.py::test_keys_as_they_were_between_two_backups"],
+    "released programs and data": [
+        "released/test_public_surface.py", "released/test_released_data.py::test_a_single_node_opens_whole",
+        "released/test_released_data.py::test_a_cluster_opens_whole_and_delivers_its_hints"
+        "[b671f77f-three-nodes]"],
+}
+ENTRIES = {REAL_PROCESSES + entry for entries in MISSION.values() for entry in entries}
+
+
+def level_of(item):
+    file = item.path.relative_to(TESTS).as_posix()
+    if item.get_closest_marker("long"):
+        return "release"
+    if ENTRIES & names_of(item):
+        return "quick"
+    return "ci" if file.startswith(REAL_PROCESSES) or item.get_closest_marker("slow") else "quick"
+
+
+def names_of(item):
+    """Return the entries that would name this test."""
+    file = item.path.relative_to(TESTS).as_posix()
+    return {file, f"{file}::{item.originalname}", f"{file}::{item.name}"}
+
+
+def has_no_quick_test(path):
+    """Return True for a file that the quick level need not even import."""
+    file = path.relative_to(TESTS).as_posix()
+    return (file.startswith(REAL_PROCESSES) and path.match("test_*.py")
+            and not any(entry.partition("::")[0] == file for entry in ENTRIES))
+
+
+def missing_entries(items):
+    """Return the entries that name no quick test, although their file is among these tests."""
+    files = {item.path.relative_to(TESTS).as_posix() for item in items}
+    found = {name for item in items if level_of(item) == "quick" for name in names_of(item)}
+    return sorted(entry for entry in ENTRIES - found
+                  if (file := entry.partition("::")[0]) in files or not (TESTS / file).exists())

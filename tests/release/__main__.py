@@ -1,0 +1,5 @@
+import sys
+
+from tests.release.run import main
+
+sys.exit(main())

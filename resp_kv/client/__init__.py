@@ -29,11 +29,11 @@ from resp_kv.client.errors import (
     Unavailable,
     UnknownOutcome,
 )
-from resp_kv.client.requests import Versions
+from resp_kv.client.requests import EMPTY_CONTEXT, Versions
 from resp_kv.client.resolvers import last_write, union
 from resp_kv.client.sync import Client
 
 __all__ = [
-    "JSON", "JSON_SET", "RAW", "TEXT", "AsyncClient", "Client", "ClientError", "Codec", "Conflict",
-    "TooManySiblings", "Unavailable", "UnknownOutcome", "Versions", "last_write", "union",
+    "EMPTY_CONTEXT", "JSON", "JSON_SET", "RAW", "TEXT", "AsyncClient", "Client", "ClientError", "Codec",
+    "Conflict", "TooManySiblings", "Unavailable", "UnknownOutcome", "Versions", "last_write", "union",
 ]

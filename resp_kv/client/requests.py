@@ -8,7 +8,8 @@ can play both sides of it without a socket.
 made, CLUSTERDOWN, NOQUORUM with nothing taken, TOOMANYSIBLINGS (after reading again). A write whose
 fate is unknown (TIMEOUT, a connection lost before the reply, NOQUORUM after some replica took it) is
 repeated only when the caller says that it is idempotent; even then the repetition does not know of the
-first try, so both may be there as siblings, which the next reader's resolver sees.
+first try. With a context, both may be there as siblings, which the next reader's resolver sees. Without
+one, the repetition replaces the first try and whatever others wrote in between.
 
 **update** is read, resolve, change, write with the context of what was read. A concurrent update is
 not overwritten: both become siblings. After a failure it begins with reading again.
@@ -34,6 +35,10 @@ from resp_kv.client.errors import (
 
 PAUSE_S = 0.02                   # before the first repetition, doubled for each further one
 PAUSE_S_MAX = 1.0
+
+# The context of a key that was never written. A write with it replaces nothing, so what is stored stays
+# as siblings. A write without any context replaces everything.
+EMPTY_CONTEXT: bytes = b""
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,7 +70,7 @@ class Call:
 @dataclass(frozen=True, slots=True)
 class Versions:
     """What is stored under a key: no value, one, or concurrent ones (siblings), the latest write
-    first; None stands for a delete. A put with this context replaces exactly these."""
+    first; None stands for a deleted or expired one. A put with this context replaces exactly these."""
 
     context: bytes
     values: list

@@ -3,7 +3,8 @@
     resolver(values) -> value
 
 `values` come decoded, the latest write first (as the cluster orders writes that did not know of each
-other); None stands for a delete. The answer None means that the key shall be absent.
+other); None stands for a deleted or expired version, and all of them may be None. The answer None means
+that the key shall be absent.
 """
 
 

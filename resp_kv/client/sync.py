@@ -36,14 +36,22 @@ class Client:
 
     def put(self, key, value, context=None, *, level=None, timeout_ms=None, idempotent=False,
             ex=None, px=None, exat=None, pxat=None, keepttl=False):
-        """Replace what `context` has seen; the new context. Without one, whatever is there stays as
-        a sibling. `idempotent`: repeat even when an earlier try may have happened."""
+        """Replace the versions that `context` covers, and return the new context.
+
+        Without a context it replaces everything that is stored, as SET does. With EMPTY_CONTEXT it
+        replaces nothing, so what is stored stays as siblings.
+        `idempotent`: repeat even when an earlier try may have happened.
+        """
         return self._take(requests.put(
             self._habits, key, value, context, level=level, timeout_ms=timeout_ms,
             idempotent=idempotent, ex=ex, px=px, exat=exat, pxat=pxat, keepttl=keepttl))
 
     def delete(self, key, context=None, *, level=None, idempotent=False):
-        """Delete what `context` has seen; the new context."""
+        """Delete the versions that `context` covers, and return the new context.
+
+        Without a context it deletes everything that is stored, as DEL does. Versions that a context
+        does not cover stay as siblings of the delete.
+        """
         return self._take(requests.delete(self._habits, key, context, level=level,
                                           idempotent=idempotent))
 
@@ -53,6 +61,7 @@ class Client:
         """Read, resolve, `function(value)`, write what it returns; the new value.
 
         None stands for an absent key, both ways. `function` may be called again after a failure.
+        The new value does not expire, unless `keepttl` or an expiry is given.
         `idempotent`: calling it on a value that it already made does no harm, so it is also
         repeated when an earlier write may have happened.
         """

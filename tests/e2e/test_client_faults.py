@@ -8,7 +8,15 @@ import socket
 import pytest
 import redis
 
-from resp_kv.client import JSON_SET, TooManySiblings, Unavailable, UnknownOutcome, requests, union
+from resp_kv.client import (
+    EMPTY_CONTEXT,
+    JSON_SET,
+    TooManySiblings,
+    Unavailable,
+    UnknownOutcome,
+    requests,
+    union,
+)
 from tests.e2e.faulty_proxy import DROP_AFTER, DROP_BEFORE, SILENT, After, FaultyProxy
 from tests.e2e.python_clients import KINDS, adding, address_of, client_factory
 from tests.e2e.two_servers import free_port
@@ -135,7 +143,7 @@ def test_an_idempotent_update_reads_its_own_first_try(carts, proxy, node):
 def test_put_is_not_repeated_after_too_many_siblings(client, proxy):
     proxy.faults += [TOO_MANY]
     with pytest.raises(TooManySiblings):
-        client.put("k", "v", b"")
+        client.put("k", "v", EMPTY_CONTEXT)
     assert proxy.commands == ["KV.SET"]
 
 

@@ -15,6 +15,7 @@ import pytest
 import redis
 
 from resp_kv.client import (
+    EMPTY_CONTEXT,
     JSON,
     JSON_SET,
     RAW,
@@ -110,14 +111,14 @@ def key(request):
 
 def put_siblings(client, key, *values):
     for value in values:
-        client.put(key, value, b"")
+        client.put(key, value, EMPTY_CONTEXT)
 
 
 # -- contexts --------------------------------------------------------------------------------------
 
 
 def test_nothing_stored(client, key):
-    assert client.get_versions(key) == Versions(b"", [])
+    assert client.get_versions(key) == Versions(EMPTY_CONTEXT, [])
     assert client.get(key) is None
 
 
@@ -156,14 +157,14 @@ def test_put_with_the_empty_context_replaces_nothing(client, plain, key):
 
 def test_delete_with_the_empty_context_deletes_nothing_but_hides_the_key(client, plain, key):
     client.put(key, "one")
-    client.delete(key, b"")
+    client.delete(key, EMPTY_CONTEXT)
     assert client.get_versions(key).values == [None, "one"]
     assert plain.get(key) is None
 
 
 def test_the_context_of_a_write_does_not_cover_siblings_that_it_has_not_seen(client, key):
     client.put(key, "theirs")
-    context = client.put(key, "mine", b"")
+    context = client.put(key, "mine", EMPTY_CONTEXT)
     client.put(key, "mine again", context)
     assert client.get_versions(key).values == ["mine again", "theirs"]
 
@@ -182,7 +183,7 @@ def test_a_delete_with_an_old_context_is_a_sibling(client, key):
 def test_an_earlier_delete_stays_beside_a_put_with_the_empty_context(client, key):
     client.put(key, "one")
     client.delete(key)
-    client.put(key, "two", b"")
+    client.put(key, "two", EMPTY_CONTEXT)
     assert client.get_versions(key).values == ["two", None]
 
 
@@ -229,7 +230,8 @@ def test_two_deletes_are_siblings_too(client, key):
     with pytest.raises(Conflict) as caught:
         client.get(key)
     assert caught.value.versions.values == [None, None]
-    assert [client.get(key, resolver) for resolver in (last_write, union)] == [None] * 2
+    [example] = re.findall(r"`(lambda values: .*?)`", DOCUMENT.read_text())
+    assert [client.get(key, resolver) for resolver in (last_write, union, eval(example))] == [None] * 3
 
 
 def test_a_resolver_of_the_call_wins(make_client, store, key):
@@ -310,7 +312,7 @@ async def test_coroutine_functions(store, key):
 
     async with AsyncClient(store.addresses, resolver=resolver, db=store.database) as client:
         await client.put(key, "one")
-        await client.put(key, "two", b"")
+        await client.put(key, "two", EMPTY_CONTEXT)
         assert await client.update(key, louder) == "two+one!"
 
 
@@ -348,7 +350,7 @@ def test_put_and_update_set_keep_or_remove_the_expiry(client, plain, key):
 
 def test_an_expired_version_is_none(client, key):
     client.put(key, "lasting")
-    client.put(key, "brief", b"", px=1)
+    client.put(key, "brief", EMPTY_CONTEXT, px=1)
     assert eventually(lambda: client.get_versions(key).values == [None, "lasting"])
 
 
@@ -412,7 +414,7 @@ def test_options_go_to_redis_py(make_client, store, plain, key, protocol):
 
 
 @only_in("single", "spread")
-@pytest.mark.parametrize("example", EXAMPLES, ids=["cart", "asyncio"])
+@pytest.mark.parametrize("example", EXAMPLES, ids=["cart", "asyncio", "contexts"])
 def test_examples_of_the_document(store, example):
     example = re.sub(r"127\.0\.0\.1:700([1-3])", lambda found: store.addresses[int(found[1]) - 1], example)
     exec(compile(example, "client.md", "exec"), {})

@@ -13,7 +13,9 @@ import re
 
 import redis
 
-MAY_HAVE_HAPPENED = "may still take effect"     # in a NOQUORUM of which some replica took the write
+MAY_HAVE_HAPPENED = "may still take effect"     # in an error after which some replica may have the write
+NOTHING_DONE = "; nothing was done"             # ends an error after which none has
+BAD_TIMEOUT = "TIMEOUT takes "                  # an ERR about that argument; redis-py removes the code
 
 
 class ClientError(Exception):
@@ -51,14 +53,13 @@ def told_by(error: redis.RedisError, *, writing: bool) -> Exception:
     text = str(error)
     if isinstance(error, (redis.AuthenticationError, redis.exceptions.AuthorizationError)):
         return error                            # connection errors in redis-py, but no one's fault
-    if isinstance(error, (NotConnected, redis.BusyLoadingError, redis.exceptions.MaxConnectionsError,
-                          redis.exceptions.ClusterDownError)) or text.startswith("CLUSTERDOWN "):
+    if isinstance(error, (NotConnected, redis.BusyLoadingError, redis.exceptions.MaxConnectionsError)):
         return Unavailable(text)
     if isinstance(error, (redis.ConnectionError, redis.TimeoutError, redis.InvalidResponse)):
         return _lost(f"the connection was lost before the reply came ({text})", writing)
-    if text.startswith("TIMEOUT "):
-        return _lost(text, writing)
-    if text.startswith("NOQUORUM "):
+    if text.startswith("TIMEOUT ") and not text.startswith(BAD_TIMEOUT):
+        return _lost(text, writing and not text.endswith(NOTHING_DONE))
+    if isinstance(error, redis.exceptions.ClusterDownError) or text.startswith(("NOQUORUM ", "CLUSTERDOWN ")):
         return _lost(text, writing and MAY_HAVE_HAPPENED in text)
     if text.startswith("TOOMANYSIBLINGS "):
         return TooManySiblings(text)

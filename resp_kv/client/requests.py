@@ -5,8 +5,9 @@ generator), NextNode, Pause, Call. So the blocking and the asyncio client share 
 can play both sides of it without a socket.
 
 **What is repeated.** A read, always. A write only if it certainly did not happen: no connection could be
-made, CLUSTERDOWN, NOQUORUM with nothing taken, TOOMANYSIBLINGS (after reading again). A write whose
-fate is unknown (TIMEOUT, a connection lost before the reply, NOQUORUM after some replica took it) is
+made, CLUSTERDOWN or NOQUORUM with nothing taken, a TIMEOUT that says that nothing was done,
+TOOMANYSIBLINGS (after reading again). A write whose fate is unknown (any other TIMEOUT, a connection
+lost before the reply, CLUSTERDOWN or NOQUORUM after some replica took it) is
 repeated only when the caller says that it is idempotent; even then the repetition does not know of the
 first try. With a context, both may be there as siblings, which the next reader's resolver sees. Without
 one, the repetition replaces the first try and whatever others wrote in between.

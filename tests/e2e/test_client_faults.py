@@ -8,6 +8,7 @@ import socket
 import pytest
 import redis
 
+from cluster.quorum import failure, outcome
 from resp_kv.client import (
     EMPTY_CONTEXT,
     JSON_SET,
@@ -27,9 +28,10 @@ NO_QUORUM_BUT = (b"NOQUORUM 2 responses were required but only 1 replica respond
 TIMEOUT = b"TIMEOUT the outcome of the write is unknown"
 TOO_MANY = b"TOOMANYSIBLINGS this key has 100 siblings"
 # After these a write has certainly not happened.
-REFUSALS = [NO_QUORUM, b"CLUSTERDOWN no node", b"LOADING soon"]
+REFUSALS = [NO_QUORUM, b"CLUSTERDOWN no node", b"LOADING soon", outcome.GIVEN_UP.encode()]
 # After these the client cannot know whether it has.
-UNKNOWN = [After(TIMEOUT), After(NO_QUORUM_BUT), DROP_AFTER, DROP_BEFORE]
+UNKNOWN = [After(TIMEOUT), After(NO_QUORUM_BUT), DROP_AFTER, DROP_BEFORE,
+           After(failure.of_stored_write(outcome.NO_LOG).encode())]
 
 
 @pytest.fixture(autouse=True)

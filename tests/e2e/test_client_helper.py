@@ -386,9 +386,12 @@ def test_every_call_sends_its_level(client, key):
 
 def test_bad_arguments_are_errors_of_redis_py(client, key):
     for arguments, message in [({"level": "SOME"}, "SOME"), ({"context": b"damaged"}, "context"),
-                               ({"px": 0}, "invalid expire time")]:
+                               ({"px": 0}, "invalid expire time"), ({"timeout_ms": 0}, "milliseconds")]:
         with pytest.raises(redis.ResponseError, match=message):
             client.put(key, "v", **arguments)
+    for read in client.get, client.get_versions:
+        with pytest.raises(redis.ResponseError, match="milliseconds"):
+            read(key, timeout_ms=600_001)
     assert client.get_versions(key).values == []
 
 
@@ -436,6 +439,18 @@ def test_a_write_that_a_frozen_replica_does_not_confirm_has_an_unknown_outcome(c
     with pytest.raises(UnknownOutcome, match="TIMEOUT"):
         client.put(key, "new", context, level="ALL", timeout_ms=500)
     assert client.get_versions(key).values == ["new"]
+
+
+@only_in("spread")
+def test_a_write_that_timed_out_before_it_began_is_unavailable(make_client, store, failing, key):
+    client = make_client(store.addresses[0], retries=0)
+    context = client.put(key, "old", level="ALL")
+    failing.freeze(1)
+    failing.freeze(2)
+    with pytest.raises(Unavailable, match="nothing was done"):
+        client.put(key, "new", context, timeout_ms=100)
+    failing.mend()
+    assert client.get_versions(key, "ALL").values == ["old"]
 
 
 @only_in("spread")

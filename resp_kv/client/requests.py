@@ -36,6 +36,7 @@ from resp_kv.client.errors import (
 
 PAUSE_S = 0.02                   # before the first repetition, doubled for each further one
 PAUSE_S_MAX = 1.0
+REDIRECTS_MAX = 5                # MOVED replies in a row that are followed; they do not count as retries
 
 # The context of a key that was never written. A write with it replaces nothing, so what is stored stays
 # as siblings. A write without any context replaces everything.
@@ -147,14 +148,17 @@ def _resolved(habits, key, versions, resolver):
 def _repeated(words, retries, *, writing, idempotent=False):
     """The reply to a command, repeated as far as that is safe."""
     failures, address = 0, None
+    redirects = 0
     while True:
         try:
             return (yield Command(words, address))
         except redis.RedisError as error:
-            failures += 1
             address = moved_to(error)
-            if address is not None and failures <= retries:
+            if address is not None and redirects < REDIRECTS_MAX:
+                redirects += 1
                 continue
+            failures += 1
+            redirects = 0
             outcome = told_by(error, writing=writing)
             if outcome is error:
                 raise

@@ -196,11 +196,17 @@ def test_no_node_at_all(make_client):
         client.put("k", "v")
 
 
-def test_moved_is_followed(client, proxy, node):
-    proxy.faults += [b"MOVED 7629 " + address_of(node).encode()]
-    client.put("k", "v")
+def test_update_follows_moved_when_it_writes(client, proxy, node):
+    proxy.faults += [None, b"MOVED 7629 " + address_of(node).encode()]
+    client.update("k", lambda text: "v")
     assert stored(node, "k") == [b"v"]
-    assert proxy.commands == ["KV.SET"]
+    assert proxy.commands == ["KV.GET", "KV.SET"]
+
+
+def test_moved_to_a_dead_node_is_repeated_until_the_map_changes(make_client, proxy, node):
+    proxy.faults += [b"MOVED 7629 " + unused_address().encode()] * 8
+    make_client(proxy.address, retries=20).put("k", "v")
+    assert stored(node, "k") == [b"v"]
 
 
 def test_moved_is_not_followed_in_circles(client, proxy):

@@ -416,6 +416,15 @@ def test_options_go_to_redis_py(make_client, store, plain, key, protocol):
         make_client(store.addresses, password="wrong", **options).put(key, "w")
 
 
+@only_in("spread")
+def test_moved_is_followed_and_is_no_retry(make_client, store, configure, key):
+    configure("cluster-redirect", "yes")
+    for address in store.addresses:
+        client = make_client(address, codec=JSON_SET, retries=0)
+        client.update(key, adding(address))
+    assert client.get(key) == set(store.addresses)
+
+
 @only_in("single", "spread")
 @pytest.mark.parametrize("example", EXAMPLES, ids=["cart", "asyncio", "contexts"])
 def test_examples_of_the_document(store, example):

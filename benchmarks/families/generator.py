@@ -48,7 +48,7 @@ class Generator:
         return self.run(row.operation, p=port, c=row.clients, P=row.pipeline, r=row.keys, t=seconds,
                         s=turn + 1, d=row.value_bytes, w=row.workers, u=row.subscribers, **order)
 
-    def run(self, commands: str, **options: float) -> Result:
+    def run(self, commands: str, **options: float | str) -> Result:
         """Run the program with these options, which are named by their letters."""
         flags = [f"-{letter}{value}" for letter, value in options.items()]
         done = subprocess.run([self.program, *flags, "--", *shlex.split(commands)], capture_output=True,

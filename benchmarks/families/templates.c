@@ -3,7 +3,8 @@
  * until `-t` seconds have passed or `-n` operations were sent.
  *
  *     templates -p PORT [-c CONNECTIONS] [-P PIPELINE] [-t SECONDS] [-n OPERATIONS] [-r KEYS] [-s SEED]
- *               [-d BYTES] [-o FIRST] [-w WORKERS | -u SUBSCRIBERS] -- WORD... [";" WORD...]... ["&" WORD...]
+ *               [-d BYTES] [-o FIRST] [-g GREETING] [-w WORKERS | -u SUBSCRIBERS]
+ *               -- WORD... [";" WORD...]... ["|" WORD...] ["&" WORD...]
  *
  *     <key>       a number below KEYS, the same in all commands of an operation
  *     <1000>      a random number below 1000, drawn anew at each place
@@ -11,6 +12,9 @@
  *
  * Keys are drawn at random. With -o they are taken in a fixed, scattered order that has each key once,
  * beginning at its place FIRST.
+ *
+ * Every second operation is the one behind "|", if there is one. GREETING is an inline command that each
+ * connection sends before the clock starts, and that must be answered with OK.
  *
  * The command behind "&" is sent by further connections, the receivers. Workers repeat it, and each operation
  * wakes one of them. Subscribers send it once, and each operation reaches all of them. An operation counts as
@@ -57,7 +61,8 @@ typedef struct {
     size_t out_sent;
 } Connection;
 
-static Template operation, receiving;
+static Template operation, alternative, receiving;
+static const char *greeting;
 static int port, connections = 50, pipeline = 1, workers, subscribers, epoll, idle_count;
 static long operations_max = LONG_MAX, keys = 1, first = -1, value_bytes = 100;
 static long sent, received, replies_due, errors, misses;
@@ -174,8 +179,9 @@ static void flush(Connection *client) {
 
 static void send_batch(Connection *client) {
     for (int i = 0; i < pipeline && sent < operations_max; i++, sent++) {
-        append_commands(&client->out, &operation, (first < 0 ? draw() : (first + sent) * STRIDE) % keys);
-        client->replies_due += operation.command_count;
+        const Template *next = sent % 2 && alternative.word_count ? &alternative : &operation;
+        append_commands(&client->out, next, (first < 0 ? draw() : (first + sent) * STRIDE) % keys);
+        client->replies_due += next->command_count;
     }
     replies_due += client->replies_due;
     client->sent_seconds = now_seconds();
@@ -258,6 +264,13 @@ static void poll_once(void) {
     }
 }
 
+static void greet(int fd) {
+    char reply[200] = "";
+    if (dprintf(fd, "%s\r\n", greeting) < 0 || read(fd, reply, sizeof reply - 1) < 0)
+        fail("%s: %s", greeting, strerror(errno));
+    if (strcmp(reply, "+OK\r\n")) fail("%s: %s", greeting, reply);
+}
+
 static Connection *open_connection(void) {
     struct sockaddr_in address = {.sin_family = AF_INET, .sin_port = htons(port),
                                   .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
@@ -268,6 +281,7 @@ static Connection *open_connection(void) {
     if (client->fd < 0 || connect(client->fd, (void *)&address, sizeof address))
         fail("port %d: %s", port, strerror(errno));
     setsockopt(client->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    if (greeting) greet(client->fd);
     struct epoll_event event = {EPOLLIN, {.ptr = client}};
     if (fcntl(client->fd, F_SETFL, O_NONBLOCK) || epoll_ctl(epoll, EPOLL_CTL_ADD, client->fd, &event))
         fail("cannot watch a connection: %s", strerror(errno));
@@ -291,16 +305,16 @@ static long operations_not_received(void) {
     return workers ? sent - received : subscribers ? sent - received / subscribers : 0;
 }
 
-/* Return the template that begins at `words` and ends before "&" or the end. */
+/* Return the template that begins at `words` and ends before "|", "&" or the end. */
 static Template template_at(char **words) {
     Template template = {words, 0, 1};
-    for (; *words && strcmp(*words, "&"); words++, template.word_count++)
+    for (; *words && strcmp(*words, "&") && strcmp(*words, "|"); words++, template.word_count++)
         template.command_count += !strcmp(*words, ";");
     return template;
 }
 
 static void parse(int count, char **words) {
-    for (int option; (option = getopt(count, words, "p:c:P:t:n:r:s:d:o:w:u:")) != -1;)
+    for (int option; (option = getopt(count, words, "p:c:P:t:n:r:s:d:o:g:w:u:")) != -1;)
         switch (option) {
         case 'p': port = atoi(optarg); break;
         case 'c': connections = atoi(optarg); break;
@@ -311,6 +325,7 @@ static void parse(int count, char **words) {
         case 's': state = strtoull(optarg, NULL, 10); break;
         case 'd': value_bytes = atol(optarg); break;
         case 'o': first = atol(optarg); break;
+        case 'g': greeting = optarg; break;
         case 'w': workers = atoi(optarg); break;
         case 'u': subscribers = atoi(optarg); break;
         default: exit(1);
@@ -320,6 +335,10 @@ static void parse(int count, char **words) {
         fail("a number is out of range");
     operation = template_at(words + optind);
     char **rest = words + optind + operation.word_count;
+    if (*rest && !strcmp(*rest, "|")) {
+        alternative = template_at(rest + 1);
+        rest += 1 + alternative.word_count;
+    }
     if (*rest) receiving = template_at(rest + 1);
     if (!operation.word_count || !!workers + !!subscribers != !!receiving.word_count)
         fail("a command is needed, and one behind \"&\" for either workers or subscribers");

@@ -42,6 +42,22 @@ def test_a_row_has_no_errors_or_misses(generator, port, client, row):
     assert result.operations > 0 and (result.first_error, result.misses) == ("", 0)
 
 
+def test_two_operations_take_turns(generator, port, client):
+    result = generator.run("INCR a | INCR b ; INCR c", p=port, c=3, n=100)
+    assert (result.operations, client.mget("a", "b", "c")) == (100, [b"50"] * 3)
+
+
+def test_every_connection_sends_the_greeting_first(generator, port, client):
+    generator.run("INCR a", p=port, c=3, n=30, g="SELECT 1")
+    with redis.Redis(port=port, db=1) as selected:
+        assert (client.get("a"), selected.get("a")) == (None, b"30")
+
+
+def test_a_refused_greeting_ends_the_load(generator, port):
+    with pytest.raises(RuntimeError, match="SELECT 99: -ERR"):
+        generator.run("PING", p=port, n=1, g="SELECT 99")
+
+
 def test_each_operation_runs_once_with_one_key(generator, port, client):
     result = generator.run("HINCRBY a <key> 1 ; HINCRBY b <key> 1", p=port, c=3, P=7, r=5, n=100)
     assert result.operations == sum(map(int, client.hvals("a"))) == 100

@@ -44,7 +44,7 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-follow bench-memory bench-scale bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER)
+	bench-follow bench-levels bench-memory bench-scale bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER)
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
 .PHONY: $(FLAGS)
 endif
@@ -154,6 +154,9 @@ bench: $(READY)  ## side by side with redis-server
 
 bench-cluster: $(READY)  ## three nodes beside a redis-server and its two replicas; ARGS="--only families" takes 6 minutes
 	$(BIN)/python -m benchmarks.cluster $(ARGS)
+
+bench-levels: $(READY)  ## what naming a level costs, and what each level gives and takes; 6 minutes
+	$(BIN)/python -m benchmarks.levels $(ARGS)
 
 bench-failure: $(READY)  ## what clients see while a node dies, freezes, is cut off, loses its disk; 15 minutes
 	$(BIN)/python -m benchmarks.failure $(ARGS)

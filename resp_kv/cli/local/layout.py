@@ -210,7 +210,7 @@ def secret(folder: Path) -> str:
 
 
 def _new(wish):
-    dcs = _data_centres(wish) if wish.dc else [DC] * _counted(wish.nodes or NODES)
+    dcs = _data_centres(wish) if wish.dc else [DC] * _counted(NODES if wish.nodes is None else wish.nodes)
     weights = _weights(wish, len(dcs)) if wish.weight else ["1"] * len(dcs)
     return Layout(_placed(PORT if wish.port is None else wish.port, dcs, weights), wish.settings,
                   bool(wish.standalone), bool(wish.sentinel))

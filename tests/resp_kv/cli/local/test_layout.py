@@ -60,6 +60,7 @@ def test_weights(tmp_path):
                                       "out, or make them agree"),
         (dict(dc="a:60,b:60"), "120 nodes on one machine: it must be 1 to 100"),
         (dict(nodes=101), "101 nodes on one machine: it must be 1 to 100"),
+        (dict(nodes=0), "0 nodes on one machine: it must be 1 to 100"),
         (dict(nodes=-1), "-1 nodes on one machine"),
         (dict(weight="1,2"), "--weight 1,2 is 2 weights for 3 nodes: give one for each"),
         (dict(weight="1,2,x"), "--weight 1,2,x: argument must be a decimal number"),

@@ -5,7 +5,8 @@ Whatever a client or another node has sent may be in a text. So each entry is on
 long, without control characters; only our own tracebacks have more lines, and those begin with blanks. And of
 what others can cause at will only so many lines of a kind are written in a minute.
 
-Whoever rotates the file moves it away and sends SIGHUP: `open_again` then goes on in a new one.
+Redis opens its file for each line, so rules for rotating its log send no signal. Here each line first checks
+that the name still leads to the open file. SIGHUP opens a new one at once.
 """
 
 import contextlib
@@ -78,6 +79,19 @@ class Flood(logging.Filter):
 
 
 class LogFile(logging.FileHandler):
+    def emit(self, record: logging.LogRecord) -> None:
+        if self.stream is not None and not self.is_in_place():
+            with contextlib.suppress(OSError):       # a line in the old file is better than none
+                self.open_again()
+        super().emit(record)
+
+    def is_in_place(self) -> bool:
+        """Return False if the open file has been moved or deleted."""
+        try:
+            return os.path.samestat(os.stat(self.baseFilename), os.fstat(self.stream.fileno()))
+        except OSError:
+            return False
+
     def open_again(self):
         """Go on in the file that has the name now; OSError leaves everything as it was."""
         fresh = self._open()

@@ -40,6 +40,21 @@ def test_logrotate(logging_node, tmp_path):
     assert logging_node.client().ping()
 
 
+@pytest.mark.parametrize("rotation", ["moved", "replaced", "deleted", "truncated"])
+def test_logrotate_without_a_signal(logging_node, tmp_path, rotation):
+    """The rules that distributions have for Redis send none. SIGUSR2 only causes a line."""
+    path = logging_node.logfile
+    if rotation in ("moved", "replaced"):
+        path.rename(tmp_path / "node.log.1")
+    if rotation == "deleted":
+        path.unlink()
+    if rotation in ("replaced", "truncated"):
+        path.write_text("")
+    logging_node.process.send_signal(signal.SIGUSR2)
+    eventually(lambda: path.exists() and "SIGUSR2 means nothing here" in path.read_text())
+    assert path.read_text().startswith(f"{logging_node.process.pid} ")
+
+
 def test_a_log_that_cannot_be_opened_again_goes_on_in_the_old_file(logging_node, tmp_path):
     path, moved = logging_node.logfile, tmp_path / "node.log.1"
     path.rename(moved)

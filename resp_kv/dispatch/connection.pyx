@@ -55,6 +55,7 @@ from resp_kv.commands.full_disk import has_room_for
 from resp_kv.commands.permission import check
 from resp_kv.commands.read_port import READ_ONLY, as_read_only
 from resp_kv.commands.reply_limit import check_reply, is_short
+from resp_kv.commands.scripts.debugger import note_debug_mode, refuse_debugged
 from resp_kv.commands.scripts.pausing import busy_error, is_paused_as_write
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
@@ -421,6 +422,8 @@ cdef class Connection(Session):
         if not self.parser.trusted and not row.no_auth:
             row.rejected_calls += 1
             raise CommandError("NOAUTH Authentication required.")
+        if row.route == NO_KEYS and row.name == "script|debug":
+            note_debug_mode(self, args)
         if self.restricted and not self.may_pass(row):
             self.last_row = row            # as ACL LOG shows it
             check(self, row, args)
@@ -433,6 +436,8 @@ cdef class Connection(Session):
         if self.listening and row.name not in WHILE_LISTENING:
             row.rejected_calls += 1
             raise CommandError(ONLY_LISTENING % row.name)
+        if row.route == SCRIPT:
+            refuse_debugged(self, row)
         if self.current_transaction is not None and row.name not in RUN_AT_ONCE:
             if self.on_cluster_port and self.pipeline is not None:
                 self.node.router.check_queued(self, row, args)

@@ -97,9 +97,23 @@ cdef class Session(Call):
         self.current_reply_mode = mode
         self.regate()
 
+    @property
+    def wants_debugger(self):
+        """Whether its scripts are refused: commands/scripts/debugger.py."""
+        return self in self.node.debugging_clients
+
+    @wants_debugger.setter
+    def wants_debugger(self, bint wanted):
+        if wanted:
+            self.node.debugging_clients.add(self)
+        else:
+            self.node.debugging_clients.discard(self)
+        self.regate()
+
     cdef void regate(self) noexcept:
         cdef bint otherwise = (not self.parser.trusted or self.current_transaction is not None
-                               or self.current_reply_mode != "on" or self.listening or self.tracked)
+                               or self.current_reply_mode != "on" or self.listening or self.tracked
+                               or self.wants_debugger)
         self.gated = otherwise or self.restricted or self.on_read_port
         self.only_restricted = self.gated and not otherwise
 

@@ -44,6 +44,7 @@ class Node:
         self.version = resp_kv.__version__
         self.commands = commands
         self.clients = {}
+        self.debugging_clients = set()     # those that have asked for the Lua debugger
         self.client_id_base = 0         # keeps the ids of the members of a cluster apart
         self.traffic = traffic or Traffic()
         self.stats = Stats(self.traffic, keyspaces[0].shared)
@@ -101,6 +102,7 @@ class Node:
     def leave(self, client):
         """A client is gone."""
         self.clients.pop(client.id, None)
+        self.debugging_clients.discard(client)
         self.observers.leave(client)
         self.waiting.remove(client)
 

@@ -4,6 +4,7 @@ from functools import partial
 
 from resp_kv.commands.help import help_command
 from resp_kv.commands.other_nodes import propagate
+from resp_kv.commands.scripts.debugger import note_debug_mode
 from resp_kv.commands.scripts.eval import kill_anywhere
 from resp_kv.commands.scripts.scripts import scripts_of
 from resp_kv.commands.table import arg, command, container
@@ -62,11 +63,13 @@ def kill(client, args):
 @script_command("script|debug", arity=3, flags="noscript", since="3.2.0",
                 args=[arg("mode", "oneof", args=[arg(name.lower(), "pure-token", name)
                                                  for name in ("YES", "SYNC", "NO")])],
-                summary="Not offered: only NO is accepted.")
+                summary="Not offered: YES and SYNC are refused, and then so is EVAL until NO.")
 def debug(client, args):
     mode = args[2].upper()
     if mode not in (b"YES", b"SYNC", b"NO"):
         raise SyntaxFault("ERR Use SCRIPT DEBUG YES/SYNC/NO")
+    if client.may_wait:            # inside a transaction, it was noted when it was queued
+        note_debug_mode(client, args)
     if mode != b"NO":
         raise CommandError("ERR resp-kv has no debugger for scripts; redis.log() writes to the server's log")
     return OK

@@ -13,6 +13,10 @@ own. The views must be, or a founder that lost its disk and came back as another
 minute would be a member under two names. With both, any two nodes that found compute equal bytes: the
 document is a function of plan and view.
 
+**Founders may spell the seeds differently** (seeds.py). A node says the plan of the seeds as it spells them,
+which is the only one that releases up to 0.3.0 know. Once it hears another plan, it says that of the
+addresses which the founders announce. It accepts both.
+
 No vote is needed, and nobody leads. A founder that hears the others too late gets the document from
 one that has it. Whoever comes when the cluster is there, and was no founder, asks to be let in
 (cluster/topology/admission.py).
@@ -34,6 +38,7 @@ from hashlib import sha1
 from typing import NamedTuple
 
 from cluster.members.gossip_format import Newcomer
+from cluster.members.seeds import Seeds
 from cluster.placement.claim import claim
 from cluster.placement.cluster_version import NEWEST
 from cluster.placement.databases import SPREAD
@@ -43,6 +48,7 @@ from cluster.placement.moving import copied_from
 FOUNDERS_MAX = 200
 INCOMPLETE = bytes(8)
 PREPARING = "has prepared its data"        # ends the progress while the founders wait for that
+MAY_BE_SPELLING = ". If the seeds are only spelt differently, this ends when all founders have met"
 NAMED_MAX = 5                      # founders with data that a refusal lists
 HAS_DATA = ("a node that joins a cluster begins with an empty directory, and this one has data: move the "
             "directory away and start again. To keep its keys, serve that directory without cluster-enabled "
@@ -78,19 +84,46 @@ class Founding:
         self.was_member, self.is_prepared, self.databases = False, True, settings.databases
         self.is_listening = False                    # members of an existing cluster may still call
         self.claimed_by = ""                         # the one that knows this address as a member's
-        own = [seed for seed in seeds if me.is_at(seed)] or [(me.ip, me.bus_port)]
-        self.own = own[0]
-        others = [tuple(seed) for seed in seeds if not me.is_at(seed)]
-        self.others = sorted(dict.fromkeys(others))  # addresses of the other founders
+        self.seeds = Seeds(self.me, seeds)
         self.words = {}                              # address -> the last Newcomer from there
-        self.plan = hash_of([sorted([*self.others, self.own]), *settings])
+
+    @property
+    def others(self):
+        """The addresses of the other founders."""
+        return self.seeds.others
+
+    def note_self(self, address):
+        """This node has answered at one of `others`. Return whether that seed stands for it from now on."""
+        is_self = self.seeds.note_self(address)
+        if is_self:
+            self.words.pop(address, None)
+        return is_self
+
+    def may_be_alone(self):
+        """Return whether every seed is this node, or may yet turn out to be."""
+        if self.seeds.announced or self.seeds.aliases or len(self.others) != 1:
+            return not self.others
+        return not self.words and self.seeds.may_be_self(self.others[0])
+
+    def plans(self):
+        """Return the plan by the seeds as they are spelt, and by the addresses that the founders announce."""
+        announced = [(place.ip, place.bus_port) for place in self.members()]
+        unmet = [address for address in self.others if address not in self.words]
+        return [hash_of([addresses, *self.settings])
+                for addresses in (self.seeds.as_spelt(), sorted(announced + unmet))]
 
     def word(self):
         """What this node says at a meeting."""
-        return Newcomer(self.plan, self.view(), self.generation, self.has_data, self.me)
+        spelt, announced = self.plans()
+        plan = spelt if all(word.plan == spelt for word in self.words.values()) else announced
+        return Newcomer(plan, self.view(), self.generation, self.has_data, self.me)
+
+    def met(self):
+        """Return the last word of each other founder, once, however many seeds lead to it."""
+        return {word.place.node_id: word for word in self.words.values()}.values()
 
     def members(self):
-        return sorted([self.me, *(word.place for word in self.words.values())])
+        return sorted([self.me, *(word.place for word in self.met())])
 
     def view(self):
         if len(self.words) < len(self.others) or self.claimed_by:
@@ -99,15 +132,22 @@ class Founding:
         with_data = self.with_data()
         return hash_of([self.members(), with_data] if with_data else self.members())
 
+    def have_all_met(self):
+        """Return whether every founder has met every other one, as far as this node knows."""
+        return INCOMPLETE not in (self.view(), *[word.view for word in self.met()])
+
     def with_data(self):
         """Return the founders that have data, as far as this node has met them."""
-        places = [word.place for word in self.words.values() if word.has_data]
+        places = [word.place for word in self.met() if word.has_data]
         return sorted([*places, self.me] if self.has_data else places)
 
     def hear(self, newcomer):
         """The last word of a node counts, and at an address that of the last node."""
+        place = newcomer.place
         for address in self.others:
-            if newcomer.place.is_at(address):
+            before = self.words.get(address)
+            if self.seeds.leads_to(address, place) or (
+                    before is not None and place.is_at((before.place.ip, before.place.bus_port))):
                 self.words[address] = newcomer
 
     def to_meet(self):
@@ -115,15 +155,19 @@ class Founding:
         view = self.view()
         if view == INCOMPLETE:
             return [address for address in self.others if address not in self.words]
-        return [address for address in self.others if self.words[address].view != view]
+        plans = self.plans()
+        return [address for address in self.others
+                if self.words[address].view != view or self.words[address].plan not in plans]
 
     def complaint(self):
         """Why it does not go on, in a sentence, or nothing."""
+        plans = self.plans()
         for (host, port), word in sorted(self.words.items()):
-            if word.plan != self.plan:
+            if word.plan not in plans:
                 return (f"the node at {host}:{port} has other cluster-seeds, cluster-partitions, "
                         "replication-factor or cluster-whole-databases than this one: they must be the same "
-                        "on every founder, and so must the release or cluster-version")
+                        "on every founder, and so must the release or cluster-version"
+                        + ("" if self.have_all_met() else MAY_BE_SPELLING))
         names = sorted(f"{place.ip}:{place.port}" for place in self.with_data())
         if len(names) > 1:
             return (f"{len(names)} founders have data ({', '.join(names[:NAMED_MAX])}), and only one may. "

@@ -57,6 +57,7 @@ TICKS_PER_PERIOD = 4
 ASKED_MAX = 3             # members that are asked directly in one period, besides the random ones
 ASKED_AFTER_PERIODS = 2   # of silence
 MEETINGS_MAX = 8          # with founders, in one period
+SPELLING_PERIODS = 5      # in which founders that spell the seeds differently have usually all met
 GENERATION_LEAP = 1000    # between the last known generation and that of a node that lost its disk
 
 
@@ -133,6 +134,7 @@ class Membership:
         self.removed = False    # it was a member, and is none any more
         self.refusal = ""       # the last sentence with which this node was refused
         self.complaint = ""     # the last objection to the other founders that was reported
+        self.agreed_ms = env.monotonic_ms      # when there was last no such objection
         self.next_period = 0
         self.urgent = False     # there are reports that should not wait for the period's end
         self.timer = None
@@ -292,7 +294,8 @@ class Membership:
         heard_at, limit = self.detector.heard_at, now - self.detector.limits.floor
         silent = {member for member in self.document.present if heard_at[member] < limit} - {self.index}
         seeds = silent and [seed for seed in self.founding.others if not any(
-            seed == (place.ip, place.bus_port) or (member not in silent and place.is_at(seed))
+            seed == (place.ip, place.bus_port)
+            or (member not in silent and self.founding.seeds.leads_to(seed, place))
             for member, place in self.places().items())]
         if seeds:
             self.table.remind()
@@ -322,7 +325,7 @@ class Membership:
         return encode_founding(kind, self.founding.word())
 
     def found_if_agreed(self):
-        before, self.complaint = self.complaint, self.founding.complaint()
+        before, self.complaint = self.complaint, self.lasting_complaint()
         if self.complaint not in ("", before):
             self.events.on_refusal(self.complaint)
         try:
@@ -339,6 +342,14 @@ class Membership:
                 if member != self.index:
                     self.tell(member)
 
+    def lasting_complaint(self):
+        """Return the objection to the other founders, unless it is new and may end by itself."""
+        complaint, now = self.founding.complaint(), self.env.monotonic_ms
+        if not complaint:
+            self.agreed_ms = now
+        is_new = now - self.agreed_ms < SPELLING_PERIODS * self.options.period_ms
+        return "" if is_new and not self.founding.have_all_met() else complaint
+
     def stay_out(self, sentence):
         """Record why this node cannot become a member, and report it once."""
         if self.refusal != sentence:
@@ -353,7 +364,8 @@ class Membership:
             return self.receive_homeless(newcomer)
         self.founding.hear(newcomer)
         # A node that founds alone has no word for a newcomer, which asks again and is admitted then.
-        return self.own_word(FOUNDING_ANSWER) if payload[:1] == FOUNDING and self.founding.others else None
+        is_answered = payload[:1] == FOUNDING and not self.founding.may_be_alone()
+        return self.own_word(FOUNDING_ANSWER) if is_answered else None
 
     def receive_homeless(self, newcomer):
         """A node without a document: a founder that was late, a member whose disk was lost, or one that

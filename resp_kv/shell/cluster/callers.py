@@ -47,8 +47,9 @@ class Callers:
     @property
     def is_founding_alone(self) -> bool:
         """Whether this node is about to be a cluster of one, so that its clients had better wait."""
-        return self.membership.document is None and not (
-            self.founding.others or self.founding.claimed_by or self.membership.refusal)
+        is_alone = self.founding.may_be_alone() if self.founding.is_listening else not self.founding.others
+        return self.membership.document is None and is_alone and not (
+            self.founding.claimed_by or self.membership.refusal)
 
     def called_by(self, other: Identity, host: str) -> None:
         """A node that knows the secret has opened a connection, whether it is let in or not."""

@@ -46,6 +46,7 @@ from resp_kv.shell.cluster.callers import Callers
 from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.cluster.founder import Founder
 from resp_kv.shell.cluster.keeper import Keeper
+from resp_kv.shell.cluster.names import SHARED
 from resp_kv.shell.cluster.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
 from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.cluster.relay import Relay
@@ -424,7 +425,7 @@ class ClusterShell(Events):
         link.member = -1 if document is None else document.indices.get(link.node_id, -1)
         link.far = link.member >= 0 and (
             document.members[link.member].dc != document.members[self.membership.index].dc)
-        if link.member >= 0 and link.outgoing and link.ready:
+        if link.member >= 0 and link.outgoing and link.ready and not self.is_spare(link):
             self.environment.links[link.member] = link
             self.look_at(link.member)
             if self.users is not None:
@@ -437,7 +438,28 @@ class ClusterShell(Events):
             since_ms = self.environment.monotonic_ms - link.state.ready_ms
             self.heard_clock(link, link.state.other.clock_ms + since_ms)
 
+    def is_spare(self, link):
+        """Return whether a link goes to a seed's name, while another one goes to the address that the same
+        member announces. Requests stay on that one, which is opened again whenever it breaks."""
+        used = self.environment.links[link.member]
+        return used not in (None, link) and used.address == self.membership.address_of(link.member)
+
+    def met_itself(self, address):
+        """This node has answered its own call to an address."""
+        founding = self.membership.founding
+        if not self.is_awaited_seed(address):
+            if self.member_id_at(address):
+                self.peers.complain(address, "this address of another member leads to this node itself")
+        elif address in self.peers.names.shared:
+            self.peers.complain(address, SHARED)
+        elif founding.note_self(address):
+            log.info("the seed %s:%d is this node", *address)
+        else:
+            self.peers.complain(address, "it leads to this node, which announces another host name")
+
     def link_ready(self, link):
+        if link.outgoing and link.address not in self.peers.names.shared:
+            self.membership.founding.seeds.note_answer(link.address, link.node_id)
         if link.outgoing:
             self.busy.open_beside(link)
         self.identify(link)

@@ -67,6 +67,11 @@ class OtherCluster(Refusal):
         self.other = other
 
 
+class SameId(Refusal):
+    """The other side has proved that it has this node's id: it is this process, or one with a copy of its
+    directory. Only this process has an open connection with the opener's nonce."""
+
+
 class Purpose(Enum):
     """What a connection is for. The value is what the roles in its proofs end with."""
 
@@ -223,6 +228,6 @@ def identity_of(text, me):
     if me.cluster and other.cluster and me.cluster != other.cluster:
         raise OtherCluster(me, other)
     if other.node == me.node:
-        raise Refusal(f"both nodes have the id {me.node}: was a data directory copied? Keep the data "
-                      "on one of them, and restart the other with an empty directory")
+        raise SameId(f"both nodes have the id {me.node}: was a data directory copied? Keep the data "
+                     "on one of them, and restart the other with an empty directory")
     return other

@@ -39,7 +39,9 @@ from resp_kv.shell.cluster.handshake import (
     OtherCluster,
     Purpose,
     Refusal,
+    SameId,
 )
+from resp_kv.shell.cluster.names import Names
 from resp_kv.shell.host import is_loopback
 
 log = logging.getLogger("resp_kv.peers")
@@ -76,6 +78,7 @@ class Peers:
         self.transfers = {}          # Link of a transfer connection that is being opened -> its Pull
         self.spared = {}             # Link to a busy member -> until when, ms
         self.listeners = []
+        self.names = Names()
         self.complaints = {}
         self.complained_ms = {}      # when each of them last happened
         self.silent_seeds = {}       # (host, port) -> advice, of seeds that are no bus port
@@ -204,8 +207,13 @@ class Peers:
         except OSError as error:
             self.complain(address, f"cannot resolve {address[0]}: {error.strerror or error}")
             return
+        except ValueError:
+            self.complain(address, f"cannot resolve {address[0]}: it is not a valid host name")
+            return
         if address not in self.outgoing:
-            self.connect(address, *found[0][4][:2])
+            listening = [listener.getsockname()[0] for listener in self.listeners]
+            host = self.names.choose(address, [entry[4][0] for entry in found], listening)
+            self.connect(address, host, address[1])
 
     def open_channel(self, beside):
         """Begin to open a channel to the node at the other end of a link, unless that is under way."""
@@ -379,6 +387,8 @@ class Peers:
         except BadGreeting as error:
             raise BadFrame(str(error)) from None
         except Refusal as refusal:
+            if isinstance(refusal, SameId) and self.end_call_to_self(link):
+                return
             self.refuse(link, str(refusal))
             if isinstance(refusal, OtherCluster):
                 self.shell.called_by(refusal.other, link.address[0])
@@ -391,6 +401,17 @@ class Peers:
             self.ready(link)
         else:
             self.hand_over(link)
+
+    def end_call_to_self(self, accepted):
+        """If this process has opened a connection that it has accepted, close both ends and return True."""
+        opened = next((link for link in self.outgoing.values()
+                       if link.state.nonce == accepted.state.other_nonce), None)
+        if accepted.outgoing or opened is None:
+            return False
+        for link in (opened, accepted):
+            self.driver.close_link(link, "it leads to this node itself")
+        self.shell.met_itself(opened.address)
+        return True
 
     def hand_over(self, link):
         """The handshake of a channel or of a transfer connection is done."""

@@ -19,6 +19,7 @@ from resp_kv.cli import clock as clocks
 from resp_kv.cli import from_redis, inspection, pod, serving
 from resp_kv.cli.backups import commands as backups
 from resp_kv.cli.command_line import hide_secrets
+from resp_kv.cli.destinations import check_file, check_folder
 from resp_kv.cli.failure import Failure, told
 from resp_kv.cli.local import cluster as local_cluster
 from resp_kv.cli.local.layout import Wish
@@ -220,6 +221,7 @@ def local(
     if stop:
         local_cluster.stop(folder, as_json)
     else:
+        check_folder(folder)
         wish = Wish(nodes, port, dc, weight, tuple(settings or ()), standalone, sentinel)
         raise typer.Exit(local_cluster.local(folder, wish, wait, as_json))
 
@@ -286,6 +288,7 @@ def export(
     """
     from resp_kv.cli.transfer import exporting
 
+    check_file(file)
     count = exporting.export(source, file, match)
     tell(as_json, {"keys": count, "file": file}, f"{count} keys are in {file}")
 
@@ -326,6 +329,7 @@ def check(
     if salvage is None:
         inspection.check(directory, as_json)
     else:
+        check_folder(salvage)
         inspection.salvage(directory, salvage, as_json)
 
 

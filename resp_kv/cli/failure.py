@@ -2,9 +2,10 @@
 
 import contextlib
 import json
+import os
 import sys
 
-from resp_kv.cli.output import say
+from resp_kv.cli.output import escape, say
 
 
 class Failure(Exception):
@@ -13,11 +14,17 @@ class Failure(Exception):
 
 @contextlib.contextmanager
 def told(as_json=False):
-    """A Failure ends the process in its own words, without a traceback."""
+    """A Failure ends the process in its own words, without a traceback. So does a path that the system
+    refuses, wherever a command first touches it."""
     try:
         yield
     except Failure as failure:
         complain(str(failure), as_json)
+        sys.exit(1)
+    except OSError as error:
+        if not isinstance(error.filename, str | os.PathLike):
+            raise
+        complain(f"cannot use {escape(error.filename)}: {error.strerror}", as_json)
         sys.exit(1)
 
 

@@ -72,7 +72,10 @@ def place(folder, number):
 
 
 def numbers_in(folder):
-    names = [path.parent.name.removeprefix("process-") for path in folder.glob("process-*/node.json")]
+    try:
+        names = [path.parent.name.removeprefix("process-") for path in folder.glob("process-*/node.json")]
+    except OSError:                      # the start says what is wrong with the folder
+        return []
     return [int(name) for name in names if name.isdecimal()]
 
 

@@ -15,10 +15,10 @@ import os
 from functools import cache
 
 from cluster.placement.databases import COUNT as DATABASE_COUNT
-from resp_kv.config import budgets, foreign, loader, rewrite
+from resp_kv.config import budgets, foreign, loader, paths, rewrite
 from resp_kv.config.contradictions import contradictions
 from resp_kv.config.directives import DIRECTIVES
-from resp_kv.config.kinds import OrAuto, Overruled, WithoutEffect
+from resp_kv.config.kinds import FilePath, Folder, OrAuto, Overruled, WithoutEffect
 from resp_kv.config.loader import ConfigurationError, Setting
 from resp_kv.config.secrets import shown, without_secret
 from resp_kv.config.text import read_text
@@ -45,12 +45,14 @@ class Config:
             settings = [Setting(name, (str(text),), name) for name, text in settings.items()]
         self.notes, self.users, problems, skipped = [], [], [], []
         self.sources = {}
+        self._path_settings = {}     # directive that names a path -> its last setting
         for setting in settings:
             self.sources.setdefault(setting.name, set()).add(setting.path)
             try:
                 self._start_with(setting, skipped)
             except ValueError as error:
                 problems.append(f"{setting.where}: {error}")
+        self._review_paths(problems)
         if skipped:
             self.notes.append("directives of Redis that have no meaning here were skipped: "
                               + ", ".join(dict.fromkeys(skipped)))
@@ -187,6 +189,14 @@ class Config:
             self.notes.append(f"{setting.where}: '{setting}' has no effect: {note}")
         except ValueError as error:
             raise ValueError(f"'{shown(setting)}': {error}") from None
+        if isinstance(row.kind, FilePath | Folder):
+            self._path_settings[row.name] = setting
+
+    def _review_paths(self, problems):
+        written = {name: setting.words[0] for name, setting in self._path_settings.items()}
+        for name, sentence, is_fatal in paths.review(written, self._values["dir"]):
+            setting = self._path_settings[name]
+            (problems if is_fatal else self.notes).append(f"{setting.where}: '{setting}': {sentence}")
 
     def _settable(self, given, seen):
         name = foreign.RENAMED.get(given.lower(), given.lower())
@@ -217,7 +227,10 @@ class Config:
 def read(arguments: list[str]) -> Config:
     """From `[FILE] [--directive value ...]`; ConfigurationError names what is wrong and where."""
     path, settings = loader.load(arguments)
-    return Config(settings, path)
+    config = Config(settings, path)
+    if not os.path.isabs(config.get("dir")):
+        raise ConfigurationError(f"cannot use {config.get('dir')} (dir): {paths.NO_WORKING_DIRECTORY}")
+    return config
 
 
 @cache

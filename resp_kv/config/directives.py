@@ -20,6 +20,7 @@ from resp_kv.config.kinds import (
     EventClasses,
     EvictionPolicy,
     FileName,
+    FilePath,
     Folder,
     Integer,
     Kind,
@@ -78,7 +79,7 @@ network("bind", Words("addresses"), "127.0.0.1 -::1",
 network("port", Integer(0, 65535), "6379", "TCP port for clients; 0 listens on none.")
 network("protected-mode", YesNo(), "yes",
         "Refuse clients from other machines while there is no password.", mutable=True)
-network("unixsocket", Kind(), "", "Unix socket to listen on as well, relative to dir; empty: none.")
+network("unixsocket", FilePath(), "", "Unix socket to listen on as well, relative to dir; empty: none.")
 network("unixsocketperm", Octal(0, 0o777), "0",
         "Permission bits of the Unix socket, octal; 0 admits the user of the server alone.")
 network("processes", Processes(128), "1",
@@ -134,7 +135,7 @@ tls("tls-dh-params-file", FileName(), "", "Parameters for Diffie-Hellman in TLS 
 access = _group("Access")
 access("requirepass", Password(), "",
        "Password that AUTH and HELLO demand of the user `default`; empty: none.", mutable=True)
-access("aclfile", Kind(), "",
+access("aclfile", FilePath(), "",
        "File of users and their rules, relative to dir, for ACL LOAD and SAVE; empty: lines `user` here.")
 access("acl-pubsub-default", Enum("resetchannels", "allchannels"), "resetchannels",
        "What a new user may do with channels before a rule says it: nothing, or all.", mutable=True)
@@ -144,10 +145,11 @@ general = _group("General")
 general("daemonize", Only(YesNo(), False,
         "resp-kv stays in the foreground; let systemd or a container run it in the background",
         harmless=True), "no", "Always no: the server stays in the foreground.")
-general("pidfile", Kind(), "", "File that holds the process number while the server runs, relative to dir.")
+general("pidfile", FilePath(), "",
+        "File that holds the process number while the server runs, relative to dir.")
 general("loglevel", Enum("debug", "verbose", "notice", "warning", "nothing"), "notice",
         "The least important messages that are still logged.", mutable=True)
-general("logfile", Kind(), "", "File that log lines go to, relative to dir; empty: standard output.")
+general("logfile", FilePath(), "", "File that log lines go to, relative to dir; empty: standard output.")
 general("log-format", LogFormat(), "text",
         "Log lines as people read them, or each as a JSON object.", ours=True)
 general("databases", Integer(1, 16), "16", "Logical databases, chosen with SELECT.")
@@ -187,7 +189,8 @@ limits("client-output-buffer-limit", OutputLimits(),
        "limit after so many seconds; 0 is no limit.", mutable=True)
 
 durability = _group("Durability")
-durability("dir", Folder(), "./data", "Folder of the data; it is created when it is missing.")
+durability("dir", Folder(), "./data",
+           "Folder of the data; it is created when it is missing. A leading `~` or `$HOME` is refused.")
 durability("appendonly", Only(YesNo(), True,
            "resp-kv always keeps its log; `appendfsync no` is the least durable choice",
            harmless=True), "yes", "Always yes: every write goes to the log.", mutable=True)

@@ -13,6 +13,7 @@ from hashlib import sha256
 from cluster.placement.copies import shown as shown_copies
 from cluster.placement.databases import SPREAD
 from cluster.placement.databases import shown as shown_databases
+from resp_kv.config.paths import absolute, why_impossible
 from resp_kv.config.secrets import REDACTED
 from resp_kv.config.words import quoted
 
@@ -63,7 +64,16 @@ class Kind:
         return [quoted(self.show(value))]
 
 
-class FileName(Kind):
+class FilePath(Kind):
+    """The path of a file, relative to `dir`; empty for none."""
+
+    def parse_word(self, word):
+        if "\0" in word:
+            raise ValueError(why_impossible(word))
+        return word
+
+
+class FileName(FilePath):
     """CONFIG SET with the same name reads the file once more."""
 
     is_reference = True
@@ -346,7 +356,9 @@ class Folder(Kind):
     def parse_word(self, word):
         if not word:
             raise ValueError("argument must be a path")
-        return os.path.abspath(word)
+        if reason := why_impossible(word):
+            raise ValueError(reason)
+        return absolute(word)
 
 
 class Words(Kind):

@@ -18,6 +18,7 @@ import sys
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 
+from resp_kv.config.paths import file_advice, why_impossible
 from resp_kv.config.text import decoded, read_text
 from resp_kv.config.words import UnbalancedQuotes, quoted, split_words
 
@@ -72,7 +73,7 @@ def read_file(path: str, depth: int = 0) -> list[Setting]:
         lines = read_text(path).split("\n")
     except OSError as error:
         raise ConfigurationError(
-            f"cannot read the configuration file {path}: {error.strerror}"
+            f"cannot read the configuration file {path}: {file_advice(path) or error.strerror}"
         ) from None
     return list(parse(lines, path, depth))
 
@@ -133,6 +134,8 @@ def _included(patterns, where, depth):
             f"{where}: more than {INCLUDE_DEPTH_MAX} nested includes: does a file include itself?"
         )
     pattern = patterns[0]
+    if "\0" in pattern:
+        raise ConfigurationError(f"{where}: include: {why_impossible(pattern)}")
     paths = sorted(glob.glob(pattern)) if glob.has_magic(pattern) else [pattern]
     for path in paths:
         yield from read_file(path, depth)

@@ -12,6 +12,7 @@ from functools import partial
 
 from resp_kv import commands
 from resp_kv.config.config import Config
+from resp_kv.config.paths import NO_WORKING_DIRECTORY, why_impossible
 from resp_kv.shell import preflight
 from resp_kv.shell.folder_version import too_new
 from resp_kv.shell.tls import contexts
@@ -53,6 +54,9 @@ def _listening(config: Config) -> Iterator[preflight.CannotStart]:
 
 def _paths(config: Config) -> Iterator[str]:
     folder, log, socket_path = config.get("dir"), config.path_of("logfile"), config.path_of("unixsocket")
+    if not os.path.isabs(folder):
+        yield f"cannot use {folder} (dir): {NO_WORKING_DIRECTORY}"
+        return
     nearest = folder
     while not os.path.lexists(nearest):
         nearest = os.path.dirname(nearest)
@@ -65,14 +69,29 @@ def _paths(config: Config) -> Iterator[str]:
 
 
 def _why_no_log(path: str, data_folder: str) -> str:
+    if reason := _why_no_lookup(path):
+        return reason
     if not os.path.exists(path):
-        return _why_not_created(path, data_folder)
+        return _why_not_created(os.path.realpath(path) if os.path.islink(path) else path, data_folder)
     if os.path.isdir(path):
         return os.strerror(errno.EISDIR)
     return "" if os.access(path, os.W_OK) else os.strerror(errno.EACCES)
 
 
+def _why_no_lookup(path: str) -> str:
+    """Return why the system cannot even tell whether a file is there, as in a loop of symbolic links."""
+    try:
+        os.stat(path)
+    except FileNotFoundError:
+        return why_impossible(path)
+    except OSError as error:
+        return str(error.strerror)
+    return ""
+
+
 def _why_no_socket(path: str, data_folder: str) -> str:
+    if os.path.lexists(path) and not os.path.exists(path):
+        return "it is a symbolic link that leads nowhere"
     if os.path.exists(path) and not stat.S_ISSOCK(os.stat(path).st_mode):
         return "it exists and is not a socket"
     if len(os.fsencode(os.path.basename(path))) > preflight.SOCKET_PATH_BYTES_MAX:

@@ -1,11 +1,13 @@
 """The options of `resp-kv backup` and `restore`. What does the work is loaded only when it is needed."""
 
+import os
 from pathlib import Path
 from typing import Annotated
 
 import typer
 
 from resp_kv.cli.backups.target import Target
+from resp_kv.cli.destinations import check_folder
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import PORT
 from resp_kv.cli.running.topology import HERE, At, Json, Password
@@ -25,6 +27,8 @@ def backup(
     if shown:
         points.show(target, as_json)
     else:
+        if ":" not in target:
+            check_folder(os.path.expanduser(target))       # as fsspec does
         taking.backup(target, at, password, keep, every, as_json)
 
 
@@ -57,6 +61,8 @@ def restore(
         raise Failure("--db, --key, --match and --scratch need --to: a folder always gets everything")
     if to and node:
         raise Failure("--node needs a folder: with --to, the keys of all nodes are restored")
+    if destination := folder or scratch:
+        check_folder(destination)
     target = Target(source)
     point = points.choose(target, name, time)
     if to:

@@ -11,6 +11,7 @@ RESP_KV_MODULES=no leaves the modules out: `make` installs dependencies first an
 import gc
 import hashlib
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -29,6 +30,7 @@ import Cython
 from Cython.Build import cythonize
 from Cython.Build.Cache import Cache
 from Cython.Build.Dependencies import DependencyTree, create_dependency_tree
+from Cython.Compiler.Errors import CompileError
 from Cython.Compiler.Main import CompilationOptions, CompilationResult, Context
 from Cython.Compiler.Symtab import Scope
 from setuptools import Extension, setup
@@ -101,7 +103,10 @@ class Build(build_ext):
         self.finished, self.headers, self.lock = count(1), {}, Lock()
         self.stamps = {ext.name: self.stamp_of(ext) for ext in self.extensions}
         self.changed = [ext for ext in self.extensions if self.force or not self.is_current(ext)]
-        translate(self.changed)
+        try:
+            translate(self.changed)
+        except CompileError as error:      # Cython has printed the details
+            raise SystemExit(f"error: {error} cannot be translated") from None
         self.has_ccache = bool(self.changed) and use_ccache(self.compiler, Path(self.build_temp))
         super().build_extensions()
 
@@ -177,9 +182,10 @@ def translate(changed: list[Extension]) -> None:
     step = CORES * MODULES_PER_PROCESS
     for batch in [missing[start:start + step] for start in range(0, len(missing), step)]:
         with ProcessPoolExecutor(CORES, get_context("fork"), gc.disable) as pool:
-            for ext, run in [(ext, pool.submit(translation_of(ext))) for ext in batch]:
-                run.result()
-                keep_c(ext)
+            runs = [(ext, pool.submit(translation_of(ext))) for ext in batch]
+        for ext, run in sorted(runs, key=lambda each: each[1].exception() is not None):
+            run.result()                   # an error comes last, so that the others' work is kept
+            keep_c(ext)
     with suppress(OSError):
         Cache(None).cleanup_cache()
 
@@ -207,7 +213,22 @@ def fingerprint_of(ext: Extension) -> str:
 
 def sources_of(ext: Extension) -> set[str]:
     """Return the .pyx, and all files that it cimports or includes, directly or not."""
-    return set() if ext.name == SHARED else dependency_tree().all_dependencies(ext.sources[0])
+    found: set[str] = set()
+    left = [] if ext.name == SHARED else [ext.sources[0]]
+    while left:
+        new = dependency_tree().all_dependencies(left.pop()) - found
+        found |= new
+        left += [module for path in new for module in modules_cimported_from_packages(path)]
+    return found
+
+
+@cache
+def modules_cimported_from_packages(path: str) -> list[str]:
+    """Return the .pxd files of `from package cimport module`, which Cython's own search overlooks."""
+    lines = re.findall(r"^\s*from\s+([\w.]+)\s+cimport\s+(\([^)]*|.*)", Path(path).read_text(), re.MULTILINE)
+    files = [Path(*package.split("."), f"{name}.pxd") for package, names in lines
+             for name in re.findall(r"\w+", names)]
+    return [str(file) for file in files if file.exists()]
 
 
 @cache

@@ -78,11 +78,11 @@ def test_scripts_that_write_and_delete_a_million_keys(nodes):
 def test_a_million_items_survive_a_kill_of_the_leader_and_a_restart(nodes):
     """The leader dies when the followers have the entry, and before it can answer."""
     cluster, replies = nodes.cluster, []
-    received = counter(nodes.other, "commit_log_entries")
+    eventually(lambda: counter(nodes.other, "commit_log_entries") == 0)
     transaction = nodes.follower.pipeline().sadd("set", *names()).incr("runs")
     sender = threading.Thread(target=lambda: replies.extend(transaction.execute()))
     sender.start()
-    eventually(lambda: counter(nodes.other, "commit_log_entries") > received, PATIENCE_S)
+    eventually(lambda: counter(nodes.other, "commit_log_entries") or not sender.is_alive(), PATIENCE_S)
     cluster.kill(nodes.leader_number)
     sender.join()
     assert replies == [MILLION, 1]

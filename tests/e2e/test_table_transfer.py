@@ -145,7 +145,7 @@ def test_a_transfer_keeps_to_a_set_rate_and_resumes_after_a_kill(tmp_path, victi
         assert "repair-rate-limit is 30720 bytes a second" in node.log
         doctor = forking.run("doctor", "--at", f"127.0.0.1:{node.port}").stdout
         assert f"recommended: on 127.0.0.1:{node.port}, repair-rate-limit is 30720" in doctor
-        eventually(lambda: ingested(node), PATIENCE_S)
+        eventually(lambda: ingested(node) > 400 * VALUE_BYTES, PATIENCE_S)
         assert progress(node)["partitions_refilling"]
         for victim in victims:
             cluster.kill(victim)

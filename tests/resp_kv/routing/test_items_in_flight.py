@@ -26,8 +26,18 @@ def send_together(nodes, clients, draw, command):
             nodes.queue.append(nodes.held.popleft())
         nodes.run()
     nodes.let_go()
-    ended = [(commands, parsed(text + client.output())[-1]) for client, commands, text in sent]
+    ended = [(commands, reply_of_exec(nodes, client, text)) for client, commands, text in sent]
     return sorted((replies[0], commands, replies[1:]) for commands, replies in ended)
+
+
+def reply_of_exec(nodes, client, text):
+    """Time has to pass, since a leader pauses between the portions of a collection that it loads."""
+    for _ in range(1000):
+        text += client.output()
+        if parsed(text)[-1] != b"QUEUED":
+            return parsed(text)[-1]
+        nodes.pass_ms(1)
+    raise TimeoutError("EXEC is never answered")
 
 
 def compare(tmp_path, nodes, kind, seed, steps):

@@ -41,7 +41,8 @@ MISSION = {
         "test_growing.py::test_a_cluster_grows_and_shrinks_under_load", "test_autoscale.py"],
     "tunable consistency and quorums": [
         "test_versions.py::test_levels_of_a_connection", "test_versions.py::test_levels_of_one_command",
-        "test_hints.py::test_two_of_three_are_dead"],
+        "test_hints.py::test_two_of_three_are_dead", "test_chosen_levels.py"],
+    "the Python client": ["test_client_helper.py", "test_client_faults.py"],
     "consistent hashing": [
         "test_versions.py::test_the_ring_is_the_same_from_everywhere",
         "test_versions.py::test_where_a_key_is"],

@@ -26,7 +26,7 @@ from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, unit_of
 from cluster.quorum import outcome
 from cluster.quorum import levels as level_codes
 from cluster.quorum.failure import Failure, as_failure, refusal
-from cluster.quorum.levels import is_majority
+from cluster.quorum.levels import is_majority, overwriting_read_level
 from cluster.versions.causal import settled
 from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from cluster.versions.version cimport Version
@@ -235,8 +235,7 @@ cdef class Execution(Proposer):
             if view.used is not None and not view.lacks():
                 view.finish()
         except NeedsDisk:
-            if self.runs == 1:
-                view.look_ahead(self.task.further_reads())
+            self.look_ahead()
             if view.used is None or not view.used.is_loading:
                 self.read_wanted()
             elif self.lock_more(view.states):
@@ -250,8 +249,7 @@ cdef class Execution(Proposer):
                 self.end(self.failure, RETRY_MOVED)
                 return False
         if view.lacks():                   # it was run on guesses
-            if self.runs == 1:
-                view.look_ahead(self.task.further_reads())
+            self.look_ahead()
             self.read_wanted()
             return False
         if self.keys and view.is_outdated():
@@ -333,11 +331,22 @@ cdef class Execution(Proposer):
             return
         if not self.lock_more((*self.view.states, *wanted)):
             return
-        if self.reader is None:
-            self.reader = KeyReader(self.coordinator, self.view, self.keys, self.read_level,
-                                    self.levels.read_timeout_ms,
-                                    self.levels.flags | (0 if self.leader is None else STRICT))
+        level = self.read_level
+        if self.reads_only_stamps():
+            level = overwriting_read_level(level, self.levels.write, max(self.leader.plan.set_sizes()))
+        self.reader = KeyReader(self.coordinator, self.view, self.keys, level, self.levels.read_timeout_ms,
+                                self.levels.flags | (0 if self.leader is None else STRICT))
         self.reader.read(wanted, copied, self.read_ended)
+
+    def look_ahead(self):
+        """After the first run, ask for the other keys of the task along with those that it lacks."""
+        if self.runs == 1 and not self.reads_only_stamps():
+            self.view.look_ahead(self.task.further_reads())
+
+    def reads_only_stamps(self):
+        """Return whether what it lacks is not shown to the task, and so may not need its read level."""
+        return (self.leader is not None and self.read_level != self.leader.level
+                and self.view.lacks_only_stamps())
 
     def load(self):
         """Wait for the items of a large collection (large.pyx), and then run again."""

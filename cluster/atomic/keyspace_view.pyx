@@ -7,6 +7,7 @@ merging siblings or writing to a large collection, is done on States, and the co
 from functools import partial
 
 from cluster.atomic import view as views
+from cluster.atomic.execution cimport Execution
 from cluster.atomic.large cimport LargeCollections
 from cluster.collections.collection cimport Collection
 from cluster.collections.expiring_hash import ExpiringHash, StoredHash, copy_summary
@@ -21,6 +22,7 @@ from cluster.requests.coordinator cimport Coordinator
 from cluster.storage cimport limits
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
 from cluster.storage.limits import LENGTH_MAX
+from cluster.quorum.levels import SERIAL, BadLevel, implies, text_of
 from cluster.versions.causal import LateContext
 from cluster.versions.editing cimport Edit, edited_head
 from cluster.versions.head import has_fields_ended, is_field_due, key_deadline_ms, summary_of
@@ -32,6 +34,7 @@ from cluster.versions.rewriting cimport retime
 from cluster.versions.row cimport Row
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state import parse_context
+from cluster.versions.told import context_of
 from cluster.versions.state cimport live, merge, state_of_head, winner
 from cluster.versions.summary cimport may_have_summary
 from cluster.versions.version cimport Version, version_from
@@ -39,6 +42,7 @@ from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
 
+NO_SLOT_LISTING = "ERR a script that runs at the leader of its keys cannot ask a node for the keys of a slot"
 TYPES = {"h": "hash", "s": "set", "z": "zset", "l": "list", "x": "stream"}
 
 
@@ -214,6 +218,10 @@ cdef class KeyspaceView(Database):
         """In a spread database this is no look at the keys, on which the command's writes would depend."""
         cdef Row row
         cdef bint missing = False, is_unmarked
+        cdef Execution execution = self.view.execution
+        if execution is not None and execution.levels.read != execution.levels.write and (
+                execution.task.defers_reads()):
+            return
         for key in keys:
             stored = self.stored(key)
             is_unmarked = self.database < WHOLE and stored not in self.view.valued
@@ -457,9 +465,26 @@ cdef class KeyspaceView(Database):
         """A blind write, whatever was read before; the context of whoever made it."""
         self.check_size(len(key), len(value))
         stored = self.stored(key)
-        late = LateContext(stored, self.view.put_blind(stored, value, tombstone, deadline_ms))
+        state = self.view.put_blind(stored, value, tombstone, deadline_ms)
+        if self.view.leader is not None:   # an entry of a log is never stamped again
+            return context_of(state)
+        late = LateContext(stored, state)
         self.view.late = [*(self.view.late or ()), late]
         return late
+
+    cdef int check_level(self, const char* key, Py_ssize_t key_bytes, int level, bint writing) except -1:
+        """A script has one pair of levels for all its commands."""
+        cdef View view = self.view
+        cdef int chosen = view.execution.levels.write if writing else view.execution.levels.read
+        if level == chosen:
+            return 0
+        plan = view.coordinator.roster.plan_of(self.stored_of(key, key_bytes))
+        if not implies(chosen if writing else view.level, level, plan, writing) or (
+                level == SERIAL and view.leader is None):
+            raise BadLevel(f"level {text_of(level)} is not possible inside this script: it has the "
+                           f"{'write' if writing else 'read'} level {text_of(chosen)} of its connection "
+                           "(KV.CONSISTENCY)")
+        return 0
 
     def copies(self, key):
         """[Copy, ...]: what each replica has, apart from what this command has written."""
@@ -488,9 +513,18 @@ cdef class KeyspaceView(Database):
         return self.local.shared.on_the_spot(self.local.size, at_ms) + sum(
             [lives - self._was_there(name) for name, lives in self._own_keys().items()])
 
+    def slot_count(self, slot):
+        raise StoreError(NO_SLOT_LISTING)
+
+    def slot_keys(self, slot, count):
+        raise StoreError(NO_SLOT_LISTING)
+
     def _check_complete(self):
         """Raise NeedsDisk until the leader of a whole database is known to have all its keys."""
         cdef View view = self.view
+        if view.execution is not None and view.level != 1 and (
+                view.leader is None or view.level != view.leader.level):
+            view.state(self.stored(b""))   # a listing reads no key, so this one has to meet its level
         if view.leader is None or self.database < WHOLE:
             return
         cdef Plan plan = view.coordinator.roster.plan_of(self.stored(b""))

@@ -95,6 +95,10 @@ cdef class LeasedKeyspace(Keyspace):
             opened = self.large_values[stored] = open_value(self.coordinator.replica, stored, &row)
         return None if opened is None else opened.current(self.shared.clock.now_ms)
 
+    cdef int check_level(self, const char* key, Py_ssize_t key_bytes, int level, bint writing) except -1:
+        """It was opened at the level of the command."""
+        return 0
+
     cdef int store_row(self, const char* key, Py_ssize_t key_bytes, const Row* row) except -1:
         """A read that wants to write something has to run at the leader."""
         raise NeedsDisk

@@ -194,7 +194,8 @@ cdef class LoggedExecution(Execution):
             if not self.still_leads(size):
                 self.restart()
             elif not need.possible(0, living):
-                self.refuse(outcome.refused_at_once(need.total, need.counted(living)), False)
+                self.refuse(outcome.refused_at_once(self.coordinator.roster, self.plan, self.levels.write,
+                                                    True), False)
             else:
                 self.view.end(changes)
                 if self.task.is_noted:
@@ -247,7 +248,9 @@ cdef class LoggedExecution(Execution):
 
     def run_late(self, timeout_ms):
         """Its client waits less long than an entry may take."""
-        self.end(outcome.not_committed(timeout_ms, self.has_own_writes()))
+        cdef bint writing = self.has_own_writes()
+        self.end(outcome.not_committed(self.coordinator.roster, self.plan, timeout_ms,
+                                       self.levels.write if writing else self.levels.read, writing))
 
     cdef int decided(self, Leader leader, Outcome result, object error) except -1:
         cdef list changes = self.changes
@@ -264,7 +267,6 @@ cdef class LoggedExecution(Execution):
             self.begin()
         else:
             if changes is not None and result == COMMITTED:
-                self.view.settle(changes)
                 if self.view.seen_writes is not None:
                     note_logged(self.view)
                 if self.view.overruled:

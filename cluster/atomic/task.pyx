@@ -38,6 +38,10 @@ cdef class Task(Sink):
         """Return more keys that it may ask for. They are read together with the first one that it lacks."""
         return []
 
+    def defers_reads(self):
+        """Return whether a key is read only once a run has looked at it."""
+        return False
+
     cpdef bint is_wanted(self) except -1:
         """Return whether somebody still waits for the reply. If not, nothing is written."""
         return True

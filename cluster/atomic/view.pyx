@@ -53,6 +53,7 @@ from libc.stdint cimport uint8_t, uint32_t
 
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
 LATELY_MS = 60_000
+cdef object FOR_STAMP = object()                       # in `wanted`: the key is only to be overwritten
 cdef object GUESSED = object()                         # in `wanted`: the key's State is only a guess
 cdef Py_ssize_t UNCHECKED_BYTES_MAX = write_limit.BYTES_MAX // 4
 FLUSH_NOT_LOGGED = ("ERR on a cluster a script can flush only the whole database that it runs in, in one "
@@ -122,7 +123,7 @@ cdef class View:
     cdef int drop_states(self) except -1:
         """Its writes are about to be proposed. Free what it has read and built while that is in the
         processor's cache, unless the end of the command needs it."""
-        if self.late is None and self.overruled is None:
+        if self.overruled is None:
             self.states.clear()
             self.written.clear()
             self.encoded = None
@@ -439,6 +440,12 @@ cdef class View:
         """Keys that were asked for and are not read yet."""
         return [key for key in self.wanted if key not in self.states]
 
+    def lacks_only_stamps(self):
+        """Return whether keys are to be read, but only receipts, and keys that a write is stamped above."""
+        cdef bytes key
+        return self.lacks() and all([self.wanted[key] is FOR_STAMP or <uint8_t>key[DATABASE_AT] == RECEIPTS
+                                     for key in self.unread])
+
     cdef bint lacks(self) except -1:
         """Whether there are any."""
         for key in self.wanted:
@@ -562,7 +569,7 @@ cdef class View:
                 is_clock_past(self, key) or key in self.valued)) and key not in self.written:
             state = self.states.get(key) or self.look(key)
             if state is None:
-                self.wanted[key] = True
+                self.wanted.setdefault(key, FOR_STAMP)
             else:
                 self.stamp_above(state)
         return self.stamp()

@@ -10,7 +10,7 @@ from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
 cdef class Roster:
     cdef Environment env
-    cdef Defaults defaults
+    cdef readonly Defaults defaults
     cdef readonly int me
     cdef readonly uint64_t actor             # of blind writes; with bit 0 set: of causal ones
     cdef readonly list plans, members

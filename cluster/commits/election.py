@@ -273,7 +273,7 @@ class Election:
             return
         living = positions_of(plan, list(filter(self.roster.is_alive, voters)))
         if not self.logs.has_majority(plan, self.leader.level):
-            self.give_up(outcome.refused_at_once(need.total, need.counted(living)))
+            self.give_up(outcome.refused_at_once(self.roster, plan, self.leader.level, True))
         elif self.unable and not need.is_met(living & ~positions_of(plan, list(self.unable))):
             self.give_up(outcome.not_promised(next(iter(self.unable.values()))), True)
         elif former := self.logs.awaited_election(plan, self.log.is_local):

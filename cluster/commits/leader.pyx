@@ -406,7 +406,8 @@ cdef class Entry(Course):
         if tally.open:
             return 0
         tally.acks, request.touched = self.counted, self.exposed
-        failure = outcome.no_quorum(request, True) if self.exposed else outcome.not_logged(request)
+        failure = (outcome.no_quorum(writes.roster, request, True, self.level) if self.exposed
+                   else outcome.not_logged(writes.roster, request, self.level))
         return writes.requests.finish(request, NO_QUORUM, failure)
 
     cdef bint is_unsent(self) except -1:
@@ -452,9 +453,10 @@ cdef class Entry(Course):
                 return self.tell(COMMITTED, None)
             if self.is_over or not need.possible(request.tally.acks, request.tally.open):
                 request.tally.need = need
+                roster = self.leader.writes.roster
                 if self.leader.env.monotonic_ms >= request.expires_ms:
-                    return self.tell(UNKNOWN, outcome.timed_out(request, True))
-                return self.tell(UNKNOWN, outcome.no_quorum(request, True))
+                    return self.tell(UNKNOWN, outcome.timed_out(roster, request, True, self.level))
+                return self.tell(UNKNOWN, outcome.no_quorum(roster, request, True, self.level))
         if self.is_over and not self.is_in_flight():
             self.request = None            # the garbage collector does not see a request's reference to it
         return 0
@@ -471,7 +473,7 @@ cdef class Entry(Course):
     cdef object give_up(self, Request request):
         if self.phase < CHOSEN:
             request.tally.acks = self.counted
-        return outcome.timed_out(request, True)
+        return outcome.timed_out(self.leader.writes.roster, request, True, self.level)
 
     cdef int ended(self, Request request) except -1:
         self.is_over = True

@@ -19,4 +19,5 @@ SECOND_SECRET = 2
 READ_PORT = 2
 PLAIN_WRITES_IN_LOG = 2
 
-# Version 3 is that of release 0.4.0. Everything that 0.3.0 cannot read shares it.
+# What waits for version 3 (release 0.4.0).
+VERSIONED_WRITES_IN_BATCHES = 3

@@ -70,6 +70,12 @@ def partly_done(error: str, done: str) -> str:
     return Failure(f"{error.removesuffix(NOTHING_DONE)}; {done}", relayed=True)
 
 
+def with_remark(failure: Failure, remark: str) -> Failure:
+    """Return the same Failure with one more clause. What it says about its effect stays at the end."""
+    text = failure.removesuffix(NOTHING_DONE)
+    return Failure(f"{text}; {remark}{failure[len(text):]}", failure.definite, failure.cause, failure.relayed)
+
+
 def of_stored_write(failure: Failure) -> Failure:
     """Return the error of a write that replicas may have stored, whatever became of its last attempt."""
     if not failure.definite:

@@ -12,6 +12,8 @@ A level travels between nodes as a small number (`code`): 1 to 99 is that many r
 have the codes below. Cassandra's words and meanings.
 """
 
+from typing import Any
+
 from cluster.quorum.need import Need
 
 NAMES = {
@@ -23,6 +25,7 @@ QUORUM, ALL, LOCAL_ONE, LOCAL_QUORUM, EACH_QUORUM, ANY, SERIAL = range(100, 107)
 LOCAL = (LOCAL_ONE, LOCAL_QUORUM)
 PLACED = (*LOCAL, EACH_QUORUM)        # these name data centres, and are met there only
 REPLICAS_MAX = 32
+TIMEOUT_MS_MAX = 600_000              # that a client may choose beside a level
 
 
 class BadLevel(ValueError):
@@ -96,14 +99,35 @@ def stamping_level(code: int, count: int) -> int:
     return QUORUM if is_majority(code, count) else 1
 
 
-def blind_read_level(read: int, write: int, count: int, is_logged: bool) -> int:
-    """Return the level at which MSET or DEL reads, to stamp its writes and to find what it has to delete.
+def overwriting_read_level(read: int, write: int, count: int) -> int:
+    """Return the level at which a command reads that only overwrites, such as MSET, to stamp its writes.
 
     It hears every data centre only if the connection's reads do, since a refill can prevent that."""
     level = stamping_level(write, count)
-    if level == 1 or (not is_logged and is_majority(read, count)):
-        return read
     return QUORUM if level == EACH_QUORUM and read not in (ALL, EACH_QUORUM) else level
+
+
+def deleting_read_level(read: int, write: int, count: int) -> int:
+    """Return the level at which DEL reads: enough for its count, and for its stamp."""
+    level = overwriting_read_level(read, write, count)
+    return read if level == 1 or (is_majority(read, count) and read != SERIAL) else level
+
+
+def flushing_count(code: int, count: int) -> int:
+    """Return how many of a key's `count` replicas have to take a flush at a level. It goes to all data
+    centres alike, so a level that names these counts as a majority."""
+    if code == ALL or code < QUORUM:
+        return min(code, count)
+    return 1 if code in (ANY, LOCAL_ONE) else count // 2 + 1
+
+
+def implies(given: int, named: int, plan: Any, writing: bool) -> bool:
+    """Return whether whatever meets the level `given` for a plan meets `named`, too. Raises BadLevel."""
+    wanted, met = plan.need_of(named, writing), plan.need_of(given, writing)
+    if named in (given, ANY) or given == ANY:
+        return named in (given, ANY)
+    is_placed = named in PLACED and plan.near != plan.everywhere
+    return given == ALL if is_placed else bool(met.total >= wanted.total)
 
 
 def is_leased(wanted, count):

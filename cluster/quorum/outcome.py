@@ -4,9 +4,17 @@
                certainly did not happen; otherwise the text says that it may have
     TIMEOUT    a write that may or may not have happened; never retried by the server
     CLUSTERDOWN  no node of the cluster could serve the key at all; clients repeat it by themselves
+
+An error about too few replicas names the level, and the replicas that are down or were silent. A time-out
+names its directive if that set the limit. A limit of the client's own is named at the client's node
+(resp_kv/routing/pipeline/pipeline.pyx).
 """
 
-from cluster.quorum.failure import Cause, Failure, refusal
+import re
+from contextlib import suppress
+
+from cluster.quorum.failure import Cause, Failure, refusal, with_remark
+from cluster.quorum.levels import BadLevel, text_of
 from cluster.versions.hlc import UNAGREED
 
 GIVEN_UP = refusal("TIMEOUT the command could not be run in time", Cause.TRY_AGAIN)
@@ -19,11 +27,12 @@ NOT_MERGEABLE = refusal("NOQUORUM most replicas of the key are down, and fallbac
 NO_AGREED_TIME = Failure(UNAGREED, definite=True, cause=Cause.STARTING)
 
 
-def no_quorum(request, writing):
-    """`request` ended without enough replicas."""
+def no_quorum(roster, request, writing, level=None):
+    """`request` ended without enough replicas. `level` is its client's, if the request has another."""
     needed, got = request.tally.need.total, request.tally.need.counted(request.tally.acks)
-    text = f"NOQUORUM {counted(needed, 'response was', 'responses were')} required but only " \
-           f"{counted(got, 'replica', 'replicas')} responded"
+    text = (f"NOQUORUM {counted(needed, 'response was', 'responses were')} required but only "
+            f"{counted(got, 'replica', 'replicas')} responded "
+            f"({of_level(level or request.level, writing, silent_in(roster, request, writing))})")
     if writing and (request.touched or request.forwarded):
         text += "; the write may still take effect"
     if request.text:
@@ -31,10 +40,10 @@ def no_quorum(request, writing):
     return Failure(text)
 
 
-def not_logged(request):
+def not_logged(roster, request, level):
     """No follower has logged an entry. If one had no room for it, the reads of its batch may still work."""
     is_full = (request.text or "").startswith("MISCONF")
-    return refusal(no_quorum(request, True), Cause.ONE_COMMAND if is_full else Cause.OTHER)
+    return refusal(no_quorum(roster, request, True, level), Cause.ONE_COMMAND if is_full else Cause.OTHER)
 
 
 def not_alone(request):
@@ -45,9 +54,23 @@ def not_alone(request):
         "wrote this key meanwhile; the write may still take effect")
 
 
-def refused_at_once(needed, alive):
-    return refusal(f"NOQUORUM {counted(needed, 'response is', 'responses are')} required but only "
-                   f"{counted(alive, 'replica is', 'replicas are')} alive")
+def refused_at_once(roster, plan, level, writing):
+    """Too few replicas of a plan are alive for a level. Raises BadLevel."""
+    need = plan.need_of(level, writing)
+    alive = need.counted(sum(roster.is_alive(member) << at for at, member in enumerate(plan.replicas)))
+    down = [roster.name_of(member) for member in plan.replicas if not roster.is_alive(member)]
+    return refusal(f"NOQUORUM {counted(need.total, 'response is', 'responses are')} required but only "
+                   f"{counted(alive, 'replica is', 'replicas are')} alive ({of_level(level, writing, down)})")
+
+
+def of_command(failure, roster, plan, level, writing):
+    """Return the definite NOQUORUM of an election or a stamp, with the level of the command that it ends."""
+    if not roster.can_meet(plan, level, writing):
+        with suppress(BadLevel):
+            return Failure(refused_at_once(roster, plan, level, writing), True, failure.cause)
+    if failure == NO_LEADER:
+        return with_remark(failure, of_level(level, writing, owing(roster, plan)))
+    return failure
 
 
 def not_promised(complaint):
@@ -60,20 +83,66 @@ def overtaken_for_ever(rounds):
         "there each time; it may still take effect")
 
 
-def timed_out(request, writing):
+def timed_out(roster, request, writing, level=None):
     needed, got = request.tally.need.total, request.tally.need.counted(request.tally.acks)
-    what = "the outcome of the write is unknown" if writing else "the read was given up"
-    directive = "write-request-timeout" if writing else "read-request-timeout"
-    return Failure(f"TIMEOUT {what}: {counted(needed, 'response was', 'responses were')} required and "
-                   f"{counted(got, 'replica', 'replicas')} responded within {request.timeout_ms} ms "
-                   f"(directive {directive})")
+    return too_late(f"{counted(needed, 'response was', 'responses were')} required and "
+                    f"{counted(got, 'replica', 'replicas')} responded", roster, request.timeout_ms,
+                    level or request.level, writing, silent_in(roster, request, writing))
 
 
-def not_committed(timeout_ms, writing):
-    what = "the outcome of the write is unknown" if writing else "the read was given up"
-    directive = "write-request-timeout" if writing else "read-request-timeout"
-    return Failure(
-        f"TIMEOUT {what}: too few replicas responded within {timeout_ms} ms (directive {directive})")
+def not_committed(roster, plan, timeout_ms, level, writing):
+    """A leader has waited in vain for an entry, or for the proof that it still leads."""
+    return too_late("too few replicas responded", roster, timeout_ms, level, writing, owing(roster, plan))
+
+
+def not_relayed(roster, request):
+    """The coordinator of a forwarded write has not said how that ended."""
+    return too_late(f"the coordinator, {roster.name_of(request.target)}, did not answer", roster,
+                    request.timeout_ms, request.level, True, [])
+
+
+def too_late(what, roster, timeout_ms, level, writing, silent):
+    effect = "the outcome of the write is unknown" if writing else "the read was given up"
+    return Failure(f"TIMEOUT {effect}: {what} within {timeout_ms} ms "
+                   f"({of_level(level, writing, silent)}{directive_of(roster, timeout_ms, writing)})")
+
+
+def directive_of(roster, timeout_ms, writing):
+    """Return the words that name the directive of a time-out, or "" if the time-out has another source."""
+    limits = {"read": roster.defaults.read_timeout_ms, "write": roster.defaults.write_timeout_ms}
+    for kind in ("write", "read") if writing else ("read", "write"):
+        if limits[kind] == timeout_ms:
+            return f"; directive {kind}-request-timeout"
+    return ""
+
+
+def with_own_limit(failure, own_limit):
+    """Return a time-out that names its client's own limit, and no directive that has the same value."""
+    text = re.sub("; directive (read|write)-request-timeout", "", failure)
+    return with_remark(Failure(text, failure.definite, failure.cause, failure.relayed), own_limit)
+
+
+def of_level(level, writing, silent):
+    names = f"; no answer from {', '.join(sorted(silent))}" if silent else ""
+    return f"{'write' if writing else 'read'} level {text_of(level)}{names}"
+
+
+def silent_in(roster, request, writing):
+    """Return the names of the replicas that are down, or were asked and have not answered."""
+    tally = request.tally
+    heard = tally.acks | tally.refused | tally.older | tally.beside | tally.fenced
+    if request.text:                       # one has complained, and the tally of an entry does not say which
+        heard |= sum(roster.is_alive(member) << at for at, member in enumerate(request.plan.replicas)
+                     if not tally.open >> at & 1)
+    return [roster.name_of(member) for at, member in enumerate(request.plan.replicas)
+            if not heard >> at & 1 and member != roster.me
+            and (writing or request.asked >> at & 1 or not roster.is_alive(member))]
+
+
+def owing(roster, plan):
+    """Return the names of the replicas that are down, or owe this node an answer."""
+    return [roster.name_of(member) for member in plan.replicas
+            if not roster.is_alive(member) or roster.silent_for(member)]
 
 
 def outrun(request):

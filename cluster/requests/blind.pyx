@@ -154,7 +154,7 @@ cdef class BlindWrites(Course):
         return 0
 
     cdef object give_up(self, Request request):
-        return outcome.unknown_fate(self.roster.name_of(request.target))
+        return outcome.not_relayed(self.roster, request)
 
     cdef int receive(self, Request request, int position, const Frame* frame) except -1:
         """How it ended there."""

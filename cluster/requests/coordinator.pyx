@@ -131,9 +131,9 @@ cdef class Coordinator:
         they have something newer, and they took the others."""
         self.writes.write_to(plan, versions, timeout_ms, sink, level)
 
-    def sweep(self, int database, Sink sink, uint32_t timeout_ms):
+    def sweep(self, int database, Sink sink, uint32_t timeout_ms, int level=levels.QUORUM):
         """Delete everything of a physical database that is older than now. Raises StoreError."""
-        self.sweeps.sweep(database, sink, timeout_ms)
+        self.sweeps.sweep(database, sink, timeout_ms, level)
 
     cpdef bint execute(self, int member, bytes key, bytes body, int level, uint32_t timeout_ms,
                        uint8_t flags, Sink sink, uint64_t number=0) except -1:

@@ -24,6 +24,7 @@ FAR_MS = 100.0                 # for an answer from another data centre, until i
 LATE_AT_ONCE = 100
 SLOW_TIMEOUTS = 8              # for which a write waits for a slow lease holder
 MEET_MS, LOOK_AGAIN_MS = 1000, 5
+VERDICT_MS_MIN, VERDICT_MS_MAX = 30, 100       # see `awaits_verdict`
 
 cdef double HEDGE_MS_MIN = 10.0
 cdef double HEDGE_MS_MAX = 1000.0
@@ -353,6 +354,8 @@ cdef class Requests:
             self.await_expiry(request, least_ms - self.env.monotonic_ms)
             request.timeout_ms = least_ms - request.began_ms
             return
+        if request.result == OPEN and self.awaits_verdict(request):
+            return
         if request.result == OPEN and not self.defaults.is_short(request.timeout_ms) and (
                 self.roster.is_patient(request.plan) or self.waits_for_slow_holder(request)):
             request.queue.remove(request)
@@ -368,6 +371,20 @@ cdef class Requests:
             self.forget(request)
         if text is not None:
             self.finish(request, TIMED_OUT, text)
+
+    def awaits_verdict(self, Request request):
+        """Return whether a request that another node coordinates gets a moment longer. That node has the same
+        time-out, and only it can say which replicas were silent."""
+        cdef uint32_t timeout_ms = request.timeout_ms
+        cdef uint64_t end_ms = request.began_ms + timeout_ms + min(VERDICT_MS_MIN + timeout_ms // 4,
+                                                                   VERDICT_MS_MAX)
+        if request.target < 0 or self.env.monotonic_ms >= end_ms or not self.roster.is_responsive(
+                request.target):
+            return False
+        request.queue.remove(request)
+        self.await_expiry(request, end_ms - self.env.monotonic_ms)
+        request.timeout_ms = timeout_ms
+        return True
 
     def waits_for_slow_holder(self, Request request):
         """Return whether enough replicas have stored a write, and only a lease holder that is slow but works

@@ -67,7 +67,7 @@ cdef class Reads(Course):
         if not 0 <= plan.mine < plan.readable or (level != 1 and not (
                 plan.need(level, False).leased and self.leases.covers(plan, key, size, steady_ms))):
             return PENDING
-        found = self.env.store.read(key, size, row)
+        found = self.replica.read(key, size, row)
         self.is_cold = found == PENDING
         return PENDING if found == FOUND and not self.clock.believes(newest_in(row)) else found
 
@@ -107,7 +107,7 @@ cdef class Reads(Course):
             if self.requests.waits_for_company(request):
                 return 0
             return self.requests.finish(request, NO_QUORUM, outcome.refused_at_once(
-                need.total, need.counted(self.roster.living(request.plan))))
+                self.roster, request.plan, request.level, False))
         if request.plan.count > request.plan.readable and self.waits_for_newcomers(request):
             return 0
         self.ask_enough(request)
@@ -420,7 +420,7 @@ cdef class Reads(Course):
         if request.doubtful is not None:
             self.take_doubtful(request)
             return self.judge(request)
-        return self.requests.finish(request, NO_QUORUM, outcome.no_quorum(request, False))
+        return self.requests.finish(request, NO_QUORUM, outcome.no_quorum(self.roster, request, False))
 
     cdef bint is_owed(self, Request request) noexcept:
         """Whether a replica that lives, and is not known to be silent, has not answered yet."""
@@ -459,7 +459,7 @@ cdef class Reads(Course):
             request.tally.open, request.cold, request.cold_hints = 0, False, 0
             self.judge(request)
             return None
-        return outcome.timed_out(request, False)
+        return outcome.timed_out(self.roster, request, False)
 
     cdef int begin_again(self, Request request) except -1:
         """Under the plan that there is now. Raises levels.BadLevel."""

@@ -30,7 +30,7 @@ cdef int end_with_successor(Requests requests, Request request) except -1:
     if later.result == SUCCESS:
         return requests.finish(request, SUCCESS, None)
     if later.result != OPEN:
-        return requests.finish(request, NO_QUORUM, outcome.no_quorum(request, True))
+        return requests.finish(request, NO_QUORUM, outcome.no_quorum(requests.roster, request, True))
     both = Sinks.__new__(Sinks)
     both.sinks = sinks_of(request)
     both.sinks += sinks_of(later)

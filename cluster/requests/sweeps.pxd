@@ -43,4 +43,4 @@ cdef class Sweeps(Course):
     cdef int finish(self, Request request, int result, failure) except -1
     cdef int release(self, Request request) except -1
     cdef bint waits_for_leases(self, Request request) except -1
-    cdef Need need_of_all(self, Plan everyone)
+    cdef Need need_of_all(self, Plan everyone, int level)

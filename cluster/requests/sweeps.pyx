@@ -93,9 +93,9 @@ cdef class Sweeps(Course):
         self.requests, self.roster, self.commits = requests, requests.roster, commits
         self.env, self.replica, self.clock = requests.env, replica, requests.env.clock
 
-    def sweep(self, int database, Sink sink, uint32_t timeout_ms):
+    def sweep(self, int database, Sink sink, uint32_t timeout_ms, int level):
         """`database` is a physical one. Raises StoreError: there are too many nodes."""
-        cdef Request request = self.requests.make(self, self.everyone(), sink, levels.ALL, timeout_ms)
+        cdef Request request = self.requests.make(self, self.everyone(), sink, level, timeout_ms)
         request.heard_until_ms = request.began_ms + self.requests.defaults.write_timeout_ms
         request.key = bytes([database])
         if self.clock.agreed:
@@ -112,10 +112,10 @@ cdef class Sweeps(Course):
                 self.env.send(member, frame)
 
     cdef int begin(self, Request request) except -1:
-        request.tally.need = self.need_of_all(request.plan)
+        request.tally.need = self.need_of_all(request.plan, request.level)
         if not request.tally.need.possible(0, self.roster.living(request.plan)):
-            text = ("NOQUORUM deleting a whole database needs a majority of "
-                    f"the replicas of every key, and {self.missing()} cannot be reached")
+            text = (f"NOQUORUM deleting a whole database needs write level {levels.text_of(request.level)} "
+                    f"for every key, and {self.missing()} cannot be reached")
             return self.requests.finish(
                 request, NO_QUORUM, f"{text}; it may still take effect" if request.touched else refusal(text))
         if request.hlc == 0:
@@ -197,7 +197,7 @@ cdef class Sweeps(Course):
             return 0
         if tally.fenced:
             return self.requests.outrun(request)
-        return self.finish(request, NO_QUORUM, outcome.no_quorum(request, True))
+        return self.finish(request, NO_QUORUM, outcome.no_quorum(self.roster, request, True))
 
     cdef int finish(self, Request request, int result, failure) except -1:
         self.release(request)
@@ -246,7 +246,7 @@ cdef class Sweeps(Course):
             self.judge(request)
 
     cdef object give_up(self, Request request):
-        return outcome.timed_out(request, True)
+        return outcome.timed_out(self.roster, request, True)
 
     # -- who has something --------------------------------------------------------------------
 
@@ -261,10 +261,11 @@ cdef class Sweeps(Course):
         everyone.since = self.roster.since
         return everyone
 
-    cdef Need need_of_all(self, Plan everyone):
-        """So many that each key has a majority of its replicas among them, whoever is missing."""
-        fewest = min([size for plan in self.roster.plans for size in plan.set_sizes()])
-        return Need([(everyone.everywhere, everyone.count - (fewest - 1) // 2)])
+    cdef Need need_of_all(self, Plan everyone, int level):
+        """So many that each key has enough replicas for a level among them, whoever is missing."""
+        spared = min([size - levels.flushing_count(level, size)
+                      for plan in self.roster.plans for size in plan.set_sizes()])
+        return Need([(everyone.everywhere, everyone.count - spared)])
 
     def missing(self):
         return ", ".join([self.roster.name_of(member) for member in self.everyone().replicas

@@ -78,7 +78,8 @@ cdef class HedgedWrites(BlindWrites):
 
     cdef int target_lost(self, Request request) except -1:
         if request.is_delegated:
-            return self.requests.finish(request, TIMED_OUT, self.give_up(request))
+            return self.requests.finish(request, TIMED_OUT,
+                                        outcome.unknown_fate(self.roster.name_of(request.target)))
         return self.probe(request, True)
 
     cdef int overtaken(self, Request request, uint64_t newest_hlc) except -1:
@@ -243,7 +244,7 @@ cdef class Probe(Sink):
 
     def end_in_doubt(self, Request request):
         self.course.requests.finish(request, NO_QUORUM, outcome.not_alone(request) if self.has_met_newer
-                                    else outcome.no_quorum(request, True))
+                                    else outcome.no_quorum(self.course.roster, request, True))
 
 
 cdef class Replacing(Sink):

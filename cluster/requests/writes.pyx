@@ -111,11 +111,9 @@ cdef class Writes(Course):
             if self.requests.waits_for_company(request):
                 return 0
             # Forwarded before, and taken over since: somebody may have it.
-            return self.requests.finish(request, NO_QUORUM, outcome.no_quorum(request, True)
-                                        if request.touched or request.forwarded
-                                        else outcome.refused_at_once(
-                                            tally.need.total,
-                                            tally.need.counted(self.roster.living(request.plan))))
+            return self.requests.finish(request, NO_QUORUM, (
+                outcome.no_quorum(self.roster, request, True) if request.touched or request.forwarded
+                else outcome.refused_at_once(self.roster, request.plan, request.level, True)))
         if request.hlc == 0:
             self.stamp(request)
         return self.send_round(request)
@@ -482,14 +480,14 @@ cdef class Writes(Course):
             return self.requests.finish(request, OVERTAKEN, None)
         if tally.beside:
             return self.requests.finish(request, NO_QUORUM, outcome.not_alone(request))
-        return self.requests.finish(request, NO_QUORUM, outcome.no_quorum(request, True))
+        return self.requests.finish(request, NO_QUORUM, outcome.no_quorum(self.roster, request, True))
 
     def judge_again(self, Request request):
         if request.result == OPEN and request.course is self and request.tally.older and not request.cold:
             self.judge(request)
 
     cdef object give_up(self, Request request):
-        return outcome.timed_out(request, True)
+        return outcome.timed_out(self.roster, request, True)
 
     # -- lease holders that do not answer (lease_waits.pyx) -----------------------------------
 

@@ -14,6 +14,7 @@ cdef class Database:
     cdef int find(self, const char* key, Py_ssize_t key_bytes, Unwrapped* string) except -1
     cdef int find_string(self, int answer, const Row* row, Unwrapped* string) except -1
     cdef bint lives(self, const Row* row) noexcept
+    cdef int check_level(self, const char* key, Py_ssize_t key_bytes, int level, bint writing) except -1
     cdef int mark_seen(self, const char* key, Py_ssize_t key_bytes) except -1
     cdef int mark_inspected(self, const char* key, Py_ssize_t key_bytes) except -1
 

@@ -235,6 +235,10 @@ cdef class Database:
         """A blind write; the context of whoever made it."""
         raise NotImplementedError
 
+    cdef int check_level(self, const char* key, Py_ssize_t key_bytes, int level, bint writing) except -1:
+        """Raise BadLevel unless a read or a write of a key meets a level that the command has named."""
+        raise NotImplementedError
+
     def copies(self, key):
         """[Copy, ...]: what each replica has."""
         raise NotImplementedError

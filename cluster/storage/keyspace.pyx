@@ -24,6 +24,7 @@ from cluster.versions.state import State, annotate, from_record, parse_context, 
 from cluster.versions.told import context_of
 from cluster.versions.state import blind as blind_state
 from cluster.placement.keys import run_of, stored_key
+from cluster.quorum import levels
 from cluster.storage import key_pages
 from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.residents import location_of, point_to
@@ -466,6 +467,12 @@ cdef class Keyspace(Database):
         """A causal state, which is stored as a whole: of two of one dot the later stays."""
         hlc, actor, deadline_ms, tombstone, value = to_record(state)
         return self.store_text(key, value, hlc, actor, deadline_ms, tombstone, self.shared.clock.tick())
+
+    cdef int check_level(self, const char* key, Py_ssize_t key_bytes, int level, bint writing) except -1:
+        """This node has the only copy."""
+        if 1 < level < levels.QUORUM:
+            levels.need(level, ("here",), "here")
+        return 0
 
     def copies(self, key):
         """What each replica has: see KeyspaceView.copies. This node is the only one."""

@@ -3,6 +3,7 @@ from libc.stdint cimport uint8_t, uint64_t
 
 cdef enum:
     FEW = 3
+    BLIND_TEXT_BYTES = 32      # the text of a context that has only a horizon
 
 
 cdef class Context:
@@ -26,3 +27,4 @@ cdef Context with_stray(Context context, Dot dot)
 cdef Context take_context(Input* source)
 cdef char* put_context(char* at, Context context) noexcept
 cdef Py_ssize_t context_bytes(Context context) noexcept
+cdef void put_blind_text(char* at, Dot dot) noexcept

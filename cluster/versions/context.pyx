@@ -38,12 +38,22 @@ cimport cython
 from cluster.versions.fields import Malformed
 from cluster.versions.fields cimport number_bytes, put_dot, put_number, take_byte, take_count, take_dot
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
+from libc.stdint cimport uint32_t
 from libc.stdlib cimport free, malloc
 
 CONTEXT_VERSION = b"1"
 CONTEXT_BYTES_MAX = 65536
 FIRST_READABLE = 0x21
 LAST_READABLE = 0x7E
+
+cdef enum:
+    CHECKSUM_BYTES = 4
+
+# What each byte does to a CRC-32 if 0 to 3 more bytes follow it. `crc32` inverts its value before and after,
+# which this undoes.
+cdef uint32_t[4][256] crc_steps
+crc_steps[:] = [[crc32(bytes([byte, *[0] * more]), 0xFFFFFFFF) ^ 0xFFFFFFFF for byte in range(256)]
+                for more in range(4)]
 
 
 class BadContext(ValueError):
@@ -269,9 +279,53 @@ def trim(Context context, Py_ssize_t entries_max, kept_actors=()):
 cdef bytes text_of(Context context):
     if context.covers_nothing():
         return b""
-    cdef bytes body = PyBytes_FromStringAndSize(NULL, context_bytes(context))
+    cdef Py_ssize_t size = context_bytes(context)
+    cdef bytes body = PyBytes_FromStringAndSize(NULL, size + CHECKSUM_BYTES)
+    cdef bytes text = PyBytes_FromStringAndSize(NULL, 1 + (4 * (size + CHECKSUM_BYTES) + 2) // 3)
     put_context(PyBytes_AS_STRING(body), context)
-    return CONTEXT_VERSION + base64_of(body + crc32(body).to_bytes(4, "little"))
+    put_text(PyBytes_AS_STRING(text), <uint8_t*>PyBytes_AS_STRING(body), size)
+    return text
+
+
+cdef void put_blind_text(char* at, Dot dot) noexcept:
+    """Write the BLIND_TEXT_BYTES that a client gets for a context whose horizon is this dot."""
+    cdef char[BLIND_TEXT_BYTES] body
+    body[0] = True
+    put_text(at, <uint8_t*>body, put_number(put_number(put_dot(&body[1], dot), 0), 0) - &body[0])
+
+
+cdef void put_text(char* at, uint8_t* body, Py_ssize_t size) noexcept:
+    """Write the text of an encoded context, behind which there must be room for its checksum. Each KV.GET and
+    KV.SET makes one, and calls of binascii would double what a read costs."""
+    cdef const char* alphabet = b"ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
+    cdef uint32_t checksum = checksum_of(body, size), group
+    cdef Py_ssize_t i
+    for i in range(CHECKSUM_BYTES):
+        body[size + i] = <uint8_t>(checksum >> 8 * i)
+    size += CHECKSUM_BYTES
+    at[0], at = c"1", at + 1
+    while size >= 3:
+        group = body[0] << 16 | body[1] << 8 | body[2]
+        at[0], at[1] = alphabet[group >> 18], alphabet[group >> 12 & 63]
+        at[2], at[3] = alphabet[group >> 6 & 63], alphabet[group & 63]
+        at, body, size = at + 4, body + 3, size - 3
+    if size:
+        group = body[0] << 16 | (body[1] << 8 if size == 2 else 0)
+        for i in range(size + 1):
+            at[i] = alphabet[group >> 18 - 6 * i & 63]
+
+
+cdef inline uint32_t checksum_of(const uint8_t* body, Py_ssize_t size) noexcept:
+    """Return the CRC-32, four bytes at a time."""
+    cdef uint32_t crc = 0xFFFFFFFFu
+    cdef Py_ssize_t i
+    while size >= 4:
+        crc = (crc_steps[3][<uint8_t>crc ^ body[0]] ^ crc_steps[2][<uint8_t>(crc >> 8) ^ body[1]]
+               ^ crc_steps[1][<uint8_t>(crc >> 16) ^ body[2]] ^ crc_steps[0][crc >> 24 ^ body[3]])
+        body, size = body + 4, size - 4
+    for i in range(size):
+        crc = crc_steps[0][<uint8_t>crc ^ body[i]] ^ crc >> 8
+    return ~crc
 
 
 cdef bytes base64_of(bytes body):

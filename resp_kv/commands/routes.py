@@ -42,12 +42,14 @@ TRAITS = {
     Trait.BLIND: "del mset psetex set setex unlink",
     Trait.DECIDES: "delex delifeq hsetnx msetnx renamenx setnx watch",
     Trait.CONDITIONAL: "hsetex msetex set",
-    Trait.QUICK: "del mset psetex set setex",
+    Trait.QUICK: "del kv.set mset psetex set setex",
     Trait.KEY_BY_KEY: "exists mget",
     Trait.KEYLESS: "dbsize echo keys ping publish randomkey scan select spublish time unwatch wait waitaof",
     Trait.BY_SHA: "evalsha evalsha_ro",
     Trait.GATED: " ".join([*NEW_COMMANDS, *NEW_OPTIONS]),
 }
+# They change the state of a connection. Redis lets a script run them, without any effect on its caller.
+NOT_IN_SCRIPTS = frozenset(("asking", "readonly", "readwrite"))
 ROUTE_BY_NAME = {name: route for route, names in ROUTES.items() for name in names.split()}
 TRAIT_NAMES = {trait: frozenset(names.split()) for trait, names in TRAITS.items()}
 
@@ -56,6 +58,7 @@ def assign_route(command: Any) -> None:
     """Set `route` and `traits` of a new row of the command table."""
     command.route = ROUTE_BY_NAME.get(command.name, derived_route(command))
     command.traits = sum(trait for trait, names in TRAIT_NAMES.items() if command.name in names)
+    command.no_script |= command.name in NOT_IN_SCRIPTS
     if "fast" in command.flags:
         command.traits |= Trait.QUICK
     if command.route == Route.SCRIPT:

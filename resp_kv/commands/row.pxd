@@ -7,6 +7,8 @@ cdef enum Plain:
     NOT_PLAIN = 0
     PLAIN_GET = 1
     PLAIN_SET = 2
+    VERSIONED_GET = 3
+    VERSIONED_SET = 4
 
 cpdef enum Route:          # on a cluster: see routes.py
     NO_KEYS, ONE_KEY, KEYS, SCATTER, SCRIPT, SORT, BLOCKING, VERSIONED, TWO_DATABASES, MIGRATE, MULTI, WATCH,

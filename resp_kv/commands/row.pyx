@@ -11,7 +11,8 @@ from resp_kv.commands.call cimport CompiledHandler
 
 
 cdef int rows = 0
-cdef tuple PLAIN_SETS = ("set", "setex", "psetex")
+cdef dict PLAIN_FORMS = {"get": PLAIN_GET, "set": PLAIN_SET, "setex": PLAIN_SET, "psetex": PLAIN_SET,
+                         "kv.get": VERSIONED_GET, "kv.set": VERSIONED_SET}
 
 
 cdef class Command:
@@ -23,7 +24,7 @@ cdef class Command:
     key_specs, accesses, channels, need     what it does with keys and channels: see key_access.py
     route, traits   where it runs on a cluster: see routes.py
     nsec    wall nanoseconds spent in the handler, summed over `calls`
-    demand  args -> Demand (versions/version_words.py): levels and a time-out in the words of one
+    demand  args -> Demand (versions/version_words.pyx): levels and a time-out in the words of one
             command; None: it has those of its connection
     at_coordinator  runs at the preferred coordinator of its key although it only reads
     """
@@ -52,7 +53,7 @@ cdef class Command:
         self.key_specs, self.accesses, self.channels, self.need = (), None, None, -1
         self.subcommands = {}
         self.is_container = False
-        self.plain = PLAIN_GET if name == "get" else PLAIN_SET if name in PLAIN_SETS else NOT_PLAIN
+        self.plain = PLAIN_FORMS.get(name, NOT_PLAIN)
         use_handler(self, handler)
 
     def __setattr__(self, name, value):

@@ -5,6 +5,7 @@ Whatever would only show later, as a node that starts and never serves, is refus
 
 from cluster.placement.copies import copies_in
 from cluster.placement.databases import COUNT as DATABASE_COUNT
+from cluster.quorum.levels import text_of
 from resp_kv.config.addresses import (
     ANY_IPV4,
     ANY_IPV6,
@@ -48,6 +49,11 @@ def _levels(values):
     for name in ("read-consistency", "write-consistency"):
         if Level.least_copies(values[name]) > copies_in(copies):
             yield name, f"{values[name]} can never be met with replication-factor {Copies().show(copies)}"
+    for user, choices in values["user-consistency"].items():
+        for level in map(text_of, filter(None, (choices.read, choices.write))):
+            if Level.least_copies(level) > copies_in(copies):
+                yield "user-consistency", (f"{level} of user {user} can never be met with replication-factor "
+                                           f"{Copies().show(copies)}")
 
 
 def _ports(values):

@@ -9,6 +9,7 @@ come from, or are checked against, these rows.
 from dataclasses import dataclass
 
 from cluster.placement.cluster_version import NEWEST
+from resp_kv.config.choices import UserChoices
 from resp_kv.config.kinds import (
     ENGINE_BYTES_MAX,
     INT_MAX,
@@ -402,12 +403,15 @@ copies("replication-factor", Copies(), "3",
        "Copies of each key when the cluster is founded, in all or in each data centre; KV.REPLICATION "
        "changes them.", ours=True)
 copies("read-consistency", Level(), "QUORUM",
-       "Replicas that must answer a read, where neither request nor connection says otherwise. SERIAL is "
-       "for requests and connections only.",
+       "Replicas that must answer a read, where no request, connection or user says otherwise. SERIAL is "
+       "for those three only.",
        mutable=True, ours=True)
 copies("write-consistency", Level("ANY"), "QUORUM",
        "Replicas that must take a write before its OK; for ANY, a hint on any node will do.",
        mutable=True, ours=True)
+copies("user-consistency", UserChoices(), "",
+       "The levels of one user's connections, in the words of KV.CONSISTENCY; a line for each user. A name "
+       "alone ends them.", mutable=True, ours=True)
 copies("sloppy-quorum", YesNo(), "yes",
        "Let the next healthy node without a copy stand in for a replica that is down; no: only replicas "
        "count.",

@@ -65,7 +65,7 @@ from resp_kv.resp.values import BLOCKED, NO_REPLY, QUEUED
 
 log = logging.getLogger("resp_kv.dispatch.connection")
 cdef object GeneratorType = types.GeneratorType
-cdef tuple EXPECTED_ERRORS = (CommandError, NeedsDisk, Stalled, StoreError)
+cdef tuple EXPECTED_ERRORS = (BadLevel, CommandError, NeedsDisk, Stalled, StoreError)
 
 cdef enum:
     COLD_MAX = 1024                   # cold reads of one connection under way
@@ -110,7 +110,8 @@ cdef class Connection(Session):
         self.current_reply_mode = "on"
         self.may_wait = True
         node.users.welcome(self)
-        self.pipeline, self.meter = node.new_pipeline(self), node.meter
+        self.meter = node.meter
+        self.use_pipeline(node.new_pipeline(self))
 
     # -- bytes in -----------------------------------------------------------------------------
 
@@ -230,7 +231,7 @@ cdef class Connection(Session):
         except Exception as error:
             if not self.traffic.replicated:
                 self.reply.truncate(before)
-            elif not isinstance(error, (*EXPECTED_ERRORS, BadLevel)):
+            elif not isinstance(error, EXPECTED_ERRORS):
                 raise
             outcome = outcome_of(self, row, error)
         if outcome == USE_HANDLER:
@@ -302,6 +303,7 @@ cdef class Connection(Session):
     def use_pipeline(self, Pipeline pipeline):
         """This node has become part of a cluster."""
         self.pipeline = pipeline
+        self.node.renew_consistency(self)
 
     cdef int general(self, Command row) except -1:
         cdef list args = self.arguments()

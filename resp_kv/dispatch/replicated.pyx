@@ -4,6 +4,8 @@
     the route LOG                       joins a batch for the leader (routing/pipeline/batches.pyx)
     a plain GET or SET on another one   goes to the replicas (routing/pipeline/pipeline.pyx)
 
+KV.GET, and KV.SET without a context, go the same ways at the levels that they name.
+
 routing/route.pyx chooses the route. Whatever is unusual about a command or its client is left to the router.
 """
 
@@ -14,22 +16,29 @@ from cluster.versions.hlc cimport Clock
 from libc.stdint cimport int64_t, uint8_t, uint64_t
 from posix.strings cimport strncasecmp
 from resp_kv.commands.call cimport DONE, MUST_WAIT, is_option
-from resp_kv.commands.row cimport BLIND, GATED, KEYS, ONE_KEY, PLAIN_GET, PLAIN_SET, SCATTER, SCRIPT
+from resp_kv.commands.row cimport BLIND, GATED, KEYS, ONE_KEY, PLAIN_SET, SCATTER, SCRIPT, VERSIONED
+from resp_kv.commands.versions.version_words cimport READING, SETTING, VersionWords, parse_words
 from resp_kv.dispatch.connection cimport USE_HANDLER, Connection
-from resp_kv.dispatch.plain cimport plain_value
+from resp_kv.dispatch.plain cimport plain_value, versioned_value
 from resp_kv.dispatch.session cimport WAIT_REPLICAS, WAIT_ROOM
 from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.resp.parser cimport Arg
 from resp_kv.routing.execute.command_keys cimport are_together
 from resp_kv.routing.pipeline.batches cimport Words, enqueue_words
-from resp_kv.routing.pipeline.pipeline cimport BEGUN, HELD_BACK, check_slot, slot_in, stored_bytes
+from resp_kv.routing.pipeline.pipeline cimport (
+    AS_CONTEXT, AS_OK, AS_VALUE, AS_VERSIONS, BEGUN, HELD_BACK, Asked, Pipeline, check_slot, slot_in,
+    stored_bytes)
 from resp_kv.routing.route cimport (
-    LOG, OVERWRITES, QUORUM_READ, READS_KEY, READS_KEYS, UPDATES, Access, Path, choose_route)
+    LOG, OVERWRITES, QUORUM_READ, READS_KEY, READS_KEYS, READS_VERSIONS, UPDATES, Access, Path, choose_route)
 
 from cluster.errors import NeedsDisk
+from cluster.placement.cluster_version import VERSIONED_WRITES_IN_BATCHES
+from cluster.quorum import levels
 from resp_kv.commands.reply_limit import check_reply
 from resp_kv.commands.version_gate import check_command
 from resp_kv.resp.sizes import is_short
+
+cdef int SERIAL = levels.SERIAL
 
 
 cdef struct KeyWords:                  # which words of a command are its keys
@@ -42,15 +51,51 @@ cdef int start_at_replicas(object connection, Command row) except -1:
     cdef Connection c = <Connection>connection
     cdef Py_ssize_t owed = c.replies.count
     try:
-        return start(c, row)
+        return start_versioned(c, row) if row.route == VERSIONED else start(c, row, NULL)
     except Exception as error:
         if c.replies.count == owed:
             raise
         c.pipeline.fail_newest(error)
+        c.pipeline.note_row(row)
         return DONE
 
 
-cdef inline int start(Connection c, Command row) except -1:
+cdef int start_versioned(Connection c, Command row) except -1:
+    """Start a KV.GET or KV.SET like a plain command of a connection that has chosen its levels."""
+    cdef VersionWords words
+    cdef Py_ssize_t owed = c.replies.count
+    cdef int outcome
+    if c.pipeline is None or not row.plain:
+        return USE_HANDLER
+    parse_words(c.argv, c.argc, SETTING if row.is_write else READING, &words)
+    if words.context_at or words.keeps_deadline:
+        return USE_HANDLER
+    cdef Asked usual = c.pipeline.ask_otherwise(asked_by(c.pipeline, &words, row.is_write))
+    try:
+        outcome = start(c, row, &words)
+    finally:
+        c.pipeline.ask_otherwise(usual)
+    if outcome == DONE:
+        c.pipeline.named_level = words.level
+        if c.replies.count != owed:
+            c.pipeline.note_words(words.timeout_ms != 0)
+    return outcome
+
+
+cdef inline Asked asked_by(Pipeline pipeline, const VersionWords* words, bint is_write) noexcept:
+    """Such a command has one level, so the connection's other one must not change its way."""
+    cdef int level = words.level or (pipeline.write_level if is_write else pipeline.read_level)
+    cdef Asked asked = Asked(level, level, words.timeout_ms or pipeline.read_timeout_ms,
+                             words.timeout_ms or pipeline.write_timeout_ms)
+    if not words.level and (pipeline.is_serial(True) or pipeline.is_serial(False)):
+        asked.read_level, asked.write_level = pipeline.read_level, pipeline.write_level
+    elif is_write and level != SERIAL:     # as for SET, whose batches it then shares
+        asked.read_level = 1 if pipeline.is_serial(True) else pipeline.read_level
+    return asked
+
+
+cdef inline int start(Connection c, Command row, const VersionWords* words) except -1:
+    """`words` are those of a KV.GET or KV.SET, else NULL."""
     cdef KeyWords keys
     if c.pipeline is None or not find_keys(c, row, &keys):
         return USE_HANDLER
@@ -63,20 +108,21 @@ cdef inline int start(Connection c, Command row) except -1:
         return USE_HANDLER
     if c.pipeline.checked_slots and c.keyspace.database == 0:
         check_slot(c.pipeline, key_slot(<const uint8_t*>key.text, key.size), row.is_write)
-    c.reads_one_replica = c.readonly and may_read_one_replica(c, key)
+    c.reads_one_replica = c.readonly and not (words != NULL and words.level) and may_read_one_replica(c, key)
     cdef Access access = access_of(c, row, has_one_key)
     if not row.is_write and row.route != SCRIPT and read_here(c, row, access):
         return DONE
     cdef Path path = choose_route(c.pipeline.coordinator.roster, c.keyspace.database, access,
                                   1 if c.reads_one_replica else c.pipeline.read_level, c.pipeline.write_level)
-    if not is_whole and (c.pipeline.is_serial(True) or c.pipeline.is_serial(False)):
+    if c.pipeline.is_serial(True) != c.pipeline.is_serial(False) or (
+            not is_whole and c.pipeline.is_serial(True)):
         return USE_HANDLER
     if path == LOG:
-        return join_batch(c, row, key, stored)
+        return join_batch(c, row, key, stored) if words == NULL or may_join(c, row, key) else USE_HANDLER
     if c.watched and not row.is_write:
         return USE_HANDLER
     if row.plain:
-        return start_plain(c, row)
+        return start_plain(c, row, words)
     if path == QUORUM_READ and c.pipeline.gathering and c.pipeline.open_batch(stored_key(c, key)) is not None:
         return join_batch(c, row, key, stored)
     return USE_HANDLER
@@ -85,7 +131,7 @@ cdef inline int start(Connection c, Command row) except -1:
 cdef inline bint find_keys(Connection c, Command row, KeyWords* keys) except -1:
     """Return whether a command names its keys in the usual places, and the first is not too long."""
     cdef int64_t count
-    if row.route == ONE_KEY and not row.at_coordinator:
+    if (row.route == ONE_KEY or row.route == VERSIONED) and not row.at_coordinator:
         keys[0] = KeyWords(1, 2, 1)
     elif row.route == SCRIPT:
         if not (parse_integer(c.argv[2].text, c.argv[2].size, &count) and 0 < count <= c.argc - 3):
@@ -111,6 +157,8 @@ cdef bint may_have_reference_option(Connection c) noexcept:
 
 cdef inline Access access_of(Connection c, Command row, bint has_one_key) noexcept:
     """A SET with other options than NX counts as plain here, and `start_plain` leaves it to the router."""
+    if row.route == VERSIONED:
+        return OVERWRITES if row.is_write else READS_VERSIONS
     if not row.is_write:
         return READS_KEY if has_one_key and row.route != SCRIPT else READS_KEYS
     if row.traits & BLIND and not (row.plain == PLAIN_SET and has_nx(c.argv, c.argc)):
@@ -143,6 +191,12 @@ cdef bint read_here(Connection c, Command row, Access access) except -1:
     return True
 
 
+cdef bint may_join(Connection c, Command row, const Arg* key) except -1:
+    """Return whether a KV.SET may run in a batch. Raises BadLevel, as the router would."""
+    c.pipeline.coordinator.roster.plan_of(stored_key(c, key)).need(c.pipeline.write_level, True)
+    return row.is_write and c.node.cluster_version >= VERSIONED_WRITES_IN_BATCHES
+
+
 cdef int join_batch(Connection c, Command row, const Arg* key, list stored) except -1:
     """`stored` are the command's keys if it has several in a spread database."""
     if c.cold or (c.gated and row.route == SCRIPT):
@@ -156,23 +210,26 @@ cdef int join_batch(Connection c, Command row, const Arg* key, list stored) exce
     return DONE if enqueue_words(c.pipeline, row, &words, stored or first) else wait(c, WAIT_REPLICAS)
 
 
-cdef int start_plain(Connection c, Command row) except -1:
-    """Begin a GET or SET that needs no leader."""
+cdef int start_plain(Connection c, Command row, const VersionWords* words) except -1:
+    """Begin a GET or SET that needs no leader, or with `words` a KV.GET or KV.SET."""
     cdef Arg* v = c.argv
     cdef Arg* value
     cdef int64_t deadline_ms
     cdef int outcome
     cdef Py_ssize_t owed = c.replies.count
-    if row.plain == PLAIN_GET:
-        outcome = c.pipeline.get(c.keyspace.database, v[1].text, v[1].size, c.reads_one_replica)
+    cdef int64_t now_ms = <int64_t>c.keyspace.shared.clock.now_ms
+    if not row.is_write:
+        outcome = c.pipeline.get(c.keyspace.database, v[1].text, v[1].size, c.reads_one_replica,
+                                 AS_VALUE if words == NULL else AS_VERSIONS)
     else:
-        value = plain_value(v, c.argc, <int64_t>c.keyspace.shared.clock.now_ms, &deadline_ms)
+        value = (plain_value(v, c.argc, now_ms, &deadline_ms) if words == NULL
+                 else versioned_value(v, words.expiry_at, now_ms, &deadline_ms))
         if value == NULL:
             return USE_HANDLER
         if not c.traffic.has_room(c.keyspace.shared.store):
             return wait(c, WAIT_ROOM)
         outcome = c.pipeline.set(c.keyspace.database, v[1].text, v[1].size, value.text, value.size,
-                                 <uint64_t>deadline_ms)
+                                 <uint64_t>deadline_ms, AS_OK if words == NULL else AS_CONTEXT)
     if outcome == HELD_BACK:
         return wait(c, WAIT_REPLICAS)
     if outcome != BEGUN:

@@ -50,7 +50,7 @@ cdef class Session(Call):
     cdef object current_transaction
     cdef str current_reply_mode
     cdef public object soft_limit_since
-    cdef public object consistency     # KV.CONSISTENCY's choice on a node without others
+    cdef public object choices         # of KV.CONSISTENCY (config/choices.py), or None
     cdef public object subscriptions   # messages/channels.py; None: it has never listened
     cdef public bint tracked           # what it reads is remembered: messages/tracking.py
     cdef bytearray aside               # messages that came while a command of its own ran

@@ -12,7 +12,7 @@ from cluster.placement.cluster_version import NEWEST, OLDEST, REDIS_7_4
 from resp_kv.config.addresses import bus_port, client_port, cluster_client_port
 from resp_kv.messages.observers import Observers
 from resp_kv.node.absent_keys import AbsentKeys
-from resp_kv.node.consistency import usual_flags
+from resp_kv.node.consistency import apply_choices, usual_flags
 from resp_kv.node.host import Host
 from resp_kv.node.latency import LatencyMonitor
 from resp_kv.node.meter import Meter, Series
@@ -110,15 +110,17 @@ class Node:
         """A client's line of replies from replicas, None while there are none."""
         if self.router is None or self.router.coordinator is None:
             return None
-        line = self.router.new_pipeline(client)
-        self.follow_defaults(line)
-        return line
+        return self.router.new_pipeline(client)
 
-    def follow_defaults(self, line):
-        """The levels and time-outs of the configuration, until the client chooses others."""
-        line.follow_defaults()
-        line.flags = usual_flags(self.config)
-        line.cuts = self.config.get("cluster-unknown-outcome") == "disconnect"
+    def renew_consistency(self, client):
+        """Work out a connection's levels and time-outs again, after a change to its choices, its user or the
+        configuration."""
+        line = client.pipeline
+        if line is not None:
+            line.follow_defaults()
+            line.flags = usual_flags(self.config)
+            line.cuts = client.choices is None and self.config.get("cluster-unknown-outcome") == "disconnect"
+            apply_choices(client, line)
 
     def note_replica_error(self, text):
         self.traffic.errors += 1
@@ -186,7 +188,7 @@ class Node:
     def may_use_cluster_ports(self, client):
         """Whether a client is told the members' cluster-client-port. That speaks TLS on a node with a
         tls-port, and the others are taken to be set up as this one is."""
-        return client.has_tls or not self.config.get("tls-port")
+        return getattr(client, "has_tls", False) or not self.config.get("tls-port")
 
     def must_guess(self, client):
         """Whether the port of a connection does not tell if it is that of a cluster client."""

@@ -7,6 +7,7 @@ this node's clock. It therefore needs no lock, and a replica that refuses it has
 from collections.abc import Callable
 from typing import Any
 
+from cluster.quorum import outcome
 from cluster.quorum.failure import refusal
 from cluster.quorum.levels import stamping_level
 from cluster.requests.request import Sink
@@ -37,7 +38,10 @@ class CausalWrite(Sink):  # type: ignore[misc]  # a compiled class without a stu
         elif tally.need.is_possible(tally.acks | tally.refused, tally.open):   # a refusal has ended the read
             self.router.coordinator.env.call_later(POLL_MS, lambda: self.finished(request))
         elif request.text.code == "TIMEOUT":
-            self.then(None, refusal(f"TIMEOUT too few replicas responded within {request.timeout_ms} ms "
-                                    "(directive write-request-timeout)"))
+            roster = self.router.coordinator.roster
+            limit = outcome.directive_of(roster, request.timeout_ms, True)
+            level = outcome.of_level(self.job.levels.write, True, outcome.silent_in(roster, request, False))
+            self.then(None, refusal(
+                f"TIMEOUT too few replicas responded within {request.timeout_ms} ms ({level}{limit})"))
         else:
             self.then(None, request.text if request.text.definite else refusal(request.text))

@@ -71,7 +71,9 @@ def flush_database(router: Any, client: Any, db: int, then: Then) -> None:
         if is_logged(router, key, job.levels):
             router.run(job, then)
         else:
-            router.coordinator.sweep(key[DATABASE_AT], ReplySink(then), client.pipeline.write_timeout_ms)
+            router.coordinator.roster.plan_for(key).need_of(job.levels.write, True)        # raises BadLevel
+            router.coordinator.sweep(key[DATABASE_AT], ReplySink(then), job.levels.write_timeout_ms,
+                                     job.levels.write)
     except StoreError as error:
         then(None, error.text)
     except BadLevel as error:

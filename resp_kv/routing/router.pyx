@@ -141,7 +141,7 @@ class Router:
             scan_at_leader(self, job, (<object>pending).resolve)
             return STARTED
         if row.route == SCAN:
-            return LOCAL if self.scans.is_whole_local(client) else self.start_scan(
+            return LOCAL if self.scans.is_whole_local(client, job.levels.read) else self.start_scan(
                 client, row, args, self.scans.start_whole)
         if row.demand is not None:
             self.check_levels(job, stored[0])
@@ -158,7 +158,9 @@ class Router:
                    else pipeline.reserve(stored, silent(client)))
         if pending is None:
             return WAIT
-        pending.explains, resolve = row.demand is not None, (<object>pending).resolve
+        if row.demand is not None:
+            pipeline.note_words(row.demand(args).timeout_ms is not None)
+        resolve = (<object>pending).resolve
         if crosses and row.name == "move":
             CrossDatabaseMove(self, job, resolve).copy()
         elif job.anywhere and not job.is_serial():

@@ -7,6 +7,7 @@ CONFIG SET may change are tried one by one on a node that runs; the others toget
 import pytest
 
 from resp_kv.config import kinds
+from resp_kv.config.choices import UserChoices
 from resp_kv.config.config import Config
 from resp_kv.config.directives import DIRECTIVES
 from resp_kv.config.loader import ConfigurationError
@@ -49,6 +50,8 @@ def ends(row):
             return ["", "AKEnm"]
         case kinds.SavePoints():
             return ["", f"{kinds.INT_MAX} {kinds.INT_MAX}"]
+        case UserChoices():
+            return ["", "default READ EACH_QUORUM WRITE ANY SLOPPY no TIMEOUT 600000"]
         case MasterNames():
             return ["m", f"{'m' * 128} 15"]
         case kinds.Label():

@@ -57,6 +57,14 @@ def test_scripts(guide):
     guide.run_the_rest()
 
 
+def test_levels(guide, node):
+    try:
+        assert guide.run_the_rest().split()[:4] == ["READ", "ONE", "WRITE", "ALL"]
+    finally:
+        node.client().config_set("user-consistency", "")
+        node.client().acl_deluser("reports")
+
+
 def test_field_expiry(guide, node):
     guide.run_the_rest()
     assert node.client().hlen("session:7") == 2

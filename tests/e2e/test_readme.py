@@ -56,7 +56,9 @@ def test_the_session_with_two_nodes_killed(redis_cli, cluster):
     commands, expected = zip(*session("README.md", 7001), strict=True)
     done = subprocess.run([redis_cli, "-p", str(cluster[0].port), "--no-raw"], input="\n".join(commands),
                           capture_output=True, text=True, timeout=120)
-    assert re.sub(r"(?m)^\([\d.]+s\)\n", "", done.stdout) == "".join(expected)      # it times slow replies
+    printed = re.sub(r"(?m)^\([\d.]+s\)\n", "", done.stdout)                       # it times slow replies
+    killed = ", ".join(sorted(f"127.0.0.1:{cluster[number].port}" for number in (1, 2)))
+    assert printed == "".join(expected).replace("127.0.0.1:7002, 127.0.0.1:7003", killed)
 
 
 @pytest.mark.parametrize("page", SCRIPTS)

@@ -18,9 +18,10 @@ from resp_kv.routing.execute.plain_writes import PlainWriteJob
 from tests.sim.checkers import check_alive
 from tests.sim.clock import EPOCH_MS
 from tests.sim.elements import observed as elements
-from tests.sim.history import NO
+from tests.sim.history import NO, OK
 from tests.sim.requests import is_plain_get
 from tests.sim.serving import ServingNode, command_table
+from tests.sim.stored import record_of, state_of
 
 OPERATIONS_MAX = 4096
 EVERYONE = -1                      # the partition of a sweep
@@ -55,6 +56,9 @@ class ObservedNode(ServingNode):
             self.number not in self.world.epochs.newest.assignments[plan.partition].written)
         if is_plain_get(operation):
             self.watch_get(call)
+        elif operation.kind == "GET" and operation.key.mode != "bag" and (
+                not operation.key.options.elements_max):
+            self.watch_versions(call)
         else:
             super().request_arrives(call)
             self.expect(operation)
@@ -62,15 +66,25 @@ class ObservedNode(ServingNode):
     def watch_get(self, call):
         """It is answered from this replica, or by a quorum. If it is left to another node, only its reply
         tells. Questions of earlier clients may leave for that node now; their request has no key."""
-        requests, operation = self.coordinator.requests, call.operation
-        last = max(requests.pending, default=0)
-        super().request_arrives(call)
-        made = [request for number, request in requests.pending.items() if number > last and request.key]
+        operation, made = call.operation, self.requests_made_by(call)
         if made:
             self.reading[operation] = made[0]
         else:
             operation.seen = self.replica.known(operation.key.stored)
             self.reading[operation] = None
+
+    def watch_versions(self, call):
+        """A KV.GET is answered from a request as a GET is, unless the Witness sees its handler run."""
+        if made := self.requests_made_by(call):
+            call.operation.seen, self.reading[call.operation] = None, made[0]
+        elif call.operation.seen is None:
+            call.operation.seen = state_of(record_of(self.engine, call.operation.key.stored))
+
+    def requests_made_by(self, call):
+        requests = self.coordinator.requests
+        last = max(requests.pending, default=0)
+        super().request_arrives(call)
+        return [request for number, request in requests.pending.items() if number > last and request.key]
 
     def expect(self, operation):
         if operation.kind in ("SET", "FLUSH"):
@@ -129,16 +143,25 @@ class ObservedNode(ServingNode):
             operation.is_once |= bool(request.hedged) or (request.target >= 0 and is_pair)
         operation.stamped(request.hlc, request.changes[0].actor if request.changes else request.actor)
 
+    def frame_arrives(self, member, link, frame):
+        """Answers that come after the end of a read still change its request."""
+        for operation, request in self.reading.items():
+            note_seen(operation, request)
+        super().frame_arrives(member, link, frame)
+
     def note_read(self, operation):
-        request = self.reading.pop(operation, None)
-        if request is not None and request.succeeded:
-            operation.seen = State() if not request.found else from_record(
-                request.hlc, request.actor, request.deadline_ms, request.annotation, request.tombstone,
-                request.value)
+        note_seen(operation, self.reading.pop(operation, None))
         operation.answered_ms = self.clock.now_ms
 
     def write_sockets(self):
         """Replies leave with the node's answers, after the sync if they have to wait for it."""
+
+
+def note_seen(operation, request):
+    if request is not None and request.succeeded and operation.seen is None:
+        operation.seen = State() if not request.found else from_record(
+            request.hlc, request.actor, request.deadline_ms, request.annotation, request.tombstone,
+            request.value)
 
 
 def is_request_of(operation, request):
@@ -220,6 +243,8 @@ class Witness:
 
     def write_string(self, operation, view, call):
         node, key = self.world.running, operation.key
+        if operation.result == OK:         # a deposed leader runs it once more, and cannot commit that
+            return call()
         if node.expected:
             node.find_requests()
         operation.take_back()

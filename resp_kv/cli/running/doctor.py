@@ -27,7 +27,7 @@ ABOUT_ACCESS = ("bind", "protected-mode", "cluster-enabled", "cluster-secret", "
 SAME_EVERYWHERE = ("read-consistency", "write-consistency", "sloppy-quorum", "hint-window", "siblings-max",
                    "max-pair-bytes", "appendfsync", "cluster-node-timeout", "max-clock-drift", "databases",
                    "read-request-timeout", "write-request-timeout", "cluster-scan", "cluster-standalone",
-                   "sentinel-master")
+                   "sentinel-master", "user-consistency")
 
 
 def doctor(at, password, as_json):

@@ -130,8 +130,8 @@ def endpoint_of(client, member):
 
 
 def own_address(client):
-    """The address of ours that this client came to; "" on a Unix socket."""
-    host, _, port = client.laddr.rpartition(":")
+    """The address of ours that this client came to; "" on a Unix socket, and for another node's script."""
+    host, _, port = getattr(client, "laddr", ":0").rpartition(":")
     return host.strip("[]") if port != "0" else ""
 
 
@@ -183,7 +183,7 @@ def myshardid(client, args):
          summary="One line about each node: id, address, flags, slots.")
 def nodes(client, args):
     # Without a library it is a person or `redis-cli --cluster`, which asks over each of its connections.
-    if client.pipeline is not None:
+    if is_routed_connection(client):
         client.node.router.redirects.note_reader(client, is_program=bool(client.lib_name))
     return Verbatim("".join([node_line(client, member) for member in members(client)]))
 
@@ -212,9 +212,14 @@ def slots(client, args):
     return sorted(rows, key=lambda row: row[0])
 
 
+def is_routed_connection(client):
+    """A script that asks for the map changes nothing about its connection, which may be at another node."""
+    return getattr(client, "source", None) != "lua" and client.pipeline is not None
+
+
 def note_map(client):
     """This client goes by the slots from now on, and wants to hear when they have moved."""
-    if client.pipeline is not None:
+    if is_routed_connection(client):
         client.node.router.redirects.map_is_told(client)
 
 

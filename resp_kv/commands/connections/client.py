@@ -6,6 +6,7 @@ apart. The rows that act on other clients are in client_control.py, client-side 
 
 from functools import partial
 
+from cluster.quorum.levels import text_of
 from resp_kv.commands.other_nodes import for_their_clients
 from resp_kv.commands.parsing import check_attribute, integer
 from resp_kv.commands.portions import portions
@@ -13,6 +14,7 @@ from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
+from resp_kv.node.consistency import consistency_of
 from resp_kv.printable import printable
 from resp_kv.resp.values import NO_REPLY, OK, Verbatim
 
@@ -100,7 +102,8 @@ def client_list(client, args):
     for others in portions(listed(client, args), LISTED_AT_ONCE):
         if lines:
             yield
-        lines += [budget.charge(line_of(other) + b"\n") for other in others if not other.closed]
+        lines += [budget.charge(line_of(other) + levels_of(other) + b"\n")
+                  for other in others if not other.closed]
     for reply in (yield from for_their_clients(client, args)):
         lines.append(budget.charge(reply.partition(b"\r\n")[2][:-2]))
     return Verbatim(b"".join(lines))
@@ -156,6 +159,13 @@ def line_of(client):
         ("resp", client.resp), ("lib-name", client.lib_name), ("lib-ver", client.lib_ver),
     )
     return b" ".join(name.encode() + b"=" + as_bytes(value) for name, value in fields)
+
+
+def levels_of(client):
+    """Return the fields that CLIENT LIST adds. CLIENT INFO lacks them, since some releases of go-redis
+    refuse one with a field that they do not know."""
+    applying = consistency_of(client)
+    return f" read-level={text_of(applying.read_level)} write-level={text_of(applying.write_level)}".encode()
 
 
 def age_s(client):

@@ -13,7 +13,6 @@ from resp_kv.commands.parsing import check_attribute, database_index, integer_or
 from resp_kv.commands.permission import note
 from resp_kv.commands.read_port import is_on_read_port
 from resp_kv.commands.table import arg, command
-from resp_kv.commands.versions.consistency import follow_defaults
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK, Simple
 from resp_kv.users.users import DEFAULT
@@ -81,8 +80,8 @@ def reset(client, args):
     client.reply_mode = "on"
     client.no_evict = client.no_touch = client.readonly = client.asking = False
     client.reads_one_replica = False
+    client.choices = None
     client.node.users.welcome(client)
-    follow_defaults(client)
     return Simple("RESET")
 
 

@@ -10,7 +10,10 @@ import random
 from functools import partial
 
 from cluster.errors import NeedsDisk
+from cluster.placement.databases import is_whole
 from cluster.placement.keys import SLOTS
+from cluster.quorum.levels import BadLevel
+from cluster.quorum.outcome import refused_at_once
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.scan_words import ScanOptions, matching, scan_cursor
 from resp_kv.commands.table import arg, command
@@ -38,6 +41,23 @@ def check_complete(client):
                            "partitions are left (KV.REPAIR shows how far it is); single keys can be read")
 
 
+def check_share_level(client):
+    """A transaction or a script lists a spread database from this node's replicas, without the router. Raise
+    NOQUORUM if too few of the others are alive for its read level."""
+    pipeline = getattr(client, "pipeline", None) if client.keyspace.synchronous else None
+    if pipeline is None or is_whole(client.keyspace.database):
+        return
+    roster = pipeline.coordinator.roster
+    if all(map(roster.is_alive, range(len(roster.members)))):
+        return
+    for plan in roster.plans:
+        if plan.is_read_here and not roster.can_meet(plan, pipeline.read_level, False):
+            try:
+                raise CommandError(refused_at_once(roster, plan, pipeline.read_level, False))
+            except BadLevel as error:
+                raise CommandError(f"ERR {error}") from None
+
+
 def _pages(keyspace, cursor, count):
     """Yields None to pause, or (next cursor, keys); never ends by itself."""
     while True:
@@ -60,6 +80,7 @@ def _pages(keyspace, cursor, count):
 )
 def keys(client, args):
     check_complete(client)
+    check_share_level(client)
     pattern = None if args[1] == b"*" else args[1]
     found, budget = [], ReplyBudget(client)
     with client.keyspace.frozen() as keyspace:
@@ -103,6 +124,7 @@ def scan(client, args):
         raise CommandError("ERR this cursor belongs to a SCAN over all nodes, which cannot go on in a "
                            "transaction, a script or another database")
     check_complete(client)
+    check_share_level(client)
     left, found, budget = options.count, [], ReplyBudget(client)
     for page in _pages(client.keyspace, cursor, min(left, PAGE_KEYS)):
         if page is not None:
@@ -127,6 +149,7 @@ def randomkey(client, args):
     position however often it pauses for the disk.
     """
     check_complete(client)
+    check_share_level(client)
     start, found, rounds = random_cursor(client.keyspace.places), {}, 0
     for page in _pages(client.keyspace, start, RANDOM_CHOICE_KEYS):
         if page is not None:
@@ -160,4 +183,5 @@ def random_cursor(places):
 )
 def dbsize(client, args):
     check_complete(client)
+    check_share_level(client)
     return client.keyspace.size(client.node.paused_at_ms, client)

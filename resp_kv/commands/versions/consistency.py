@@ -2,16 +2,14 @@
 
 from cluster.quorum import levels
 from resp_kv.commands.table import arg, command
-from resp_kv.commands.versions.version_words import check_level, level_of, timeout_of
+from resp_kv.config.choices import BadWords, Choices, choices_in
 from resp_kv.errors import CommandError, SyntaxFault
-from resp_kv.node.consistency import STRICT, Consistency
+from resp_kv.node.consistency import STRICT, consistency_of
 from resp_kv.resp.values import OK
-
-CHOICES = ("READ", "WRITE", "SLOPPY", "TIMEOUT")
 
 
 @command(
-    "kv.consistency", arity=-1, flags="no_multi loading stale fast", group="versions",
+    "kv.consistency", arity=-1, flags="noscript no_multi loading stale fast", group="versions",
     acl_categories=("@fast", "@connection"),
     args=[
         arg("read-level", "string", "READ", flags=["optional"]),
@@ -26,21 +24,10 @@ def consistency(client, args):
     if client.node.traffic.replicated and client.pipeline is None:
         raise CommandError("CLUSTERDOWN the cluster is not formed yet: see CLUSTER INFO")
     if len(args) == 1:
-        return described(of_client(client))
-    chosen = choices(client, args[1:])
-    if client.pipeline is None and client.consistency is None:
-        client.consistency = Consistency(client.node.config)
-    asked = of_client(client)
-    for name, value in chosen.items():
-        setattr(asked, name, value)
-    asked.chosen = True
+        return described(consistency_of(client))
+    client.choices = checked_choices(client, args[1:]).over(client.choices or Choices())
+    client.node.renew_consistency(client)
     return OK
-
-
-def of_client(client):
-    if client.pipeline is not None:
-        return client.pipeline
-    return client.consistency or Consistency(client.node.config)
 
 
 def described(asked):
@@ -51,52 +38,30 @@ def described(asked):
     }
 
 
-def choices(client, words):
-    """Field -> value. Raises CommandError, so that either all words hold or none."""
-    if len(words) % 2:
-        raise SyntaxFault()
-    named = {}
-    for word, text in zip(words[::2], words[1::2], strict=True):
-        name = word.upper().decode("ascii", "replace")
-        if name not in CHOICES or name in named:
-            raise SyntaxFault()
-        named[name] = text
-    fields = {}
-    if "READ" in named:
-        fields["read_level"] = possible(client, level_of(named["READ"], False), False)
-    if "WRITE" in named:
-        fields["write_level"] = possible(client, level_of(named["WRITE"], True), True)
-    if "SLOPPY" in named:
-        fields["flags"] = flags_of(client, named["SLOPPY"].lower())
-    if "TIMEOUT" in named:
-        fields["read_timeout_ms"] = fields["write_timeout_ms"] = timeout_of(named["TIMEOUT"])
-    return fields
+def checked_choices(client, words):
+    """Raises CommandError, so that either all words hold or none."""
+    try:
+        choices = choices_in([word.decode("ascii", "replace") for word in words])
+        for code, writing in (choices.read, False), (choices.write, True):
+            if code is not None:
+                check_possible(client, code, writing)
+    except BadWords:
+        raise SyntaxFault() from None
+    except ValueError as error:
+        raise CommandError(f"ERR {error}") from None
+    return choices
 
 
-def flags_of(client, text):
-    if text not in (b"yes", b"no"):
-        raise CommandError("ERR SLOPPY takes yes or no")
-    return of_client(client).flags & ~STRICT | (STRICT if text == b"no" else 0)
-
-
-def possible(client, code, writing):
-    """The level; CommandError if no key has the replicas for it."""
+def check_possible(client, code, writing):
+    """Raise BadLevel if no key has the replicas for a level."""
     if client.pipeline is None:
         dc = client.node.config.get("node-dc")
-        check_level(code, (dc,), dc)
-        return code
-    refusal = None
+        levels.need(code, (dc,), dc)
+        return
     for plan in client.pipeline.coordinator.roster.plans:
         try:
             plan.need_of(code, writing)
-            return code
+            return
         except levels.BadLevel as error:
             refusal = error
-    raise CommandError(f"ERR {refusal}")
-
-
-def follow_defaults(client):
-    """RESET: what the configuration says holds again."""
-    client.consistency = None
-    if client.pipeline is not None:
-        client.node.follow_defaults(client.pipeline)
+    raise refusal

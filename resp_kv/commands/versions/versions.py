@@ -18,12 +18,13 @@ siblings written through one server they cannot show it (no vector clock can), t
 from functools import partial, reduce
 
 from cluster.placement.keys import stored_key
-from cluster.versions.state import live, merge
-from cluster.versions.told import clock_of, context_of, written_context
+from cluster.versions.state import merge
+from cluster.versions.told import clock_of
 from resp_kv.commands.cluster.servers import dot_words, line_of, server_of, time_of
 from resp_kv.commands.strings.strings import expiration
 from resp_kv.commands.table import arg, command
-from resp_kv.commands.versions.version_words import CONTEXT, TIMEOUT, Words, check_lone, level_words
+from resp_kv.commands.versions import version_bodies
+from resp_kv.commands.versions.version_words import deleting_demand, reading_demand, setting_demand
 from resp_kv.errors import CommandError
 
 version_command = partial(command, group="versions", keys=(1, 1, 1))
@@ -32,69 +33,36 @@ KEY = arg("key", "key", key_spec=0)
 READ_CATEGORIES = ("@read", "@slow")
 WRITE_CATEGORIES = ("@write", "@slow")
 NO_DEADLINE, NO_VALUE = -1, -2        # as PTTL has them
+CONTEXT = arg("context", "string", "CONTEXT", flags=["optional"])
+TIMEOUT = arg("timeout-ms", "integer", "TIMEOUT", flags=["optional"])
 
 
-def reading_words(args):
-    return Words(args[2:], b"R")
+def level_words(token):
+    """The documentation of LEVEL and its short form, R or W."""
+    return arg("consistency", "oneof", flags=["optional"], args=[
+        arg("level", "string", "LEVEL"), arg("replicas", "integer", token)])
 
 
-def setting_words(args):
-    return Words(args[3:], b"W", expiring=True)
-
-
-def deleting_words(args):
-    return Words(args[2:], b"W")
-
-
-@version_command(
+version_command(
     "kv.get", arity=-2, flags="readonly", acl_categories=READ_CATEGORIES,
-    demand=lambda args: reading_words(args).demand, args=[KEY, level_words("R"), TIMEOUT],
+    demand=reading_demand, args=[KEY, level_words("R"), TIMEOUT],
     complexity="O(N), N the number of siblings",
     summary="Gives all concurrent versions of a key, with the context for a KV.SET in their place.",
+    body=version_bodies.GET,
 )
-def get(client, args):
-    check_lone(client, reading_words(args).demand)
-    state, now_ms = client.keyspace.state(args[1]), client.node.now_ms
-    return [context_of(state), [shown(sibling, now_ms) for sibling in state.siblings]]
-
-
-@version_command(
-    "kv.set", arity=-3, flags="write denyoom", acl_categories=WRITE_CATEGORIES,
-    demand=lambda args: setting_words(args).demand,
+version_command(
+    "kv.set", arity=-3, flags="write denyoom", acl_categories=WRITE_CATEGORIES, demand=setting_demand,
     args=[KEY, arg("value", "string"), CONTEXT, level_words("W"),
           expiration(arg("keepttl", "pure-token", "KEEPTTL")), TIMEOUT],
     complexity="O(N), N the number of siblings",
     summary="Stores a value in place of the versions that a context covers; gives the new context.",
-)
-def set_(client, args):
-    words, key = setting_words(args), args[1]
-    check_lone(client, words.demand)
-    deadline_ms = words.deadline_ms(client, "kv.set")
-    if words.keep_deadline:
-        before = live(client.keyspace.state(key), client.node.now_ms)
-        deadline_ms = 0 if before is None else before.deadline_ms
-    return write(client, key, args[2], words, deadline_ms=deadline_ms)
-
-
-@version_command(
-    "kv.del", arity=-2, flags="write", acl_categories=WRITE_CATEGORIES,
-    demand=lambda args: deleting_words(args).demand,
+)(version_bodies.set_)
+version_command(
+    "kv.del", arity=-2, flags="write", acl_categories=WRITE_CATEGORIES, demand=deleting_demand,
     args=[KEY, CONTEXT, level_words("W"), TIMEOUT],
     complexity="O(N), N the number of siblings",
     summary="Deletes the versions of a key that a context covers; gives the new context.",
-)
-def delete(client, args):
-    words = deleting_words(args)
-    check_lone(client, words.demand)
-    return write(client, args[1], b"", words, tombstone=True)
-
-
-def write(client, key, value, words, **version):
-    """The context of whoever made this write."""
-    if words.context is None:
-        return client.keyspace.put_blind(key, value, **version)
-    seen, state = client.keyspace.put_with_context(key, value, words.context, **version)
-    return written_context(seen, state)
+)(version_bodies.delete)
 
 
 @version_command(

@@ -40,6 +40,7 @@ from resp_kv.routing.route cimport OVERWRITES, UPDATES, Access, has_one_order
 from cluster.bus.wire import BadFrame
 from cluster.errors import NeedsDisk, StoreError
 from cluster.quorum.failure import refusal
+from cluster.versions.causal import LateContext
 from resp_kv.commands import load
 from resp_kv.commands.reply_limit import check_reply, error_beyond_limit
 from resp_kv.errors import CommandError, ProtocolError
@@ -138,6 +139,8 @@ cdef class BatchJob(Job):
                     0 if row.is_write or row.route == SCRIPT else <int>WRITES_OBSERVED):
                 reply = context.run(row, self.arguments(line))
                 reply = OK if reply is NO_REPLY else reply
+                if type(reply) is LateContext:     # the batch has lost its log on the way, which is rare
+                    reply = reply.context
                 context.reply.encode(
                     reply if row.is_write or is_short(reply) else check_reply(context, row, reply))
                 return 0
@@ -190,6 +193,7 @@ cdef class BatchJob(Job):
             raise BadFrame(f"{DAMAGED}: {error}") from None
         if at != size or not self.line_count:
             raise BadFrame(DAMAGED)
+        self.writes = False                # its sender's guess may stem from commands that have left it
         self.check()
         self.is_parsed = True
         return 0
@@ -248,7 +252,7 @@ cdef class BatchJob(Job):
     cpdef int unpack(self, node, Roster roster) except -1:
         cdef int database = (<bytes>self.stored[0])[DATABASE_AT]
         if self.levels.read != self.levels.write and self.is_whole() and not self.is_parsed:
-            self.is_all_blind = not self.is_serial()       # if `parse` confirms it, the read level is ignored
+            self.is_all_blind = not self.is_serial()   # if `parse` confirms it: see `levels_for_writes`
         self.parse()
         if (<Database>node.keyspaces[self.db]).database != database or not has_one_order(
                 roster, database, self.level(), self.level()):

@@ -15,7 +15,7 @@ from resp_kv.routing.execute.job cimport (
 
 from cluster.bus.wire import BadFrame
 from cluster.quorum.failure import refusal
-from cluster.quorum.levels import TEXTS
+from cluster.quorum.levels import NAMES, TEXTS
 from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.routing.execute.job import dot_of
@@ -25,6 +25,7 @@ DAMAGED = "a damaged command"
 cdef enum:
     NUMBER_MAX = 0x7FFFFFFF
 
+cdef int QUORUM = NAMES["QUORUM"]
 cdef Parser parser = Parser(1 << 30)
 
 
@@ -40,6 +41,8 @@ cpdef Job decoded_job(node, bytes key, bytes body, int flags, int write_level, w
     cdef Levels levels = Levels.__new__(Levels)
     levels.read, levels.read_timeout_ms = numbers[READ_LEVEL], numbers[READ_TIMEOUT_MS]
     levels.write, levels.write_timeout_ms, levels.flags = write_level, write_timeout_ms, flags & STRICT
+    if levels.read != QUORUM:              # its sender waits no longer, and shall learn who was silent
+        levels.read_timeout_ms = min(levels.read_timeout_ms, levels.write_timeout_ms)
     if numbers[DB] >= len(node.keyspaces):
         raise CommandError("ERR the coordinator of this key has fewer databases (directive databases)")
     if flags & BATCH:

@@ -38,6 +38,7 @@ cdef class RoutedJob(Task):
     cdef int retry_moved(self) except -1
     cdef bint try_next(self) except -1
     cdef int run_here(self, list locked) except -1
+    cdef bint reads_ahead(self) except -1
     cdef Leader leader_of_job(self)
     cdef int redirect(self, int member) except -1
     cdef int failed(self, Execution execution, error) except -1

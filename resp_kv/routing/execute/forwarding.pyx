@@ -25,14 +25,17 @@ from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, WHOLE
 from cluster.requests.request cimport Request, Sink
 from cluster.storage.shared cimport Shared
 from resp_kv.commands.messages.report cimport deliver
+from resp_kv.commands.row cimport WATCH
 from resp_kv.resp.encoding cimport encoded_reply, is_reply
 from resp_kv.routing.route cimport QUORUM_READ, QUORUM_WRITE
 
 from cluster.atomic.spanning import NOT_TOGETHER
 from cluster.commits.survey import UNDECIDED, Survey
-from cluster.quorum.failure import Cause, Failure, refusal
-from cluster.quorum.levels import LOCAL, LOCAL_QUORUM, QUORUM, SERIAL, blind_read_level
-from cluster.quorum.outcome import GIVEN_UP, MOVED_ON, NOT_MERGEABLE
+from cluster.quorum.failure import Cause, Failure, as_failure, refusal, with_remark
+from cluster.quorum.levels import (
+    LOCAL, LOCAL_QUORUM, QUORUM, SERIAL, deleting_read_level, overwriting_read_level)
+from cluster.quorum.outcome import (
+    GIVEN_UP, MOVED_ON, NO_LEADER, NOT_MERGEABLE, directive_of, of_command, of_level)
 from resp_kv.resp.encoding import elements_of
 from resp_kv.resp.values import Encoded
 from resp_kv.routing.execute.job import NOBODY
@@ -169,7 +172,14 @@ cdef class RoutedJob(Task):
         if error is not None and (error.is_open or error.cause == Cause.TRY_AGAIN) and self.recover(request):
             return 0
         reply, error = outcome_of(request)
+        if error is not None and error.is_lost:
+            error = with_remark(error, self.level_and_limit(request.timeout_ms))
         return self.answer(reply, error)
+
+    def level_and_limit(self, timeout_ms):
+        """Return what an error about a silent coordinator has to add, since the bus knows no command."""
+        return (of_level(self.job.level(), not self.job.is_read(), [])
+                + directive_of(self.coordinator.roster, timeout_ms, True))
 
     def knows_better(self, error):
         """Return whether another node lacks a majority that this one has. It was cut off, and will soon meet
@@ -267,11 +277,17 @@ cdef class RoutedJob(Task):
         self.leader = self.leader_of_job() if locked else None
         if spans and self.leader is None:
             return self.answer(None, NOT_TOGETHER)
-        if levels.read != (QUORUM if self.leader is None else self.leader.level) and job.is_blind():
-            count = max(self.coordinator.roster.plan_of(<bytes>job.stored[0]).set_sizes())
-            levels = Levels(blind_read_level(levels.read, levels.write, count, self.leader is not None),
-                            levels.write, levels.read_timeout_ms, levels.write_timeout_ms, levels.flags)
-        self.levels, self.keys, self.reads = levels, locked, job.reads(self.leader is not None)
+        if levels.read != (QUORUM if self.leader is None else self.leader.level) or (
+                self.leader is None and levels.write != QUORUM):
+            levels = self.levels_for_writes()
+        if self.leader is not None and job.row is not None and job.row.route == WATCH and not job.is_serial():
+            levels = Levels(levels.read, self.leader.level, levels.read_timeout_ms, levels.write_timeout_ms,
+                            levels.flags)  # it commits only what it has seen
+        self.levels, self.keys = levels, locked
+        if self.reads_ahead():
+            self.reads = job.reads(self.leader is not None)
+        else:                              # no command shall evade its read level behind another one's write
+            self.reads = job.further_reads(self.node) if job.is_batch and not job.is_single() else []
         if self.receipts is not None:
             self.keys = [*self.keys, *self.receipts.values()]
             self.reads = [*self.reads, *self.receipts.values()]
@@ -285,6 +301,31 @@ cdef class RoutedJob(Task):
         execution.prepare(self.coordinator, self.router.locks, self)
         execution.start()
         return 0
+
+    def levels_for_writes(self):
+        """Return the job's Levels, with the read level that a DEL or a job that only overwrites needs."""
+        cdef Job job = self.job
+        cdef Levels levels = job.levels
+        if levels.read != 1 and job.only_overwrites():
+            level_of = overwriting_read_level
+        elif job.is_blind():
+            level_of = deleting_read_level
+        else:
+            return levels
+        count = max(self.coordinator.roster.plan_of(<bytes>job.stored[0]).set_sizes())
+        return Levels(level_of(levels.read, levels.write, count), levels.write, levels.read_timeout_ms,
+                      levels.write_timeout_ms, levels.flags)
+
+    cdef bint reads_ahead(self) except -1:
+        """Return whether the job's keys are read before its first run. A script or a transaction may turn out
+        only to overwrite them, and must not fail then for a read level that asks for more than its writes."""
+        cdef Levels levels = self.levels
+        if levels.read == levels.write or levels.read == 1 or not self.job.has_effects():
+            return True
+        return self.leader is not None and levels.read == self.leader.level
+
+    def defers_reads(self):
+        return not self.reads_ahead()
 
     cdef Leader leader_of_job(self):
         """Return the Leader of the commit log that the job goes through, or None. A blind write of one key
@@ -306,7 +347,8 @@ cdef class RoutedJob(Task):
         return self.job.run(self.node, view)
 
     cpdef list further_reads(self):
-        return self.job.further_reads(self.node)
+        cdef list keys = self.job.further_reads(self.node)
+        return keys if self.reads_ahead() else keys + self.job.reads(self.leader is not None)
 
     cpdef bint is_divisible(self) except -1:
         return not self.job.messages
@@ -333,6 +375,8 @@ cdef class RoutedJob(Task):
             self.answer(self.job.report.in_front_of(encoded_reply(reply, self.job.resp == 3), self.origin,
                                                     has_sent), None)
             return
+        if self.keys and as_failure(error).definite and error.code == "NOQUORUM":
+            error = self.naming_level(error)
         if execution.retry == RETRY_AT_LEADER:
             self.redirect(execution.leader_member)
         elif execution.retry == RETRY_UNLOGGED and not (self.job.needs_log or self.job.has_effects()):
@@ -341,6 +385,18 @@ cdef class RoutedJob(Task):
             self.failed(execution, NOT_MERGEABLE)
         else:
             self.failed(execution, error)
+
+    def naming_level(self, error):
+        """Elections and the reads for a stamp have levels of their own. Name the job's in their place."""
+        cdef Roster roster = self.coordinator.roster
+        cdef Job job = self.job
+        cdef Plan plan = roster.plan_of(<bytes>job.stored[0])
+        if self.leader is None:
+            is_foreign = job.only_overwrites() or (
+                job.is_blind() and roster.can_meet(plan, job.levels.read, False))
+        else:
+            is_foreign = error == NO_LEADER or not self.coordinator.logs.has_majority(plan, self.leader.level)
+        return of_command(error, roster, plan, job.level(), not job.is_read()) if is_foreign else error
 
     def start_survey(self, Execution refused):
         """Full disks let no leader be elected, so find out whether the job can do without one."""

@@ -13,7 +13,7 @@ from libc.stdint cimport int64_t, uint64_t
 from posix.strings cimport strcasecmp
 from resp_kv.commands.messages.report cimport begin_report
 from resp_kv.commands.row cimport (
-    BLIND, BY_SHA, CONDITIONAL, DECIDES, SCRIPT, SORT, TWO_DATABASES, VERSIONED, WATCH)
+    BLIND, BY_SHA, CONDITIONAL, DECIDES, FLUSH, SCRIPT, SORT, TWO_DATABASES, VERSIONED, WATCH)
 from resp_kv.resp.encoding cimport write_command
 from resp_kv.resp.numbers cimport write_number
 from resp_kv.routing.blocking.at_leader.wakeups cimport begin_run
@@ -180,6 +180,11 @@ cdef class Job:
         if self.row is None or self.is_serial():
             return self.is_all_blind
         return traits_of(self.row, self.args) & BLIND
+
+    def only_overwrites(self):
+        """Return whether it writes, and needs to know nothing of what its keys hold."""
+        return not self.watched and self.has_effects() and all(
+            [only_overwrites(row, args) for row, args in self.commands()])
 
     cdef bint is_serial(self) except -1:
         """Return whether it goes through the commit log even if it is a plain read or write."""
@@ -360,7 +365,10 @@ cdef int traits_of(Command row, list args) except -1:
 
 cdef bint only_overwrites(Command row, list args) except -1:
     """Return whether neither the effect of a command nor its reply depends on what its keys hold."""
-    return traits_of(row, args) & BLIND and row.name != "del" and row.name != "unlink"
+    if row.demand is not None:
+        return row.is_write and row.demand(args).only_overwrites
+    return row.route == FLUSH or (
+        traits_of(row, args) & BLIND and row.name != "del" and row.name != "unlink")
 
 
 cdef bint may_have_effects(Command row) except -1:

@@ -35,7 +35,8 @@ from resp_kv.routing.pipeline.pipeline cimport PendingReply, first_of
 from resp_kv.routing.pipeline.reply_queue cimport Reply
 from resp_kv.routing.route cimport QUORUM_WRITE
 
-from cluster.quorum.failure import Cause, as_failure
+from cluster.quorum.failure import Cause, as_failure, with_remark
+from cluster.quorum.outcome import of_level
 from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of
 from resp_kv.routing.pipeline.failures import commands_in, count_failures
@@ -200,8 +201,19 @@ cdef class Batch:
         if error is None:                  # one error reply for all
             error = reply[1:-2].decode("utf-8", "surrogateescape")
         if not self.retry(as_failure(error)):
+            error = self.with_both_levels(as_failure(error))
             for pending in self.replies:
                 pending.resolve(None, error)
+
+    cdef object with_both_levels(self, error):
+        """A batch fails for one level, but some of its commands may need only the other one."""
+        if self.commands == 1 or error.code != "NOQUORUM":
+            return error
+        plan = self.roster.plan_of(first_of((<PendingReply>self.replies[0]).keys))
+        for level, writing in (self.levels.read, False), (self.levels.write, True):
+            if of_level(level, writing, []) not in error and not self.roster.can_meet(plan, level, writing):
+                error = with_remark(error, f"{of_level(level, writing, [])} cannot be met either")
+        return error
 
     cdef int answer(self, bytes reply) except -1:
         """Hand out the elements of the job's reply. If there are too few, the batch has ended early. One more
@@ -290,7 +302,7 @@ cdef class Batch:
     cdef bint meets_one_level(self) except -1:
         """Return whether the replicas that live are enough for either its reads or its writes, as at ALL."""
         plan = self.roster.plan_of(first_of((<PendingReply>self.replies[0]).keys))
-        return self.is_whole() and self.roster.can_meet(plan, self.levels.read, False) != (
+        return self.roster.can_meet(plan, self.levels.read, False) != (
             self.roster.can_meet(plan, self.levels.write, True))
 
     cdef int separate(self) except -1:

@@ -23,6 +23,12 @@ cdef enum Form:
     AS_VALUE = 0                   # of GET
     AS_OK = 1                      # of SET
     AS_BYTES = 2                   # a reply that is encoded already
+    AS_VERSIONS = 3                # of KV.GET, until it is encoded
+    AS_CONTEXT = 4                 # of KV.SET, until it is encoded
+
+cdef struct Asked:                 # what a connection asks of replicas
+    int read_level, write_level
+    uint32_t read_timeout_ms, write_timeout_ms
 
 cdef enum PlainOutcome:            # what became of a plain GET or SET
     HELD_BACK = 0                  # until commands in flight have ended
@@ -41,7 +47,8 @@ cdef class PendingReply(Reply):
     cdef Pipeline pipeline
     cdef int form
     cdef readonly bint silent
-    cdef public bint explains              # its errors are told in any case
+    cdef bint explains                     # its errors are told in any case
+    cdef str own_limit                     # what a time-out says of the TIMEOUT in its words, or None
     cdef object keys                       # stored key, or several
     cdef uint64_t use
     cdef bytes value
@@ -58,6 +65,8 @@ cdef class PendingReply(Reply):
     cpdef resolve(self, bytes reply, error=*)
     cdef int settle(self) except -1
     cdef int take_winner(self, Request request) except -1
+    cdef int take_versions(self, Request request) except -1
+    cpdef take_context(self, uint64_t hlc, uint64_t actor)
 
 
 cdef class Pipeline:
@@ -80,7 +89,8 @@ cdef class Pipeline:
     cdef int named_level                   # in the words of the command that runs now; 0: none
     cdef public uint32_t read_timeout_ms, write_timeout_ms
     cdef public uint8_t flags
-    cdef public bint closed, chosen        # chosen: by KV.CONSISTENCY
+    cdef public str own_limit              # what a time-out says of its connection's or user's, or None
+    cdef public bint closed
     cdef public bint cuts                  # it ends where an outcome is unknown: see cluster-unknown-outcome
     cdef Py_ssize_t window, blind_window   # tickets that may be under way; the same for a GET of unknown size
     cdef int writing                       # commands under way that are no plain reads
@@ -100,12 +110,14 @@ cdef class Pipeline:
     cdef void count_lease_read(self) noexcept
     cdef bint open_leased(self, int database, bint readonly, Access access) except -1
     cdef int note_row(self, Command row) except -1
+    cdef int note_words(self, bint has_timeout) except -1
     cdef int count_read(self, bint found) except -1
-    cdef int get(self, int database, const char* key, Py_ssize_t key_bytes, int level) except -1
+    cdef Asked ask_otherwise(self, Asked asked) noexcept
+    cdef int get(self, int database, const char* key, Py_ssize_t key_bytes, int level, Form form) except -1
     cdef int read_flags(self) except -1
     cdef bint is_serial(self, bint reading) noexcept
     cdef int set(self, int database, const char* key, Py_ssize_t key_bytes, const char* value,
-                 Py_ssize_t value_bytes, uint64_t deadline_ms) except -1
+                 Py_ssize_t value_bytes, uint64_t deadline_ms, Form form) except -1
     cdef Levels levels(self, bint readonly)
     cpdef PendingReply reserve(self, keys, bint silent=*)
     cpdef PendingReply reserve_exclusive(self, bint silent=*)

@@ -22,6 +22,7 @@ from cluster.atomic.leased cimport leased_keyspace
 from cluster.bus.results cimport SUCCESS
 from cluster.bus.wire cimport STRICT
 from cluster.placement.keys cimport PREFIX_BYTES, SLOTS, encode_key, unit_of
+from cluster.quorum.plan cimport Plan
 from cluster.requests.request cimport OTHER_TYPE, lend
 from cluster.storage.limits cimport check_pair
 from cluster.storage.shared cimport Shared
@@ -32,14 +33,20 @@ from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport take_shown
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t, uint64_t
+from resp_kv.commands.call cimport SHORT_REPLY_BYTES
+from resp_kv.commands.versions.version_bodies cimport holds_collection, is_there, write_context, write_versions
 from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
 from resp_kv.node.traffic cimport monotonic_ns
-from resp_kv.routing.route cimport READS_KEY, READS_VERSIONS, has_one_order, key_of_database
+from resp_kv.routing.route cimport READS_KEYS, READS_VERSIONS, has_one_order, key_of_database
 
 from cluster.errors import StoreError, WrongType
 from cluster.quorum import levels as level_codes
 from cluster.quorum.failure import as_failure
+from cluster.quorum.outcome import with_own_limit
+from cluster.versions.state import DamagedState
+from resp_kv.commands.reply_limit import ReplyTooLarge
 from resp_kv.routing.pipeline.faults import error_line
+from resp_kv.routing.written_context import LastStamp
 
 log = logging.getLogger(__name__)
 
@@ -48,6 +55,8 @@ cdef enum:
     FIRST_BLIND_WINDOW = 16
     UNCHECKED_READS = 2            # of a pipeline, so that a lone GET pays for no look at sizes
 cdef Py_ssize_t window_bytes = 32 << 20
+cdef ReplyBuffer scratch = ReplyBuffer()
+COMMAND_LIMIT = "the limit is the command's TIMEOUT"
 
 
 def limit_window(Py_ssize_t bytes_max):
@@ -69,7 +78,44 @@ cdef class PendingReply(Reply):
             self.take_winner(request)
         elif self.form == AS_BYTES:
             self.value = request.value
+        elif self.form == AS_VERSIONS:
+            self.take_versions(request)
+        elif self.form == AS_CONTEXT:
+            if request.is_delegated or request.course is self.pipeline.coordinator.writes.logged:
+                LastStamp(request, (<object>self).take_context).find(self.pipeline.coordinator)
+            else:
+                self.take_context(request.hlc, request.actor)
+            return 0
         return self.settle()
+
+    cdef int take_versions(self, Request request) except -1:
+        """What KV.GET shows of the record that was read."""
+        cdef Row row
+        cdef uint64_t now_ms = self.pipeline.coordinator.clock.now_ms
+        cdef ReplyBuffer out = begin_encoding(self.pipeline)
+        if request.found:
+            lend(request, &row)
+        try:
+            self.pipeline.count_read(request.found and is_there(&row, now_ms))
+            if request.found and holds_collection(&row, now_ms):
+                self.error = WrongType().text
+                return 0
+            write_versions(out, &row if request.found else NULL, now_ms)
+        except DamagedState as error:
+            self.error = f"ERR {error}"
+            return 0
+        if out.size > SHORT_REPLY_BYTES and not self.pipeline.closed and out.size > (
+                bytes_max := self.pipeline.owner.node.config.get("max-reply-bytes")):
+            self.error = ReplyTooLarge(bytes_max).text
+        self.value, self.form = out.take(), AS_BYTES
+        return 0
+
+    cpdef take_context(self, uint64_t hlc, uint64_t actor):
+        """End a KV.SET whose write has this dot."""
+        cdef ReplyBuffer out = begin_encoding(self.pipeline)
+        write_context(out, hlc, actor)
+        self.form = AS_BYTES
+        self.resolve(out.start[:out.size])
 
     cdef int take_winner(self, Request request) except -1:
         """What plain GET shows of the version that was read."""
@@ -140,11 +186,13 @@ cdef class PendingReply(Reply):
         if self.silent:
             return 0
         if self.error is not None:
-            if self.pipeline.cuts and not (self.explains or self.pipeline.chosen) and (
-                    as_failure(self.error).is_lost):
-                return self.pipeline.cut(self.error)
+            error, own_limit = as_failure(self.error), self.own_limit or self.pipeline.own_limit
+            if self.pipeline.cuts and not self.explains and error.is_lost:
+                return self.pipeline.cut(error)
+            if own_limit is not None and error.code == "TIMEOUT":
+                error = with_own_limit(error, own_limit)
             for _ in range(max(self.commands, 1)):
-                out.error(self.error)
+                out.error(error)
             return 0
         if self.form == AS_OK:
             return out.ok()
@@ -170,7 +218,7 @@ cdef class Pipeline:
 
     def follow_defaults(self):
         """The levels and time-outs of the configuration, until the client chooses others."""
-        self.chosen = False
+        self.own_limit = None
         coordinator = self.coordinator
         self.read_level, self.write_level = coordinator.defaults.read_level, coordinator.defaults.write_level
         self.read_timeout_ms = coordinator.defaults.read_timeout_ms
@@ -192,6 +240,13 @@ cdef class Pipeline:
         if pending.use != JOINED_USE:
             pending.row = row
             row.failed_calls += pending.done_with and is_error(pending)
+        return 0
+
+    cdef int note_words(self, bint has_timeout) except -1:
+        """The command that has just reserved its reply is one of our own, so its client understands errors
+        about replicas."""
+        cdef PendingReply pending = <PendingReply?>self.replies.last
+        pending.explains, pending.own_limit = True, COMMAND_LIMIT if has_timeout else None
         return 0
 
     def unanswered(self):
@@ -227,30 +282,39 @@ cdef class Pipeline:
         if access != READS_VERSIONS and has_one_order(self.coordinator.roster, database, level,
                                                       self.write_level):
             return self.leased.is_leader(key_of_database(database))
-        return access == READS_KEY and not (self.owner is not None and self.owner.watched)
+        return access != READS_KEYS and not (self.owner is not None and self.owner.watched)
 
     cdef void count_lease_read(self) noexcept:
         self.coordinator.reads.begun += 1
         self.coordinator.roster.commands += 1
         self.coordinator.roster.logged_commands += self.leased.leader is not None
 
-    cdef int get(self, int database, const char* key, Py_ssize_t key_bytes, int level) except -1:
-        """Begin a GET that other nodes have to answer, and return its PlainOutcome.
+    cdef Asked ask_otherwise(self, Asked asked) noexcept:
+        """Replace the levels and time-outs while a command that names its own is started. Return those that
+        have to be put back."""
+        cdef Asked before = Asked(self.read_level, self.write_level, self.read_timeout_ms,
+                                  self.write_timeout_ms)
+        self.read_level, self.write_level = asked.read_level, asked.write_level
+        self.read_timeout_ms, self.write_timeout_ms = asked.read_timeout_ms, asked.write_timeout_ms
+        return before
+
+    cdef int get(self, int database, const char* key, Py_ssize_t key_bytes, int level, Form form) except -1:
+        """Begin a GET or KV.GET that other nodes have to answer, and return its PlainOutcome.
 
         `level` 0: that of the connection; 1 where it is READONLY, so that any node will do."""
         cdef PendingReply pending
         cdef bytes stored = stored_bytes(database, key, key_bytes)
-        pending = pending_reply(self, AS_VALUE, READ_USE, False)
+        pending = pending_reply(self, form, READ_USE, False)
         if not self.may_read(stored) or not self.take(pending, stored):
             return self.hold_back(stored)
-        if level or not self.coordinator.consulting.ask(
+        if level or form == AS_VERSIONS or not self.coordinator.consulting.ask(       # it shows no siblings
                 stored, self.read_level, self.read_timeout_ms, self.read_flags(), pending):
             self.coordinator.read(stored, level or self.read_level, self.read_timeout_ms, pending,
                                   self.read_flags())
         return BEGUN
 
     cdef int set(self, int database, const char* key, Py_ssize_t key_bytes, const char* value,
-                 Py_ssize_t value_bytes, uint64_t deadline_ms) except -1:
+                 Py_ssize_t value_bytes, uint64_t deadline_ms, Form form) except -1:
         """Begin a blind write, and return its PlainOutcome. Raises PairTooLarge."""
         cdef bytes stored
         cdef PendingReply pending
@@ -258,7 +322,7 @@ cdef class Pipeline:
         self.expect(value_bytes)
         self.is_batching = False
         stored = stored_bytes(database, key, key_bytes)
-        pending = pending_reply(self, AS_OK, WRITE_USE, False)
+        pending = pending_reply(self, form, WRITE_USE, False)
         if not self.take(pending, stored):
             return self.hold_back(stored)
         self.note_write(stored, self.write_level)
@@ -274,23 +338,28 @@ cdef class Pipeline:
         self.written_levels |= <uint64_t>1 << (level & 63)
 
     def note_flush(self):
-        """A flush is a write of all slots, which a majority of each key's replicas acknowledges."""
-        self.note_write(b"\0", level_codes.QUORUM)
+        """A flush is a write of all slots, at the connection's level."""
+        self.note_write(b"\0", self.write_level)
         self.written_slots = self.recent_slots = ~<uint64_t>0
         self.has_flushed = True
 
     # -- all other commands -------------------------------------------------------------------
 
     cdef Levels levels(self, bint readonly):
-        """Return the Levels of a command that names none. READONLY lets any one replica answer."""
+        """Return the Levels of a command that names none. READONLY lets any one replica answer. SERIAL at
+        one level sends a command through the commit log, so the other level is at least a majority."""
         cdef Levels usual = self.usual
-        cdef int read_level = 1 if readonly else self.read_level, flags = self.read_flags()
+        cdef int read_level = 1 if readonly else self.read_level, write_level = self.write_level
+        cdef int flags = self.read_flags()
+        if read_level == SERIAL or write_level == SERIAL:
+            count = (<Plan>self.coordinator.roster.plans[0]).count
+            read_level = read_level if level_codes.is_majority(read_level, count) else SERIAL
+            write_level = write_level if level_codes.is_majority(write_level, count) else SERIAL
         if usual is None or not (
-                usual.read == read_level and usual.write == self.write_level and usual.flags == flags
+                usual.read == read_level and usual.write == write_level and usual.flags == flags
                 and usual.read_timeout_ms == self.read_timeout_ms
                 and usual.write_timeout_ms == self.write_timeout_ms):
-            self.usual = Levels(read_level, self.write_level, self.read_timeout_ms, self.write_timeout_ms,
-                                flags)
+            self.usual = Levels(read_level, write_level, self.read_timeout_ms, self.write_timeout_ms, flags)
         return self.usual
 
     cpdef PendingReply reserve(self, keys, bint silent=False):
@@ -533,6 +602,13 @@ cdef class Pipeline:
         else:
             self.shared.misses += 1
         return 0
+
+
+cdef inline ReplyBuffer begin_encoding(Pipeline pipeline):
+    """Return an empty buffer in the connection's protocol, which is good until the next call."""
+    scratch.truncate(0)
+    scratch.resp3 = pipeline.replies.out.resp3
+    return scratch
 
 
 cdef inline bint is_error(PendingReply pending) except -1:

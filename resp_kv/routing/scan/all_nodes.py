@@ -24,7 +24,7 @@ from typing import Any, NamedTuple
 from cluster.bus.wire import BadFrame
 from cluster.placement.keys import SLOTS, stored_key
 from cluster.placement.partitions import slots_of
-from cluster.quorum.levels import LOCAL_ONE, NAMES, QUORUM
+from cluster.quorum.levels import LOCAL_ONE, QUORUM
 from cluster.quorum.outcome import MOVED_ON
 from resp_kv.commands.keys.scanning import ALL_NODES_TAG, BUCKETS, POSITIONS, SHARE_TAGS
 from resp_kv.commands.reply_limit import ReplyTooLarge
@@ -35,14 +35,14 @@ from resp_kv.errors import ProtocolError
 from resp_kv.resp.encoding import decoded_commands, elements_of, encoded_commands, encoded_reply
 from resp_kv.routing.execute.forwarding import ReplySink
 from resp_kv.routing.scan.client_kind import decoded_readings, encoded_readings, origin_of
-from resp_kv.routing.scan.local import BEHIND, REFILLING, Demand, ReplicaScans
+from resp_kv.routing.scan.level_check import LEVELS_OF_ONE, MAJORITIES, check_level, is_evident
+from resp_kv.routing.scan.local import BEHIND, REFILLING, Demand, ReplicaScans, partitions_in
 from resp_kv.routing.scan.shares import Shares
 from resp_kv.routing.scatter import ScatterGather, concatenated
 
 SCAN_REQUEST = b"?"
 ANY_KEY = stored_key(0, b"")           # every `X` frame has one
 PARTITIONS_AT_ONCE = 1024              # bounds the work of a SCAN call that stops early
-LEVELS_OF_ONE = NAMES["ONE"], LOCAL_ONE
 ATTEMPTS_MAX = 3
 MEETING_MS, MEETINGS_MAX = 100, 10     # a node that has just started empty has yet to reach the others
 SCAN_MS_MAX = 600_000                  # a scan of a large database takes long
@@ -81,10 +81,11 @@ class ClusterScans:
                 return cursor // POSITIONS != ALL_NODES_TAG and cursor // POSITIONS not in SHARE_TAGS
         return len(self.roster.members) == 1
 
-    def is_whole_local(self, client):
+    def is_whole_local(self, client, level):
         """Return whether this node's replica may answer for the client's whole database without asking."""
         plan = self.roster.plan_for(stored_key(client.keyspace.database, b""))
-        return self.roster.preferred(plan, QUORUM) == self.roster.me and (
+        is_first = self.roster.preferred(plan, QUORUM) == self.roster.me
+        return is_first and is_evident(self.roster, level, plan) and (
             self.coordinator.standings.completeness.is_evident(1 << plan.partition))
 
     @property
@@ -204,6 +205,7 @@ class ClusterScan:
         self.refusals = Counter()          # by member
         self.awaited = {}                  # member -> what takes its answer
         self.is_watching, self.meetings = False, 0
+        self.levels = client.node.router.job_of(client, row, args).levels
 
     def is_wanted(self):
         return not self.pipeline.closed
@@ -236,6 +238,29 @@ class ClusterScan:
             roster.is_demoted(plan, member)))
 
     def ask(self, command, ranges):
+        """Have these members scan their ranges of slots, once the read level is known to be met."""
+        def checked(error):
+            if error is None:
+                self.scan_ranges(command, ranges)
+            else:
+                self.then(None, error)
+
+        if plans := self.doubtful_plans(ranges):
+            check_level(self.scans.coordinator, self.levels, plans, checked)
+        else:
+            self.scan_ranges(command, ranges)
+
+    def doubtful_plans(self, ranges):
+        """Return the partitions for which the scan itself would not show that its level is met."""
+        roster, level = self.roster, self.levels.read
+        if level in LEVELS_OF_ONE or (level in MAJORITIES and not self.refusals and all(
+                map(roster.is_alive, range(len(roster.members))))):
+            return []
+        return [roster.plans[partition] for member, own in ranges.items()
+                for partition in partitions_in(own, len(roster.plans))
+                if member in self.refusals or not is_evident(roster, level, roster.plans[partition])]
+
+    def scan_ranges(self, command, ranges):
         parts = ScatterGather(len(ranges), self.answered, self.bytes_max)
         for number, (member, own) in enumerate(ranges.items()):
             self.scan_at(member, command, own, parts.slot(number))
@@ -244,7 +269,7 @@ class ClusterScan:
         if member < 0:
             then(None, self.no_replica)
             return
-        demand = (Demand.AS_IT_IS if self.pipeline.read_level in LEVELS_OF_ONE
+        demand = (Demand.AS_IT_IS if self.levels.read in LEVELS_OF_ONE
                   else Demand.BEST if member in self.refusals else Demand.COMPLETE)
         self.awaited[member], heard = then, partial(self.hear, member, then)
         if member == self.roster.me:

@@ -41,9 +41,7 @@ class ReplicaScans:
                 LocalScan(self.coordinator.env, self.node, command, partial(self.end, partitions, then),
                           is_wanted, SlotRanges(self.node.keyspaces[command.db], ranges)).begin()
 
-        count = len(self.coordinator.roster.plans)
-        partitions = [partition for first, last in ranges
-                      for partition in range(first * count // SLOTS, last * count // SLOTS + 1)]
+        partitions = partitions_in(ranges, len(self.coordinator.roster.plans))
         if error := self.check_held(partitions):
             then(None, error)
         elif demand == Demand.AS_IT_IS:
@@ -63,6 +61,12 @@ class ReplicaScans:
             if self.coordinator.replica.is_refilling(partition):
                 return REFILLING
         return None
+
+
+def partitions_in(ranges, count):
+    """Return the partitions, of `count` in all, that these (first, last) slots touch."""
+    return [partition for first, last in ranges
+            for partition in range(first * count // SLOTS, last * count // SLOTS + 1)]
 
 
 class SlotRanges(Keyspace):

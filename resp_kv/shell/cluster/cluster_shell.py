@@ -560,7 +560,8 @@ class ClusterShell(Events):
         for name in ("read-consistency", "write-consistency", "read-request-timeout",
                      "write-request-timeout", "appendfsync", "sloppy-quorum", "lease-reads", "siblings-max",
                      "vector-clock-max-entries", "cluster-redirect", "cluster-unknown-outcome", "hint-window",
-                     "hint-bytes-max", "repair-rate-limit", "repair-interval", "leader-affinity-rate"):
+                     "hint-bytes-max", "repair-rate-limit", "repair-interval", "leader-affinity-rate",
+                     "user-consistency"):
             self.config.subscribe(name, lambda _: self.use_config())
         self.config.subscribe("cluster-node-timeout", lambda ms: self.membership.use_period(period_of(ms)))
         for name in ("ip", "hostname", "port", "client-port", "bus-port"):
@@ -572,8 +573,7 @@ class ClusterShell(Events):
         self.router.siblings_max = self.config.get("siblings-max")
         self.router.redirects.use_mode(self.config.get("cluster-redirect"))
         for client in self.node.clients.values():
-            if client.pipeline is not None and not client.pipeline.chosen:
-                self.node.follow_defaults(client.pipeline)
+            self.node.renew_consistency(client)
 
     def options(self):
         get = self.config.get

@@ -16,6 +16,7 @@ from cluster.placement.cluster_version import READ_PORT
 from cluster.placement.keys import stored_key
 from cluster.quorum import levels
 from resp_kv.config.sentinel import databases_by_name
+from resp_kv.node.consistency import has_own_levels
 from resp_kv.sentinel.monitor import HEARTBEAT_MS, Monitor, Replicas
 from resp_kv.sentinel.status import READ_PORT_MARK, Status, decoded, read_port_in
 from resp_kv.shell.periodic import until_next
@@ -98,7 +99,7 @@ class Heartbeats:
 
     def shed_clients(self, has_been_master: bool) -> None:
         clients = [client for client in self.node.clients.values() if (has_been_master or client.on_read_port)
-                   and (client.pipeline is None or not client.pipeline.chosen)]
+                   and (client.pipeline is None or not has_own_levels(client))]
         if clients:
             log.warning("too few replicas are heard: closing %d client connections, so that their clients "
                         "ask a Sentinel for the master", len(clients))

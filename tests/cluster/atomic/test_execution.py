@@ -170,7 +170,8 @@ def test_without_a_quorum_nothing_is_done(nodes):
     nodes.down(1, 2)
     [(reply, error)] = nodes.command(0, increment(b"a"), b"a")
     assert reply is None
-    assert error == ("NOQUORUM 2 responses are required but only 1 replica is alive; nothing was done")
+    assert error == ("NOQUORUM 2 responses are required but only 1 replica is alive "
+                     "(read level QUORUM; no answer from 10.0.0.1:7000, 10.0.0.2:7000); nothing was done")
     assert nodes.value(0, b"a") is None and nodes[0].locks.held == {}
 
 

@@ -62,8 +62,9 @@ def test_the_last_of_three_is_no_quorum(mesh_of):
     mesh = mesh_of(3)
     mesh.sloppy()
     mesh.down(1, 2)
-    for outcome in (mesh.set(0, b"k", b"v"), mesh.get(0, b"k")):
-        assert outcome.text == ("NOQUORUM 2 responses are required but only 1 replica is alive; "
+    for kind, outcome in ("write", mesh.set(0, b"k", b"v")), ("read", mesh.get(0, b"k")):
+        assert outcome.text == ("NOQUORUM 2 responses are required but only 1 replica is alive "
+                                f"({kind} level QUORUM; no answer from 10.0.0.1:7000, 10.0.0.2:7000); "
                                 "nothing was done")
     assert value_at(mesh, 0, b"k") is None and kept(mesh, 0) == {}
 

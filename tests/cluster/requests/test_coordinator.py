@@ -161,7 +161,7 @@ def test_levels_with_nodes_that_are_down(nodes, level, down, possible):
     if not possible:
         alive = 3 - len(down)
         for text in (written.text, read.text):
-            assert text.startswith("NOQUORUM ") and text.endswith("alive; nothing was done")
+            assert text.startswith("NOQUORUM ") and text.endswith("); nothing was done")
             assert f"only {alive} replica{'s are' if alive > 1 else ' is'} alive" in text
         assert nodes.value(0, b"a") is None
 
@@ -189,7 +189,8 @@ def test_a_lost_answer_ends_in_a_timeout_that_does_not_say_no(nodes):
     nodes.pass_ms(1)
     assert written.text == (
         "TIMEOUT the outcome of the write is unknown: 2 responses were required and 1 replica responded "
-        "within 2000 ms (directive write-request-timeout)")
+        "within 2000 ms (write level QUORUM; no answer from 10.0.0.1:7000, 10.0.0.2:7000; directive "
+        "write-request-timeout)")
     nodes.let_go()
     assert nodes.values(b"a") == [b"1"] * 3                   # it did happen
 
@@ -201,9 +202,10 @@ def test_a_broken_connection_is_no_answer(nodes):
     nodes[0].coordinator.set_alive(1, False)
     assert not written.done
     nodes[0].coordinator.set_alive(2, False)
-    assert written.text == ("NOQUORUM 2 responses were required but only 1 replica responded; the write "
-                            "may still take effect")
-    assert read.text == "NOQUORUM 2 responses were required but only 1 replica responded"
+    error = ("NOQUORUM 2 responses were required but only 1 replica responded ({} level QUORUM; "
+             "no answer from 10.0.0.1:7000, 10.0.0.2:7000)")
+    assert written.text == error.format("write") + "; the write may still take effect"
+    assert read.text == error.format("read")
 
 
 def test_a_read_asks_another_replica_when_one_is_lost(nodes):
@@ -344,7 +346,8 @@ def test_a_coordinator_that_reaches_nobody_else_is_not_the_last_word(five):
     assert five.values(b"a") == [None, b"1", None, b"1", b"1"]
     five.down(3, 4)
     assert five.write(0, b"a", b"2").text == (
-        "NOQUORUM 2 responses are required but only 1 replica is alive; nothing was done")
+        "NOQUORUM 2 responses are required but only 1 replica is alive (write level QUORUM; no answer from "
+        "10.0.0.3:7000, 10.0.0.4:7000); nothing was done")
 
 
 def test_a_request_waits_for_members_that_have_just_come(nodes):
@@ -361,7 +364,7 @@ def test_a_request_waits_for_members_that_have_just_come(nodes):
     written = nodes.write(0, b"a", b"2")
     for _ in range(110):
         nodes.pass_ms(10)
-    assert written.text.endswith("only 1 replica is alive; nothing was done")
+    assert written.text.endswith("no answer from 10.0.0.1:7000, 10.0.0.2:7000); nothing was done")
 
 
 # -- clocks ---------------------------------------------------------------------------------------
@@ -397,7 +400,8 @@ def test_a_clock_that_is_too_far_ahead_is_refused(nodes):
     for node in nodes[1], nodes[2]:
         node.clock.now_ms -= 10_000
     written = nodes.write(0, b"a", b"1")
-    assert written.text.startswith("NOQUORUM 2 responses were required but only 1 replica responded; "
+    assert written.text.startswith("NOQUORUM 2 responses were required but only 1 replica responded "
+                                   "(write level QUORUM); "
                                    "the write may still take effect (a timestamp is 10000 ms ahead of")
     assert nodes.values(b"a") == [b"1", None, None]
     assert nodes[1].clock.last >> 16 < START_MS             # and pulls no other clock along
@@ -472,7 +476,7 @@ def test_a_sweep_needs_a_majority_of_each_key(nodes):
     nodes.write(0, b"a", b"v")
     nodes.down(1, 2)
     assert sweep(nodes, 0).text == (
-        "NOQUORUM deleting a whole database needs a majority of the replicas of every key, and "
+        "NOQUORUM deleting a whole database needs write level QUORUM for every key, and "
         "10.0.0.1:7000, 10.0.0.2:7000 cannot be reached; nothing was done")
     assert nodes.value(0, b"a") == b"v"
 

@@ -49,7 +49,8 @@ def test_a_write_needs_its_level_among_the_old_and_among_the_new(nodes):
     assert nodes.let_go() and written.succeeded
     nodes.down(1, 3)
     refused = nodes.write(4, b"a", b"2")
-    assert refused.text == "NOQUORUM 2 responses are required but only 1 replica is alive; nothing was done"
+    assert refused.text == ("NOQUORUM 2 responses are required but only 1 replica is alive (write level "
+                            "QUORUM; no answer from 10.0.0.1:7000, 10.0.0.3:7000); nothing was done")
 
 
 def test_nobody_stands_in_for_the_only_replica_that_can_be_read(tmp_path):

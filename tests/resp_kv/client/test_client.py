@@ -47,12 +47,15 @@ def test_without_redis_py_the_sentence_says_what_to_install():
 def test_the_words_of_the_server_are_known_here():
     """The fate of a write hangs on words that the cluster writes."""
     class Request:
-        text, timeout_ms = "", 5
+        text, timeout_ms, level = "", 5, 2
         touched, forwarded = 1, False
-        tally = SimpleNamespace(acks=1, need=SimpleNamespace(total=2, counted=int))
+        plan = SimpleNamespace(replicas=())
+        tally = SimpleNamespace(acks=1, refused=0, older=0, beside=0, fenced=0,
+                                need=SimpleNamespace(total=2, counted=int))
 
-    assert outcome.no_quorum(Request, True).startswith("NOQUORUM ")
-    assert MAY_HAVE_HAPPENED in outcome.no_quorum(Request, True)
-    assert outcome.timed_out(Request, True).startswith("TIMEOUT ")
+    roster = SimpleNamespace(defaults=SimpleNamespace(read_timeout_ms=5, write_timeout_ms=5))
+    assert outcome.no_quorum(roster, Request, True).startswith("NOQUORUM ")
+    assert MAY_HAVE_HAPPENED in outcome.no_quorum(roster, Request, True)
+    assert outcome.timed_out(roster, Request, True).startswith("TIMEOUT ")
     Request.acks = Request.touched = 0
-    assert MAY_HAVE_HAPPENED not in outcome.no_quorum(Request, True)
+    assert MAY_HAVE_HAPPENED not in outcome.no_quorum(roster, Request, True)

@@ -136,6 +136,8 @@ def test_another_replica_walks_for_a_node_that_dies(nodes, mode):
     assert parsed(client.output()) == [60] and scanned([client]) == NAMES
     nodes.lose(2)
     nodes.lose(3)
+    assert str(client.run("KEYS", "*")).startswith("NOQUORUM")
+    client.run("KV.CONSISTENCY", "READ", "ONE")
     assert str(client.run("KEYS", "*")).startswith("CLUSTERDOWN")
 
 

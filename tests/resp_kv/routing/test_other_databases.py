@@ -10,7 +10,7 @@ from unittest.mock import patch
 import pytest
 
 from cluster.atomic import opening
-from cluster.quorum.outcome import MOVED_ON, not_committed
+from cluster.quorum.outcome import MOVED_ON, too_late
 from cluster.repair import fetch
 from resp_kv.routing.move import CrossDatabaseMove
 from tests.resp_kv.routing.test_whole_databases import nodes
@@ -140,7 +140,7 @@ def test_a_move_says_that_its_copy_stays(nodes):
 
 
 def test_a_move_keeps_its_copy_if_the_source_may_be_deleted(nodes):
-    unknown = not_committed(1, True)
+    unknown = too_late("too few replicas responded", nodes[0].coordinator.roster, 1, 2, True, [])
     assert nodes.clients[0].run("KV.CONSISTENCY", "WRITE", "QUORUM") == b"OK"
     assert move_with_failed_deletions(nodes, unknown, [1]) == (unknown, b"1", b"1")
 

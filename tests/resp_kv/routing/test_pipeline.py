@@ -180,7 +180,7 @@ def test_levels_follow_the_configuration_until_the_client_chooses(nodes):
     assert (line.read_level, line.write_level) == (defaults.read_level, defaults.write_level)
     coordinator.defaults.read_level, coordinator.defaults.write_timeout_ms = 1, 77
     line.follow_defaults()
-    assert (line.read_level, line.write_timeout_ms, line.chosen) == (1, 77, False)
+    assert (line.read_level, line.write_timeout_ms) == (1, 77)
 
 
 def test_reads_are_hits_and_misses(nodes):

@@ -268,10 +268,11 @@ def test_a_missed_flush_is_followed(nodes, db):
     check_scans(nodes, db, 0, 1, 2, keys=[])
 
 
-def test_a_node_without_a_majority_shows_what_it_has_of_a_spread_database(nodes):
+def test_a_node_without_a_majority_shows_what_it_has_of_a_spread_database_only_at_one(nodes):
     fill(nodes, 0)
     nodes.split([0], [1, 2])
-    check_scans(nodes, 0, 0, keys=[key.encode() for key in OLD])
+    assert str(nodes.ask(0, "KEYS *")).startswith("NOQUORUM")
+    assert sorted(nodes.ask(0, "KV.CONSISTENCY READ ONE", "KEYS *")) == [key.encode() for key in OLD]
 
 
 @pytest.mark.parametrize("command", ["KEYS *", "DBSIZE", "SCAN 0", "RANDOMKEY"])

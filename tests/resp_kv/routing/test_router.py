@@ -9,6 +9,7 @@ import pytest
 from cluster.bus.wire import frame_of
 from cluster.errors import StoreError
 from cluster.placement.keys import stored_key
+from cluster.requests.pending import VERDICT_MS_MAX
 from resp_kv.commands.messages import report
 from resp_kv.commands.table import COMMANDS
 from resp_kv.errors import CommandError
@@ -153,8 +154,8 @@ def test_a_plain_client_of_a_lost_majority_is_disconnected(nodes):
     nodes.down(0, 2)
     nodes.pass_ms(2000)
     assert plain.output() == b"" and plain.connection.closing
-    for client in chose, explained:
-        assert client.output().startswith(b"-TIMEOUT ") and not client.connection.closing
+    assert chose.output().startswith(b"-TIMEOUT ") and not chose.connection.closing
+    assert explained.output().endswith(b"may still take effect\r\n") and not explained.connection.closing
 
 
 def test_a_command_that_comes_too_late_is_not_run(nodes):
@@ -165,10 +166,10 @@ def test_a_command_that_comes_too_late_is_not_run(nodes):
     client.run("KV.CONSISTENCY", "WRITE", "ALL")           # at a majority it would go to the next leader
     nodes.hold(1, 0)
     assert client.send("GETSET", "a", "old") == b""
-    nodes.pass_ms(2000)
+    nodes.pass_ms(2000 + VERDICT_MS_MAX)
     [error] = parsed(client.output())
     assert str(error).startswith("TIMEOUT the outcome is unknown")
-    nodes.pass_ms(1000)
+    nodes.pass_ms(1000 - VERDICT_MS_MAX)
     nodes.let_go()
     assert nodes.values(b"a") == [b"first"] * 3
 

@@ -74,7 +74,8 @@ def test_blind_writes_need_no_read_level(nodes, number):
     client = nodes.clients[number]
     client.connection.pipeline.read_level = levels.ALL
     assert client.run("MSET", "{t}a", "1", "{t}b", "2") == b"OK"
-    assert client.pipeline("DEL {t}a", "DEL {t}b") == [1, 1]
+    assert client.pipeline("MSET {t}a 3", "MSET {t}b 4") == [b"OK", b"OK"]
+    assert all("read level ALL" in str(reply) for reply in client.pipeline("DEL {t}a", "DEL {t}b"))
 
 
 @pytest.mark.parametrize("command, empty", [("KEYS *", []), ("DBSIZE", 0), ("RANDOMKEY", None)])

@@ -1,0 +1,6 @@
+from typing import Any
+
+GET: Any
+
+def set_(client: Any, args: list[bytes]) -> Any: ...
+def delete(client: Any, args: list[bytes]) -> Any: ...

@@ -1,6 +1,7 @@
 """Runs whose options and faults are written down, so that new kinds of fault do not change them.
 
-Each was drawn from its seed, which now decides only delays, losses and what the clients send.
+They stem from the seeds 67000860 and tempest 68000214. A seed decides only delays, losses and what the
+clients send, and so whether a run meets its defect: test_fixed.py tries further ones if the first does not.
 `python -m tests.sim --fixed NAME` replays one.
 """
 
@@ -12,9 +13,9 @@ from tests.sim.scenario import Options
 def late_increment():
     """One node fails four times, over a network that loses frames, while clients increment a counter."""
     return Options(
-        67000860, fixed="late-increment", weather="storm", clients=5, operations=52, key_count=4,
-        think_ms=300, annotating=0.1, always=True, slow_syncs=0.3, log_bytes=16 << 10, sharing=True,
-        loss=0.05, doubles=0.1, stragglers=0.01, straggler_ms=3000, resent=1,
+        67000870, fixed="late-increment", weather="storm", clients=5, operations=25, key_count=1,
+        modes=("counter",), think_ms=300, annotating=0.1, always=True, slow_syncs=0.3, log_bytes=16 << 10,
+        sharing=True, loss=0.05, doubles=0.1, stragglers=0.05, straggler_ms=3000, resent=1,
         hint_window_ms=1500, repair_interval_ms=1500, final="repair", heal_ms=14_000,
         schedule=[Fault(3820, "kill", (0,), 971), Fault(3880, "isolate", (0,), 501),
                   Fault(9626, "pause", (0,), 1051), Fault(13_343, "divorce", (2, 0), 363)])
@@ -23,7 +24,7 @@ def late_increment():
 def late_serial_read():
     """A node leaves, and one that joins is cut off twice, while clients read at SERIAL."""
     return Options(
-        68000214, fixed="late-serial-read", scenario="tempest", weather="storm", nodes=5, clients=3,
+        68000238, fixed="late-serial-read", scenario="tempest", weather="storm", nodes=5, clients=3,
         operations=40, key_count=1, modes=("serial", "single", "plain", "causal", "mixed", "counter", "bag"),
         first_mode="serial", roaming=1.0, think_ms=160, annotating=0.2, last_ms=4500,
         always=True, cold_disks=True, slow_syncs=0.3, seal_chance=0.02, log_bytes=32 << 10, drift=0,

@@ -49,3 +49,13 @@ def test_no_command_without_keys_meets_an_internal_error_or_changes_the_connecti
             if row.name in ("kv.consistency", "readonly", "readwrite", "asking"):
                 assert "not allowed from script" in str(reply)
     assert client.connection.choices is None and not client.connection.readonly
+
+
+@pytest.mark.parametrize("levels", ["READ ALL", "READ ONE WRITE ONE", "WRITE ONE", "READ SERIAL"])
+@pytest.mark.parametrize("command", ["DBSIZE", "KEYS *", "SCAN 0", "RANDOMKEY"])
+@pytest.mark.parametrize("through", [0, 1])
+@pytest.mark.parametrize("database", [0, 1])
+def test_a_script_with_a_key_may_scan_at_any_level_that_is_met(nodes, database, through, command, levels):
+    usual = call(nodes, through, database, "READ QUORUM", *command.split())
+    assert not isinstance(usual, ReplyError)
+    assert call(nodes, through, database, levels, *command.split()) == usual

@@ -34,7 +34,8 @@ from cluster.versions.state cimport take_shown
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t, uint64_t
 from resp_kv.commands.call cimport SHORT_REPLY_BYTES
-from resp_kv.commands.versions.version_bodies cimport holds_collection, is_there, write_context, write_versions
+from resp_kv.commands.versions.version_bodies cimport (
+    holds_collection, is_there, write_context, write_versions)
 from resp_kv.node.meter cimport NO_LEVEL, CommandMeter
 from resp_kv.node.traffic cimport monotonic_ns
 from resp_kv.routing.route cimport READS_KEYS, READS_VERSIONS, has_one_order, key_of_database

@@ -168,8 +168,10 @@ def test_the_unfinished_transactions_of_a_fixture_are_only_in_one_commit_log(rel
 def test_a_cluster_keeps_its_version_until_that_is_raised_in_one_step(release, name, tmp_path):
     expected = unpack(release, name, tmp_path)
     with stopped_cluster(tmp_path, name) as cluster:
-        cluster.mend()
+        cluster[0].start(wait=False)       # a majority without their holder may drop the unfinished entries
+        cluster.start(1)
         wait_for_unfinished(cluster[0], expected)
+        cluster.mend()
         clients = cluster.clients()
         assert {each.info("cluster")["cluster_version"] for each in clients} == {CLUSTER_VERSIONS[release]}
         assert ask(cluster[0].link(), "KV.TOPOLOGY", "UPGRADE") == NEWEST

@@ -1,5 +1,6 @@
 """The rules of CONFIG, with Redis's texts."""
 
+import os
 import re
 from pathlib import Path
 
@@ -309,7 +310,7 @@ def test_a_redis_conf_is_taken_as_it_is(tmp_path):
         "supervised, min-slaves-to-write, slave-read-only, activerehashing"]
 
 
-@pytest.mark.skipif(not DISTRIBUTED.exists(), reason="no redis-server is installed here")
+@pytest.mark.skipif(not os.access(DISTRIBUTED, os.R_OK), reason=f"{DISTRIBUTED} cannot be read")
 def test_the_redis_conf_of_this_machine():
     config = configuration.read([str(DISTRIBUTED)])
     assert len(config.notes) <= 3

@@ -4,7 +4,7 @@ This is the way of spread databases and of the lower levels. Otherwise the leade
 flush (storage/flush_records.pxd).
 
 All who hold something are asked as if they were the replicas of one key. It takes so many of them that each
-key has a majority of its replicas there; who misses it hears of it as of any other write.
+key has the replicas of its level there; who misses it hears of it as of any other write.
 
 A node whose clock is ahead may have acknowledged writes newer than the stamp that are older than this request
 all the same. It says so, and then all are swept once more, past it.

@@ -179,6 +179,9 @@ cdef class Roster:
             return False
         return self.reaches(plan, need, level, self.is_sloppy(level, 0))
 
+    def are_all_alive(self):
+        return all([self.is_alive(member) for member in range(len(self.members))])
+
     def partitions_unserved(self):
         """Of how many partitions the configured levels cannot be met now."""
         return sum([not (self.can_meet(plan, self.defaults.read_level, False)

@@ -48,7 +48,7 @@ def check_share_level(client):
     if pipeline is None or is_whole(client.keyspace.database):
         return
     roster = pipeline.coordinator.roster
-    if all(map(roster.is_alive, range(len(roster.members)))):
+    if roster.are_all_alive():
         return
     for plan in roster.plans:
         if plan.is_read_here and not roster.can_meet(plan, pipeline.read_level, False):
@@ -56,6 +56,12 @@ def check_share_level(client):
                 raise CommandError(refused_at_once(roster, plan, pipeline.read_level, False))
             except BadLevel as error:
                 raise CommandError(f"ERR {error}") from None
+
+
+def check_scan(client):
+    """Raise CommandError unless this node may list or count the client's database now."""
+    check_complete(client)
+    check_share_level(client)
 
 
 def _pages(keyspace, cursor, count):
@@ -79,8 +85,7 @@ def _pages(keyspace, cursor, count):
     summary="Lists the keys that match a pattern.",
 )
 def keys(client, args):
-    check_complete(client)
-    check_share_level(client)
+    check_scan(client)
     pattern = None if args[1] == b"*" else args[1]
     found, budget = [], ReplyBudget(client)
     with client.keyspace.frozen() as keyspace:
@@ -123,8 +128,7 @@ def scan(client, args):
     elif tag == ALL_NODES_TAG:
         raise CommandError("ERR this cursor belongs to a SCAN over all nodes, which cannot go on in a "
                            "transaction, a script or another database")
-    check_complete(client)
-    check_share_level(client)
+    check_scan(client)
     left, found, budget = options.count, [], ReplyBudget(client)
     for page in _pages(client.keyspace, cursor, min(left, PAGE_KEYS)):
         if page is not None:
@@ -148,8 +152,7 @@ def randomkey(client, args):
     keys it is exactly uniform, because all of them are looked at. One started walk keeps its
     position however often it pauses for the disk.
     """
-    check_complete(client)
-    check_share_level(client)
+    check_scan(client)
     start, found, rounds = random_cursor(client.keyspace.places), {}, 0
     for page in _pages(client.keyspace, start, RANDOM_CHOICE_KEYS):
         if page is not None:
@@ -182,6 +185,5 @@ def random_cursor(places):
     summary="Counts the keys of the database.",
 )
 def dbsize(client, args):
-    check_complete(client)
-    check_share_level(client)
+    check_scan(client)
     return client.keyspace.size(client.node.paused_at_ms, client)

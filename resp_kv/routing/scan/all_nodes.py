@@ -253,8 +253,7 @@ class ClusterScan:
     def doubtful_plans(self, ranges):
         """Return the partitions for which the scan itself would not show that its level is met."""
         roster, level = self.roster, self.levels.read
-        if level in LEVELS_OF_ONE or (level in MAJORITIES and not self.refusals and all(
-                map(roster.is_alive, range(len(roster.members))))):
+        if level in LEVELS_OF_ONE or (level in MAJORITIES and not self.refusals and roster.are_all_alive()):
             return []
         return [roster.plans[partition] for member, own in ranges.items()
                 for partition in partitions_in(own, len(roster.plans))

@@ -34,7 +34,7 @@ cdef class Deadline:
     """A `plan` is that of the command's keys, or None if it has none yet."""
 
     cpdef uint64_t remaining_ms(self, Roster roster) except? 0:
-        return max(0, self.last_ms + self.timeout_ms - now_at(roster))
+        return max(0, self.last_ms + self.timeout_ms - roster.running_ms())
 
     cpdef uint32_t wait_ms(self, Roster roster, Plan plan, uint32_t wanted_ms) except 0:
         """Return how long a wait may last that begins now: a millisecond at least."""
@@ -44,9 +44,9 @@ cdef class Deadline:
 
     cpdef bint may_begin(self, Roster roster, Plan plan) except -1:
         """Return whether there is time for an attempt with its whole time-out."""
-        if now_at(roster) > self.last_ms:
+        if roster.running_ms() > self.last_ms:
             self.allow_for_load(roster, plan)
-        return now_at(roster) <= self.last_ms
+        return roster.running_ms() <= self.last_ms
 
     cpdef bint is_over(self, Roster roster, Plan plan) except -1:
         self.allow_for_load(roster, plan)
@@ -72,7 +72,7 @@ cdef class Deadline:
 
     cpdef int extend(self, Roster roster, uint64_t work_ms) except -1:
         """Leave room for work that takes so long from now on, and for an attempt after it."""
-        self.last_ms = max(self.last_ms, now_at(roster) + <int64_t>work_ms)
+        self.last_ms = max(self.last_ms, roster.running_ms() + <int64_t>work_ms)
         return 0
 
     def for_part(self, Roster roster):
@@ -80,7 +80,7 @@ cdef class Deadline:
         batch that has failed, or for the job that decides about a write in doubt."""
         cdef Deadline part = new_deadline(roster, self.timeout_ms)
         part.span_ms, part.began_ms = self.span_ms, self.began_ms
-        part.last_ms = max(self.last_ms, now_at(roster))
+        part.last_ms = max(self.last_ms, roster.running_ms())
         return part
 
     cdef int allow_for_load(self, Roster roster, Plan plan) except -1:
@@ -88,7 +88,7 @@ cdef class Deadline:
         if plan is not None and roster.is_patient(plan):
             self.renew(roster)
         elif roster.env.monotonic_ms < roster.overload_ms and not roster.defaults.is_short(self.timeout_ms):
-            self.last_ms = max(self.last_ms, min(now_at(roster), self.began_ms + span_ms))
+            self.last_ms = max(self.last_ms, min(roster.running_ms(), self.began_ms + span_ms))
         return 0
 
 
@@ -99,14 +99,10 @@ cpdef Deadline new_deadline(Roster roster, uint32_t timeout_ms, uint32_t read_ti
     if not roster.defaults.is_short(timeout_ms):
         span_ms = max(span_ms, SPAN_TIMEOUTS * usual_timeout_ms(roster, timeout_ms))
     deadline.timeout_ms, deadline.span_ms = timeout_ms, <uint32_t>min(span_ms, <double>0xFFFFFFFFU)
-    deadline.began_ms = now_at(roster)
+    deadline.began_ms = roster.running_ms()
     deadline.last_ms = deadline.began_ms + deadline.span_ms
     return deadline
 
 
 cdef inline int64_t usual_timeout_ms(Roster roster, uint32_t timeout_ms) except -1:
     return max(timeout_ms, roster.defaults.write_timeout_ms)
-
-
-cdef inline int64_t now_at(Roster roster) except? -1:
-    return <int64_t>roster.env.monotonic_ms - <int64_t>roster.paused_ms

@@ -5,7 +5,7 @@ from cluster.environment cimport Environment
 from cluster.placement.keys cimport SLOTS
 from cluster.quorum.need cimport Need
 from cluster.quorum.plan cimport Plan
-from libc.stdint cimport uint8_t, uint32_t, uint64_t
+from libc.stdint cimport int64_t, uint8_t, uint32_t, uint64_t
 
 
 cdef class Roster:
@@ -43,6 +43,7 @@ cdef class Roster:
     cpdef bint is_patient(self, Plan plan) except -1
     cdef uint64_t patience_ms(self, int member) noexcept
     cdef bint has_one_log(self, Plan plan, int level) except -1
+    cpdef int64_t running_ms(self) except? -1
     cpdef bint has_one_order(self, int database, int read_level, int write_level, uint8_t flags) except -1
     cpdef bint needs_fallbacks(self, Plan plan, int database, uint8_t flags) except -1
     cpdef bint ask(self, int member, bytes frame, bint may_wait=*) except -1

@@ -146,9 +146,9 @@ cdef class Roster:
                 return True
         return self.silence.was_busy_within(self.me, span_ms, self.env.monotonic_ms)
 
-    def running_ms(self):
+    cpdef int64_t running_ms(self) except? -1:
         """Return the monotonic time without this node's pauses, in which answers may have waited unread."""
-        return <long long>self.env.monotonic_ms - <long long>self.paused_ms
+        return <int64_t>self.env.monotonic_ms - <int64_t>self.paused_ms
 
     def silent_for(self, int member):
         """Return for how many milliseconds a member has owed an answer without being known as busy."""

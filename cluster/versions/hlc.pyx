@@ -92,6 +92,11 @@ cdef class Clock:
         self.follow(stored)
 
 
+def first_timestamp(milliseconds):
+    """Return the least timestamp of a wall-clock time."""
+    return milliseconds << LOGICAL_BITS
+
+
 def wall_ms(timestamp):
     """The milliseconds in a timestamp."""
     return timestamp >> LOGICAL_BITS

@@ -10,11 +10,11 @@ from typing import Any
 
 from cluster.placement.cluster_version import WATCH_OF_MISSING_KEYS
 from cluster.placement.keys import stored_key
+from cluster.versions.hlc import first_timestamp
 from cluster.versions.state import winner
 from resp_kv.node.watches import Dot, Missing, Place, is_unchanged, look_at
 from resp_kv.resp.encoding import elements_of
 
-LOGICAL_BITS = 16                  # of a timestamp
 CLOCK_ERROR_MS = 500               # less than repair allows for, so the line stays below a new watch
 NOTHING, MISSING = b"nothing", b"missing"
 
@@ -32,7 +32,7 @@ def watch(context: Any, key: bytes) -> bytes:
 def seen_below(coordinator: Any, stored: bytes) -> int:
     """Return a timestamp from which on all later writes of a stored key are stamped."""
     verified_hlc = coordinator.repairer.marks.verified(coordinator.roster.plan_for(stored).partition)
-    return int(max(verified_hlc, (coordinator.clock.now_ms - CLOCK_ERROR_MS) << LOGICAL_BITS))
+    return int(max(verified_hlc, first_timestamp(coordinator.clock.now_ms - CLOCK_ERROR_MS)))
 
 
 def are_unchanged(context: Any, watched: dict[Place, Any]) -> bool:

@@ -8,8 +8,8 @@ write's node would store it again although a command has built on it. So the com
                         the coordinator of its write can find out whether that has taken effect
 
 A leader does that once for each write that is younger than SEEN_MS. It leaves out its own clients' writes
-once they have ended, so clients that go to the key's coordinator pay nothing. It also leaves out what
-would take more than half of the write limit, so that no command fails because of what it has read.
+once it has brought them to success itself, so clients that go to the key's coordinator pay nothing. It also
+leaves out what would take more than half of the write limit, so that no command fails for what it has read.
 """
 
 from cluster.atomic.execution cimport Execution

@@ -219,7 +219,7 @@ cdef class View:
                 (hlc >> LOGICAL_BITS) + SEEN_MS + 2 * self.clock.drift_ms_max < self.clock.now_ms):
             return 0
         if hlc == coordinator.replica.swept_hlc[<uint8_t>key[DATABASE_AT]] or (
-                actor == coordinator.roster.actor and not coordinator.writes.is_under_way(key)) or (
+                actor == coordinator.roster.actor and coordinator.writes.is_settled(key, hlc)) or (
                 coordinator.replica.staged_hlc(key) == hlc):
             return 0
         self.seen_writes = self.seen_writes or {}

@@ -109,6 +109,7 @@ cdef class BlindWrites(Course):
     cdef int forward(self, Write request, int member, WriteState state) except -1:
         cdef ForwardHeader header
         clear_header(&header)
+        self.writes.hand_over(request)
         request.state, request.course, request.target = state, self, member
         header.request, header.sent_hlc, header.level = request.id, self.clock.last, request.level
         header.hlc, header.actor = request.hlc, request.actor

@@ -176,7 +176,7 @@ cdef class Overtaking(Arbiter):
             self.hand_on(write, write.target if write.target >= 0
                          else self.writes.roster.quickest(write.plan, write.level))
         elif step == ASK_LOG:
-            self.writes.stop_counting(write)
+            self.writes.hand_over(write)
             self.logged.take(write, NEVER_YIELDS, True, partial(self.stamp_outside_log, newest_hlc))
         elif step == TAKE_OVER:
             self.forwarded.take_over(write)
@@ -194,7 +194,7 @@ cdef class Overtaking(Arbiter):
 
     def hand_on(self, Write write, int member):
         """Let the leader, or else a member, stamp a write again."""
-        self.writes.stop_counting(write)
+        self.writes.hand_over(write)
         if self.logged.accepts(write):
             self.leave_to_leader(write, write.hlc if write.is_final else NEVER_YIELDS)
             return

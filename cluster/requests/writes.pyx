@@ -172,6 +172,16 @@ cdef class Writes(Course):
         """Whether a write of a stored key may still be on its way from here to a replica."""
         return self.under_way[place_of(key)] != 0
 
+    cdef int hand_over(self, Write request) except -1:
+        """Another node, or the commit log, goes on with a write."""
+        note_unsettled(self, request)
+        return self.stop_counting(request)
+
+    cdef bint is_settled(self, const char* key, uint64_t hlc) except -1:
+        """Return whether this node's write of a stored key with this stamp is known to have succeeded here.
+        Then enough replicas have it, and nobody will store it again."""
+        return not self.is_under_way(key) and hlc > self.unsettled_hlc[slot_range_of(key)]
+
     cdef bint has_newest_plan(self, Write request) except -1:
         """This node's own replica takes no write by an older one, as no other replica does: it may have been
         copied to a new one since."""
@@ -450,6 +460,8 @@ cdef class Writes(Course):
         cdef Write request = <Write>any_request
         cdef uint32_t missed
         self.stop_counting(request)
+        if request.result != SUCCESS and request.has_left():
+            note_unsettled(self, request)
         if request.plan.partition < 0 or not request.tally.acks | request.tally.beside:
             return 0
         missed = request.tally.missing(request.plan.everywhere)
@@ -468,6 +480,17 @@ cdef inline int count_key(Writes writes, const char* key, int change) except -1:
     if writes.under_way[place] < 0:
         writes.env.halt("more writes of a key have ended than were under way")
     return 0
+
+
+cdef inline int note_unsettled(Writes writes, Write request) except -1:
+    cdef int index = slot_range_of(request.key)
+    writes.unsettled_hlc[index] = max(writes.unsettled_hlc[index], request.hlc)
+    return 0
+
+
+cdef inline int slot_range_of(const char* key) noexcept:
+    """Neighbouring slots share a range, as they share a partition and its coordinator."""
+    return (<uint8_t>key[0] << 4 | <uint8_t>key[1] >> 4) & (SLOT_RANGES - 1)
 
 
 cdef int pass_over_silent(Writes writes, Write request) except -1:

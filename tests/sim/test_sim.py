@@ -171,6 +171,10 @@ def test_a_later_set_replaces_none_while_a_staged_command_has_missed_both():
     assert failure_of_seed("register", "", 84001575, first_version=2) is None
 
 
+def test_a_leader_leaves_a_receipt_for_its_own_clients_set_that_has_gone_on_in_the_log():
+    assert failure_of_seed("register", "", 85001838, first_version=2) is None
+
+
 def test_a_stream_that_is_made_again_may_repeat_an_id():
     assert failure_of_seed("elements", "", 83002700) is None
 

@@ -120,6 +120,15 @@ def test_the_next_leader_shows_a_set_that_a_command_has_read(nodes):
     assert nodes.ask(2, *LOGGED_READ) == [b"50"]
 
 
+def test_the_next_leader_shows_a_failed_set_of_the_leader_that_a_command_has_read(nodes):
+    nodes.lose_frames(lambda frame: frame.kind in "WT")
+    assert str(nodes.finish(nodes.begin(0, "SET n 50"))).startswith("TIMEOUT")
+    nodes.wait_ms(4 * STEP_MS)
+    seen = nodes.finish(nodes.begin(0, *LOGGED_READ))
+    fail_leader(nodes, "kill")
+    assert nodes.ask(2, *LOGGED_READ) == seen
+
+
 def entries_of(nodes, *commands):
     entries = []
     nodes.lose_frames(lambda frame: frame.kind == "a" and frame.target == 1 and entries.append(frame))

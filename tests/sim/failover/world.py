@@ -24,6 +24,7 @@ class BusyNode(BankNode):
     """A turn that takes long is a pause before its frames leave, during which the node signals."""
 
     work, promise, busy_until_ms, held_frames = NO_WORK, (NO_WORK, 0), 0, ()
+    first_signal_ms = 0
 
     def turn(self):
         self.work, self.promise = NO_WORK, (NO_WORK, 0)
@@ -39,6 +40,7 @@ class BusyNode(BankNode):
     def take_long(self, duration_ms):
         self.held_frames, self.frames = self.frames, []
         self.busy_until_ms = self.loop.now_ms + duration_ms
+        self.first_signal_ms = self.loop.now_ms + SIGNAL_MS
         self.inbox.insert(0, (self.end_long_turn, (self.work,)))
         self.machine.pause(duration_ms)
         self.after(SIGNAL_MS, self.signal, self.work, self.promise, self.loop.now_ms + PROMISE_AFTER_MS)
@@ -68,9 +70,16 @@ class BusyNode(BankNode):
 
     def member_is(self, member, stands):
         """The failure detector takes the signal as a sign of life."""
-        if stands or not self.coordinator.roster.is_busy(member) or self.world.network.link(
-                self.number, member) is None:
+        is_alive = self.coordinator.roster.is_busy(member) or self.awaits_signal_of(member)
+        if stands or not is_alive or self.world.network.link(self.number, member) is None:
             super().member_is(member, stands)
+
+    def awaits_signal_of(self, member):
+        """A server declares nobody down before a first signal is due. The simulated network may, and that is
+        a second fault, which the layout `busy` does not have."""
+        other = self.world.machines[member].node
+        return self.world.options.layout == "busy" and other is not None and (
+            self.loop.now_ms <= other.first_signal_ms)
 
 
 class BusyLeaders(Leaders):

@@ -55,9 +55,9 @@ class Options:
     level0_tables_stop: int = 12
     """From here on write_room() is 0 until a compaction was installed: reads would get too slow."""
     level_bytes_base: int = 512 * MIB
-    """Size of level 1 above which it spills into level 2."""
+    """Size of level 1 above which it spills into level 2, at least."""
     level_multiplier: int = 10
-    """Each further level may be this many times larger."""
+    """Each further level may be this many times larger, at most."""
 
     compactions_max: int = 4
     """Compactions that take_step() hands out at the same time: no more than threads to run them."""
@@ -69,6 +69,12 @@ class Options:
     scan_readahead_bytes: int = 256 * KIB
     """Blocks that one load of a scan asks for at once, at most."""
     compaction_readahead_bytes: int = 1 * MIB
+
+    level1_bytes_max: int = 0
+    """Up to here level 1 grows with the data beyond level_bytes_base, which may save a whole level."""
+    level0_tables_patience: int = 0
+    """While level 0 is smaller than level 1, its compaction waits for so many tables. Each byte is then
+    written less often, and a read asks more bloom filters."""
 
     def __post_init__(self):
         least = {
@@ -93,6 +99,8 @@ class Options:
             "overlap_tables_max": 1,
             "scan_readahead_bytes": 0,
             "compaction_readahead_bytes": 0,
+            "level1_bytes_max": 0,
+            "level0_tables_patience": 0,
         }
         most = {
             "block_bytes": 16 * MIB,

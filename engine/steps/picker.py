@@ -5,7 +5,10 @@ run of disjoint tables and may be `level_multiplier` times as large as the one a
 has a score, above 1 when it wants work:
 
     level 0     tables / level0_tables_trigger          (every point read may ask each of them)
-    level n     bytes / (level_bytes_base * level_multiplier ** (n - 1))
+    level n     bytes / what `level_sizes` allows it
+
+Level 0 is merged with all of level 1, so while it is smaller than that, it may wait for more tables. The
+levels below are sized from the lowest one upwards, so that those above it hold a small share of the data.
 
 The highest score goes first. Of level 0 all tables are taken, of a deeper level the one that has
 the fewest bytes below it per byte of its own (the cheapest to push down), and with them all tables
@@ -43,6 +46,8 @@ from itertools import accumulate
 
 GARBAGE_SHARE = 0.5
 MOVED_SHARE_MIN = 1 / 8        # of a full table: what may leave level 0 unmerged
+LEVEL_RATIO_MIN = 5            # so the levels above the lowest hold a quarter of its bytes at most
+LARGE_BLOCK_BYTES, LARGE_TABLES_MAX = 256 << 10, 8         # a merge holds a block of each input in memory
 
 
 @dataclass(frozen=True, slots=True)
@@ -162,11 +167,35 @@ def scores(version, options):
     """Pairs (score, level) of every level that can be pushed down."""
     count = len(version.levels[0])
     slow = count >= options.slowdown_tables
-    yield (float("inf") if slow else count / options.level0_tables_trigger), 0
-    allowed = options.level_bytes_base
-    for level in range(1, len(version.levels) - 1):
+    yield (float("inf") if slow else count / level0_tables_due(version, options)), 0
+    for level, allowed in enumerate(level_sizes(version, options)[:-1], 1):
         yield version.level_bytes(level) / allowed, level
-        allowed *= options.level_multiplier
+
+
+def level0_tables_due(version, options):
+    if version.level_bytes(0) >= version.level_bytes(1) or has_large_blocks(version.levels[0]):
+        return options.level0_tables_trigger
+    return max(options.level0_tables_trigger, options.level0_tables_patience)
+
+
+def has_large_blocks(tables):
+    return any(table.properties.raw_bytes > LARGE_BLOCK_BYTES * max(table.properties.blocks, 1)
+               for table in tables)
+
+
+def level_sizes(version, options):
+    """Return the bytes that each level from 1 on may hold. The lowest one in use may hold all the data."""
+    sizes = [version.level_bytes(level) for level in range(1, len(version.levels))]
+    total, base, multiplier = sum(sizes), options.level_bytes_base, options.level_multiplier
+    first_max = max(base, options.level1_bytes_max)
+    depth = max([level for level, size in enumerate(sizes, 1) if size] + [1 + (total >= base)])
+    while total >= first_max * multiplier ** (depth - 1):
+        depth += 1
+    depth = min(depth, len(sizes))
+    first = min(first_max, max(base, total / min(LEVEL_RATIO_MIN, multiplier) ** (depth - 1)))
+    ratio = max(min(LEVEL_RATIO_MIN, multiplier), (total / first) ** (1 / max(depth - 1, 1)))
+    upper = [first * ratio ** above for above in range(depth - 1)]
+    return upper + [first_max * multiplier ** above for above in range(depth - 1, len(sizes))]
 
 
 def choose_level0(version, options, busy):
@@ -180,6 +209,8 @@ def choose_level0(version, options, busy):
             choice = Choice(0, 1, (table,), "alone")
             if not busy.rules_out(choice):
                 return choice
+    if has_large_blocks(free):
+        free = sorted(free, key=lambda table: table.number)[:LARGE_TABLES_MAX]
     choice = downwards(version, 0, tuple(free), "tables", busy)
     if choice is None and not busy.under_way:      # there is no room for all of them
         choice = downwards(version, 0, (min(free, key=lambda table: table.number),), "tables", busy)

@@ -14,6 +14,9 @@ SAME = {
     "compaction-threads": "compactions_max",
 }
 
+# More tables gather while those that level 0 has waited for are merged.
+LEVEL0 = {"level0_tables_patience": 16, "level0_tables_slowdown": 32, "level0_tables_stop": 40}
+LEVEL1_GROWTH = 4
 DISK_PER_TABLE = 16
 SMALL_TABLE_BYTES, DISK_PER_SMALL_TABLE = 8 << 20, 8       # on a tiny disk, so that flushes stay rare
 DISK_PER_LOG_STEP = 64
@@ -31,12 +34,13 @@ def engine_options(config, disk_bytes=0):
         for field in ("log_bytes_max", "table_bytes_max"):
             chosen[field] = min(chosen[field], most)
         chosen["log_reserve_bytes"] = min(Options.log_reserve_bytes, disk_bytes // DISK_PER_LOG_STEP)
-    return Options(**chosen, **memory_options(config, chosen["table_bytes_max"]))
+    return Options(**chosen, **LEVEL0, **memory_options(config, chosen["table_bytes_max"]))
 
 
 def memory_options(config, table_bytes_max):
     """Return the options that follow the memory budgets. Level 0 is merged with all of level 1, so a small
     memtable needs a small level 1."""
     level_bytes = min(Options.level_bytes_base, max(2 * config.get("memtable-bytes"), table_bytes_max))
-    return {"level_bytes_base": level_bytes,
+    level1_bytes_max = min(Options.level_bytes_base, LEVEL1_GROWTH * level_bytes)
+    return {"level_bytes_base": level_bytes, "level1_bytes_max": level1_bytes_max,
             "compaction_readahead_bytes": READAHEAD.under(config.sizing.limit_bytes)}

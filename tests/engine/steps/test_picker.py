@@ -1,10 +1,13 @@
 from dataclasses import replace
+from itertools import pairwise
 from types import SimpleNamespace
+
+import pytest
 
 from engine.entries.range_deletes import RangeDeleteRecord
 from engine.files.version import Version
 from engine.options import Options
-from engine.steps.picker import choose, covers_table
+from engine.steps.picker import choose, covers_table, level_sizes
 from engine.tables.format import TableProperties
 
 OPTIONS = Options(level0_tables_trigger=3, level_bytes_base=1 << 12, level_multiplier=4)
@@ -220,3 +223,37 @@ def test_a_merge_without_room_does_not_keep_back_a_rewrite():
     version = version_of([table(9), table(8), table(7)], [table(1)])
     assert described(choose(version, OPTIONS, wasteful={1}, fits=room_for(100))) == (1, 1, [1], "wasteful")
     assert choose(version, OPTIONS, wasteful={1}, fits=room_for(99)) is None
+
+
+def test_level_0_waits_for_more_tables_only_while_it_is_smaller_than_level_1():
+    patient = replace(OPTIONS, level0_tables_patience=6)
+    level0 = [table(number) for number in range(16, 10, -1)]
+    assert choose(version_of(level0[1:], [table(1, file_bytes=1000)]), patient) is None
+    assert choose(version_of(level0, [table(1, file_bytes=1000)]), patient).level == 0
+    assert choose(version_of(level0[3:], [table(1, file_bytes=300)]), patient).level == 0
+
+
+def test_tables_with_large_blocks_do_not_wait_and_the_oldest_eight_go_first():
+    patient = replace(OPTIONS, level0_tables_patience=11)
+    level0 = [table(number, raw_bytes=1 << 20, blocks=1) for number in range(20, 10, -1)]
+    below = [table(1, file_bytes=4000)]
+    assert choose(version_of(level0[:3], below), patient).level == 0
+    assert sorted(choose(version_of(level0, below), patient).numbers) == [1, *range(11, 19)]
+
+
+@pytest.mark.parametrize("total_mb", [300, 1000, 3000, 10_000, 100_000, 1_000_000])
+def test_the_levels_above_the_lowest_hold_a_small_share_and_settle(total_mb):
+    options = Options(level_bytes_base=32 << 20, level1_bytes_max=128 << 20)
+    sizes = [total_mb << 20] + [0] * 5
+    for _ in range(len(sizes)):
+        version = Version([[], *[[table(level, file_bytes=size)] * bool(size)
+                                 for level, size in enumerate(sizes, 1)]])
+        allowed = level_sizes(version, options)
+        over = [level for level in range(5) if sizes[level] > allowed[level]]
+        for level in over[:1]:
+            sizes[level + 1] += sizes[level] - int(allowed[level])
+            sizes[level] = int(allowed[level])
+    *upper, lowest = filter(None, sizes)
+    assert not over and sum(upper) <= lowest / 3
+    assert options.level_bytes_base <= upper[0] <= options.level1_bytes_max
+    assert all(below <= 10.01 * above for above, below in pairwise([*upper, lowest]))

@@ -32,6 +32,7 @@ from resp_kv.commands.legacy.version_gate import check_command
 from resp_kv.commands.scripts.scripts import scripts_of
 from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
+from resp_kv.routing.across_slots import ScatteredCommand
 from resp_kv.routing.causal_write import CausalWrite
 from resp_kv.routing.durability.counting import Durability
 from resp_kv.routing.durability.questions import DURABILITY
@@ -45,7 +46,6 @@ from resp_kv.routing.pipeline.reply_queue import HERE, LOCAL, STARTED, WAIT
 from resp_kv.routing.redirects import Redirects
 from resp_kv.routing.scan.all_nodes import SCAN_REQUEST, ClusterScans
 from resp_kv.routing.scan.ordered import is_for_leader, scan_at_leader
-from resp_kv.routing.scatter import ScatteredCommand
 from resp_kv.routing.transactions import note_watched
 from resp_kv.routing.watch_renewal import WatchRenewal
 
@@ -201,7 +201,7 @@ class Router:
         pending = client.pipeline.reserve(stored, silent(client))
         if pending is None:
             return WAIT
-        ScatteredCommand(self, job, pending.resolve).start()
+        ScatteredCommand(self, job, stored, pending.resolve).start()
         return STARTED
 
     def start_migration(self, client, job, stored):

@@ -11,7 +11,7 @@ from cluster.placement.databases import is_whole
 from cluster.placement.keys cimport KEY_BYTES_MAX, WHOLE, stored_key, unit_of
 from libc.stdint cimport int64_t
 from resp_kv.resp.numbers cimport parse_integer
-from resp_kv.commands.row cimport KEYLESS, ONE_KEY, SCAN, SCRIPT, TWO_DATABASES
+from resp_kv.commands.row cimport KEYLESS, ONE_KEY, SCAN, SCATTER, SCRIPT, TWO_DATABASES
 
 from cluster.quorum.failure import refusal
 from resp_kv.commands.table import row_of
@@ -31,7 +31,7 @@ cpdef list named_by(keyspaces, db, Command row, list args):
     if row.route == SCRIPT and parse_integer(args[2], len(args[2]), &count) and 0 < count <= len(args) - 3:
         database = keyspaces[db].database
         return [stored_key(database, key) for key in args[3:3 + count]]
-    if row.blocks:                         # idle workers repeat these with many keys
+    if row.blocks or row.route == SCATTER:         # these have many keys, all in the client's database
         database = keyspaces[db].database
         return [stored_key(database, key) for key in row.keys_of(args)]
     places = places_in(db, row, args, len(keyspaces))

@@ -21,7 +21,6 @@ from resp_kv.routing.blocking.at_leader.wakeups cimport begin_run
 from resp_kv.routing.execute.command_keys cimport has_pattern, locked_by, named_by
 
 from cluster.errors import DamagedStore, NeedsDisk, StoreError
-from cluster.placement.keys import slot_of
 from cluster.quorum import levels
 from cluster.quorum.failure import Cause, Failure, refusal
 from resp_kv.commands.connections.transactions import selected
@@ -112,15 +111,6 @@ cdef class Job:
     cpdef int unpack(self, node, Roster roster) except -1:
         """Complete `stored` at the node that runs it. Raises BadFrame, CommandError."""
         return 0
-
-    def by_slot(self):
-        """A Job for each slot. MGET asks once for a key that it names several times."""
-        step = 2 if self.row.name == "mset" else 1
-        groups = {}
-        words = list(dict.fromkeys(self.args[1:])) if self.row.name == "mget" else self.args[1:]
-        for at in range(0, len(words), step):
-            groups.setdefault(slot_of(words[at]), [self.args[0]]).extend(words[at:at + step])
-        return [Job(self.row, part, self.db, self.resp, self.home, self.levels) for part in groups.values()]
 
     def check_pairs(self):
         """MSET stores all pairs or none of them as far as their sizes go."""

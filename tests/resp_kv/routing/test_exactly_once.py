@@ -144,7 +144,7 @@ def test_a_plain_write_that_avoids_a_silent_node_is_not_relayed_there(nodes):
     leader = nodes[1].whole.logs.leaders[0]
     leader.election.redirect(0)
     leader.drain()
-    pending = nodes.begin(3, "MSET a 1 b 2")
+    pending = nodes.begin(3, "MSET a 1 {a}x 1 b 2 {b}x 2")
     assert leader.holds_lease() and not pending.is_done()
     freeze(nodes)
     nodes.deliver_late([frame for frame in nodes.lost if frame[:2] == (2, 1)])
@@ -160,8 +160,8 @@ def test_a_plain_write_that_is_declined_survives_a_silent_next_node(nodes, is_kn
     nodes.lose_frames(lambda frame: {frame.source, frame.target} == {1, 3})
     if is_known:
         nodes[3].coordinator.remote.suspect(1, 300)
-    assert nodes.ask(3, "MSET a 1 b 2") == b"OK"
-    assert nodes.ask(2, "GET a") == b"1"
+    assert nodes.ask(3, "MSET a 1 {a}x 1 b 2") == b"OK"
+    assert nodes.ask(2, "MGET a b") == [b"1", b"2"]
 
 
 def test_a_late_attempt_does_not_follow_a_retry_that_changed_nothing(nodes):

@@ -3,7 +3,7 @@
 import pytest
 
 from cluster.atomic import write_limit
-from resp_kv.routing import scatter
+from resp_kv.routing import across_slots
 from resp_kv.routing.pipeline import large_commands
 from tests.resp_kv.replicated import parsed
 from tests.resp_kv.routing.test_large_values import MB, PatientClient, nodes
@@ -12,10 +12,16 @@ __all__ = ["nodes"]
 
 
 def test_the_parts_of_a_command_start_as_others_finish(nodes, monkeypatch):
-    monkeypatch.setattr(scatter, "PARTS_MAX", 8)
-    start_next, most = scatter.ScatteredCommand.start_next, []
-    monkeypatch.setattr(scatter.ScatteredCommand, "start_next",
-                        lambda self: (start_next(self), most.append(self.running)))
+    monkeypatch.setattr(across_slots, "PARTS_MAX", 8)
+    router, most = nodes[1].router, []
+    run, running = router.run, set()
+
+    def run_part(job, then):
+        running.add(job)
+        most.append(len(running))
+        run(job, lambda *outcome: (running.remove(job), then(*outcome)))
+
+    monkeypatch.setattr(router, "run", run_part)
     keys = [f"key:{number}" for number in range(300)]
     client = nodes.clients[1]
     assert client.run("MSET", *[word for key in keys for word in (key, key)]) == b"OK"

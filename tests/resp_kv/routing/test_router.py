@@ -1,7 +1,6 @@
 """How commands reach the replicas of their keys: from any node, taken apart, as a whole or not at all."""
 
 import gc
-from types import SimpleNamespace
 from unittest.mock import patch
 
 import pytest
@@ -16,7 +15,7 @@ from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_commands, encoded_reply
 from resp_kv.routing.execute.decoding import decoded_job
 from resp_kv.routing.execute.watching import dot_of, dot_words
-from resp_kv.routing.scatter import ScatterGather, joined
+from resp_kv.routing.scatter import ScatterGather
 from tests.resp_kv.replicated import Replicated, nodes, parsed
 from tests.resp_kv.rig import ReplyError, encode
 
@@ -433,17 +432,9 @@ def test_the_error_of_the_whole_is_the_first_that_promises_least(first, later, w
     assert ended == [whole]
 
 
-def job_of(line):
-    return SimpleNamespace(row=SimpleNamespace(name=line.split()[0].decode()), args=line.split())
-
-
-def test_arrays_are_joined_as_they_stand():
+def test_arrays_are_split_as_they_stand():
     assert elements_of(b"*3\r\n$2\r\nab\r\n$-1\r\n$0\r\n\r\n") == [b"$2\r\nab\r\n", b"$-1\r\n", b"$0\r\n\r\n"]
     assert elements_of(b"*2\r\n_\r\n$4\r\n\r\n\r\n\r\n") == [b"_\r\n", b"$4\r\n\r\n\r\n\r\n"]
-    parts = [job_of(b"mget c a"), job_of(b"mget b")]
-    replies = [b"*2\r\n$1\r\nc\r\n$1\r\na\r\n", b"*1\r\n$-1\r\n"]
-    assert joined(job_of(b"mget a b c"), parts, replies, 100) == b"*3\r\n$1\r\na\r\n$-1\r\n$1\r\nc\r\n"
-    assert joined(job_of(b"del a b c"), parts, [b":2\r\n", b":5\r\n"], 100) == b":7\r\n"
 
 
 def test_errors_of_the_store_are_words_for_the_client(nodes, monkeypatch):

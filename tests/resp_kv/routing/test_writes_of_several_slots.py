@@ -1,4 +1,6 @@
-"""MSET and DEL run once for each slot, so a refusal of one slot says nothing about the others."""
+"""MSET and DEL run once for each slot, so a refusal of one slot says nothing about the others.
+
+The refused parts of MSET and MGET have two keys, which makes them jobs."""
 
 import pytest
 
@@ -14,7 +16,7 @@ def error_of(nodes, command, refused):
     return str(nodes.clients[1].run(*command.split()))
 
 
-@pytest.mark.parametrize("command, value", [("MSET a 1 b 1", b"1"), ("DEL a b", None)])
+@pytest.mark.parametrize("command, value", [("MSET a 1 b 1 {b}x 1", b"1"), ("DEL a b", None)])
 def test_the_error_says_that_other_slots_were_written(nodes, command, value):
     nodes.clients[0].run("MSET", "a", "0", "b", "0")
     error = error_of(nodes, command, [b"b"])
@@ -23,16 +25,17 @@ def test_the_error_says_that_other_slots_were_written(nodes, command, value):
     assert "nothing was done" not in error
 
 
-@pytest.mark.parametrize("command, refused", [("MSET a 1 b 1", [b"a", b"b"]), ("MGET a b", [b"b"])])
+@pytest.mark.parametrize("command, refused", [("MSET a 1 {a}x 1 b 1 {b}x 1", [b"a", b"b"]),
+                                              ("MGET a b {b}x", [b"b"])])
 def test_nothing_was_done_if_no_slot_was_written(nodes, command, refused):
     assert error_of(nodes, command, refused) == LEADER_CHANGES
 
 
 def test_a_refusal_does_not_hide_an_error_that_promises_nothing(nodes):
     nodes[1].router.run = lambda job, then: then(None, LEADER_CHANGES if job.args[1] == b"a" else "ERR bug")
-    assert str(nodes.clients[1].run("MSET", "a", "1", "b", "1")) == "ERR bug"
+    assert str(nodes.clients[1].run(*"MSET a 1 {a}x 1 b 1 {b}x 1".split())) == "ERR bug"
 
 
 def test_an_error_reply_is_no_written_slot(nodes):
     nodes[1].router.run = lambda job, then: then(b"-ERR refused\r\n", None)
-    assert str(nodes.clients[1].run("MSET", "a", "1", "b", "1")) == "ERR refused"
+    assert str(nodes.clients[1].run(*"MSET a 1 {a}x 1 b 1 {b}x 1".split())) == "ERR refused"

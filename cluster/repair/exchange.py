@@ -79,6 +79,7 @@ class Session:
         self.records_in = self.records_out = self.disbelieved = 0
         self.their_verified = self.their_limit = 0
         self.began_hlc = repairer.clock.now_ms << 16
+        self.copied_hlc = ENDLESS          # what was settled when a copy in its place began
         self.since_hlc = 0                 # older items are left out ...
         self.owed_hlc = ENDLESS            # ... and in later passes those older than this, too
         self.has_met_full_disk = False     # it goes on for the sake of the deletes, but proves nothing

@@ -30,6 +30,7 @@ class Part:
         self.closed = False            # nothing comes in: a drop is under way, or the tenure is not stored
         self.source = 0                # which group of sources is next
         self.awaited = []              # absent sources, if the refill can go on only when one is back
+        self.copied_hlc = 0            # a refill has brought all that any replica had before this
         self.differing = 0             # leaves, when they were compared last
         self.error = None              # what kept the last round from verifying it
         self.insists = False           # on its own rounds: the first replica need not know why

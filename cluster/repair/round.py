@@ -52,6 +52,7 @@ class Round:
         self.asked = part.asked
         self.sweeps = SWEEPS if part.asked and not part.refilling else 0
         self.is_refill, self.can_prove = part.refilling, set(members) == set(part.others)
+        self.copied_hlc = repairer.settled_hlc(repairer.clock.drift_ms_max) if self.can_prove else 0
         self.leaves_proof = False          # to the next round, since this one has copied tables
         self.failed = {}
         self.verified_hlcs = {}
@@ -93,6 +94,7 @@ class Round:
         member = session.member
         self.repairer.count(session)
         self.disbelieved += session.disbelieved
+        self.copied_hlc = 0 if self.disbelieved else min(self.copied_hlc, session.copied_hlc)
         if session.only_copies and self.can_prove:
             self.can_prove, self.leaves_proof = False, True
         if session.error is not None:
@@ -120,6 +122,7 @@ class Round:
         try:
             if self.part.refilling:
                 self.repairer.marks.refilled(self.part.partition, min(self.verified_hlcs.values(), default=0))
+                self.part.copied_hlc = self.copied_hlc
         except StoreError as error:
             self.end(str(error))
             return False

@@ -72,8 +72,9 @@ class Outlook(NamedTuple):
 class Progress:
     """How far a copy is. It outlasts a failure, for as long as the partition stays where it is."""
 
-    def __init__(self, part: Any, members: list[int]) -> None:
+    def __init__(self, part: Any, members: list[int], settled_hlc: int) -> None:
         self.part, self.where, self.is_refill = part, part.where, part.refilling
+        self.settled_hlc = settled_hlc     # at its beginning
         self.legs = [Leg(member, *part.bounds) for member in members]
         self.verified_hlc = ENDLESS        # the least that a source has reported
         self.is_stale = bool(part.verified_hlc)        # this replica may have what was purged elsewhere
@@ -127,7 +128,7 @@ class Copy:
             session.end("is no source of this partition any more")
         elif error is None and progress.is_refill and not progress.is_stale:
             session.their_verified, session.disbelieved = progress.verified_hlc, progress.disbelieved
-            session.only_copies = True
+            session.only_copies, session.copied_hlc = True, progress.settled_hlc
             session.end()
         elif error is None or isinstance(error, Declined) or not progress.is_refill or (
                 progress.failures % FAILURES_MAX == 0):

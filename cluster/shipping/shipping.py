@@ -87,12 +87,14 @@ class Shipping:
     def start_session(self, session: Any) -> None:
         """Start the session of a round, or copy tables in its place."""
         part, key = session.part, (session.part.partition, session.member)
+        settled_hlc = self.repairer.settled_hlc(self.env.clock.drift_ms_max)
         if self.is_available and (self.is_lost(part) or (part.refilling and part.partition in self.behind)):
             if key not in self.refills or not self.refills[key].is_current(self.repairer.parts):
-                self.refills[key] = Progress(part, [session.member])
+                self.refills[key] = Progress(part, [session.member], settled_hlc)
             progress = self.refills[key]
         elif self.is_available and part.partition in self.behind:
-            progress = Progress(part, list(filter(self.repairer.coordinator.roster.is_alive, part.others)))
+            living = list(filter(self.repairer.coordinator.roster.is_alive, part.others))
+            progress = Progress(part, living, settled_hlc)
         else:
             session.start()
             return

@@ -9,7 +9,8 @@ complete at a later one, provided that nobody holds or has dropped a hint for it
 Otherwise a write may have been acknowledged without this replica, and its coordinator cannot say so: a leader
 was killed before its frames to the spare follower left, for example. Then the replica fetches from a majority
 the keys that were written since it was last complete, and the induction begins anew. That time is stored, so
-a restart also costs only a fetch of the last seconds.
+a restart also costs only a fetch of the last seconds. A refill from all other replicas stands for a fetch
+of all that was written before it began.
 
     0x4010  ->  hlc u64: all replicas of this node have what was acknowledged and stamped before
 
@@ -173,7 +174,17 @@ class Completeness:
         complete |= inquiry.holdings.mine & ~inquiry.holdings.shared & ~refilling
         complete &= inquiry.certain & ~finding.owed & ~dropped
         self.prove(complete, finding)
+        self.count_refills(inquiry.certain & ~finding.owed & ~dropped & ~refilling, inquiry)
         return finding._replace(dropped=dropped, complete=complete)
+
+    def count_refills(self, partitions: int, inquiry: Inquiry) -> None:
+        """Move the proofs of these up to the beginning of their refills. No hint may be owed for them, or
+        have been dropped, since it may hold a write that no replica had then."""
+        unproved = sum(proof.partitions for proof in self.proofs if not proof.hlc and not proof.witnesses)
+        for partition in numbers_in(partitions & unproved):
+            copied_hlc = self.repairer.parts[partition].copied_hlc
+            if 0 < copied_hlc <= inquiry.settled_hlc:
+                self.replace(1 << partition, Proof(1 << partition, copied_hlc, None))
 
     def prove(self, partitions: int, finding: Finding) -> None:
         partitions &= sum(proof.partitions for proof in self.proofs)       # some may have left

@@ -8,6 +8,8 @@ from cluster.placement.databases import numbers_of
 from cluster.quorum.levels import QUORUM
 from cluster.repair.format import FETCH
 from cluster.repair.hints import Replay
+from cluster.repair.round import Round
+from cluster.standing.completeness import CatchUp
 from cluster.standing.format import Kind
 from resp_kv.routing.execute import job
 from resp_kv.routing.scan.all_nodes import WholeScan
@@ -364,3 +366,32 @@ def test_a_replica_that_cannot_fetch_what_it_has_missed_does_not_scan_without_it
     monkeypatch.setattr(ReplicaScans, "check_held", check_held)
     nodes[1].whole.repairer.answers.steps[FETCH] = lambda question: question.refuse("has a failed disk")
     assert str(nodes.ask(0, "KEYS *")).startswith(("TRYAGAIN", "IOERR"))
+
+
+def refill(nodes, number):
+    repairer = nodes[number].whole.repairer
+    del repairer.schedule
+    nodes.wait_until(lambda: not nodes[number].whole.replica.refilling_count)
+    repairer.schedule = lambda now_ms: None
+
+
+@DATABASES
+@pytest.mark.parametrize("has_dropped", [False, True], ids=["no hints", "dropped hints"])
+def test_what_a_refill_has_copied_is_not_fetched_again(nodes, db, has_dropped, monkeypatch):
+    fill(nodes, db)
+    written_hlc = nodes[1].clock.last
+    nodes.wait_ms(1000)
+    nodes.restart(0, wipe=True)
+    if has_dropped:
+        nodes[1].whole.hints.note_dropped(0, 0)
+    monkeypatch.setattr(Round, "conclude", lambda round: round.note_refilled() and round.end(None))
+    starts, begin = [], CatchUp.begin
+    monkeypatch.setattr(CatchUp, "begin", lambda catch_up, partition, since_hlc: (
+        catch_up.completeness is nodes[0].whole.standings.completeness and starts.append(since_hlc),
+        begin(catch_up, partition, since_hlc)))
+    refill(nodes, 0)
+    confirmed = []
+    nodes[0].whole.standings.completeness.confirm(1, True, confirmed.append)
+    nodes.wait_until(lambda: confirmed)
+    assert confirmed == [True] and (starts[0] < written_hlc) == has_dropped
+    check_scans(nodes, db, 0, keys=[key.encode() for key in OLD])

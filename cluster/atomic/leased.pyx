@@ -11,11 +11,13 @@ complete, so one of them could show a value that the leader would not show after
 cimport cython
 from cluster.collections.collection cimport Collection
 from cluster.collections.fields cimport FEW
+from cluster.collections.named cimport Named
 from cluster.commits.log cimport group_of
 from cluster.commits.logs cimport CommitLogs
 from cluster.items.index cimport ItemIndex, is_within
 from cluster.items.layout cimport LOOSE, has_witness, prefix_of
 from cluster.items.replica cimport IndexedReplica
+from cluster.items.working cimport WorkingCopy
 from cluster.placement.keys cimport KEY_BYTES_MAX, PREFIX_BYTES, SLOTS, encode_key
 from cluster.storage.store cimport FOUND, PENDING
 from cluster.versions.head cimport Head, is_head, is_spread, items_in, read_head
@@ -29,7 +31,7 @@ from cluster.errors import NeedsDisk
 from cluster.storage.residents import KINDS
 
 cdef enum:
-    LARGE_VALUES_MAX = 256         # that are kept open; they hold no items of their own
+    LARGE_VALUES_MAX = 1024        # that are kept open; they hold no items of their own
 
 
 cdef LeasedKeyspace leased_keyspace(Coordinator coordinator, Shared shared):
@@ -136,16 +138,23 @@ cdef class IndexedValue:
             if self.head.tag == c"x" and (state := index.read_item(LOOSE, 0, b"i")) is not None:
                 value.take([(b"i", state)])
             self.value = value
-        return self.value
+        return self.value if self.head.tag not in b"hs" or index.size > FEW or self.take_order() else None
+
+    cdef bint take_order(self) except -1:
+        """A short hash or set has its order only in a leader's working copy. Return False if there is none
+        that shows just the items of the index."""
+        cdef WorkingCopy copy = <WorkingCopy>self.index.watcher
+        if copy is None or copy.name is None or not copy.is_current(copy.name, False):
+            return False
+        (<Named>self.value).fields.arrival = copy.arrival
+        return True
 
 
 cdef IndexedValue open_value(IndexedReplica replica, bytes stored, const Row* row):
-    """Return None unless the index is open already. A short hash or set has its order only in the leader's
-    working copy."""
+    """Return None unless the index is open already."""
     cdef Head head = read_head(row)
     cdef ItemIndex index = replica.indexes.held.get(prefix_of(stored, head))
-    if index is None or not has_witness(head) or items_in(head) or (
-            head.tag in b"hs" and index.size <= FEW):
+    if index is None or not has_witness(head) or items_in(head):
         return None
     if not is_within(item_cover(head, head.cover), index.cover):
         return None

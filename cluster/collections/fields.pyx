@@ -96,9 +96,7 @@ cdef class Fields:
         """All NAMES, all VALUES, or PAIRS of both."""
         cdef Place place = Place(NULL, 0)
         cdef list found = []
-        cdef dict few = self.few
-        if self.arrival is not None:
-            few = {name: self.get(name) for name in self.arrival}
+        cdef dict few = self.few if self.arrival is None else in_order_of_arrival(self)
         if few is not None:
             return list(few) if part == NAMES else list(few.values()) if part == VALUES else list(few.items())
         self.many.expect(self.many.size)
@@ -157,3 +155,16 @@ cdef class Fields:
             found.append((<object>item_at(place).text, <object>item_at(place).value))
             step(&place)
         return 0, found
+
+
+cdef dict in_order_of_arrival(Fields fields):
+    """Return the few names of a paged tree with their values. One walk costs less than a lookup of each."""
+    cdef dict few = fields.arrival.copy()
+    cdef Place place = Place(NULL, 0)
+    cdef Py_ssize_t rank = 0
+    fields.many.expect(fields.many.size)
+    while reach(fields.many, &place, rank):
+        few[<object>item_at(place).text] = <object>item_at(place).value
+        step(&place)
+        rank += 1
+    return few

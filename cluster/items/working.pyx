@@ -130,7 +130,12 @@ cdef class WorkingCopy(Watcher):
         for version in versions:
             self.pending[version.key] = version
         self.name, self.cover, self.is_writing = name, item_cover(head, head.cover), False
-        self.arrival = None if self.tag == c"x" or self.tag == c"l" else in_order(self.arrival, changes)
+        if self.tag == c"x" or self.tag == c"l":
+            self.arrival = None
+        elif self.value is None or self.has_unkept_changes():
+            self.arrival = in_order(self.arrival, changes)
+        else:                              # only the value knows of a name that was removed and added again
+            self.arrival = in_order((<Named>self.value).fields.arrival, {})
         if self.value is not None and self.tag == c"x":
             self.index.loose_count = self.value.count_loose()
         return 0

@@ -500,11 +500,11 @@ cdef class KeyspaceView(Database):
             return 0, self._keys_since_flush()
         self._check_complete()
         cursor, names = self.local.shared.on_the_spot(self.local.page, cursor, count)
-        own = self._own_keys()
-        if own:
-            names = [name for name in names if own.get(name, True)]
-        if cursor == 0:
-            names += [name for name, lives in own.items() if lives and not self._was_there(name)]
+        if self.view.written or (self.view.leader is not None and self.view.leader.staged):
+            names = [name for name in names if lives_on(self.view, self.stored(name))]
+            if cursor == 0:
+                names += [name for name, lives in self._own_keys().items()
+                          if lives and not self._was_there(name)]
         return cursor, names
 
     def size(self, at_ms=0, asker=None):
@@ -538,10 +538,8 @@ cdef class KeyspaceView(Database):
     def _own_keys(self):
         """{key: whether it is there now}, of those that this command has written or that are staged."""
         cdef View view = self.view
-        states = {key: merge(view.staged_state(key), view.coordinator.replica.known(key) or State())
-                  for key in (() if view.leader is None else view.leader.staged) if key[3] == self.database}
-        states |= {key: view.written_state(key) for key in list(view.written) if key[3] == self.database}
-        return {named_in(key): live(state, view.clock.now_ms) is not None for key, state in states.items()}
+        keys = [*(() if view.leader is None else view.leader.staged), *view.written]
+        return {named_in(key): lives_on(view, key) for key in keys if key[3] == self.database}
 
     def _keys_since_flush(self):
         cdef View view = self.view
@@ -550,6 +548,14 @@ cdef class KeyspaceView(Database):
 
     def _was_there(self, name):
         return self.local.shared.on_the_spot(self.local.exists, name)
+
+
+cdef bint lives_on(View view, bytes stored) except -1:
+    """Return False if the run, or what its leader has staged, has ended a stored key."""
+    cdef State state = view.written_state(stored)
+    if state is None and view.leader is not None and stored in view.leader.staged:
+        state = merge(view.staged_state(stored), view.coordinator.replica.known(stored) or State())
+    return state is None or live(state, view.clock.now_ms) is not None
 
 
 cdef bytes write_packed(View view, bytes stored, uint8_t tag, const Row* before, dict changes, added):

@@ -329,7 +329,7 @@ cdef class ExpiringHash(Hash):
     cdef Summary next_summary(self):
         """Return the summary after the pending changes."""
         cdef Summary summary = self.summary
-        cdef bint has_lost_bound = False
+        cdef bint has_lost_first = False, has_lost_last = False
         cdef list deadlines = []
         if summary is None:
             summary = Summary()
@@ -338,19 +338,40 @@ cdef class ExpiringHash(Hash):
             value, deadline_ms = self.entry(field)
             summary.fields += (value is not None) - was_stored
             summary.timed -= old_ms != 0
-            has_lost_bound |= old_ms != deadline_ms and old_ms in (summary.first_ms, summary.last_ms)
+            has_lost_first |= old_ms == summary.first_ms and not 0 < deadline_ms <= old_ms
+            has_lost_last |= old_ms == summary.last_ms and deadline_ms < old_ms
             if deadline_ms:
                 deadlines.append(deadline_ms)
         if deadlines and self.kind is Hash and has_deadline_item(
                 self.database.collection(self.key, Hash) if self.whole is None else self.whole):
             raise StoreError(RESERVED)
-        if has_lost_bound and summary.timed and summary.fields <= SMALL_FIELDS_MAX:
+        if summary.timed and summary.fields <= SMALL_FIELDS_MAX and (
+                has_lost_last or (has_lost_first and not self.keeps_deadline(summary.first_ms))):
             items = dict(self.read_whole().items()) | self.pending
             summary.timed, deadlines = 0, [
                 deadline_in(value) for name, value in items.items() if is_deadline(name, value)]
         for deadline_ms in deadlines:
             summary.count(deadline_ms)
         return summary
+
+    cdef bint keeps_deadline(self, uint64_t deadline_ms) except -1:
+        """Return whether a stored deadline item that does not change has this time. Many fields often do."""
+        cdef Hash items = self.read_whole()
+        cdef bytes name, value, text = deadline_text(deadline_ms)
+        cdef Place place = Place(NULL, 0)
+        cdef Py_ssize_t rank = 0
+        if items.fields.few is not None:
+            for name, value in items.fields.few.items():
+                if value == text and is_deadline(name, value) and name not in self.pending:
+                    return True
+            return False
+        while reach(items.fields.many, &place, rank):
+            name, value = <bytes>item_at(place).text, <bytes>item_at(place).value
+            if value == text and is_deadline(name, value) and name not in self.pending:
+                return True
+            step(&place)
+            rank += 1
+        return False
 
     cdef int write(self, Summary summary) except -1:
         cdef Hash items = self.whole

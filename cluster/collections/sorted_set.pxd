@@ -17,5 +17,6 @@ cdef class SortedSet(Named):       # its fields: member -> score, a float
 
 
 cdef uint64_t number_of(double score) noexcept
+cdef double score_in(uint64_t number) noexcept
 cdef bytes as_stored(double score)
 cdef double stored_score(bytes text) except? -1

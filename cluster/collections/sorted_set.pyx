@@ -22,6 +22,14 @@ cdef uint64_t number_of(double score) noexcept:
     return ~bits if bits >> 63 else bits | <uint64_t>1 << 63
 
 
+cdef double score_in(uint64_t number) noexcept:
+    """The inverse of `number_of`."""
+    cdef uint64_t bits = number ^ <uint64_t>1 << 63 if number >> 63 else ~number
+    cdef double score
+    memcpy(&score, &bits, SCORE_BYTES)
+    return score
+
+
 cdef double stored_score(bytes text) except? -1:
     cdef double score
     if PyBytes_GET_SIZE(text) != SCORE_BYTES:

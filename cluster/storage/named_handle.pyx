@@ -70,6 +70,17 @@ cdef object read_item(Database database, const char* key, Py_ssize_t key_bytes, 
     return found
 
 
+def field_of(Database database not None, bytes key not None, bytes field not None):
+    """Return the value of a field, or None, also if the key holds no hash. Raises NeedsDisk."""
+    cdef NamedHandle handle
+    cdef Input value
+    try:
+        handle = open_named(database, key, len(key), c"h")
+    except WrongType:
+        return None
+    return text_of(value) if handle.get(field, len(field), &value) else None
+
+
 cdef inline bytes value_in(Collection whole, uint8_t tag, bytes name):
     return (<Hash>whole).get(name) if tag == c"h" else (<Set>whole).fields.get(name)
 

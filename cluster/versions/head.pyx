@@ -270,25 +270,31 @@ cpdef bytes summary_of(Head head):
     cdef bytes found = None
     if len(head.parts) < 2 or head.tag != c"h":
         return None
-    for item in head.parts.get(SUMMARIES, NO_ITEMS).values():
+    for item in (<dict>head.parts.get(SUMMARIES, NO_ITEMS)).values():
         if not item.gone and not is_covered(head.cover, item.hlc, item.actor):
             found = found or b""
-            if item.value.startswith(witness_of(head)):
+            if len(item.value) >= WITNESS_BYTES and u64_at(<bytes>item.value) == witness_number(head):
                 found = item.value[WITNESS_BYTES:]
     return found
 
 
 cpdef bytes witness_of(Head head):
     """Return a digest that changes with every write of items, and not with purging or EXPIRE."""
+    return (<object>witness_number(head)).to_bytes(WITNESS_BYTES, "little")
+
+
+cdef uint64_t witness_number(Head head) except? 1:
     cdef Item item
     cdef uint64_t folded = 0
     for item in items_in(head).values():
         folded += not item.gone and not is_covered(head.cover, item.hlc, item.actor)
-    for clock in (head.adds, head.cover):
-        for node in sorted(clock):
-            folded = fold(fold(folded, node), clock[node])
-        folded = fold(folded, len(clock))
-    return (<object>folded).to_bytes(WITNESS_BYTES, "little")
+    return fold_clock(fold_clock(folded, head.adds), head.cover)
+
+
+cdef uint64_t fold_clock(uint64_t folded, dict clock) except? 1:
+    for node, hlc in ascending(clock).items():
+        folded = fold(fold(folded, node), hlc)
+    return fold(folded, len(clock))
 
 
 def summarize_alone(Head head, bytes summary, uint64_t hlc, uint64_t actor):
@@ -316,7 +322,9 @@ cpdef uint64_t fields_end_ms(Head head) except? 0:
     """Return when the last field of a hash expires; 0 for never, or if that is not known. It is put behind a
     write from a clock that is ahead, so that all items are purged together."""
     cdef bytes summary = summary_of(head)
-    cdef uint64_t end_ms = int.from_bytes(summary[8:16], "little") if summary else 0, hlc
+    cdef uint64_t end_ms = 0, hlc
+    if summary is not None and len(summary) >= 16:
+        end_ms = u64_at(<const uint8_t*>summary + 8)
     for hlc in head.adds.values() if end_ms else ():
         end_ms = max(end_ms, (hlc >> 16) + 1)
     return end_ms
@@ -370,10 +378,7 @@ cdef uint64_t head_digest(Head head):
         folded = fold(folded, head.spread)
     if head.generation or head.origin is not None:
         folded = fold(fold(folded, head.generation), renamed_hlc(head))
-    for clock in (head.adds, head.cover):
-        for node in sorted(clock):
-            folded = fold(fold(folded, node), clock[node])
-        folded = fold(folded, len(clock))
+    folded = fold_clock(fold_clock(folded, head.adds), head.cover)
     for tag, items in head.parts.items():
         for subkey, item in items.items():
             total += fold(fold(fold(text_digest(subkey, len(subkey)), tag), item.hlc),
@@ -414,11 +419,20 @@ cdef Py_ssize_t clock_bytes(dict clock):
 
 cdef char* put_clock(char* at, dict clock):
     at = put_number(at, len(clock))
-    if len(clock) > 1:
-        clock = dict(sorted(clock.items()))
-    for node, hlc in clock.items():
+    for node, hlc in ascending(clock).items():
         at = put_u64(put_u64(at, node) - 4, hlc)
     return at
+
+
+cdef inline dict ascending(dict clock):
+    """Return a clock with its nodes in order, as one that was read from a record has them."""
+    cdef uint64_t last = 0
+    if len(clock) > 1:
+        for node in clock:
+            if <uint64_t>node < last:
+                return dict(sorted(clock.items()))
+            last = node
+    return clock
 
 
 cdef dict take_clock(Input* source):

@@ -5,7 +5,7 @@ All cells of one size are runs of scores: a search looks through the few that co
 are those of the Mercator projection, up to 85.05 degrees, and the earth is a ball: both as Redis has it.
 """
 
-from cluster.collections.sorted_set cimport SortedSet, number_of
+from cluster.collections.sorted_set cimport SortedSet, number_of, score_in
 from cluster.collections.tree cimport Place, Tree, item_at, reach, step
 from libc.math cimport M_PI, asin, cos, fabs, sin, sqrt
 from libc.stdint cimport uint64_t
@@ -20,6 +20,7 @@ CELLS_MAX = 16                     # that a search looks through, on each side o
 LONGITUDE_MAX, LATITUDE_MAX = 180.0, 85.05112878
 cdef double LATITUDES = 85.05112878
 cdef double EARTH_RADIUS_M = 6372797.560856
+cdef double ROUNDING_M = 1         # by which two ways to compute a distance may differ, at most
 LETTERS = b"0123456789bcdefghjkmnpqrstuvwxyz"
 GEOHASH_LETTERS = 11
 
@@ -107,22 +108,25 @@ def find_places(SortedSet zset, double longitude, double latitude, double half_w
     cdef Place place
     cdef Position there
     cdef Py_ssize_t rank
-    cdef double first, end, away
+    cdef double first, end, away, score
+    cdef Place taken
     for first, end in covering(longitude, latitude, half_width_m, half_height_m):
         rank = order.rank(number_of(first), None, False)
         place.leaf = NULL
         while reach(order, &place, rank) and item_at(place).number < number_of(end):
-            score, member = <object>item_at(place).value, <object>item_at(place).text
+            score, taken = score_in(item_at(place).number), place      # most objects need not be touched
             step(&place)
             rank += 1
             there = middle_of(score)
+            if is_circle and distance_north(there.latitude, latitude) > half_width_m + ROUNDING_M:
+                continue
             if not is_circle and (distance_north(there.latitude, latitude) > half_height_m or distance(
                     there.longitude, there.latitude, longitude, there.latitude) > half_width_m):
                 continue
             away = distance(longitude, latitude, there.longitude, there.latitude)
             if is_circle and away > half_width_m:
                 continue
-            found.append((away, score, member))
+            found.append((away, score, <object>item_at(taken).text))
             if len(found) == count:
                 return found
             order.expect(len(found))

@@ -11,6 +11,7 @@ from cluster.collections.list import List
 from cluster.errors import WrongType
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import KEY_BYTES_MAX, slot_of
+from cluster.storage.named_handle import field_of
 from resp_kv.commands import elements, parsing
 from resp_kv.commands.doubles import bound
 from resp_kv.commands.legacy.version_gate import refusal_of
@@ -145,10 +146,10 @@ class Pattern:
         return [values.get(element) for element in found]
 
     def value(self, client, key):
-        value = whole_value(client, key)
         if self.field:
-            return value.get(self.field) if getattr(value, "name", "") == "hash" else None
-        return value if isinstance(value, bytes) else None
+            return field_of(client.keyspace, key, self.field)
+        record = client.keyspace.record(key)
+        return record.value if record is not None and record.type == "string" else None
 
 
 def number(text):

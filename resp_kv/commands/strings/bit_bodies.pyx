@@ -12,6 +12,8 @@ from resp_kv.resp.numbers cimport parse_integer
 from resp_kv.errors import CommandError, SyntaxFault
 
 BAD_OFFSET = "ERR bit offset is not an integer or out of range"
+cdef enum:
+    BLOCK_BYTES = 64
 
 
 cdef int setbit(Call call) except -1:
@@ -86,6 +88,8 @@ cdef int64_t count_ones(const uint8_t* text, int64_t first, int64_t last) noexce
     """Return how many of the bits from `first` to `last`, both included, are 1."""
     cdef int64_t at = first >> 3, end = (last >> 3) + 1, count = 0
     cdef uint64_t word
+    count += ones_in_blocks(text + at, (end - at) // BLOCK_BYTES)
+    at += (end - at) // BLOCK_BYTES * BLOCK_BYTES
     while end - at >= 8:
         memcpy(&word, text + at, 8)
         count += ones_in(word)
@@ -95,6 +99,34 @@ cdef int64_t count_ones(const uint8_t* text, int64_t first, int64_t last) noexce
     cdef uint64_t before = text[first >> 3] >> (8 - (first & 7))
     cdef uint64_t behind = text[last >> 3] & 0x7F >> (last & 7)
     return count + ones_in(word) - ones_in(before) - ones_in(behind)
+
+
+cdef int64_t ones_in_blocks(const uint8_t* text, int64_t blocks) noexcept:
+    """Harley and Seal's method: carry-save adders sum the eight words of a block for each bit position, so
+    only the carry of weight 8 has to be counted."""
+    cdef uint64_t ones = 0, twos = 0, fours = 0, low, high
+    cdef int64_t eights = 0
+    for _ in range(blocks):
+        low = add_bits(&twos, add_words(&ones, text), add_words(&ones, text + 16))
+        high = add_bits(&twos, add_words(&ones, text + 32), add_words(&ones, text + 48))
+        eights += ones_in(add_bits(&fours, low, high))
+        text += BLOCK_BYTES
+    return 8 * eights + 4 * ones_in(fours) + 2 * ones_in(twos) + ones_in(ones)
+
+
+cdef inline uint64_t add_words(uint64_t* sums, const uint8_t* text) noexcept:
+    cdef uint64_t one, other
+    memcpy(&one, text, 8)
+    memcpy(&other, text + 8, 8)
+    return add_bits(sums, one, other)
+
+
+cdef inline uint64_t add_bits(uint64_t* sums, uint64_t one, uint64_t other) noexcept:
+    """Add two bits to each bit of `sums`, and return the carries."""
+    cdef uint64_t odd = one ^ other
+    cdef uint64_t carries = one & other | sums[0] & odd
+    sums[0] ^= odd
+    return carries
 
 
 cdef inline int64_t ones_in(uint64_t word) noexcept:

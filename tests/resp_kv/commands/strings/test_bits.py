@@ -1,3 +1,5 @@
+import random
+
 import pytest
 
 BAD_OFFSET = "ERR bit offset is not an integer or out of range"
@@ -41,6 +43,15 @@ def test_bad_bits(rig, bit):
 def test_bitcount(rig, words, count):
     rig.run("SET", "k", "foobar")
     assert rig.run("BITCOUNT", "k", *words) == count
+
+
+@pytest.mark.parametrize("value", [random.Random(1).randbytes(700), b"\xff" * 700], ids=["random", "ones"])
+def test_bitcount_of_long_ranges(rig, value):
+    rig.run("SET", "k", value)
+    bits, draw = "".join(f"{byte:08b}" for byte in value), random.Random(2)
+    for _ in range(200):
+        first, last = sorted(draw.sample(range(len(bits)), 2))
+        assert rig.run("BITCOUNT", "k", first, last, "BIT") == bits.count("1", first, last + 1)
 
 
 def test_bitcount_errors(rig):

@@ -18,12 +18,14 @@ go on. DiskFull is over when space is back. After a failed fsync nobody knows wh
 the engine is poisoned until a restart has read the log again.
 """
 
+from engine.bases cimport Sequences, change_in_place, make_patch
 from engine.coding.murmur cimport key_hash
 from engine.entries.batch cimport KEY_BYTES_MAX, PAIR_BYTES_MAX, Batch
 from engine.entries.entry cimport ABSENT, DELETE, NEEDS_DISK, RANGE_DELETE, Entry
 from engine.entries.range_deletes cimport is_drop
 from engine.entries.record cimport Record, make_record
 from engine.log.format cimport FRAME_BYTES_MAX, FRAME_HEADER_BYTES, RECORD_BYTES_MAX
+from engine.log.patch cimport base_bytes_min
 from engine.memory.memtable cimport Memtable
 from engine.memory.nodes cimport Node
 
@@ -51,6 +53,8 @@ from engine.log.writer import ROOM_BYTES
 cdef uint64_t WRITE_ROOM_BYTES = ROOM_BYTES
 # get() lets go of evicted blocks at this; whoever uses the C door does so by commit().
 cdef uint64_t RETIRED_BYTES_MAX = 1 << 20
+# Recovery copies so many bytes for patches in the time in which it reads one byte of the log.
+cdef uint64_t REBUILT_PER_LOG_BYTE = 4
 
 
 cdef class Engine:
@@ -77,6 +81,7 @@ cdef class Engine:
         engine.cache = BlockCache(options.block_cache_bytes)
         engine.records = RecordCache(engine.cache)
         engine.loads = Loads()
+        engine.patch, engine.writes_patches = PatchWriter(), True
         engine.unsynced = []
         engine.reads_remains = nowhere
         engine.workplace = Workplace(engine.path, options, disk or Disk(), engine.cache)
@@ -94,7 +99,7 @@ cdef class Engine:
         self.view = View(found.memtable, None, TableSearch(found.version), found.range_deletes)
         self.losses = found.version.losses
         self.sequence = found.sequence
-        self.frame_sequence = found.sequence + 1
+        self.frame_sequence = self.first_base = found.sequence + 1
         # Our own stamps are clock << 16, like the server's, and never behind what is stored.
         self.greatest_hlc = max(found.greatest_hlc, (<uint64_t>now_ms) << 16)
         self.reports = found.reports
@@ -143,9 +148,14 @@ cdef class Engine:
     cdef int add(self, const Entry* e) except -1:
         """Into the pending frame and the memtable; ignored when the memtable has a newer version.
         Raises WriteRefused, and then nothing has happened."""
+        return self.add_with_excerpts(e, NULL, 0)
+
+    cdef int add_with_excerpts(self, const Entry* e, const Excerpt* excerpts, size_t count) except -1:
+        """`add` for a value whose ascending parts may resemble the values of other keys."""
         cdef uint64_t hash = key_hash(e.key, e.key_bytes)
         cdef Memtable active = self.view.active
         cdef Node* node = active.find(e.key, e.key_bytes, hash)
+        cdef const char* value
         if self.refused is not None:
             raise self.refused.with_traceback(None)
         if e.key_bytes > KEY_BYTES_MAX or <uint64_t>e.key_bytes + e.value_bytes > PAIR_BYTES_MAX:
@@ -154,9 +164,24 @@ cdef class Engine:
             return 0
         if node == NULL:
             self.records.drop(e.key, e.key_bytes, hash)
-        self.log.add(e, -1, 0)
+        cdef Entry changed
+        cdef bint is_patched = e.value_bytes >= base_bytes_min and self.writes_patches and make_patch(
+            self.patch, active, Sequences(self.first_base, self.sequence + 1), e, node, excerpts, count,
+        ) and self.log.add_patch(e, self.patch)
+        cdef uint64_t used_bytes = active.bytes_used() if is_patched else 0
+        if not is_patched:
+            self.log.add(e, -1, 0)
+        elif (value := change_in_place(self.patch, active, node)) != NULL:
+            changed = e[0]
+            changed.value, e = value, &changed
         self.sequence += 1
-        active.put(node, e, hash, self.sequence)
+        try:
+            active.put(node, e, hash, self.sequence)
+        except MemoryError:                # the log has a later version than the memtable
+            self.first_base = self.sequence + 1
+            raise
+        if is_patched:
+            active.unlogged_bytes += active.bytes_used() - used_bytes
         if e.hlc > self.greatest_hlc:
             self.greatest_hlc = e.hlc
         if e.annotation > self.greatest_hlc:
@@ -203,7 +228,8 @@ cdef class Engine:
         self.written_position = self.log.end_position()
         if self.view.sealed is None and (
             self.view.active.bytes_used() * 2 >= self.memtable_bytes
-            or self.written_position - self.log_start >= self.log_bytes_max
+            or self.written_position - self.log_start + self.view.active.unlogged_bytes
+            + self.log.rebuilt_bytes // REBUILT_PER_LOG_BYTE >= self.log_bytes_max
         ):
             self.try_seal()
         return 0
@@ -313,7 +339,7 @@ cdef class Engine:
         log.begin()
         if self.log.file is not None:
             self.unsynced.append(self.log)
-        self.log = log
+        self.log, self.first_base = log, self.sequence + 1
         self.sealed_sequence = self.sequence
         self.schedule.seal(log, self.sequence, self.greatest_hlc)
         self.log_start = log.start_position

@@ -32,7 +32,7 @@ from engine.files.ownership import own_names
 from engine.files.version import Version
 from engine.log.reader import LogReader
 from engine.log.writer import NO_SPACE
-from engine.replay import Replay, replay_frame
+from engine.replay import Replay, replay_frames
 from engine.steps.spill import Spill
 from engine.tables.table import Table
 
@@ -185,8 +185,7 @@ def replay_segment(disk, directory, numbers, replay):
             drop_segments(disk, directory, numbers, replay, "a power failure cut the log before it")
             return False
         before = replay.sequence
-        for frame in reader:
-            replay_frame(frame, reader.path, replay)
+        replay_frames(reader, file, replay)
         if reader.problem:
             cut_tail(disk, directory, reader, file, numbers, replay)
             return False

@@ -4,7 +4,8 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport RANGE_DELETE, Entry
 from engine.entries.range_deletes cimport is_drop
-from engine.log.format cimport read_record
+from engine.log.decoder cimport Decoder, Rebuilt
+from engine.log.format cimport FRAME_HEADER_BYTES, is_patch, read_record
 from engine.memory.memtable cimport Memtable
 from engine.memory.nodes cimport Node
 from libc.stdint cimport int32_t, uint8_t, uint64_t
@@ -49,15 +50,52 @@ class Replay:
         self.spill = self.version = self.log = None
 
 
-def replay_frame(frame, path, replay):
-    """Puts the records of one frame into the memtable."""
+def replay_frames(reader, file, replay):
+    """Puts the records of a segment into the memtable, as far as its frames are good. Raises DamagedFile."""
+    cdef Decoder decoder = Decoder(file.read) if replay.spill is None else replay.spill.decoder(file)
+    try:
+        for frame in reader:
+            replay_frame(frame, reader.path, replay, decoder)
+        store_rebuilt(decoder, reader.path, replay)
+    finally:
+        decoder.close()
+
+
+cdef int store_rebuilt(Decoder decoder, path, replay) except -1:
+    """Store the last value of each key that ends with a patch."""
+    cdef Rebuilt value
+    cdef const Entry* e
+    for key in list(decoder.rebuilt):
+        value = decoder.rebuilt[key]
+        try:
+            e = decoder.checked(value)
+        except ValueError as error:
+            raise DamagedFile(path, value.frame_offset, str(error)) from None
+        if replay.spill is not None:
+            replay.memtable = replay.spill.make_room(replay.memtable)
+            (<Memtable?>replay.memtable).unlogged_bytes += e.value_bytes
+        store(replay.memtable, e, key_hash(e.key, e.key_bytes), replay.sequence)
+        decoder.forget(key)
+    return 0
+
+
+cdef inline int store(Memtable memtable, const Entry* e, uint64_t hash, uint64_t sequence) except -1:
+    if memtable is None:
+        return 0
+    cdef Node* node = memtable.find(e.key, e.key_bytes, hash)
+    return memtable.put(node, e, hash, sequence) if node == NULL or memtable.supersedes(e, node) else 0
+
+
+cdef int replay_frame(frame, path, replay, Decoder decoder) except -1:
+    """Puts the whole records of one frame into the memtable, and gives its patches to the decoder."""
     cdef bytes records = frame.records
     cdef const char* start = PyBytes_AS_STRING(records)
     cdef const char* at = start
     cdef const char* end = start + PyBytes_GET_SIZE(records)
     cdef uint64_t sequence = frame.sequence, hash, greatest = replay.greatest_hlc
     cdef Memtable memtable = replay.memtable
-    cdef Node* node
+    cdef uint64_t frame_offset = frame.offset
+    cdef bint is_patched
     cdef Entry e
     cdef int32_t offset = -1
     cdef uint8_t byte = 0
@@ -69,6 +107,7 @@ def replay_frame(frame, path, replay):
     if at < end and replay.spill is not None:
         memtable = replay.memtable = replay.spill.make_room(memtable)
     while at < end:
+        is_patched = is_patch(at)
         at = read_record(at, end, &e, &offset, &byte)
         if at == NULL:
             raise DamagedFile(path, frame.offset, "the frame's checksum is right, its records are not")
@@ -79,11 +118,16 @@ def replay_frame(frame, path, replay):
             replay.range_deletes = replay.range_deletes.added(RangeDeleteRecord(
                 e.key[:e.key_bytes], e.value[:e.value_bytes], e.hlc, e.actor, offset, byte, sequence,
             ), replay.flushed_sequence)
-        elif memtable is not None:
+        elif is_patched:
+            try:
+                decoder.apply(&e, sequence, frame_offset)
+            except ValueError as error:
+                raise DamagedFile(path, frame_offset, str(error)) from None
+        else:
             hash = key_hash(e.key, e.key_bytes)
-            node = memtable.find(e.key, e.key_bytes, hash)
-            if node == NULL or memtable.supersedes(&e, node):
-                memtable.put(node, &e, hash, sequence)
+            decoder.note_whole(&e, hash, sequence, frame_offset + FRAME_HEADER_BYTES + (e.value - start))
+            store(memtable, &e, hash, sequence)
         sequence += 1
     replay.sequence = sequence - 1
     replay.greatest_hlc = greatest
+    return 0

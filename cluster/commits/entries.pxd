@@ -10,13 +10,16 @@ cdef struct EntryHead:
 
 
 cdef class BodyWriter:
-    cdef Buffer buffer
+    cdef bytes body
+    cdef Buffer buffer         # within `body`
     cdef int add(self, const EntryHead* head, list changes) except -1
     cdef int add_records(self, const EntryHead* head, Input records) except -1
     cdef size_t begin_entry(self, const EntryHead* head) except 0
+    cdef int check_room(self, size_t size) except -1
     cdef int end_entry(self, size_t records_at) noexcept
     cdef bytes finish(self)
 
+cdef BodyWriter new_writer(size_t entries, size_t record_bytes)
 cdef Input open_body(const char* body, Py_ssize_t size) except *
 cdef int take_entry(Input* source, EntryHead* head, Input* records) except -1
 cdef int take_change(Input* records, Change* change) except -1

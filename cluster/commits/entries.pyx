@@ -10,26 +10,38 @@ else: each is accepted, chosen and recovered by itself.
 
 from cluster.bus.wire cimport check_row
 from cluster.versions.fields cimport put_number, put_u64, take_byte, take_number, take_u64
-from cluster.versions.parcels cimport pack, reserve, unpack
+from cluster.versions.parcels cimport pack, unpack
 from cluster.versions.row cimport Row
 from cluster.versions.version cimport Version, version_from
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t
-from libc.stdlib cimport free
 from libc.string cimport memcpy
 
 from cluster.bus.wire import LOCAL_LOG, BadFrame, split_frame, split_versions
 from cluster.versions.fields import Malformed
 
+cdef extern from "Python.h":
+    void Py_SET_SIZE(object text, Py_ssize_t size)
+
 cdef enum:
     FORMAT = 1
     HEAD_BYTES_MAX = 64
+    RECORD_BYTES_MAX = 64          # beside its key and value
     GROUPS_MAX = 1 << 15
 cdef uint64_t TERMS_END = <uint64_t>1 << 62
 
 
+cdef BodyWriter new_writer(size_t entries, size_t record_bytes):
+    """Return a writer with room for so many entries. `record_bytes` counts packed records as they are, and
+    each Version with 64 bytes beside its key and value."""
+    cdef BodyWriter writer = BodyWriter.__new__(BodyWriter)
+    writer.body = PyBytes_FromStringAndSize(NULL, entries * HEAD_BYTES_MAX + record_bytes)
+    writer.buffer = Buffer(PyBytes_AS_STRING(writer.body), 0, len(writer.body))
+    return writer
+
+
 cdef class BodyWriter:
-    def __dealloc__(self):
-        free(self.buffer.at)
+    """Writes a body where it stays, since it may have megabytes."""
 
     cdef int add(self, const EntryHead* head, list changes) except -1:
         """Append an entry with these Versions."""
@@ -38,24 +50,30 @@ cdef class BodyWriter:
         cdef size_t records_at = self.begin_entry(head)
         for change in changes:
             change.lend(&row)
+            self.check_room(RECORD_BYTES_MAX + len(change.key) + row.value_bytes)
             pack(&self.buffer, change.key, len(change.key), &row)
         return self.end_entry(records_at)
 
     cdef int add_records(self, const EntryHead* head, Input records) except -1:
         """Append an entry whose records are packed already."""
         cdef size_t records_at = self.begin_entry(head), size = records.end - records.at
-        reserve(&self.buffer, size)
+        self.check_room(size)
         memcpy(self.buffer.at + records_at, records.at, size)
         self.buffer.used += size
         return self.end_entry(records_at)
 
     cdef size_t begin_entry(self, const EntryHead* head) except 0:
-        reserve(&self.buffer, HEAD_BYTES_MAX)
+        self.check_room(HEAD_BYTES_MAX)
         self.buffer.at[0] = FORMAT
         cdef char* at = put_number(put_u64(self.buffer.at + max(self.buffer.used, 1), head.term), head.group)
         at = put_number(put_number(put_number(at, head.index), head.complete), head.since)
         self.buffer.used = at + sizeof(uint32_t) - self.buffer.at
         return self.buffer.used
+
+    cdef int check_room(self, size_t size) except -1:
+        if size > self.buffer.room - self.buffer.used:
+            raise AssertionError("the entries are longer than their writer was told")
+        return 0
 
     cdef int end_entry(self, size_t records_at) noexcept:
         cdef uint32_t size = self.buffer.used - records_at
@@ -63,7 +81,9 @@ cdef class BodyWriter:
         return 0
 
     cdef bytes finish(self):
-        return self.buffer.at[:self.buffer.used]
+        self.buffer.at[self.buffer.used], self.buffer.room = 0, self.buffer.used
+        Py_SET_SIZE(self.body, self.buffer.used)
+        return self.body
 
 
 cdef Input open_body(const char* body, Py_ssize_t size) except *:
@@ -128,21 +148,25 @@ def split_entries(bytes body not None):
 
 def join_entries(entries):
     """Return the body of what `split_entries` gives, or b"" if there are no entries."""
-    cdef BodyWriter writer = BodyWriter()
+    cdef BodyWriter writer = new_writer(len(entries), sum([len(entry[1]) for entry in entries]))
     cdef EntryHead head
+    cdef const uint8_t* start
+    cdef bytes records
     for head, records in entries:
-        writer.add(&head, tail_versions(records))
+        start = records
+        writer.add_records(&head, Input(start, start + len(records)))
     return writer.finish() if entries else b""
 
 
 def upgraded(bytes record, int slot_shift):
     """Return the record of a slot as a body. Version 6 of the bus stored a whole frame with one entry."""
-    cdef BodyWriter writer = BodyWriter()
     if not record.startswith(b"*"):
         return record
     _, _, header, key, body = split_frame(record)
     cdef int group = 2 * (int.from_bytes(key, "big") >> slot_shift) + bool(header["flags"] & LOCAL_LOG)
     cdef EntryHead head = EntryHead(header["actor"], header["annotation"], header["deadline_ms"],
                                     header["since"], group)
-    writer.add(&head, split_versions(body))
+    versions = split_versions(body)
+    cdef BodyWriter writer = new_writer(1, sum([RECORD_BYTES_MAX + version.size for version in versions]))
+    writer.add(&head, versions)
     return writer.finish()

@@ -10,10 +10,11 @@ from cluster.bus.wire cimport (
     APPEND, APPENDED, AT_ONCE, GAP, HIGHER_TERM, LOGGED, MAY_HAVE, RECOVERED, STORED, UNABLE, UNCOUNTED,
     Header, make_frame,
 )
-from cluster.commits.entries cimport BodyWriter, EntryHead, open_body, take_change, take_entry
+from cluster.commits.entries cimport BodyWriter, EntryHead, new_writer, open_body, take_change, take_entry
 from cluster.commits.leader cimport LEADER_LEASE_MS, Leader
 from cluster.commits.log cimport ReplicaLog, member_in
 from cluster.commits.lookahead cimport DEPTHS, prefetch_log
+from cluster.commits.patched_entries cimport PATCHED_FORMAT, heads_in, rebuilt_body
 from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
 from cluster.storage.replica cimport COLD, slot_of
@@ -66,6 +67,8 @@ cdef class Append:
     cdef Coordinator coordinator
     cdef int member
     cdef const Frame* frame
+    cdef bytes rebuilt                     # the body, if the frame's has patches
+    cdef bint lacks_base                   # then that has no records
     cdef Buffer entry_bytes, change_bytes  # hold the two arrays
     cdef Received* entries
     cdef Change* changes
@@ -79,7 +82,7 @@ cdef class Append:
 
     cdef int parse(self) except -1:
         """Raises Malformed, BadFrame."""
-        cdef Input source = open_body(self.frame.body, self.frame.body_bytes)
+        cdef Input source = self.open()
         cdef Received* entry
         cdef int last_group = -1, depth
         while source.at < source.end:
@@ -98,6 +101,15 @@ cdef class Append:
         for entry in self.entries[:self.count]:
             self.has_later_plan |= entry.head.since > self.plan_of(entry).since
         return 0
+
+    cdef Input open(self) except *:
+        cdef Span body = Span(self.frame.body, self.frame.body_bytes)
+        if not body.size or body.at[0] != PATCHED_FORMAT:
+            return open_body(body.at, body.size)
+        self.rebuilt = rebuilt_body(body, self.coordinator.replica)
+        if self.rebuilt is None:
+            self.rebuilt, self.lacks_base = heads_in(body), True
+        return open_body(self.rebuilt, len(self.rebuilt))
 
     cdef int parse_changes(self, Received* entry) except -1:
         cdef Input records = entry.records
@@ -126,7 +138,7 @@ cdef class Append:
                 entry.status = HIGHER_TERM
             elif not self.coordinator.clock.believes(entry.newest_hlc):
                 entry.status, self.complaint = UNABLE, self.coordinator.clock.doubt(entry.newest_hlc)
-            elif entry.head.index > max(last, entry.head.complete) + 1:
+            elif self.lacks_base or entry.head.index > max(last, entry.head.complete) + 1:
                 entry.status = GAP
             else:
                 entry.status, entry.is_new = LOGGED, entry.head.index > last
@@ -166,8 +178,8 @@ cdef class Append:
         if stored and self.logs.slots.store.is_full and not self.frame.header.flags & RECOVERED:
             self.coordinator.replica.admit(self.new_versions())
         if stored == self.count:
-            return self.logs.slots.fill(self.frame.body[:self.frame.body_bytes], versions)
-        cdef BodyWriter writer = BodyWriter.__new__(BodyWriter)
+            return self.logs.slots.fill(self.rebuilt or self.frame.body[:self.frame.body_bytes], versions)
+        cdef BodyWriter writer = new_writer(stored, len(self.rebuilt or b"") + self.frame.body_bytes)
         for entry in self.entries[:self.count]:
             if entry.is_new and entry.count:
                 writer.add_records(&entry.head, entry.records)

@@ -9,6 +9,7 @@ from cluster.requests.request cimport Course, Request
 from cluster.requests.write cimport Write
 from cluster.requests.writes cimport Writes
 from cluster.versions.state cimport State
+from cluster.versions.version cimport Version
 from libc.stdint cimport uint32_t, uint64_t
 
 cpdef enum Outcome:
@@ -51,6 +52,7 @@ cdef class Leader:
     cdef readonly dict staged              # stored key -> its last Version among them
     cdef Entry flush                       # the one among them that flushes a database, or None
     cdef dict resent                       # position -> the last index that was sent to it again
+    cdef uint64_t whole_until_ms           # no patches are sent before, since a follower has fallen behind
     cdef bint is_draining, is_recovering
     cdef public object election
     cdef public bint is_awaited            # `election.proceed()` has to hear of every change
@@ -67,6 +69,7 @@ cdef class Leader:
     cdef int confirm(self, Proposer proposer, bint has_read_staged) except -1
     cdef int make_request(self, Entry entry, uint32_t timeout_ms) except -1
     cdef int stage(self, Entry entry) except -1
+    cdef int add_patch(self, Entry entry, Version change) except -1
     cdef int end_flush(self, Entry entry) except -1
     cdef int advance(self) except -1
     cdef int unstage(self, Entry entry) except -1
@@ -84,6 +87,7 @@ cdef class Entry(Course):
     cdef EntryHead head
     cdef list changes                      # its Versions
     cdef Py_ssize_t size                   # of these
+    cdef dict patches                      # index among them -> patch, or None (patched_entries.pyx)
     cdef Py_ssize_t staged_count           # the rest are items, which their WorkingCopy shows to commands
     cdef uint64_t began_ms
     cdef Proposer proposer

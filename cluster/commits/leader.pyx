@@ -30,7 +30,9 @@ from cluster.bus.wire cimport (
     ACKNOWLEDGE, APPEND, APPENDED, APPLIED, AT_ONCE, GAP, HIGHER_TERM, LOGGED, MAY_HAVE, RECOVERED, STORED,
     STRICT, UNCOUNTED, Frame, Header, complaint_in, make_frame, zero,
 )
-from cluster.commits.entries cimport BodyWriter
+from cluster.commits.entries cimport BodyWriter, new_writer
+from cluster.commits.patched_entries cimport is_changed_value, patched_body
+from cluster.quorum.need cimport bits
 from cluster.quorum.tally cimport Tally
 from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.request cimport Sink
@@ -38,7 +40,6 @@ from cluster.requests.write cimport LOGGED_STAMP
 from cluster.storage.flush_records cimport flushed_database, is_flush_key
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport state_of
-from cluster.versions.version cimport Version
 
 from cluster.bus.wire import BadFrame
 from cluster.commits.votes import Role
@@ -49,6 +50,7 @@ from cluster.quorum.failure import Failure, as_failure, refusal
 cdef int SERIAL = levels.SERIAL
 cdef enum:
     HELD_MS = 392              # of the lease, for a clock that runs slower than the followers' clocks
+    WHOLE_MS = 50              # after a GAP, for the follower to get the bases of later patches
     WINDOW_BYTES = 3 << 20     # no command begins while more is in flight: a vote carries it in one frame
 
 LEADER_LOST = Failure("NOQUORUM the leader of this key lost its majority while the command was in flight; "
@@ -65,6 +67,8 @@ cdef class Proposer:
 
 cdef class EntrySink(Sink):
     cdef int done(self, Request request) except -1:
+        if type(request.course) is not Entry:          # only after a broken invariant
+            return 0
         return (<Entry>request.course).leader.advance()
 
 
@@ -221,9 +225,12 @@ cdef class Leader:
 
     cdef int stage(self, Entry entry) except -1:
         cdef Version change
+        cdef Py_ssize_t patched_bytes_min = self.log.slots.store.patched_bytes_min
         for change in entry.changes:
             if change.subkey is not None:
                 break
+            if 0 < patched_bytes_min <= len(change.value):
+                self.add_patch(entry, change)
             self.staged[change.key] = change
             entry.staged_count += 1
         if flush_records_in(entry, self.is_recovering):
@@ -233,6 +240,21 @@ cdef class Leader:
         self.writes.begun += entry.size != 0
         self.queue.append(entry)
         self.queued_bytes += entry.size
+        return 0
+
+    cdef int add_patch(self, Entry entry, Version change) except -1:
+        """Make a patch for the Version that is staged next. Followers have its base only where they apply
+        entries as they log them, which they do if there are at most two."""
+        cdef Row row
+        change.lend(&row)
+        if self.is_recovering or bits(self.voters) > 3 or self.env.monotonic_ms < self.whole_until_ms or (
+                not is_changed_value(&row, self.log.slots.store.patched_bytes_min)):
+            return 0
+        cdef Version base = self.staged.get(change.key)
+        patch = self.log.slots.store.patch_for(change.key, None if base is None else base.value, change.value)
+        if patch is not None:
+            entry.patches = entry.patches or {}
+            entry.patches[entry.staged_count] = patch
         return 0
 
     cdef int advance(self) except -1:
@@ -322,7 +344,7 @@ cdef class Leader:
         return 0
 
     cdef int resend(self, int position, uint64_t index) except -1:
-        """Send all entries in flight again to a follower that lacks one before `index`."""
+        """Send all entries in flight again, whole, to a follower that lacks one before `index` or a base."""
         cdef Entry entry
         if self.resent.get(position, 0) >= index:
             return 0
@@ -393,8 +415,10 @@ cdef class Entry(Course):
         cdef uint32_t bit = 1 << position
         if self.phase == STAGED or not self.voters & bit:
             return 0
-        if status == GAP and self.is_in_flight():
-            return leader.resend(position, self.head.index)
+        if status == GAP:
+            leader.whole_until_ms = leader.env.monotonic_ms + WHOLE_MS
+            if self.is_in_flight():
+                return leader.resend(position, self.head.index)
         if status == LOGGED or status == UNCOUNTED:
             self.logged |= bit
             self.counted |= bit if status == LOGGED else 0
@@ -613,7 +637,8 @@ cdef int send(list entries, bytes body) except -1:
         if not (asked & first.voters & ~mine) >> position & 1:
             continue
         at_once = first.need.met(first.counted | 1 << position)
-        frames[at_once] = frames[at_once] or frame_for(first, body, at_once)
+        frames[at_once] = frames[at_once] or frame_for(
+            first, with_patches(body, entries) if at_once else body, at_once)
         if roster.ask(plan.members[position], frames[at_once], urgent >= 0 and position != urgent):
             for entry in entries:
                 bit = 1 << entry.plan.position(plan.members[position])
@@ -661,12 +686,23 @@ cdef list flush_records_in(Entry entry, bint looks_at_all):
 
 
 cdef bytes body_of(list entries):
-    cdef BodyWriter writer = BodyWriter.__new__(BodyWriter)
     cdef Entry entry
+    cdef Py_ssize_t size = 0
+    for entry in entries:
+        size += entry.size
+    cdef BodyWriter writer = new_writer(len(entries), size)
     for entry in entries:
         entry.head.complete = entry.leader.complete
         writer.add(&entry.head, entry.changes)
     return writer.finish()
+
+
+cdef bytes with_patches(bytes body, list entries):
+    cdef Entry entry
+    for entry in entries:
+        if entry.patches is not None:
+            return patched_body(body, [entry.patches for entry in entries])
+    return body
 
 
 cdef bytes frame_for(Entry first, bytes body, bint at_once):

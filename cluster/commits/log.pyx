@@ -31,10 +31,13 @@ from struct import Struct
 
 from cluster.commits.entries import join_entries, split_entries, tail_versions, upgraded
 from cluster.commits.entries cimport open_body, take_entry
+from cluster.commits.patched_entries cimport find_quotations
 from cluster.errors import StoreError
 from cluster.leases.grants cimport UNDECIDED
+from cluster.storage.store cimport Quotation
 from cluster.versions.dating import earliest_hlc
 from cluster.versions.fields cimport Input
+from cluster.versions.parcels cimport Buffer
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
@@ -157,10 +160,24 @@ cdef class Slots:
         row.value, row.value_bytes = PyBytes_AS_STRING(body), <uint32_t>PyBytes_GET_SIZE(body)
         row.hlc, row.actor, row.tombstone = max(self.table[slot].stamp + 1, self.clock.last), 0, False
         row.deadline_ms = row.annotation = 0
-        self.store.write(<const char*>key, 6, &row)
+        if 0 < self.store.patched_bytes_min <= row.value_bytes:
+            write_quoting(self.store, <const char*>key, &row, body)
+        else:
+            self.store.write(<const char*>key, 6, &row)
         self.stale_count -= self.table[slot].is_stale
         self.table[slot].stamp, self.table[slot].is_stale, self.bodies[slot] = row.hlc, False, body
         return 0
+
+
+cdef int write_quoting(Store store, const char* key, const Row* row, bytes body) except -1:
+    """Write a slot so that the store logs only what its long values have changed."""
+    cdef Buffer found = Buffer(NULL, 0, 0)
+    cdef size_t count
+    try:
+        count = find_quotations(body, store.patched_bytes_min, &found)
+        return store.write_quoting(key, 6, row, <const Quotation*>found.at, count)
+    finally:
+        free(found.at)
 
 
 def read_terms(store, int groups):

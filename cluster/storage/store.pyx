@@ -24,6 +24,25 @@ cdef class Store:
         """Store a version; an older one than what is there changes nothing. Raises WriteRefused."""
         raise NotImplementedError
 
+    cdef int write_quoting(self, const char* key, uint32_t key_bytes, const Row* row,
+                           const Quotation* quotations, size_t count) except -1:
+        """`write` for one of the node's own records, which may then take less room in the log. The
+        quotations ascend."""
+        raise NotImplementedError
+
+    def allow_patches(self, bint are_allowed):
+        """Say whether the log may hold patches, which the releases before cluster version 3 cannot read."""
+        raise NotImplementedError
+
+    cdef bytes patch_for(self, bytes key, bytes base, bytes value):
+        """Return a patch that makes a value from `base`, or else from the key's value if that was written
+        lately. Return None if there is no such value, or a patch saves too little."""
+        raise NotImplementedError
+
+    cdef bint apply_patch(self, Span base, Span patch, char* out, size_t size) except -1:
+        """Write the result, of this size. Return False if the patch is for another base, or is damaged."""
+        raise NotImplementedError
+
     cdef int room(self) except -1:
         """1: a write may follow; 0: none until a flush is done. Raises WriteRefused, which is a DiskFull
         while the store `is_full`."""

@@ -323,6 +323,14 @@ cdef class Disk:
         finally:
             file.close()
 
+    def overwrite(self, str path, offset, bytes text):
+        """Change a few bytes of a file that is otherwise only appended to. Its next sync covers them."""
+        cdef File file = self.make_file(path, open_descriptor(path, os.O_WRONLY))
+        try:
+            os.pwrite(file.fd, text, offset)
+        finally:
+            file.close()
+
     def rename(self, str source, str target):
         """Replaces `target` in one step."""
         os.replace(source, target)

@@ -6,11 +6,16 @@ A log is a row of segments `NNNNNN.log`, each a header and frames:
     frame   := crc:u32 length:u32 sequence:u64 synced:u64  record*
     record  := kind_and_flags:u8 key_bytes:varint value_bytes:varint hlc:u64 actor:u64
                [deadline_ms:u64] [annotation:u64] [offset:i32 byte:u8]  key value
-    kind_and_flags := kind (bits 0-3) | 16 HAS_DEADLINE | 32 HAS_ANNOTATION
+    kind_and_flags := kind (bits 0-3) | 16 HAS_DEADLINE | 32 HAS_ANNOTATION | 64 IS_PATCH
 
 Numbers are little-endian. A segment's crc covers number and start_position; a frame's crc covers all of
 the frame behind it; both are CRC32C. `length` counts the bytes of the records. offset and byte are
 there for RANGE_DELETE only, whose key is the start and whose value is the end of the range.
+
+The value of a record with IS_PATCH is a patch against earlier records of the same segment (patch.pyx). A
+segment begins in format 1, and is changed to format 2 before its first patch, so that releases without
+patches read all others and name the reason for refusing this one. That change is not synced by itself, so
+readers accept patches in both formats.
 
 One frame is one commit (all writes of one turn of the event loop), so a commit is there as a whole or
 not at all. `sequence` numbers the frame's first record, the others follow by one; the first of the next
@@ -31,13 +36,16 @@ from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
 from libc.string cimport memcpy
 
 cdef enum:
-    LOG_FORMAT = 1
+    FIRST_LOG_FORMAT = 1
+    LOG_FORMAT = 2
+    FORMAT_AT = 8
     SEGMENT_HEADER_BYTES = 32
     FRAME_HEADER_BYTES = 24
     RECORD_BYTES_MAX = 1 + 5 + 5 + 8 * 4 + 5   # beyond key and value
     FRAME_BYTES_MAX = 1 << 30
     HAS_DEADLINE = 16
     HAS_ANNOTATION = 32
+    IS_PATCH = 64
 
 
 cdef inline size_t write_record(char* at, const Entry* e, int32_t offset,
@@ -71,6 +79,10 @@ cdef inline size_t write_record(char* at, const Entry* e, int32_t offset,
     return at + e.value_bytes - start
 
 
+cdef inline bint is_patch(const char* record) noexcept nogil:
+    return record[0] & IS_PATCH != 0
+
+
 cdef inline const char* read_record(const char* at, const char* end, Entry* e, int32_t* offset,
                                     uint8_t* byte) noexcept nogil:
     """Fills `e` with pointers into the frame and returns the next record's place, NULL when the
@@ -82,7 +94,7 @@ cdef inline const char* read_record(const char* at, const char* end, Entry* e, i
         return NULL
     head = <uint8_t>at[0]
     e.kind = head & 15
-    if e.kind < 1 or e.kind > RANGE_DELETE or head & 0xC0:
+    if e.kind < 1 or e.kind > RANGE_DELETE or head & 0x80 or (head & IS_PATCH and e.kind == RANGE_DELETE):
         return NULL
     at = read_varint(at + 1, end, &key_bytes)
     if at == NULL:

@@ -1,6 +1,7 @@
 from engine.coding.buffer cimport Buffer
 from engine.entries.entry cimport Entry
 from engine.files.disk cimport File
+from engine.log.patch cimport PatchWriter
 from libc.stdint cimport int32_t, uint8_t, uint64_t
 
 
@@ -14,10 +15,13 @@ cdef class LogWriter:
     cdef readonly uint64_t written         # bytes of whole frames in the file, header included
     cdef uint64_t reserved                 # bytes of the file that surely have disk space
     cdef uint64_t reserve_bytes
+    cdef bint has_patches                  # so its header says format 2
+    cdef uint64_t rebuilt_bytes            # that recovery has to copy for its patches
     cdef Buffer pending                    # the frame that the next commit writes
     cpdef set_aside(self, uint64_t records, uint64_t text_bytes)
     cdef int ensure(self, uint64_t count) except -1
     cdef int add(self, const Entry* e, int32_t offset, uint8_t byte) except -1
+    cdef bint add_patch(self, const Entry* e, PatchWriter patch) except -1
     cdef int commit(self, uint64_t sequence, uint64_t synced) except -1
     cdef bint dirty(self) noexcept
     cdef uint64_t end_position(self) noexcept

@@ -16,8 +16,8 @@ import errno
 from engine.coding.buffer cimport discard, reserve
 from engine.coding.crc32c cimport crc32c
 from engine.log.format cimport (
-    FRAME_BYTES_MAX, FRAME_HEADER_BYTES, LOG_FORMAT, RECORD_BYTES_MAX, SEGMENT_HEADER_BYTES,
-    store32, store64, write_record,
+    FIRST_LOG_FORMAT, FORMAT_AT, FRAME_BYTES_MAX, FRAME_HEADER_BYTES, IS_PATCH, LOG_FORMAT, RECORD_BYTES_MAX,
+    SEGMENT_HEADER_BYTES, store32, store64, write_record,
 )
 from libc.stdint cimport int32_t, uint8_t, uint32_t, uint64_t
 
@@ -39,7 +39,7 @@ cdef inline uint64_t with_room(uint64_t count) noexcept:
 def segment_header(number, start_position):
     cdef bytes body = number.to_bytes(8, "little") + start_position.to_bytes(8, "little")
     checksum = <object>crc32c(<const char*>body, len(body))
-    return MAGIC + LOG_FORMAT.to_bytes(4, "little") + checksum.to_bytes(4, "little") + body
+    return MAGIC + FIRST_LOG_FORMAT.to_bytes(4, "little") + checksum.to_bytes(4, "little") + body
 
 
 cdef class LogWriter:
@@ -121,6 +121,22 @@ cdef class LogWriter:
             reserve(&self.pending, most)
         self.pending.used += write_record(self.pending.at + self.pending.used, e, offset, byte)
         return 0
+
+    cdef bint add_patch(self, const Entry* e, PatchWriter patch) except -1:
+        """`add` with a finished patch in place of the value. Return False if the header cannot be changed."""
+        cdef Entry patched = e[0]
+        cdef size_t start = max(self.pending.used, <size_t>FRAME_HEADER_BYTES)
+        if not self.has_patches:
+            try:
+                self.disk.overwrite(self.path, FORMAT_AT, LOG_FORMAT.to_bytes(4, "little"))
+            except OSError:
+                return False
+            self.has_patches = True
+        patched.value, patched.value_bytes = patch.out.at, <uint32_t>patch.out.used
+        self.add(&patched, -1, 0)
+        self.pending.at[start] |= IS_PATCH
+        self.rebuilt_bytes += 0 if patch.is_in_place else patch.copied
+        return True
 
     cdef int commit(self, uint64_t sequence, uint64_t synced) except -1:
         """Writes the pending frame (an empty one, if nothing is pending). After DiskFull or

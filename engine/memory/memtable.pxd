@@ -12,6 +12,7 @@ cdef class Memtable:
     cdef uint64_t table_bytes  # memory of the shards and heads
     cdef readonly uint64_t count       # keys
     cdef readonly uint64_t greatest_hlc, greatest_actor, least_hlc
+    cdef readonly uint64_t unlogged_bytes      # that it has grown by patches, so the log does not show them
     cdef Legend legend
     cdef uint64_t pinned_sequence
     cdef readonly int pins

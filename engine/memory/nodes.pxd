@@ -111,6 +111,10 @@ cdef inline uint64_t sequence_of(uint64_t brief, const Legend* legend) noexcept 
     return legend.first_sequence + (brief >> SEQUENCE_AT)
 
 
+cdef inline uint64_t newest_sequence(Node* node, const Legend* legend) noexcept nogil:
+    return sequence_of(node.version, legend) if node.version & BRIEF else (<Write*>node.version).sequence
+
+
 cdef inline int prefix_of(const char* key, uint32_t key_bytes) noexcept nogil:
     if key_bytes >= 2:
         return <int><uint8_t>key[0] << 8 | <uint8_t>key[1]

@@ -59,6 +59,14 @@ cdef inline int replace_version(Arena arena, Legend* legend, Node* node, const E
     return 0
 
 
+cdef inline char* overwritable_value(Node* node, size_t size, uint64_t pinned_sequence) noexcept:
+    """Return the value that `replace_version` would overwrite with one of this size, or NULL."""
+    cdef Write* write = <Write*>node.version
+    if node.version & BRIEF or write.sequence <= pinned_sequence or size > write.room_and_kind >> 8:
+        return NULL
+    return write.value
+
+
 cdef inline size_t aligned(size_t count) noexcept:
     return (count + 7) & ~<size_t>7
 

@@ -16,6 +16,7 @@ from engine.files.disk import Disk
 from engine.files.file_names import LOCK, number_of, numbers_of, segment_name, table_name
 from engine.files.manifest import State, load_state, read_edits
 from engine.files.ownership import own_names
+from engine.log.decoder import Decoder
 from engine.log.reader import LogReader
 from engine.log.records import read_records
 from engine.recovery import needed_segments, replay_log
@@ -324,18 +325,17 @@ def dump_table(table):
 
 
 def dump_segment(file):
-    reader = LogReader(file)
+    reader, decoder = LogReader(file), Decoder(file.read)
     if not reader.empty:
         yield f"segment {reader.number} starts at position {reader.start_position}"
     for frame in reader:
         yield f"frame at {frame.offset} sequence {frame.sequence} synced {frame.synced}"
         try:
-            records = read_records(frame.records)
+            for *entry, offset, byte in decoder.records(frame):
+                mask = f" offset {offset} byte {byte}" if offset >= 0 else ""
+                yield "  " + entry_text(*entry) + mask
         except ValueError as error:
             raise DamagedFile(reader.path, frame.offset, str(error)) from None
-        for *entry, offset, byte in records:
-            mask = f" offset {offset} byte {byte}" if offset >= 0 else ""
-            yield "  " + entry_text(*entry) + mask
     yield f"end at {reader.end}: {reader.problem or 'clean'}"
 
 

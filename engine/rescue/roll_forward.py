@@ -11,15 +11,17 @@ write it came, and counts as one more frame. An empty file stands for a table th
 """
 
 from collections import deque
+from contextlib import closing
 from pathlib import Path
 from typing import Any
 
 from engine.engine import Engine
 from engine.entries.range_deletes import DROP
 from engine.entries.record import RANGE_DELETE, Record
-from engine.errors import EngineError
+from engine.errors import DamagedFile, EngineError
 from engine.files.disk import Disk
 from engine.files.file_names import ingested_after
+from engine.log.decoder import Decoder
 from engine.log.reader import LogReader
 from engine.log.records import read_records
 from engine.options import MIB, Options
@@ -38,11 +40,12 @@ def roll_forward(directory, segments, until_hlc, last_sequence):
         sequence = engine.stats()["sequence"]
         marked = [(ingested_after(Path(path).name), Path(path)) for path in segments]
         tables = deque([(after, path) for after, path in marked if after is not None and after >= sequence])
-        for records in commits([path for after, path in marked if after is None], sequence, last_sequence):
-            if not ingest_up_to(engine, tables, sequence, until_hlc) or greatest_hlc(records) > until_hlc:
+        logs = [path for after, path in marked if after is None]
+        for heads, records in commits(logs, sequence, last_sequence, directory):
+            if not ingest_up_to(engine, tables, sequence, until_hlc) or greatest_hlc(heads) > until_hlc:
                 break
             apply(engine, records)
-            sequence += len(records)
+            sequence += len(heads)
         else:
             ingest_up_to(engine, tables, sequence, until_hlc)
         engine.flush()
@@ -69,26 +72,35 @@ def ingest_up_to(engine: Any, tables: deque[tuple[int, Path]], sequence: int, un
     return True
 
 
-def commits(segments, sequence, last_sequence):
-    """The records of each frame after `sequence`, without a gap."""
-    for frame in frames(segments):
+def commits(segments, sequence, last_sequence, directory):
+    """The records of each frame after `sequence`, without a gap: as a list in which patches have no value,
+    and as an iterator that rebuilds those."""
+    for frame, records in frames(segments, directory):
         if frame.sequence > sequence + 1:
             break
         if frame.sequence == sequence + 1:
-            records = read_records(frame.records)
-            sequence += len(records)
-            yield records
+            heads = read_records(frame.records)
+            sequence += len(heads)
+            yield heads, records
+        else:
+            deque(records, maxlen=0)       # later patches may need them
     if sequence < last_sequence:
         raise EngineError(f"the log has a gap after write {sequence}")
 
 
-def frames(segments):
+def frames(segments, directory):
     for path in segments:
-        file = Disk().open(str(path))
-        try:
-            yield from LogReader(file)
-        finally:
-            file.close()
+        with (closing(Disk().open(str(path))) as file,
+              closing(Decoder(file.read, OPTIONS.memtable_bytes // 2, str(directory))) as decoder):
+            for frame in LogReader(file):
+                yield frame, decoded(decoder, frame, file.path)
+
+
+def decoded(decoder, frame, path):
+    try:
+        yield from decoder.records(frame)
+    except ValueError as error:
+        raise DamagedFile(path, frame.offset, str(error)) from None
 
 
 def greatest_hlc(records):

@@ -15,7 +15,8 @@ versions the newest wins in the target as it did in the source, in whatever orde
                block is found by the first bytes of its Zstandard frame or by its trailer. A dictionary is
                known by its own first bytes; where it is lost, so is every block that was made with it.
     log        Frame by frame; behind an unreadable place the next one is found by its checksum. The frames
-               number their records, so it is known how many were in between.
+               number their records, so it is known how many were in between. A patch whose base was among
+               them is lost, too, and so are the later patches of its key, which is named.
 
 What cannot be told: whether a lost block held something newer, or a delete, of a key that an older place
 still has. Then the target shows the older value; the keys in question are among those listed as lost.
@@ -23,6 +24,7 @@ still has. Then the target shows the older value; the keys in question are among
 
 import struct
 from dataclasses import dataclass, field
+from functools import partial
 
 from google_crc32c import value as crc32c
 
@@ -41,6 +43,8 @@ from engine.files.manifest import (
     parse_edit,
 )
 from engine.files.ownership import own_names
+from engine.log.decoder import Decoder
+from engine.log.reader import Frame
 from engine.log.records import read_records
 from engine.rescue.check import TableReader, text
 from engine.tables.block import read_stored
@@ -57,6 +61,7 @@ DICTIONARY = b"\x37\xa4\x30\xec"
 SEGMENT_HEADER_BYTES = 32
 FRAME = struct.Struct("<IIQQ")             # of a log frame, see log/format.pxd
 LOG_MAGIC = b"RESPKVLG"
+LOG_FORMATS = (1, 2)
 PIECE_BYTES = 4096
 COMMIT_EVERY = 1000
 
@@ -344,7 +349,7 @@ class Salvager:
         header = content[:SEGMENT_HEADER_BYTES]
         if header[:8] == LOG_MAGIC and crc32c(header[16:]) == int.from_bytes(header[12:16], "little"):
             version = int.from_bytes(header[8:12], "little")
-            if version != 1:
+            if version not in LOG_FORMATS:
                 self.result.lose(path, 0, len(content), f"log format {version} is not known")
                 self.log_end += len(content)
                 return None
@@ -357,6 +362,7 @@ class Salvager:
             self.log_end += len(content)
             self.result.lose(path, 0, SEGMENT_HEADER_BYTES, "the header is damaged", records=0)
         at = min(SEGMENT_HEADER_BYTES, len(content))
+        decoder, lost_keys = Decoder(lambda count, offset: content[offset:offset + count]), set()
         while at < len(content):
             frame = frame_at(content, at, expected)
             if frame is None:
@@ -367,7 +373,8 @@ class Salvager:
             if expected is not None and sequence > expected:
                 self.result.lose(path, at, 0, "entries before this place are missing",
                                  records=sequence - expected)
-            for *entry, offset, byte in records:
+            whole = Frame(at, sequence, 0, content[at + FRAME.size:at + length])
+            for *entry, offset, byte in decoder.records(whole, partial(self.lose_key, path, at, lost_keys)):
                 if entry[1] == 4:
                     key, _, value, hlc, actor, _, _ = entry
                     self.receiver.put_range(key, value, hlc, actor, offset, byte)
@@ -376,6 +383,11 @@ class Salvager:
             expected = sequence + len(records)
             at += length
         return expected
+
+    def lose_key(self, path, at, lost_keys, key, why):
+        if key not in lost_keys:
+            lost_keys.add(key)
+            self.result.lose(path, at, 0, f"{why}, so the key {text(key)} may have an older value")
 
     def skip_to_frame(self, path, content, at, expected):
         """Where the next whole frame is, or the end; notes what lies before it."""

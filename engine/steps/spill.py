@@ -9,6 +9,7 @@ from typing import Any
 
 from engine.entries.range_deletes import NONE
 from engine.files.file_names import table_name
+from engine.log.decoder import Decoder
 from engine.steps.flush import add_all
 from engine.tables.table import Table
 from engine.tables.writer import TableWriter
@@ -23,6 +24,11 @@ class Spill:
         self.workplace = workplace
         self.tables: list[Any] = []
         self.has_failed = False
+
+    def decoder(self, file: Any) -> Decoder:
+        """Return one for a segment. Its values may take as much memory as an active memtable."""
+        place = self.workplace
+        return Decoder(file.read, place.options.memtable_bytes // 2 + SLACK_BYTES, place.path)
 
     def make_room(self, memtable: Any) -> Any:
         """Return the memtable to go on with. If the disk is full, the rest of the log stays in memory."""

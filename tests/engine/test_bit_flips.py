@@ -17,10 +17,12 @@ FLIPS = int(os.environ.get("BIT_FLIPS", "120"))
 
 
 def fill(engine):
-    """Tables in two levels, range deletes in manifest and log, a log with frames."""
+    """Tables in two levels, range deletes in manifest and log, a log with frames and patches."""
     for i in range(400):
         batch = Batch()
         batch.put(b"key%03d" % (i * 7 % 250), b"value %d " % i * 6, deadline_ms=i % 3 * 1000)
+        if i % 3 == 0:
+            batch.put(b"long", bytes(range(256)) * 5 + b"line\n" * (i // 3))
         if i % 9 == 0:
             batch.delete(b"key%03d" % (i * 5 % 250))
         if i % 150 == 75:

@@ -25,6 +25,7 @@ from engine.files.disk import Disk
 from engine.files.disk_faulty import FaultyDisk
 from engine.rescue.check import TableReader
 from tests.engine.ingesting import incoming
+from tests.engine.patching import changed
 from tests.engine.power_loss import VARIANTS, PowerLoss
 
 RUNS = int(os.environ.get("CRASH_POINT_RUNS", "1"))
@@ -91,6 +92,11 @@ class Run:
                 for byte in b"0123456789":
                     batch.delete_range(b"", b"", offset=2, byte=byte)
                 state = {}
+        if draw.random() < 0.3:              # the log gets a patch
+            key = b"%03d" % draw.randrange(2)
+            value = state.get(key, b"")
+            state[key] = changed(value, draw) if len(value) > 1024 else draw.randbytes(1200)
+            batch.put(key, state[key])
         self.begun.append(len(self.disk.journal))
         self.states.append(state)
         sync = draw.random() < 0.1

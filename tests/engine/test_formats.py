@@ -90,7 +90,7 @@ def test_golden_files_are_read(tmp_path, path):
 
 
 def newer_log(content):
-    return content[:8] + (2).to_bytes(4, "little") + content[12:]
+    return content[:8] + (3).to_bytes(4, "little") + content[12:]
 
 
 def newer_manifest(content):
@@ -103,7 +103,7 @@ def newer_table(content):
 
 
 @pytest.mark.parametrize("pattern, alter, offset, version", [
-    ("*.log", newer_log, 8, 2), ("MANIFEST-*", newer_manifest, 8, 3), ("*.sst", newer_table, -16, 3),
+    ("*.log", newer_log, 8, 3), ("MANIFEST-*", newer_manifest, 8, 3), ("*.sst", newer_table, -16, 3),
 ])
 def test_a_newer_format_is_refused_by_name(tmp_path, pattern, alter, offset, version):
     shutil.copytree(GOLDEN / "format-1", tmp_path / "data")

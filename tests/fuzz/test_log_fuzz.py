@@ -16,6 +16,11 @@ from tests.fuzz.rounds import rounds
 OPTIONS = Options(memtable_bytes=64 << 10, log_reserve_bytes=0)
 
 
+def long_value(number):
+    """The log has these as patches, some in place and some not."""
+    return b"#" * (number // 2) + bytes(range(256)) * 5 + b"line\n" * number
+
+
 @pytest.fixture
 def directory(tmp_path):
     path = tmp_path / "source"
@@ -23,6 +28,7 @@ def directory(tmp_path):
     for i in range(60):
         batch = Batch()
         batch.put(b"key%d" % i, b"value%d" % i * 9, deadline_ms=i % 3)
+        batch.put(b"long", long_value(i))
         batch.delete(b"key%d" % (i // 2))
         if i % 20 == 0:
             batch.delete_range(b"key4", b"key5", offset=3, byte=52)
@@ -64,6 +70,7 @@ def test_mutated_files_give_documented_errors_only(directory, tmp_path, kind):
     with Engine.open(shutil.copytree(directory, tmp_path / "whole"), OPTIONS) as engine:
         legal = {(r.key, r.value) for r in engine.scan()}
     written = {(b"key%d" % i, b"value%d" % i * 9) for i in range(60)}
+    written |= {(b"long", long_value(i)) for i in range(60)}
     assert legal <= written
     original = (directory / victim).read_bytes()
     draw = random.Random(1)

@@ -15,6 +15,7 @@ from hypothesis.stateful import RuleBasedStateMachine, invariant, precondition, 
 from engine import Batch, Engine, Options
 from engine.errors import NeedsDisk
 from engine.files.disk_faulty import FaultyDisk
+from tests.engine.patching import changed
 
 EXAMPLES = int(os.environ.get("MODEL_EXAMPLES", "60"))
 STEPS = int(os.environ.get("MODEL_STEPS", "40"))
@@ -86,6 +87,16 @@ class EngineModel(RuleBasedStateMachine):
         self.engine.write(batch, sync=sync)
         self.unsynced = [] if sync else self.unsynced
         self.unsynced.append(dict(self.model))
+
+    @rule(key=st.sampled_from([b"000", b"001", b"\0\2\1db"]), seed=st.integers(0, 2**32),
+          count=st.integers(1, 4))
+    def change_long_value(self, key, seed, count):
+        """The log gets patches."""
+        draw = random.Random(seed)
+        for _ in range(count):
+            value = self.model.get(key, b"")
+            value = changed(value, draw) if len(value) > 1024 else draw.randbytes(1500)
+            self.write([("put", key, value)], False)
 
     @rule()
     def flush(self):

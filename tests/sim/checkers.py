@@ -369,6 +369,8 @@ def check_converged(key, at_us):
               for machine in key.replicas]
     if key.mode == "bag" or key.options.elements_max:      # each replica purges removals in its own time
         states = [{} if state.head is None else shown(state.head, 0) for state in states]
+    else:                                                  # dots name the items, so their bytes come on top
+        states = [(state, None if state.head is None else shown(state.head, 0)) for state in states]
     if any(state != states[0] for state in states):
         raise Violation("replicas differ after repair: " + " | ".join(map(repr, states)), key,
                         key.reads[-1:], at_us)

@@ -10,6 +10,7 @@ from unittest.mock import patch
 from cluster.placement.keys import stored_key
 from resp_kv.commands.messages import report
 from tests.cluster.topology import document_of, member_of
+from tests.engine.patching import short_patches
 from tests.invariants import no_broken_invariant
 from tests.sim import canaries
 from tests.sim.agreement import Agreement
@@ -176,7 +177,8 @@ class World:
     def run(self):
         """Raises Violation, BrokenInvariant or Hang."""
         with (no_broken_invariant(), tiny_pages(self.options.segment_items), self.watching(),
-              no_logged_exception(), patch.object(report, "REPORTS_TIMES", False), bounded_cpu_time()):
+              no_logged_exception(), patch.object(report, "REPORTS_TIMES", False), bounded_cpu_time(),
+              short_patches(self.options.seed % 2 == 1)):
             return self.run_phases()
 
     def watching(self):

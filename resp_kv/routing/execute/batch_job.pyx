@@ -52,7 +52,7 @@ from resp_kv.resp.values import NO_REPLY, OK, Encoded
 cdef enum:
     PART_REPLY_BYTES = 512 << 10       # after which a batch ends early; a receipt has room for twice as much
     REPLY_BYTES_MAX = 8 << 20          # of a batch that cannot
-    PART_WRITTEN_BYTES = 2 << 20       # the same two limits for what it writes
+    PART_WRITTEN_BYTES = 512 << 10     # the same two limits for what it writes
     WRITTEN_BYTES_MAX = 8 << 20
     RUNS_MAX = 16                      # each run repeats all commands before the one that had to read more
     SHORT_KEY_BYTES = 122              # longer ones are not prefetched

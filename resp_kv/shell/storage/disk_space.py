@@ -97,10 +97,12 @@ class DiskSpace:
         return max(self.least_allowance_bytes, self.table_bytes // TABLES_PER_ALLOWANCE)
 
     def flush_bytes(self) -> int:
-        """Return at most how much room a flush needs: a table is smaller than its memtable and its log."""
-        view = self.engine.view
-        memory_bytes = view.active.bytes + (0 if view.sealed is None else view.sealed.bytes)
-        return int(min(memory_bytes, self.engine.written_position - self.engine.manifest.state.position))
+        """Return at most how much room a flush needs: a table is smaller than its memtable, and than its log
+        with what patches have added."""
+        memtables = [one for one in (self.engine.view.active, self.engine.view.sealed) if one is not None]
+        log_bytes = self.engine.written_position - self.engine.manifest.state.position
+        return int(min(sum(one.bytes for one in memtables),
+                       log_bytes + sum(one.unlogged_bytes for one in memtables)))
 
     def step_bytes(self) -> int:
         self.measure_tables()

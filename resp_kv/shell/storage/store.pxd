@@ -1,6 +1,7 @@
 from cluster.storage.store cimport Store
 from cluster.versions.row cimport Row
 from engine.engine cimport Engine
+from engine.log.patch cimport PatchWriter
 from libc.stdint cimport uint32_t
 from resp_kv.shell.counting.changes cimport KeyJournal
 from resp_kv.shell.expiry.tracker cimport ExpiryTracker
@@ -20,6 +21,7 @@ cdef class EngineStore(Store):
     cdef object ranges             # the RangeReader
     cdef list callbacks            # see `before_commit`
     cdef list counting
+    cdef PatchWriter patch
     cdef public bint braked        # see brake.pyx
     cdef public list watches       # WriteWatches
     cdef object first              # what must have succeeded before the first write

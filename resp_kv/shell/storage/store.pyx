@@ -9,12 +9,14 @@ since compactions and checkpoints rely on all that is in memory being newer than
 """
 
 from cluster.placement.keys cimport BUCKET_PREFIX_BYTES, PREFIX_BYTES, SLOTS
-from cluster.storage.store cimport PREFETCH_MAX, Span
+from cluster.storage.store cimport PREFETCH_MAX, Quotation, Span
 from cluster.versions.head cimport is_head
 from cluster.versions.summary cimport is_summarized
+from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport DELETE, FOUND, PUT, RANGE_DELETE, Entry
 from engine.entries.record cimport Record
+from engine.log.patch cimport Bytes, Excerpt, Patch, base_bytes_min, open_patch, rebuild
 from engine.memory.nodes cimport prefix_of
 from engine.staging cimport lend
 from libc.stdint cimport uint32_t, uint64_t
@@ -121,6 +123,7 @@ cdef class EngineStore(Store):
         self.journal, self.field_slots = self.counter.journal, bytearray(ALL_SLOTS)
         self.damage = Damage(engine, self.note_replaced)
         self.overlay, self.flush_now = Overlay(engine), partial(flush_here, engine)
+        self.patch = PatchWriter()
 
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1:
         cdef Entry entry
@@ -148,12 +151,7 @@ cdef class EngineStore(Store):
             return self.read_from(key, key_bytes, floor_hlc, out)
 
     cdef int write(self, const char* key, uint32_t key_bytes, const Row* row) except -1:
-        cdef Entry entry
-        entry.key, entry.key_bytes = key, key_bytes
-        entry.value, entry.value_bytes = row.value, row.value_bytes
-        entry.hlc, entry.actor = row.hlc, row.actor
-        entry.deadline_ms, entry.annotation = row.deadline_ms, row.annotation
-        entry.kind = DELETE if row.tombstone else PUT
+        cdef Entry entry = entry_of(key, key_bytes, row)
         self.largest_value_bytes = max(self.largest_value_bytes, row.value_bytes)
         for watch in self.watches:
             (<WriteWatch>watch).note(key[:key_bytes], row)
@@ -167,6 +165,45 @@ cdef class EngineStore(Store):
             return self.engine.add(&entry)
         except engine_errors.EngineError as error:
             raise refused(error) from None
+
+    cdef int write_quoting(self, const char* key, uint32_t key_bytes, const Row* row,
+                           const Quotation* quotations, size_t count) except -1:
+        cdef Entry entry = entry_of(key, key_bytes, row)
+        cdef Excerpt* excerpts = <Excerpt*>PyMem_Malloc(count * sizeof(Excerpt))
+        cdef size_t i
+        if excerpts == NULL:
+            raise MemoryError
+        for i in range(count):
+            excerpts[i] = Excerpt(bytes_of(quotations[i].key), quotations[i].start, quotations[i].size)
+        self.largest_value_bytes = max(self.largest_value_bytes, row.value_bytes)
+        try:
+            return self.engine.add_with_excerpts(&entry, excerpts, count)
+        except engine_errors.EngineError as error:
+            raise refused(error) from None
+        finally:
+            PyMem_Free(excerpts)
+
+    def allow_patches(self, bint are_allowed):
+        self.engine.writes_patches = are_allowed
+        self.patched_bytes_min = base_bytes_min if are_allowed else 0
+
+    cdef bytes patch_for(self, bytes key, bytes base, bytes value):
+        cdef Entry recent
+        if base is not None:
+            recent.value, recent.value_bytes = base, len(base)
+        elif not self.engine.view.active.lookup(key, len(key), key_hash(key, len(key)), &recent):
+            return None
+        self.patch.begin(Bytes(value, len(value)))
+        self.patch.add_base(0, len(value), Bytes(recent.value, recent.value_bytes), Bytes(NULL, 0), 0)
+        return self.patch.out.at[:self.patch.out.used] if self.patch.finish() else None
+
+    cdef bint apply_patch(self, Span base, Span patch, char* out, size_t size) except -1:
+        cdef Patch opened
+        try:
+            opened = open_patch(bytes_of(patch))
+            return opened.size == size and rebuild(opened, bytes_of(base), out)
+        except ValueError:
+            return False
 
     cdef int room(self) except -1:
         if self.braked:
@@ -533,6 +570,15 @@ cdef class EngineStore(Store):
             self.counter.note_flushed(database, hlc)
         else:
             self.counter.note_replaced(*slots_between(first, end))
+
+
+cdef inline Entry entry_of(const char* key, uint32_t key_bytes, const Row* row) noexcept:
+    return Entry(key, key_bytes, row.value, row.value_bytes, row.hlc, row.actor, row.deadline_ms,
+                 row.annotation, DELETE if row.tombstone else PUT)
+
+
+cdef inline Bytes bytes_of(Span span) noexcept:
+    return Bytes(span.at, span.size)
 
 
 cdef int log_overlay(EngineStore store) except -1:

@@ -1,0 +1,156 @@
+"""Entries on their way to a follower, with patches in place of long values that have changed little.
+
+    patched := 0x03 heads:text size:number (literal:text value)* literal:text
+    value   := key_bytes:number size:number patch:text
+
+The literals and the results of the patches, in order, are the whole body (entries.pyx), which has the first
+`size`. A literal ends with the key of the value that follows. The base of its patch is what the follower has
+stored of that key. Replicas may hold different bytes under one dot, so only the patch's checksum decides.
+
+A follower rebuilds the whole body before it does anything else. So slots, votes and all that follows know
+nothing of patches. If a base is different, or not in memory, the follower answers GAP to the entries that
+`heads` names, a body without records, and the leader sends them again whole.
+"""
+
+from cluster.commits.entries cimport BodyWriter, EntryHead, new_writer, open_body, take_entry
+from cluster.placement.keys cimport is_stored_key
+from cluster.storage.store cimport FOUND, Quotation
+from cluster.versions.fields cimport Input, pass_text, put_number, take_number
+from cluster.versions.parcels cimport Change, reserve, unpack
+from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
+from libc.stdint cimport uint8_t, uint64_t
+from libc.stdlib cimport free
+from libc.string cimport memcpy
+
+from cluster.bus.wire import LONG_FRAME_BYTES_MAX
+from cluster.errors import StoreError
+from cluster.versions.fields import Malformed
+
+cdef enum:
+    NUMBER_BYTES_MAX = 10
+
+
+cdef bytes patched_body(bytes body, list patches):
+    """`patches` has for each entry None, or {the index of a record: its patch}."""
+    cdef Input source = open_body(body, len(body)), records
+    cdef const char* literal = body
+    cdef Buffer out = Buffer(NULL, 0, 0)
+    cdef EntryHead head
+    cdef Change change
+    cdef Py_ssize_t index
+    cdef dict of_entry
+    cdef bytes patch, heads = heads_of(body, len(patches))
+    try:
+        add_number(&out, PATCHED_FORMAT)
+        add_text(&out, heads, len(heads))
+        add_number(&out, len(body))
+        for of_entry in patches:
+            take_entry(&source, &head, &records)
+            index = 0
+            while of_entry is not None and records.at < records.end:
+                unpack(&records, &change.key, &change.key_bytes, &change.row)
+                if (patch := of_entry.get(index)) is not None:
+                    add_text(&out, literal, change.row.value - literal)
+                    add_number(&out, change.key_bytes)
+                    add_number(&out, change.row.value_bytes)
+                    add_text(&out, patch, len(patch))
+                    literal = <const char*>records.at
+                index += 1
+        add_text(&out, literal, <const char*>source.end - literal)
+        return out.at[:out.used]
+    finally:
+        free(out.at)
+
+
+cdef bytes heads_in(Span patched):
+    """Return the body of the same entries without their records. Raises Malformed."""
+    cdef Input source = behind_format(patched), heads
+    pass_text(&source, &heads)
+    return (<const char*>heads.at)[:heads.end - heads.at]
+
+
+cdef bytes rebuilt_body(Span patched, Replica replica):
+    """Return the whole body, or None if the replica lacks a base. Raises Malformed."""
+    cdef Input source = behind_format(patched), literal, patch
+    pass_text(&source, &literal)
+    cdef uint64_t left = take_number(&source), key_bytes, size
+    if left > <uint64_t>LONG_FRAME_BYTES_MAX:
+        raise Malformed("patched entries are too long")
+    cdef bytes body = PyBytes_FromStringAndSize(NULL, left)
+    cdef char* at = PyBytes_AS_STRING(body)
+    while True:
+        pass_text(&source, &literal)
+        size = literal.end - literal.at
+        if size > left or (source.at == source.end and size != left):
+            raise Malformed("patched entries have another length than they say")
+        memcpy(at, literal.at, size)
+        at, left = at + size, left - size
+        if source.at == source.end:
+            return body
+        key_bytes = take_number(&source)
+        if key_bytes > size or not is_stored_key(literal.end - key_bytes, key_bytes):
+            raise Malformed("a patch follows no stored key")
+        size = take_number(&source)
+        pass_text(&source, &patch)
+        if size > left:
+            raise Malformed("a patched value is longer than its entries")
+        if not rebuild_value(replica, Span(at - key_bytes, key_bytes), patch, at, size):
+            return None
+        at, left = at + size, left - size
+
+
+cdef bint rebuild_value(Replica replica, Span key, Input patch, char* out, size_t size) except -1:
+    cdef Row base
+    try:
+        if replica.read(key.at, key.size, &base) != FOUND:
+            return False
+    except StoreError:
+        return False
+    return replica.store.apply_patch(Span(base.value, base.value_bytes),
+                                     Span(<const char*>patch.at, patch.end - patch.at), out, size)
+
+
+cdef size_t find_quotations(bytes body, size_t bytes_min, Buffer* found) except? 0:
+    """Append a Quotation for each changed value in a whole body, and return their number."""
+    cdef Input source = open_body(body, len(body)), records
+    cdef EntryHead head
+    cdef Change change
+    while source.at < source.end:
+        take_entry(&source, &head, &records)
+        while <size_t>(records.end - records.at) >= bytes_min:
+            unpack(&records, &change.key, &change.key_bytes, &change.row)
+            if is_changed_value(&change.row, bytes_min):
+                reserve(found, sizeof(Quotation))
+                (<Quotation*>(found.at + found.used))[0] = Quotation(
+                    Span(change.key, change.key_bytes), change.row.value - PyBytes_AS_STRING(body),
+                    change.row.value_bytes)
+                found.used += sizeof(Quotation)
+    return found.used // sizeof(Quotation)
+
+
+cdef bytes heads_of(bytes body, size_t count):
+    cdef Input source = open_body(body, len(body)), records
+    cdef BodyWriter writer = new_writer(count, 0)
+    cdef EntryHead head
+    while source.at < source.end:
+        take_entry(&source, &head, &records)
+        writer.add_records(&head, Input(records.at, records.at))
+    return writer.finish()
+
+
+cdef inline Input behind_format(Span patched) noexcept:
+    return Input(<const uint8_t*>patched.at + 1, <const uint8_t*>patched.at + patched.size)
+
+
+cdef int add_number(Buffer* out, uint64_t number) except -1:
+    reserve(out, NUMBER_BYTES_MAX)
+    out.used = put_number(out.at + out.used, number) - out.at
+    return 0
+
+
+cdef int add_text(Buffer* out, const char* text, size_t size) except -1:
+    add_number(out, size)
+    reserve(out, size)
+    memcpy(out.at + out.used, text, size)
+    out.used += size
+    return 0

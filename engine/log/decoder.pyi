@@ -1,0 +1,9 @@
+from collections.abc import Callable, Iterator
+from typing import Any
+
+class Decoder:
+    def __init__(self, read: Callable[[int, int], bytes], budget_bytes: int = 0,
+                 directory: str | None = None) -> None: ...
+    def records(self, frame: Any,
+                on_loss: Callable[[bytes, str], None] | None = None) -> Iterator[tuple[Any, ...]]: ...
+    def close(self) -> None: ...

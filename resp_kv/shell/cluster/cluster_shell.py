@@ -20,7 +20,7 @@ from cluster.members.gossip_format import BadGossip
 from cluster.members.membership import Events
 from cluster.members.membership import Options as GossipOptions
 from cluster.node import ClusterNode, Options
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.cluster_version import NEWEST, SHARED_PRESSURE
 from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
@@ -50,6 +50,7 @@ from resp_kv.shell.cluster.keeper import Keeper
 from resp_kv.shell.cluster.names import SHARED
 from resp_kv.shell.cluster.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
 from resp_kv.shell.cluster.peers import Peers
+from resp_kv.shell.cluster.pressure import SharedPressure
 from resp_kv.shell.cluster.readiness import Readiness
 from resp_kv.shell.cluster.relay import Relay
 from resp_kv.shell.cluster.sent_away import withdraw_if_staying
@@ -93,7 +94,7 @@ class ClusterShell(Events):
         self.driver.environment = self.environment
         self.relay = self.node.relay = Relay(self.node.channels, self.send_to)
         self.relay.shelf, self.relay.observers = shelf_of(self.node), self.node.observers
-        self.heartbeats = Heartbeats(self)
+        self.heartbeats, self.relay.pressure = Heartbeats(self), SharedPressure(self)
         self.directory = server.directory
         self.environment.keeper = Keeper(server.directory, self.loop)
         self.peers_ms = 0
@@ -333,6 +334,8 @@ class ClusterShell(Events):
         self.heartbeats.update_soon()
         if self.told is None or self.told.cluster_version != document.cluster_version:
             self.on_promise()
+        if document.cluster_version >= SHARED_PRESSURE:
+            self.relay.pressure.turn_on()
         self.holdings.note(document, self.membership.index)
         withdraw_if_staying(self.directory, self.told, document, self.membership.index)
         self.tell(document)

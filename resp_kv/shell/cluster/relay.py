@@ -30,6 +30,7 @@ from resp_kv.messages.channels import (
     PATTERN,
     PLAIN,
     PLAIN_KIND,
+    PRESSURE_KIND,
     SHARD,
     SHARD_KIND,
 )
@@ -58,6 +59,7 @@ class Relay:
         self.caching = None              # a Caching
         self.calls = None                # a PeerCalls
         self.expiry_votes = None         # an ExpiryVotes
+        self.pressure = None             # a SharedPressure
         self.masters = None              # a Masters
         self.shelf = None                # a Shelf: code that all nodes have
         self.observers = None            # Observers: they tell of keys what anybody wants to hear
@@ -241,6 +243,9 @@ class Relay:
         elif flags == EXPIRED_KIND:
             if self.expiry_votes is not None:
                 self.expiry_votes.heard(member, channel, message)
+        elif flags == PRESSURE_KIND:
+            if self.pressure is not None:
+                self.pressure.heard(member, message)
         elif flags == CLAIM_KIND:
             if self.masters is not None:
                 self.masters.heard(member, message)

@@ -3,8 +3,9 @@
 Requests to other nodes leave at the end of the batch. Those that no client waits for go with the next one,
 or a few milliseconds later. Acknowledgements of versions leave when the log has them, with `sync_always`
 when it is synced: a link that owes one is held until then. A node whose memory is full reads no more versions
-until a flush is done, so TCP holds the others back. Answers to its own requests it always reads: its clients'
-reads must not wait for its disk.
+until a flush is done, so TCP holds the others back. Before that it asks them to slow their clients down
+(cluster/pressure.py). Answers to its own requests it always reads: its clients' reads must not wait for its
+disk.
 
 They in turn hold their clients back: while much is unsent to a node that still reads, clients that write wait
 (`traffic.slow_links`). Commands of other nodes do not, or two nodes could wait for each other. Nobody waits
@@ -22,6 +23,7 @@ from resp_kv.shell.sockets.tls cimport secured
 
 from cluster.bus.wire import BadFrame
 from cluster.errors import StoreError
+from engine.errors import WriteRefused
 
 log = logging.getLogger("resp_kv.links")
 
@@ -141,8 +143,10 @@ cdef class Links(Turns):
     cdef bint has_room(self) except -1:
         """Whether versions of other nodes may come in; a store that refuses says so in its answers."""
         try:
+            if self.store.braked and self.store.first is None and self.shares_pressure:
+                return self.engine.write_room() != 0       # the nodes of the clients slow down
             return self.store.room() != 0
-        except StoreError:
+        except (StoreError, WriteRefused):
             return True
 
     cdef int flush_links(self) except -1:

@@ -1,16 +1,26 @@
 """Writers slow down before they stop."""
 
+from types import SimpleNamespace
+
+import pytest
+
+from cluster.bus.wire import BadFrame
 from engine import Batch, Engine, Options
+from resp_kv.shell.cluster.pressure import REPEAT_S, VALID_S, SharedPressure
 from resp_kv.shell.storage.brake import Brake
 from resp_kv.shell.storage.store import EngineStore
 
 
 class Loop:
     def __init__(self):
-        self.timers = []
+        self.timers, self.now_s = [], 0.0
+
+    def time(self):
+        return self.now_s
 
     def call_later(self, delay_s, action):
         self.timers.append((delay_s, action))
+        return action
 
 
 def fill(engine, first, count):
@@ -52,3 +62,71 @@ def test_the_brake_grips_as_memory_fills_behind_a_flush(tmp_path):
         fill(engine, place, 1)
         brake.note_batch()
         assert not loop.timers
+
+
+class Member:
+    """An engine with its brake, whose reports reach the other members at once."""
+
+    def __init__(self, engine, number, members):
+        self.engine, self.loop, self.store = engine, Loop(), EngineStore(engine)
+        self.driver = SimpleNamespace(brake=Brake(self.store, self.loop, lambda: None))
+        self.disk_judge = SimpleNamespace(cause=None)
+        self.environment = SimpleNamespace(links=[None] * len(members))
+        self.environment.links[1 - number] = self.link = SimpleNamespace(far=False)
+        self.relay = SimpleNamespace(
+            send_one=lambda member, kind, key, body: members[member].pressure.heard(number, body))
+        self.pressure = SharedPressure(self)
+        self.pressure.turn_on()
+        self.count = 0
+
+    def write(self, count=10):
+        fill(self.engine, self.count, count)
+        self.count += count
+        self.loop.now_s += REPEAT_S
+        self.driver.brake.note_batch()
+
+    def write_until_behind(self):
+        while self.engine.write_pressure() < 0.5:
+            self.write()
+
+
+@pytest.fixture
+def members(tmp_path):
+    made = [None, None]
+    with (Engine.open(tmp_path / "slow", Options(memtable_bytes=4 << 20)) as slow,
+          Engine.open(tmp_path / "quick") as quick):
+        made[:] = Member(slow, 0, made), Member(quick, 1, made)
+        yield made
+
+
+def test_a_member_slows_its_clients_for_another_until_the_report_lapses(members):
+    slow, quick = members
+    quick.write()
+    assert not quick.store.braked
+    slow.write_until_behind()
+    quick.write()
+    assert quick.store.braked and quick.driver.shares_pressure
+    quick.loop.now_s += VALID_S
+    for _, action in list(quick.loop.timers):
+        action()
+    quick.write()
+    assert not quick.store.braked
+
+
+@pytest.mark.parametrize("reason", ["a bad disk", "another data centre"])
+def test_nobody_slows_down_for(members, reason):
+    slow, quick = members
+    if reason == "a bad disk":
+        slow.disk_judge.cause = "its writes hang"
+    else:
+        slow.link.far = True
+    slow.write_until_behind()
+    quick.write()
+    assert slow.store.braked and not quick.store.braked
+
+
+@pytest.mark.parametrize("body", [b"", b"soon", b"nan", b"inf", b"-1", b"1000.5", b"\xff"])
+def test_a_damaged_report_is_refused(members, body):
+    with pytest.raises(BadFrame):
+        members[0].pressure.heard(1, body)
+    assert members[0].driver.brake.others_usec_per_kib == 0

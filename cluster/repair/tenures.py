@@ -19,6 +19,7 @@ from cluster.repair.part import Part
 
 RETRY_MS = 1000            # after nobody could be offered what is to go
 TOGETHER_MS = 120_000      # for so long a partition that may go waits for others that leave
+OFFERS_MS = 30_000         # and one that is to come back, for those that are being offered
 
 
 class Tenures:
@@ -121,7 +122,8 @@ class Tenures:
         if part is not None:
             part.due_ms = min(part.due_ms, self.env.monotonic_ms)
         elif partition in self.doomed:
-            self.drop_by_ms = self.env.monotonic_ms
+            is_offering = any(other.round is not None for other in self.leaving.values())
+            self.drop_by_ms = min(self.drop_by_ms, self.env.monotonic_ms + OFFERS_MS * is_offering)
         return part is None and not self.marks.tenure(partition)
 
     def tick(self, now_ms):

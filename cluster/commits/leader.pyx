@@ -31,7 +31,7 @@ from cluster.bus.wire cimport (
     STRICT, UNCOUNTED, Frame, Header, complaint_in, make_frame, zero,
 )
 from cluster.commits.entries cimport BodyWriter, new_writer
-from cluster.commits.patched_entries cimport is_changed_value, patched_body
+from cluster.commits.patched_entries cimport is_changed_value, patch_of, patched_body
 from cluster.quorum.need cimport bits
 from cluster.quorum.tally cimport Tally
 from cluster.requests.coordinator cimport Coordinator
@@ -250,8 +250,7 @@ cdef class Leader:
         if self.is_recovering or bits(self.voters) > 3 or self.env.monotonic_ms < self.whole_until_ms or (
                 not is_changed_value(&row, self.log.slots.store.patched_bytes_min)):
             return 0
-        cdef Version base = self.staged.get(change.key)
-        patch = self.log.slots.store.patch_for(change.key, None if base is None else base.value, change.value)
+        patch = patch_of(change, self.staged.get(change.key), self.log.slots.store)
         if patch is not None:
             entry.patches = entry.patches or {}
             entry.patches[entry.staged_count] = patch

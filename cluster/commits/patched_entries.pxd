@@ -1,12 +1,14 @@
 from cluster.storage.replica cimport Replica
-from cluster.storage.store cimport Span
+from cluster.storage.store cimport Span, Store
 from cluster.versions.parcels cimport Buffer
 from cluster.versions.row cimport Row
+from cluster.versions.version cimport Version
 
 cdef enum:
     PATCHED_FORMAT = 3
 
 
+cdef bytes patch_of(Version change, Version staged, Store store)
 cdef bytes patched_body(bytes body, list patches)
 cdef bytes heads_in(Span patched)
 cdef bytes rebuilt_body(Span patched, Replica replica)

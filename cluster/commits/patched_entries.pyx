@@ -1,11 +1,12 @@
 """Entries on their way to a follower, with patches in place of long values that have changed little.
 
     patched := 0x03 heads:text size:number (literal:text value)* literal:text
-    value   := key_bytes:number size:number patch:text
+    value   := key_bytes:number size:number patch:text            the patch begins with its base's dot
 
 The literals and the results of the patches, in order, are the whole body (entries.pyx), which has the first
 `size`. A literal ends with the key of the value that follows. The base of its patch is what the follower has
-stored of that key. Replicas may hold different bytes under one dot, so only the patch's checksum decides.
+stored of that key, and both its dot and the patch's checksum must be right. Replicas may hold different bytes
+under one dot, and values that contain CRCs of their own may differ with equal checksums.
 
 A follower rebuilds the whole body before it does anything else. So slots, votes and all that follows know
 nothing of patches. If a base is different, or not in memory, the follower answers GAP to the entries that
@@ -15,7 +16,7 @@ nothing of patches. If a base is different, or not in memory, the follower answe
 from cluster.commits.entries cimport BodyWriter, EntryHead, new_writer, open_body, take_entry
 from cluster.placement.keys cimport is_stored_key
 from cluster.storage.store cimport FOUND, Quotation
-from cluster.versions.fields cimport Input, pass_text, put_number, take_number
+from cluster.versions.fields cimport Dot, Input, pass_text, put_dot, put_number, take_dot, take_number
 from cluster.versions.parcels cimport Change, reserve, unpack
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint64_t
@@ -28,6 +29,21 @@ from cluster.versions.fields import Malformed
 
 cdef enum:
     NUMBER_BYTES_MAX = 10
+    DOT_BYTES = 16
+
+
+cdef bytes patch_of(Version change, Version staged, Store store):
+    """Return a patch against the key's staged Version, or else against one that was stored lately. Return
+    None if there is neither, or a patch saves too little."""
+    cdef Row base
+    cdef char[DOT_BYTES] dot
+    if staged is not None:
+        staged.lend(&base)
+    elif not store.read_recent(change.key, &base):
+        return None
+    put_dot(dot, Dot(base.hlc, base.actor))
+    patch = store.patch_for(Span(base.value, base.value_bytes), change.value)
+    return None if patch is None else dot[:DOT_BYTES] + patch
 
 
 cdef bytes patched_body(bytes body, list patches):
@@ -101,8 +117,10 @@ cdef bytes rebuilt_body(Span patched, Replica replica):
 
 cdef bint rebuild_value(Replica replica, Span key, Input patch, char* out, size_t size) except -1:
     cdef Row base
+    cdef Dot dot
+    take_dot(&patch, &dot)
     try:
-        if replica.read(key.at, key.size, &base) != FOUND:
+        if replica.read(key.at, key.size, &base) != FOUND or base.hlc != dot.hlc or base.actor != dot.actor:
             return False
     except StoreError:
         return False

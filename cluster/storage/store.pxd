@@ -24,6 +24,7 @@ cdef struct Quotation:         # a part of a record that is a later value of ano
 
 cdef class Store:
     cdef readonly size_t patched_bytes_min     # of a value that may be logged or sent as a patch; 0: none may
+    cdef public uint64_t admitted_bytes        # of clients' write commands, until the owner resets it
     cdef public bint is_full               # the disk has room only for writes that remove data
     cdef public bint was_full              # it is, or has been lately: garbage should go sooner than usual
     cdef int read(self, const char* key, uint32_t key_bytes, Row* out) except -1
@@ -32,7 +33,8 @@ cdef class Store:
     cdef int write(self, const char* key, uint32_t key_bytes, const Row* row) except -1
     cdef int write_quoting(self, const char* key, uint32_t key_bytes, const Row* row,
                            const Quotation* quotations, size_t count) except -1
-    cdef bytes patch_for(self, bytes key, bytes base, bytes value)
+    cdef bint read_recent(self, bytes key, Row* out) except -1
+    cdef bytes patch_for(self, Span base, bytes value)
     cdef bint apply_patch(self, Span base, Span patch, char* out, size_t size) except -1
     cdef int room(self) except -1
     cpdef set_aside(self, uint64_t records, uint64_t text_bytes)

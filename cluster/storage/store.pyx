@@ -34,13 +34,16 @@ cdef class Store:
         """Say whether the log may hold patches, which the releases before cluster version 3 cannot read."""
         raise NotImplementedError
 
-    cdef bytes patch_for(self, bytes key, bytes base, bytes value):
-        """Return a patch that makes a value from `base`, or else from the key's value if that was written
-        lately. Return None if there is no such value, or a patch saves too little."""
+    cdef bint read_recent(self, bytes key, Row* out) except -1:
+        """Lend a key's version if that was written lately, and return whether it was."""
+        raise NotImplementedError
+
+    cdef bytes patch_for(self, Span base, bytes value):
+        """Return a patch that makes a value from `base`, or None if that saves too little."""
         raise NotImplementedError
 
     cdef bint apply_patch(self, Span base, Span patch, char* out, size_t size) except -1:
-        """Write the result, of this size. Return False if the patch is for another base, or is damaged."""
+        """Write the result, of this size. Return False if it has not the checksum that the patch names."""
         raise NotImplementedError
 
     cdef int room(self) except -1:

@@ -458,7 +458,7 @@ cdef class Connection(Session):
         if not self.would_write(row):
             return True
         try:
-            if not self.traffic.has_room(self.keyspace.shared.store):
+            if not self.traffic.has_room(self.keyspace.shared.store, self.parser.used):
                 return False
         except DiskFull:
             rows = [row] if row.is_write else [queued for queued, _ in self.current_transaction.queued]

@@ -52,4 +52,4 @@ cdef class Traffic:
     cdef readonly list told                # connections with messages that nobody has sent yet
     cdef public bint awaited               # clients wait for keys: waiting.py
     cdef public int observed               # of which commands somebody wants to know what they do
-    cdef bint has_room(self, Store store) except -1
+    cdef bint has_room(self, Store store, size_t command_bytes) except -1

@@ -13,14 +13,16 @@ cdef class Traffic:
         self.tracking = True
         self.woken, self.told, self.departing = [], [], []
 
-    cdef bint has_room(self, Store store) except -1:
+    cdef bint has_room(self, Store store, size_t command_bytes) except -1:
         """False: a write has to wait. Raises WriteRefused where the store takes none, but not on a node that
         has others: they store what it cannot (cluster/requests/writes.pyx)."""
         if self.slow_links:
             return False
         try:
-            return store.room() != 0
+            if not store.room():
+                return False
         except StoreError:
-            if self.replicated:
-                return True
-            raise
+            if not self.replicated:
+                raise
+        store.admitted_bytes += command_bytes
+        return True

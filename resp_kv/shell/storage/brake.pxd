@@ -14,7 +14,6 @@ cdef class Brake:
     cdef bint holds_large
     cdef public object on_pressure     # tells other nodes what the engine asks for, or None
     cdef public double others_usec_per_kib     # the most that another node asks for
-    cdef uint64_t received_bytes       # from clients since the last batch, while another node asks
     cdef readonly uint64_t delay_usec, delayed_writes, stalled_writes
     cpdef int note_batch(self) except -1
     cdef int apply(self) except -1

@@ -6,7 +6,7 @@ log; they are added up batch by batch, and once a millisecond is owed (a timer k
 wait that long, as they would wait for room, and their sockets are not read. Reads go on.
 
 On a cluster the delay is the greatest that any node asks for (cluster/pressure.py). A node without a replica
-logs nothing, so what its clients send counts instead.
+logs nothing, so its clients' write commands count instead.
 
 One value of a megabyte owes as much as thousands of small writes. Its debt is kept apart and paid only by
 clients that are sending a large command, so small writes do not wait for it.
@@ -36,7 +36,9 @@ cdef class Brake:
 
     cpdef int note_batch(self) except -1:
         """After each batch's commit."""
-        if self.engine.written_position != self.seen_position or self.received_bytes:
+        if not self.others_usec_per_kib:
+            self.store.admitted_bytes = 0
+        if self.engine.written_position != self.seen_position or self.store.admitted_bytes:
             return self.apply()
         return 0
 
@@ -45,8 +47,9 @@ cdef class Brake:
         if usec_per_kib and self.on_pressure is not None:
             self.on_pressure(usec_per_kib)
         usec_per_kib = max(usec_per_kib, self.others_usec_per_kib)
-        cdef uint64_t written = max(self.engine.written_position - self.seen_position, self.received_bytes)
-        self.received_bytes = 0
+        cdef uint64_t written = max(self.engine.written_position - self.seen_position,
+                                    self.store.admitted_bytes)
+        self.store.admitted_bytes = 0
         cdef uint64_t large = min(written, self.large_bytes)
         self.seen_position, self.large_bytes = self.engine.written_position, self.large_bytes - large
         self.owed_usec += (written - large) / 1024.0 * usec_per_kib
@@ -78,8 +81,6 @@ cdef class Brake:
         """Note that `count` bytes were read of a client that waits for nothing. Return whether it waits for
         room now, because it is sending a large command while those are in debt."""
         cdef Py_ssize_t arrived = connection.unread.left()
-        if self.others_usec_per_kib:
-            self.received_bytes += count
         if arrived < LARGE_COMMAND_BYTES:
             return False
         if arrived - count < LARGE_COMMAND_BYTES:

@@ -187,14 +187,17 @@ cdef class EngineStore(Store):
         self.engine.writes_patches = are_allowed
         self.patched_bytes_min = base_bytes_min if are_allowed else 0
 
-    cdef bytes patch_for(self, bytes key, bytes base, bytes value):
-        cdef Entry recent
-        if base is not None:
-            recent.value, recent.value_bytes = base, len(base)
-        elif not self.engine.view.active.lookup(key, len(key), key_hash(key, len(key)), &recent):
-            return None
+    cdef bint read_recent(self, bytes key, Row* out) except -1:
+        cdef Entry entry
+        if not self.engine.view.active.lookup(key, len(key), key_hash(key, len(key)), &entry):
+            return False
+        out[0] = Row(entry.value, entry.value_bytes, entry.hlc, entry.actor, entry.deadline_ms,
+                     entry.annotation, entry.kind == DELETE)
+        return True
+
+    cdef bytes patch_for(self, Span base, bytes value):
         self.patch.begin(Bytes(value, len(value)))
-        self.patch.add_base(0, len(value), Bytes(recent.value, recent.value_bytes), Bytes(NULL, 0), 0)
+        self.patch.add_base(0, len(value), bytes_of(base), Bytes(NULL, 0), 0)
         return self.patch.out.at[:self.patch.out.used] if self.patch.finish() else None
 
     cdef bint apply_patch(self, Span base, Span patch, char* out, size_t size) except -1:
@@ -214,6 +217,16 @@ cdef class EngineStore(Store):
         except engine_errors.EngineError as error:
             raise refused(error) from None
         return self.space.room() if self.is_full else 1
+
+    def has_room_to_remove(self):
+        """Fetches and repair do not wait for a brake that only another node has asked for."""
+        if not self.braked or self.first is not None or self.engine.write_pressure():
+            return Store.has_room_to_remove(self)
+        self.braked = False
+        try:
+            return Store.has_room_to_remove(self)
+        finally:
+            self.braked = True
 
     def admit_addition(self):
         if self.is_full:

@@ -8,6 +8,7 @@ from cluster import node as cluster_node
 from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.placement.cluster_version import NEWEST
 from cluster.placement.keys import stored_key
+from engine.coding.crc32c import both_ways
 from engine.entries.record import Record
 from tests.resp_kv.faulty import FaultyNodes
 from tests.resp_kv.routing.test_plain_writes_beside_the_log import warm_up
@@ -128,3 +129,14 @@ def test_a_damaged_frame_is_refused_or_changes_nothing(nodes):
             refused += 1
     value = nodes[target].engine.get(KEY).value
     assert refused > len(body) // 2 and (value == TEXT or TEXT + b"line" in value)
+
+
+def test_a_stale_base_with_the_same_checksum_is_refused(nodes):
+    """Any text that ends with its own CRC32C adds the same to the checksum of a value."""
+    old, new = [text + both_ways(text)[0].to_bytes(4, "little") for text in (TEXT[:4000], TEXT[4000:8000])]
+    nodes.ask(0, ("SET", "key", old), "APPEND key a")
+    nodes.wait_ms(100)
+    nodes.lose_frames(lambda frame: frame.target == 2)
+    nodes.ask(0, ("SETRANGE", "key", 0, new))
+    costs(nodes, "APPEND key b")
+    assert new + b"ab" in stored(nodes)

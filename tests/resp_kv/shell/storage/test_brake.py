@@ -130,3 +130,23 @@ def test_a_damaged_report_is_refused(members, body):
     with pytest.raises(BadFrame):
         members[0].pressure.heard(1, body)
     assert members[0].driver.brake.others_usec_per_kib == 0
+
+
+def test_only_its_own_pressure_holds_the_fetches_of_a_member(members):
+    slow, quick = members
+    slow.write_until_behind()
+    quick.write()
+    assert not quick.store.has_room() and quick.store.has_room_to_remove() and quick.store.braked
+    assert not slow.store.has_room_to_remove()
+
+
+def test_a_member_that_logs_nothing_is_slowed_by_its_clients_writes_alone(members):
+    slow, quick = members
+    quick.store.admitted_bytes = 1 << 20
+    quick.driver.brake.note_batch()
+    slow.write_until_behind()
+    quick.driver.brake.note_batch()
+    assert not quick.store.braked
+    quick.store.admitted_bytes = 10_000
+    quick.driver.brake.note_batch()
+    assert quick.store.braked

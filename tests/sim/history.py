@@ -10,6 +10,8 @@ An EXPIRE or PERSIST makes no version: it annotates the dot that it saw, and of 
 latest is in force. Which ones may be, and so when a version may have expired, is known here, too.
 """
 
+from cluster.repair.absorption import BURIER
+
 OPEN, OK, NO, UNKNOWN = "open", "ok", "no", "unknown"
 NOWHERE = (0, 0)
 PROOF_US = 1_500_000           # no proof is of younger writes, however far clocks are apart
@@ -155,9 +157,11 @@ class Key:
             self.owners[dot] = operation
 
     def siblings_of(self, state):
-        """Return [(dot, Operation or None)]: whose versions a State has."""
-        dots = [(sibling.hlc, sibling.actor) for sibling in state.siblings]
-        for dot, sibling in zip(dots, state.siblings):
+        """Return [(dot, Operation or None)]: whose versions a State has. The tombstone that mending puts in
+        the place of a purged one is none, so the read is judged as one that has found nothing."""
+        siblings = [one for one in state.siblings if not (one.actor == BURIER and one.tombstone)]
+        dots = [(sibling.hlc, sibling.actor) for sibling in siblings]
+        for dot, sibling in zip(dots, siblings):
             if self.owners.get(dot) is None:
                 self.stamped(dot, self.writer_of(sibling.value))
         return [(dot, self.owners[dot]) for dot in dots]

@@ -34,6 +34,7 @@ from tests.sim.upgrade import OLDER_VERSIONS
 from tests.sim.waiting.bystanders import BystanderWorld
 from tests.sim.waiting.world import WaitingWorld
 from tests.sim.watches.world import WatchWorld
+from tests.sim.whole import checker
 from tests.sim.whole.world import WholeWorld
 from tests.sim.world import World
 
@@ -184,6 +185,8 @@ def main():
     parser.add_argument("--upgrade-from", type=int, choices=OLDER_VERSIONS,
                         help="begin at this cluster version, and raise it during the run, in any scenario")
     parser.add_argument("--no-rot", action="store_true", help="replay a seed without its flipped bits")
+    parser.add_argument("--search-states", type=int, default=checker.STATES_MAX,
+                        help="replay a seed of `whole` with a longer search, if that has found no order")
     parser.add_argument("--digest", action="store_true", help="print that of the history, and no more")
     parser.add_argument("--trace", action="store_true")
     parser.add_argument("--word")
@@ -192,6 +195,7 @@ def main():
         print(digest_of(options_of(arguments.seed, arguments)))
         return 0
     if arguments.seeds is None:
+        checker.STATES_MAX = arguments.search_states
         return replay(options_of(arguments.seed, arguments), arguments)
     began, failures = time.monotonic(), 0
     for failure in run_many(arguments.seed, arguments.seeds, arguments.scenario, arguments.processes,

@@ -191,8 +191,7 @@ cdef class EngineStore(Store):
         cdef Entry entry
         if not self.engine.view.active.lookup(key, len(key), key_hash(key, len(key)), &entry):
             return False
-        out[0] = Row(entry.value, entry.value_bytes, entry.hlc, entry.actor, entry.deadline_ms,
-                     entry.annotation, entry.kind == DELETE)
+        give_row(FOUND, &entry, out)
         return True
 
     cdef bytes patch_for(self, Span base, bytes value):

@@ -2,6 +2,7 @@
 
 import pytest
 
+from resp_kv.routing import across_slots
 from tests.resp_kv.faulty import FaultyNodes, parsed
 from tests.resp_kv.routing.test_plain_writes_beside_the_log import warm_up
 
@@ -35,6 +36,14 @@ def test_mget_shows_each_key_in_its_place(nodes, through):
 def test_single_keys_go_as_plain_commands_and_those_of_one_slot_together(nodes):
     assert kinds_sent(nodes, 3, f"MSET {PAIRS}") == (b"OK", "FFFX")
     assert kinds_sent(nodes, 3, "MGET a b c") == ([b"1", b"3", b"5"], "p")
+
+
+def test_only_a_few_plain_parts_are_under_way(nodes, monkeypatch):
+    monkeypatch.setattr(across_slots, "PARTS_MAX", 8)
+    nodes.lose_frames(lambda frame: frame.kind == "F")
+    nodes.begin(3, ("MSET", *[word for number in range(30) for word in (f"key:{number}", "v")]))
+    nodes.wait_until(lambda: nodes.lost)
+    assert len(nodes.lost) == 8
 
 
 def test_at_serial_every_part_is_a_job(nodes):

@@ -46,6 +46,7 @@ cdef class Engine:
     cdef uint64_t log_start            # where the active memtable's part of the log begins
     cdef uint64_t memtable_bytes, log_bytes_max
     cdef int level0_tables_slowdown, level0_tables_stop
+    cdef double backlog_tables         # see steps/backlog.py
     cdef object refused                # the WriteRefused that a restart alone can lift
     cdef bint stalled                  # what write_room() said last
     cdef uint64_t stalls

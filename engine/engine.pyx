@@ -294,6 +294,10 @@ cdef class Engine:
         if over >= 0:
             # The active memtable is the next table: so the pressure rises between flushes, too.
             tables = (over + filled) / (self.level0_tables_stop - self.level0_tables_slowdown)
+        if self.backlog_tables:
+            # With half the slope, since writes do not stop for the backlog.
+            tables = max(tables, (over + filled + self.backlog_tables) / 2
+                         / (self.level0_tables_stop - self.level0_tables_slowdown))
         if self.view.sealed is not None:
             half = max(1.0, <double>self.memtable_bytes - self.view.sealed.bytes_used())
             memory = 2 * self.view.active.bytes_used() / half - 1
@@ -371,6 +375,7 @@ cdef class Engine:
         step = self.schedule.take(self.view, now_ms, drop_below_hlc)
         self.level0_tables_slowdown = self.options.slowdown_tables + self.schedule.excused_tables
         self.level0_tables_stop = self.options.level0_tables_stop + self.schedule.excused_tables
+        self.backlog_tables = self.schedule.backlog.tables
         return step
 
     def finish(self, step):
@@ -380,6 +385,7 @@ cdef class Engine:
             if step.kind == "flush":
                 self.note_synced(step.position)
             self.show(view)
+            self.backlog_tables = self.schedule.backlog.tables
             if self.schedule.drops_unflushed(view):
                 self.try_seal()
             self.records.settle(0)

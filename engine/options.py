@@ -50,8 +50,8 @@ class Options:
     """Tables of level 0 that make a compaction worth while."""
     level0_tables_slowdown: int = 8
     """From here on writes are slowed down more and more (Engine.write_pressure), level 0 goes
-    before all other levels, and is merged within itself while its way down is taken. At most one
-    below level0_tables_stop."""
+    before all levels that are less than twice their size, and is merged within itself while its way
+    down is taken. At most one below level0_tables_stop."""
     level0_tables_stop: int = 12
     """From here on write_room() is 0 until a compaction was installed: reads would get too slow."""
     level_bytes_base: int = 512 * MIB
@@ -75,6 +75,9 @@ class Options:
     level0_tables_patience: int = 0
     """While level 0 is smaller than level 1, its compaction waits for so many tables. Each byte is then
     written less often, and a read asks more bloom filters."""
+    block_entries_min: int = 0
+    """A compressed block with fewer entries goes on to twice block_bytes. Zstandard builds its code tables
+    for each block, which takes about half of its time at 4 KiB."""
 
     def __post_init__(self):
         least = {
@@ -101,6 +104,7 @@ class Options:
             "compaction_readahead_bytes": 0,
             "level1_bytes_max": 0,
             "level0_tables_patience": 0,
+            "block_entries_min": 0,
         }
         most = {
             "block_bytes": 16 * MIB,
@@ -110,6 +114,7 @@ class Options:
             "bloom_bits_per_key": 64,
             "bloom_bits_per_key_above": 64,
             "level_count": 64,
+            "block_entries_min": 1024,
         }
         for field, minimum in least.items():
             value = getattr(self, field)

@@ -13,6 +13,8 @@ from libc.stdint cimport int32_t, uint8_t, uint64_t
 from engine.errors import DamagedFile
 from engine.entries.range_deletes import RangeDeleteRecord
 
+cdef int PREFETCHED_RECORDS = 16
+
 
 class Replay:
     """What the log held.
@@ -86,6 +88,19 @@ cdef inline int store(Memtable memtable, const Entry* e, uint64_t hash, uint64_t
     return memtable.put(node, e, hash, sequence) if node == NULL or memtable.supersedes(e, node) else 0
 
 
+cdef const char* prefetch(Memtable memtable, const char* at, const char* end) noexcept:
+    """Have the processor fetch the slots of the next records together. Return what follows those records, or
+    NULL if one is damaged."""
+    cdef Entry e
+    cdef int32_t offset
+    cdef uint8_t byte
+    for _ in range(PREFETCHED_RECORDS):
+        if at >= end or (at := read_record(at, end, &e, &offset, &byte)) == NULL:
+            break
+        memtable.prefetch_slot(key_hash(e.key, e.key_bytes))
+    return at
+
+
 cdef int replay_frame(frame, path, replay, Decoder decoder) except -1:
     """Puts the whole records of one frame into the memtable, and gives its patches to the decoder."""
     cdef bytes records = frame.records
@@ -106,7 +121,10 @@ cdef int replay_frame(frame, path, replay, Decoder decoder) except -1:
         )
     if at < end and replay.spill is not None:
         memtable = replay.memtable = replay.spill.make_room(memtable)
+    cdef const char* prefetched = end if memtable is None else start
     while at < end:
+        if at == prefetched:
+            prefetched = prefetch(memtable, at, end)
         is_patched = is_patch(at)
         at = read_record(at, end, &e, &offset, &byte)
         if at == NULL:

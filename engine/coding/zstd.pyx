@@ -23,7 +23,12 @@ ctypedef const char* (*error_name_t)(size_t code) noexcept nogil
 
 cdef enum:                          # zstd.h, ZSTD_cParameter
     COMPRESSION_LEVEL = 100
+    MIN_MATCH = 105
     DICTIONARY_ID_FLAG = 202
+
+cdef enum:
+    # Level 1 would take matches of five bytes in an input as short as a block. They save next to nothing.
+    FAST_MATCH_BYTES = 6
 
 DICTIONARY_MAGIC = b"\x37\xa4\x30\xec"
 
@@ -62,6 +67,8 @@ cdef class Compressor:
         code = set_parameter(self.context, COMPRESSION_LEVEL, level)
         if not is_error(code):
             code = set_parameter(self.context, DICTIONARY_ID_FLAG, 0)
+        if not is_error(code) and level == 1 and dictionary is None:
+            code = set_parameter(self.context, MIN_MATCH, FAST_MATCH_BYTES)
         if not is_error(code) and dictionary is not None:
             code = load_dictionary(self.context, <const char*>dictionary, len(dictionary))
         if is_error(code):

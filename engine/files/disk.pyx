@@ -30,6 +30,7 @@ import errno as errors_of_os
 import fcntl
 import os
 
+from cpython.bytes cimport PyBytes_FromStringAndSize
 from engine.files.disk_closer cimport close_soon
 from libc.errno cimport EINTR, ENOSYS, EOPNOTSUPP, errno
 
@@ -205,13 +206,12 @@ cdef class File:
 
     def read(self, size_t count, uint64_t offset):
         """Up to `count` bytes from `offset`; fewer only at the end of the file."""
-        cdef bytearray out = bytearray(count)
+        cdef bytes out = PyBytes_FromStringAndSize(NULL, count)
         cdef char* target = out
         cdef int64_t got
         with nogil:
             got = self.read_into(target, count, offset)
-        del out[got:]
-        return bytes(out)
+        return out[:got]
 
     def append(self, const unsigned char[::1] source):
         """Writes all of `source` at the end of the file."""

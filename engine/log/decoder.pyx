@@ -89,7 +89,7 @@ cdef class Decoder:
         cdef Place place = Place(sequence, offset, e.value_bytes)
         if e.value_bytes >= base_bytes_min:
             append(&self.places, &place, sizeof(place))
-        return self.forget(e.key[:e.key_bytes]) if self.filter[hash % FILTER_BYTES] else 0
+        return self.forget(e.key[:e.key_bytes]) if self.rebuilt and self.filter[hash % FILTER_BYTES] else 0
 
     cdef Rebuilt apply(self, const Entry* e, uint64_t sequence, uint64_t frame_offset):
         """Take a record whose value is a patch. Its checksum is compared by `checked`."""

@@ -112,7 +112,6 @@ cdef class LogReader:
         cdef bytes header = self.take(self.end, FRAME_HEADER_BYTES)
         cdef const char* at
         cdef uint64_t length
-        cdef bytes body
         if len(header) < FRAME_HEADER_BYTES:
             self.problem = "a frame's header is cut short" if any(header) else None
             return None
@@ -124,23 +123,28 @@ cdef class LogReader:
         if length > FRAME_BYTES_MAX or self.end + FRAME_HEADER_BYTES + length > self.size:
             self.problem = "a frame ends behind the end of the file"
             return None
-        body = self.take(self.end + 4, FRAME_HEADER_BYTES - 4 + length)
-        if crc32c(PyBytes_AS_STRING(body), PyBytes_GET_SIZE(body)) != load32(at):
+        cdef uint64_t skip = self.move_window(self.end, FRAME_HEADER_BYTES + length)
+        cdef const char* whole = PyBytes_AS_STRING(self.window) + skip
+        if skip + FRAME_HEADER_BYTES + length > <uint64_t>PyBytes_GET_SIZE(self.window) or (
+                crc32c(whole + 4, FRAME_HEADER_BYTES - 4 + length) != load32(at)):
             self.problem = "wrong checksum of a frame"
             return None
-        frame = Frame(self.end, load64(at + 8), load64(at + 16), body[FRAME_HEADER_BYTES - 4:])
+        frame = Frame(self.end, load64(at + 8), load64(at + 16), (whole + FRAME_HEADER_BYTES)[:length])
         self.end += FRAME_HEADER_BYTES + length
         return frame
 
     cdef bytes take(self, uint64_t offset, uint64_t count):
         """`count` bytes of the file, fewer at its end, through a window of 1 MiB."""
-        cdef uint64_t skip
+        cdef uint64_t skip = self.move_window(offset, count)
+        return self.window[skip:skip + count]
+
+    cdef uint64_t move_window(self, uint64_t offset, uint64_t count) except? 1:
+        """Have the window hold these bytes, as far as the file does, and return where they begin in it."""
         cdef uint64_t window_end = self.window_at + <uint64_t>PyBytes_GET_SIZE(self.window)
         if offset < self.window_at or offset + count > window_end:
             self.window = self.file.read(max(count, WINDOW), offset)
             self.window_at = offset
-        skip = offset - self.window_at
-        return self.window[skip:skip + count]
+        return offset - self.window_at
 
     def zeros_or_not(self):
         offset = self.end

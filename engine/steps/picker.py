@@ -47,6 +47,9 @@ from itertools import accumulate
 GARBAGE_SHARE = 0.5
 MOVED_SHARE_MIN = 1 / 8        # of a full table: what may leave level 0 unmerged
 LEVEL_RATIO_MIN = 5            # so the levels above the lowest hold a quarter of its bytes at most
+# Of a level 0 that slows writers. A level that is further beyond its size still goes first: under a lasting
+# overload it would otherwise grow without end, and with it the merge that stopped writers wait for.
+CROWDED_SCORE = 2
 LARGE_BLOCK_BYTES, LARGE_TABLES_MAX = 256 << 10, 8         # a merge holds a block of each input in memory
 
 
@@ -166,8 +169,8 @@ def choose_dropped(version, busy):
 def scores(version, options):
     """Pairs (score, level) of every level that can be pushed down."""
     count = len(version.levels[0])
-    slow = count >= options.slowdown_tables
-    yield (float("inf") if slow else count / level0_tables_due(version, options)), 0
+    least = CROWDED_SCORE if count >= options.slowdown_tables else 0
+    yield max(least, count / level0_tables_due(version, options)), 0
     for level, allowed in enumerate(level_sizes(version, options)[:-1], 1):
         yield version.level_bytes(level) / allowed, level
 

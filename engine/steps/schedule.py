@@ -21,6 +21,7 @@ from engine.entries.range_deletes import RangeDeletes
 from engine.reading.table_search import TableSearch
 from engine.reading.view import View
 from engine.steps import picker
+from engine.steps.backlog import Backlog
 from engine.steps.compaction_step import CompactionStep
 from engine.steps.flush import FlushStep
 from engine.steps.ingestion import Ingestion, IngestionStep, place
@@ -37,6 +38,7 @@ class Schedule:
     errors             kind of step -> why the last one failed
     counters           what has been done, by name
     excused_tables     of level 0: there is no room to merge them, so writers do not wait for that
+    backlog            what level 1 has yet to pass down, for which writers slow down
     damaged            numbers of tables that are to be written anew, before other compactions
     ingestions         that are shown, and not durable yet (engine/steps/ingestion.py)
 
@@ -66,6 +68,7 @@ class Schedule:
         self.chosen_ms = 0
         self.make_filter, self.writes_supersede = None, False
         self.measure_room, self.excused_tables = None, 0
+        self.backlog = Backlog()
         self.wasteful = frozenset()    # numbers of tables
         self.damaged = frozenset()
         # By the owner's clock: its last call, and times before which all writes are sealed, or in tables.
@@ -191,6 +194,8 @@ class Schedule:
                 self.under_way(), self.wasteful, fits,
             )
             self.excuse_level0(view.version, fits)
+            if self.choice is None and not self.compacting:        # as on a disk without room for a merge
+                self.backlog = Backlog()
             self.ended_drops = [item for item in view.version.range_deletes
                                 if item.is_drop and is_applied(item, view.version)]
             self.chosen_for, self.chosen_ms = view.version, now_ms
@@ -230,6 +235,8 @@ class Schedule:
             added = self.follow_damaged(view.version, step)
         version = view.version.replaced([table.number for table in step.removed], added)
         version = version.with_range_deletes(up_to(ranges, self.flushed_sequence))
+        if step.kind == "compaction":
+            self.backlog.note_compaction(step.choice, view.version, version, self.workplace.options)
         return View(view.active, sealed, TableSearch(version), ranges)
 
     def follow_damaged(self, version, step):

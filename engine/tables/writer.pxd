@@ -24,6 +24,7 @@ cdef class TableWriter:
     cdef Buffer _first_key
     cdef IndexDraft _index, _top
     cdef uint32_t _block_bytes, _blocks_per_segment, _bits_per_key, _dictionary_bytes
+    cdef uint32_t _block_entries_min
     cdef int _level
     cdef uint64_t _entries, _tombstones, _expiring, _blocks_written, _segments
     cdef uint64_t _least_hlc, _least_actor, _greatest_hlc, _greatest_actor, _greatest_annotation

@@ -70,6 +70,7 @@ cdef class TableWriter:
         self._level = options.compression_level
         if self._level:
             self._compressor = Compressor(self._level)
+            self._block_entries_min = options.block_entries_min
             if dictionary_bytes:
                 self._dictionary_bytes = max(dictionary_bytes, DICTIONARY_BYTES_MIN)
         self._blocks = BlockWriter()
@@ -107,7 +108,8 @@ cdef class TableWriter:
             with gil:
                 return add_large(self, e)
         self._blocks.add(e)
-        if self._blocks.size() >= self._block_bytes:
+        if self._blocks.size() >= self._block_bytes * (
+                2 if self._blocks.entries < self._block_entries_min else 1):
             self._cut_block()
             if (
                 self._index.count >= self._blocks_per_segment

@@ -41,3 +41,19 @@ def test_only_equal_blocks_are_copied(tmp_path, dictionary_bytes, changed, share
         assert {record.key: record.value for record in engine.scan()} == pairs
         assert all(engine.get(key).value == value for key, value in pairs.items())
     assert writer.copied_blocks >= share_min * about.blocks
+
+
+@pytest.mark.parametrize(("value_bytes", "level", "per_block"), [(1030, 1, 8), (1030, 0, 4), (250, 1, 16)])
+def test_a_compressed_block_of_few_entries_is_longer_and_still_copied(tmp_path, value_bytes, level,
+                                                                      per_block):
+    def write(writer):
+        for key in range(100 * per_block):
+            writer.append(b"%06d" % key, b"v" * value_bytes, hlc=5)
+        return writer.finish()
+
+    options = Options(block_entries_min=12, compression_level=level, log_reserve_bytes=0)
+    assert write(TableWriter(Disk(), str(tmp_path), 1, options)).blocks == 100
+    with Engine.open(tmp_path / "receiver", options) as engine:
+        copy = CopyingWriter(len, options, 0, Table.open(Disk(), str(tmp_path), 1, engine.cache))
+        write(copy)
+        assert copy.copied_blocks == 100

@@ -61,7 +61,7 @@ HOT = ("engine.", "cluster.bus.wire", "cluster.collections.tree", "cluster.pagin
        "cluster.storage.item_records", "cluster.versions.editing", "cluster.versions.fields",
        "cluster.versions.opened", "cluster.versions.packed", "cluster.versions.successor",
        "resp_kv.commands.strings.bit_bodies", "resp_kv.commands.strings.registers",
-       "resp_kv.dispatch.", "resp_kv.resp.",
+       "resp_kv.dispatch.", "resp_kv.documents.", "resp_kv.resp.",
        "resp_kv.shell.", "resp_kv.commands.keys.key_bodies", "resp_kv.commands.strings.string_bodies")
 FAST = ["-O3"]
 LEAN = ["-O1", "-finline-small-functions", "-finline-functions", "-fpartial-inlining", "-fstrict-aliasing"]

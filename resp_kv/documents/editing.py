@@ -1,0 +1,118 @@
+"""Changing a document by splicing its text.
+
+Matches may lie inside each other, as those of `$..*` do, or be the same value. Inner ones are then changed
+first, and the value around them is changed as they have left it.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, TypeVar
+
+from resp_kv.documents.values import Array, Object, Value, root_of
+
+Result = TypeVar("Result")
+Change = Callable[[Any], tuple[bytes, Result]]     # from a Value to its new text, and a result for the reply
+
+
+class Enclosing:
+    """A match whose inner matches are being changed. `built` is its new text up to the position `at`."""
+
+    __slots__ = ("at", "built", "number", "value")
+
+    def __init__(self, value: Value, number: int) -> None:
+        self.value, self.number, self.at = value, number, value.start
+        self.built = bytearray()
+
+    def replace(self, inner: Value, text: bytes) -> None:
+        self.built += memoryview(self.value.document)[self.at:inner.start]
+        self.built += text
+        self.at = inner.end
+
+    def text(self) -> bytes:
+        return b"".join([self.built, memoryview(self.value.document)[self.at:self.value.end]])
+
+
+def changed(root: Value, matches: Sequence[Value], change: Change[Result],
+            check_size: Callable[[int], None]) -> tuple[bytes, list[Result]]:
+    """Return the document after `change` of each match, and the results in the order of the matches.
+    `check_size` is told the size of the document whenever that grows, and may raise."""
+    results: list[Any] = [None] * len(matches)
+    size, stack = root.end, [Enclosing(root, -1)]
+
+    def finish_innermost() -> None:
+        nonlocal size
+        last = stack.pop()
+        value = root_of(last.text(), root.budget, last.value.depth) if last.built else last.value
+        text, results[last.number] = change(value)
+        root.budget.spend_bytes(len(text))
+        if (growth := len(text) - (value.end - value.start)) > 0:
+            check_size(size + growth)
+        size += growth
+        stack[-1].replace(last.value, text)
+
+    for number in sorted(range(len(matches)), key=lambda number: (matches[number].start, -number)):
+        while stack[-1].value.end <= matches[number].start:
+            finish_innermost()
+        stack.append(Enclosing(matches[number], number))
+    while len(stack) > 1:
+        finish_innermost()
+    return stack[0].text(), results
+
+
+def outermost(matches: Sequence[Value]) -> list[Value]:
+    """Return the matches that lie in no other one, each once and in the order of the document."""
+    found: list[Value] = []
+    for value in sorted(matches, key=lambda value: value.start):
+        if not found or found[-1].end <= value.start:
+            found.append(value)
+    return found
+
+
+def steps_to(root: Value, matches: Sequence[Value]) -> Iterator[tuple[bytes | int, ...]]:
+    """Yield the steps of the static path to each match. The matches are given as `outermost` does."""
+    starts = [value.start for value in reversed(matches)]
+
+    def within(value: Value, steps: tuple[bytes | int, ...]) -> Iterator[tuple[bytes | int, ...]]:
+        if value.start == starts[-1]:
+            starts.pop()
+            yield steps
+        elif isinstance(value, Array | Object):
+            for step, child in value.items() if isinstance(value, Object) else enumerate(value):
+                if starts[-1] < child.end:
+                    yield from within(child, (*steps, step))
+                    if not starts or starts[-1] >= value.end:
+                        return
+
+    return within(root, ())
+
+
+def without(container: Value, removed: Sequence[Value]) -> bytes:
+    """Return a container's text without some values in it, which are given as `outermost` does. Each takes
+    its name and one comma along."""
+    document, at, pieces = container.document, container.start, []
+    for value in removed:
+        if at < value.member_start and document.startswith(b",", value.member_start - 1):
+            pieces.append(document[at:value.member_start - 1])
+            at = value.end
+        else:
+            pieces.append(document[at:value.member_start])
+            at = value.end + document.startswith(b",", value.end)
+    return b"".join([*pieces, document[at:container.end]])
+
+
+def extended(container: Value, children: bytes) -> bytes:
+    """Return a container's text with further members or elements, which commas separate, at its end."""
+    text = container.text
+    return b"".join([memoryview(text)[:-1], b"," * (len(text) > 2), children, text[-1:]])
+
+
+def merged(target: Any, patch: Any) -> Any:
+    """Apply a JSON merge patch (RFC 7396) to a parsed value, which may be changed by that."""
+    if not isinstance(patch, dict):
+        return patch
+    result = target if isinstance(target, dict) else {}
+    for name, value in patch.items():
+        if value is None:
+            result.pop(name, None)
+        else:
+            result[name] = merged(result.get(name), value)
+    return result

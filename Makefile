@@ -20,8 +20,9 @@ SIDE_BY_SIDE := -n $(WORKERS) --dist loadgroup --no-loadscope-reorder
 # .ci/install unpacks promtool into build/tools.
 TESTING := MALLOC_MMAP_THRESHOLD_=4000000 PATH="$$PATH:$(CURDIR)/build/tools/usr/bin"
 PYTEST := $(TESTING) $(BIN)/pytest
-# These keep both cores busy with nodes at their default time-outs, so nothing else runs beside them.
+# Each of these keeps two cores busy with nodes at their default time-outs, so nothing else may use those.
 UNDER_LOAD := tests/e2e/failover/test_scenarios.py tests/upgrade/test_upgrade.py
+ON_TWO_CORES_EACH := -n $(shell echo $$((($$(nproc) + 1) / 2)))
 SOURCES := $(shell find resp_kv engine cluster -name '*.pyx' -o -name '*.pxd' -o -name '*.h')
 # Compiled modules whose source is gone: Python would import them in place of what has come instead.
 LEFT_OVER := $(shell find resp_kv engine cluster -name '*.so' | while read -r file; do \
@@ -44,7 +45,7 @@ ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
 .PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-follow bench-levels bench-memory bench-scale bench-sustained bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER)
+	bench-follow bench-json bench-levels bench-memory bench-scale bench-sustained bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER)
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
 .PHONY: $(FLAGS)
 endif
@@ -66,7 +67,7 @@ test: $(READY) lint  ## linters and the quick tests, within 5 minutes on two cor
 test-ci: $(READY)  ## what CI runs after make test: the slow tests, the failover scenarios and the upgrade
 	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests $(addprefix --ignore ,$(UNDER_LOAD))
 	$(BIN)/python -m tests.upgrade.releases
-	$(PYTEST) -n $$(nproc) --level ci $(UNDER_LOAD)
+	$(PYTEST) $(ON_TWO_CORES_EACH) --level ci $(UNDER_LOAD)
 
 test-release: $(READY)  ## the long tests and SEEDS=5000 new seeds, in hours; goes on where it was interrupted
 	@$(TESTING) $(BIN)/python -m tests.release $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(ARGS)
@@ -85,10 +86,10 @@ test-e2e: $(READY)  ## real processes and real clients only
 	$(BIN)/pytest $(SIDE_BY_SIDE) tests/e2e
 
 test-failover: $(READY)  ## three nodes at their defaults, while a leader is cut off, behind, empty, busy, dead or slow; ARGS="-k spread"
-	$(BIN)/pytest -vv -n 2 tests/e2e/failover/test_scenarios.py $(ARGS)
+	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) tests/e2e/failover/test_scenarios.py $(ARGS)
 
 test-faults: $(READY)  ## the same nodes under commands of all kinds, with cut links, failing followers and faults in a row
-	$(BIN)/pytest -vv -n 2 -m long tests/e2e/failover/test_faults.py $(ARGS)
+	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) -m long tests/e2e/failover/test_faults.py $(ARGS)
 
 test-upgrade: $(READY)  ## builds the release before from the history, and upgrades three nodes of it under load
 	$(BIN)/pytest -s tests/upgrade/test_upgrade.py $(ARGS)
@@ -169,6 +170,9 @@ bench-scale: $(READY)  ## DBSIZE, restarts, idling, backup and restore on 10 GB;
 
 bench-sustained: $(READY)  ## 10,000 commands a second on 2 GB under maxmemory 256mb, beside Kvrocks; ARGS="--seconds 720" for longer
 	$(BIN)/python -m benchmarks.sustained $(ARGS)
+
+bench-json: $(READY)  ## JSON documents of 1 to 100 KB on one node, beside Kvrocks
+	$(BIN)/python -m benchmarks.documents $(ARGS)
 
 bench-follow: $(READY)  ## import --follow under 10,000 writes a second, and the pause at the switch
 	$(BIN)/python -m benchmarks.cluster.follow $(ARGS)

@@ -13,7 +13,7 @@ from resp_kv.config.directives import DIRECTIVES
 DOCS = Path(__file__).parent
 GROUPS = {
     "string": "Strings and counters", "bitmap": "Bits", "hash": "Hashes", "list": "Lists", "set": "Sets",
-    "sorted-set": "Sorted sets", "stream": "Streams",
+    "sorted-set": "Sorted sets", "stream": "Streams", "json": "JSON documents",
     "hyperloglog": "Sketches: how many different elements", "geo": "Places", "generic": "Keys",
     "transactions": "Transactions", "scripting": "Scripts and functions", "pubsub": "Messages",
     "connection": "Connection", "server": "Server",

@@ -1,5 +1,6 @@
 """`python -m resp_kv`, which is the `resp-kv` command."""
 
+import gc
 import io
 import os
 import sys
@@ -7,10 +8,13 @@ from itertools import pairwise
 
 from resp_kv.shell import early_signals
 
+IMPORT_ALLOCATIONS = 1_000_000     # more than a start makes: collecting garbage would take a twentieth of it
+
 
 def main() -> None:
     if sys.argv[1:2] == ["serve"]:
         early_signals.begin_server()
+        gc.set_threshold(IMPORT_ALLOCATIONS)
     else:
         early_signals.begin_tool()
     from resp_kv.cli.failure import complain  # only now: a signal may come while they load

@@ -27,7 +27,7 @@ from cluster.quorum.levels import SERIAL, BadLevel, implies, text_of
 from cluster.versions.causal import LateContext
 from cluster.versions.editing cimport Edit, edited_head
 from cluster.versions.head import has_fields_ended, is_field_due, key_deadline_ms, summary_of
-from cluster.versions.head cimport is_head, live_items
+from cluster.versions.head cimport is_head, live_items, packed_bytes
 from cluster.versions.joining import dead_at, over_text, under, with_summary
 from cluster.versions.joining cimport change, delete, expire, join
 from cluster.versions.packed cimport Packed, open_packed, packed_items
@@ -44,7 +44,7 @@ from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
 
 NO_SLOT_LISTING = "ERR a script that runs at the leader of its keys cannot ask a node for the keys of a slot"
-TYPES = {"h": "hash", "s": "set", "z": "zset", "l": "list", "x": "stream"}
+TYPES = {"h": "hash", "s": "set", "z": "zset", "l": "list", "x": "stream", "j": "ReJSON-RL"}
 
 
 cdef class Seen:
@@ -353,8 +353,10 @@ cdef class KeyspaceView(Database):
 
     def stored_bytes(self, key):
         cdef Seen record = self.record(key)
-        if record is None or record.head is None or not record.head.spread:
+        if record is None or record.head is None:
             return None if record is None else len(record.value)
+        if not record.head.spread:
+            return packed_bytes(record.head)
         return self.view.large.stored_bytes(self.stored(key), record.head)
 
     cpdef int keep(self, bytes key, Collection value) except -1:

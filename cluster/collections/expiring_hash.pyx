@@ -534,6 +534,16 @@ def copy_summary(database, bytes key, bytes text):
     database.shared.field_schedule.note(database.database, key, summary.first_ms)
 
 
+def deadline_item_name(bytes field, bytes value):
+    """Return the name of the item that holds the deadline of a field with this value, if it has one."""
+    return deadline_name(field, value)
+
+
+def stored_deadline(bytes name, bytes value):
+    """Return the deadline in ms that an item holds, or None if the item is a field."""
+    return deadline_in(value) if is_deadline(name, value) else None
+
+
 cdef bytes deadline_name(bytes field, bytes value):
     cdef char[8] fingerprint
     put_u64(fingerprint, 0 if is_number(value) else crc32(value) or 1)

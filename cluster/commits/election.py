@@ -74,6 +74,7 @@ class Election:
         self.env = logs.coordinator.env
         self.waiters: list[Waiter] = []
         self.deferred: dict[int, Callable[[], None]] = {}      # candidate -> its answer
+        self.pauses: list[tuple[int, Callable[[], None]]] = []     # see `between_entries`
         self.term = self.since = self.began_ms = 0             # of the campaign; no term: there is none
         self.ballots: dict[int, Ballot] = {}
         self.ask_ms: dict[int, int] = {}                       # member -> when it is asked next
@@ -101,6 +102,12 @@ class Election:
     def establish(self) -> None:
         """Have a term complete an entry, although no command needs one."""
         self.establish_until_ms = self.env.monotonic_ms + ESTABLISH_MS
+        self.proceed()
+
+    def between_entries(self, due_ms: int, callback: Callable[[], None]) -> None:
+        """Let no command begin until the entries in flight have ended, and call back at that moment. At
+        `due_ms` the pause ends in any case, and the callback finds the leader's queue not empty."""
+        self.pauses.append((due_ms, callback))
         self.proceed()
 
     def after_resigning(self, candidate: int, answer: Callable[[], None]) -> None:
@@ -203,7 +210,7 @@ class Election:
                 self.step()
         finally:
             self.is_proceeding = False
-        self.leader.is_awaited = bool(self.waiters or self.deferred or self.establish_until_ms)
+        self.leader.is_awaited = bool(self.waiters or self.deferred or self.pauses or self.establish_until_ms)
         if self.leader.is_awaited:
             self.logs.campaigns[self] = None
         else:
@@ -212,6 +219,8 @@ class Election:
     def step(self) -> None:
         if self.env.monotonic_ms >= self.establish_until_ms:
             self.establish_until_ms = 0
+        while self.pauses and (not self.leader.queue or self.env.monotonic_ms >= self.pauses[0][0]):
+            self.pauses.pop(0)[1]()
         if self.deferred and self.leader.role is not Role.LEADER:
             self.logs.send_notices()
             while self.deferred:

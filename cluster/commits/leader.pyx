@@ -129,6 +129,11 @@ cdef class Leader:
         finally:
             self.advance()
 
+    def propose_empty(self):
+        """Propose an empty entry, unless entries are in flight or commands must wait. Raises StoreError."""
+        if self.is_ready() and not self.queue:
+            propose([self.new_entry([])], self.level, 0, None)
+
     def drain(self):
         """Begin no more commands, and resign when the entries in flight have ended."""
         self.is_draining = True
@@ -144,7 +149,8 @@ cdef class Leader:
     cpdef bint is_ready(self) noexcept:
         """Return whether a command may begin."""
         return (self.leads() and not self.is_draining and not self.is_recovering and self.flush is None
-                and self.queued_bytes <= WINDOW_BYTES and self.env.broken_invariant is None)
+                and self.queued_bytes <= WINDOW_BYTES and self.env.broken_invariant is None
+                and not (self.is_awaited and self.election.pauses))
 
     def is_window_full(self):
         """Return whether so much is in flight that commands wait for that alone."""

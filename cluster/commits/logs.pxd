@@ -23,6 +23,7 @@ cdef class CommitLogs(FrameHandler):
     cdef readonly set seen_writes          # the dots of plain writes that this node has logged lately
     cdef set older_seen_writes
     cdef uint64_t sweep_ms, forget_seen_ms
+    cdef Py_ssize_t answered_bytes         # of entries that share slots, since the last notices
     cdef public uint64_t elections
     cpdef Leader leader_for(self, Plan plan, int level)
     cpdef bint has_majority(self, Plan plan, int level) except -1

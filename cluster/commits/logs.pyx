@@ -20,6 +20,7 @@ from cluster.bus.roster cimport has_local_log, is_logged_level
 from cluster.bus.transfer cimport transfer_ms
 from cluster.bus.wire cimport APPEND, APPENDED, COMPLETED, DISK_FULL, LOCAL_LOG, VOTE
 from cluster.commits.follower cimport receive_entries
+from cluster.commits.leader cimport Entry
 from cluster.commits.log cimport group_of, member_in
 from cluster.commits.lookahead cimport DEPTHS, prefetch_entry
 from cluster.requests.request cimport Request
@@ -43,6 +44,9 @@ cdef int QUORUM = levels.QUORUM, LOCAL_QUORUM = levels.LOCAL_QUORUM
 NOTICE = Struct("<IQQB")       # group, term, the last complete index, the state of the term
 GOING_ON, OVER, CLOSED = range(3)          # a closed term is over, and has left no entry undecided
 SWEEP_MS = 200
+# A follower keeps a slot until it knows that all its entries are complete. With many logs that takes a
+# notice, and meanwhile each frame takes another slot, and so more of the memtable.
+cdef Py_ssize_t NOTICE_AFTER_BYTES = 1 << 20
 FORGET_SEEN_MS = 5000          # a write that is forgotten too early is merely logged again
 ABANDONED_MS = 1000            # a log that needs a leader and has not changed for so long has none
 
@@ -206,6 +210,7 @@ cdef class CommitLogs(FrameHandler):
                 if member != self.roster.me and (plan.is_near(member) or not leader.log.is_local):
                     bodies.setdefault(member, []).append(NOTICE.pack(group, term, complete, state))
         self.notices.clear()
+        self.answered_bytes = 0
         for member, parts in bodies.items():
             self.coordinator.env.send(member, frame_of(chr(COMPLETED), body=b"".join(parts)))
 
@@ -318,11 +323,15 @@ cdef class CommitLogs(FrameHandler):
                         not request.tally.acks):       # it is applied next
                     keys[count] = Span(request.key, len(request.key))
                     count += 1
+                    if type(request.course) is Entry and header.entries > 1:
+                        self.answered_bytes += (<Entry>request.course).size
             self.coordinator.prefetch_keys(keys, count)
             for number in range(first, stop):
                 frame.header.request = number
                 self.coordinator.requests.receive(member, &frame)
             first = stop
+        if self.answered_bytes >= NOTICE_AFTER_BYTES:
+            self.send_notices()
         return 0
 
 

@@ -102,7 +102,7 @@ cdef class WorkingCopy(Watcher):
         cdef Place place = Place(NULL, 0)
         cdef list found = []
         cdef Fields fields
-        if self.tag == c"h" or self.tag == c"s":
+        if self.tag == c"h" or self.tag == c"s" or self.tag == c"j":
             fields = (<Named>value).fields
             return fields.items(PAIRS)
         self.tree.expect(self.tree.size)

@@ -139,7 +139,7 @@ cdef bint is_stored_key(const uint8_t* stored, Py_ssize_t size) noexcept nogil:
         return stored[0] < SLOTS >> 8 and key_bytes == RECEIPT_NAME_BYTES and rest == 0
     if key_bytes > KEY_BYTES_MAX or size > PREFIX_BYTES + KEY_BYTES_MAX or not (
             rest in (LEAF_BYTES, CLAIM_BYTES) or (
-                rest >= KIND_BYTES + PLACE_BYTES and key[key_bytes] in b"hlsxz")
+                rest >= KIND_BYTES + PLACE_BYTES and key[key_bytes] in b"hjlsxz")
             if is_item_database(stored[3]) else rest == 0):
         return False
     for i in range(key_bytes):

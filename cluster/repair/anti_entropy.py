@@ -157,10 +157,13 @@ class Repairer:
     # -- for operators and for the shell ------------------------------------------------------
 
     def repair(self, partition=None):
-        """Start rounds of one partition or of all that are here; how many. KeyError: not here."""
+        """Start rounds of one partition or of all that are here; how many. KeyError: not here.
+
+        A partition that waits already keeps its place, or repeated requests would starve the last ones."""
         parts = list(self.parts.values()) if partition is None else [self.parts[partition]]
         for part in parts:
-            part.asked, part.due_ms, part.tries = True, self.env.monotonic_ms, 0
+            part.asked, part.tries = True, 0
+            part.due_ms = min(part.due_ms, self.env.monotonic_ms)
         return len(parts)
 
     def hasten(self):

@@ -149,7 +149,7 @@ cdef class Database:
         raise NotImplementedError
 
     def type(self, key):
-        """string, hash, set, zset, list or stream; None for an absent key."""
+        """The name that TYPE gives; None for an absent key."""
         raise NotImplementedError
 
     def exists(self, key):

@@ -47,7 +47,7 @@ from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
 
 HEADS_BYTES = 1024             # what RENAME writes beside keys, at most
-TYPES = {b"h": "hash", b"s": "set", b"z": "zset", b"l": "list", b"x": "stream"}
+TYPES = {b"h": "hash", b"s": "set", b"z": "zset", b"l": "list", b"x": "stream", b"j": "ReJSON-RL"}
 
 
 cdef class Record:

@@ -11,6 +11,7 @@ first change of a turn deletes the root. Without a root the directory is rebuilt
 """
 
 from cluster.collections.big_endian cimport number_at
+from cluster.collections.document import Document
 from cluster.collections.hash import Hash
 from cluster.collections.list import List
 from cluster.collections.set import Set
@@ -43,7 +44,7 @@ BYTES_MAX, WHOLE_BYTES_MAX = 256 << 20, 1 << 40
 ITEMS_PER_PORTION, BYTES_PER_PORTION = 2000, 4 << 20
 FORMAT_KEY = b"\xc0paged"          # exists once no collection of the earlier format is left
 LOCATION = b""                     # the subkey under which a head holds the prefix of its records
-KINDS = {kind.tag[0]: kind for kind in (Hash, List, Set, SortedSet, Stream)}
+KINDS = {kind.tag[0]: kind for kind in (Document, Hash, List, Set, SortedSet, Stream)}
 
 
 cdef bint is_paged(const Row* head) noexcept:

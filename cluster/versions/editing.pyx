@@ -246,7 +246,7 @@ cdef bint fits(const Draft* draft, const Edit* edit) noexcept:
     cdef Py_ssize_t held = 0, i
     for i in range(draft.size):
         held += size_of(draft.items[i].subkey) + size_of(draft.items[i].value)
-    return draft.size <= edit.items_max and held <= edit.bytes_max
+    return draft.head.tag == c"j" or (draft.size <= edit.items_max and held <= edit.bytes_max)
 
 
 # -- the new record ----------------------------------------------------------------------------------

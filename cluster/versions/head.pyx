@@ -18,6 +18,8 @@ covers what is known of each writer, and nothing else. An expired collection is 
 deadline, provided that EXPIRE has seen the birth which still counts. Items of two types may meet where two
 sides have created the key: those of the younger birth are shown, the others wait for the next delete.
 
+A JSON document (tag `j`) is a collection of one item, which stays in the head whatever its size.
+
 A node without others needs none of this: its items carry the dot of the birth, and a key that it creates
 covers all that is older.
 
@@ -221,7 +223,7 @@ cdef dict items_in(Head head):
 cdef dict cover_at(Head head, uint64_t now_ms):
     """What is dead at a time."""
     cdef dict cover = head.cover
-    if len(head.parts) > 1 and 0 < fields_end_ms(head) <= now_ms:
+    if len(head.parts) > 1 and may_have_ended(head, now_ms) and 0 < fields_end_ms(head) <= now_ms:
         cover = cover_of_all(head)
     if head.deadline_ms > now_ms or not is_timed(head, head.cover):
         return cover
@@ -328,6 +330,16 @@ cpdef uint64_t fields_end_ms(Head head) except? 0:
     for hlc in head.adds.values() if end_ms else ():
         end_ms = max(end_ms, (hlc >> 16) + 1)
     return end_ms
+
+
+cdef bint may_have_ended(Head head, uint64_t now_ms) except -1:
+    """Return whether any summary, valid or not, ends by a time. That takes no digest of the head."""
+    cdef Item item
+    for item in (<dict>head.parts.get(SUMMARIES, NO_ITEMS)).values():
+        if len(item.value) >= WITNESS_BYTES + 16 and (
+                0 < u64_at(<const uint8_t*>item.value + WITNESS_BYTES + 8) <= now_ms):
+            return True
+    return False
 
 
 cdef dict cover_of_all(Head head):

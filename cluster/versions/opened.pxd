@@ -32,6 +32,7 @@ cdef struct Item:
     Input subkey, value, count
 
 cdef bint open_head(const Row* row, Opened* out) except -1 nogil
+cdef bint open_any_head(const Row* row, Opened* out) except -1 nogil
 cdef int take_any_item(Opened* head, Item* out) except -1 nogil
 cdef bint advance(Clock* clock, uint64_t node, uint64_t hlc) noexcept nogil
 cdef Row lent(tuple record) except *

@@ -8,16 +8,19 @@ from cluster.versions.fields cimport (
     pass_text, raise_malformed, take_byte, take_count, take_dot, take_number, take_u64, u64_at)
 from cluster.versions.head cimport (
     CHECKED, COUNTED, FRESH, HAS_TTL, HEAD_VERSION, LEVEL_AT, LEVELS_MAX, ORIGIN_BIT, SPREAD)
+from cluster.versions.summary cimport is_summarized
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
 from libc.string cimport memset
 
-cdef enum:
-    KNOWN_FLAGS = SPREAD | HAS_TTL | FRESH | COUNTED | CHECKED | (LEVELS_MAX - 1) << LEVEL_AT
-
 
 cdef bint open_head(const Row* row, Opened* out) except -1 nogil:
     """False: it is one for others to judge."""
+    return not (row.value_bytes > 1 and is_summarized(row)) and open_any_head(row, out)
+
+
+cdef bint open_any_head(const Row* row, Opened* out) except -1 nogil:
+    """`open_head` that also opens a hash with field deadlines. Its summaries follow its items."""
     cdef Input source
     cdef uint8_t flags
     cdef Py_ssize_t actors_bytes
@@ -30,8 +33,6 @@ cdef bint open_head(const Row* row, Opened* out) except -1 nogil:
     if take_byte(&source) != HEAD_VERSION:
         return False
     flags, out.tag = take_byte(&source), take_byte(&source)
-    if flags & ~KNOWN_FLAGS:
-        return False
     out.level = (flags >> LEVEL_AT & LEVELS_MAX - 1) + 1 if flags & SPREAD else 0
     out.newest, out.counted = Dot(row.hlc, row.actor), flags & COUNTED != 0
     take_dot(&source, &out.birth)

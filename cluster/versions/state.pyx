@@ -501,15 +501,20 @@ cdef bint is_sound_and_lone(const Row* row) except -1:
 cdef bint supersedes(const Row* there, const Row* row, Py_ssize_t entries_max) except -1:
     """Whether the merge of two records, pruned to so many entries, is the second, told from their bytes: one
     writer has replaced its own version, and has seen nothing else since. That is what a counter does all day.
+    Or the writer has seen only one blind write, such as a SET or a flush, and no other is there.
     `there`: NULL for none. Yes is certain; no means that `merge` has to say."""
     cdef Input count, seen, seen_before
     cdef Unwrapped old, new
+    cdef Dot horizon
     try:
         if not take_lone(row, &new, &count, &seen) or new.annotation or (
                 new.deadline_ms != row.deadline_ms or new.tombstone or row.tombstone):
             return False
-        if there == NULL:
-            return is_nothing(seen)
+        if there == NULL and is_nothing(seen):
+            return True
+        if there == NULL or not there.actor & 1:
+            return take_only_horizon(seen, &horizon) and horizon.hlc < row.hlc and (
+                there == NULL or (same(horizon, Dot(there.hlc, there.actor)) and not there.annotation))
         if there.actor != row.actor or there.hlc >= row.hlc or not take_lone(
                 there, &old, &count, &seen_before):
             return False
@@ -531,6 +536,14 @@ cdef bint is_built_on(const Row* row, uint64_t hlc, uint64_t actor) except -1:
 cdef inline bint is_nothing(Input context) noexcept:
     """Return whether these are the bytes of an empty context."""
     return context.end - context.at == 3 and not (context.at[0] | context.at[1] | context.at[2])
+
+
+cdef inline bint take_only_horizon(Input context, Dot* horizon) except -1:
+    """Return whether these are the bytes of a context that has a horizon and nothing else."""
+    if context.end - context.at != 3 + <Py_ssize_t>sizeof(Dot) or take_byte(&context) != 1:
+        return False
+    take_dot(&context, horizon)
+    return not (horizon.actor & 1 or context.at[0] or context.at[1])
 
 
 cdef int read_winner(const char* text, Py_ssize_t size, Unwrapped* out) except -1:

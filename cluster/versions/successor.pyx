@@ -10,12 +10,16 @@ so are numbers that two sides have added to.
 
 from cluster.versions.count cimport has_counted
 from cluster.versions.fields import Malformed
-from cluster.versions.fields cimport Input, below, same, same_text, u64_at
+from cluster.versions.fields cimport Input, below, same, same_text, take_byte, take_count, u64_at
 from cluster.versions.opened cimport (
-    Clock, Item, Opened, at_node, covers, is_live, is_ripe, lent, open_head, take_item)
+    Clock, Item, Opened, at_node, covers, is_live, is_ripe, lent, open_any_head, take_item)
 from cluster.versions.skimming cimport are_skimmed_live, skim_items
+from cluster.versions.summary cimport SUMMARIES
 from libc.stdint cimport uint8_t
 from libc.string cimport memcmp, memset
+
+cdef enum:
+    ITEM_BYTES_MIN = 3
 
 
 cdef bint is_within(const Clock* one, const Clock* other) noexcept:
@@ -137,7 +141,31 @@ cdef bint items_succeed(Opened* there, Opened* here, uint64_t line_hlc) except -
         has_new = False
         if new.dot.hlc < line_hlc or not is_lasting(here, &new, line_hlc):
             return False
-    return there.items.at == there.items.end and here.items.at == here.items.end
+    return True
+
+
+cdef bint rest_succeeds(Opened* there, Opened* here, uint64_t line_hlc) except -1:
+    """Return whether nothing follows the items of both heads, or only summaries that succeed each other.
+    Fields end after the last write of items, so a hash that has one above the line has not ended there."""
+    if is_at_end(here):
+        return is_at_end(there)
+    if here.tag != c"h" or at_node(&here.adds, here.newest.actor >> 32) < line_hlc:
+        return False
+    if not is_at_end(there) and not (same(there.birth, here.birth) and open_summaries(there)):
+        return False
+    return open_summaries(here) and items_succeed(there, here, line_hlc) and (
+        is_at_end(there) and is_at_end(here))
+
+
+cdef inline bint is_at_end(const Opened* head) noexcept:
+    return head.items.at == head.items.end
+
+
+cdef bint open_summaries(Opened* head) except -1:
+    """Go on to the next part, and return whether it has summaries."""
+    head.tag = take_byte(&head.items)
+    head.size = take_count(&head.items, ITEM_BYTES_MIN)
+    return head.tag == SUMMARIES and head.size != 0
 
 
 cdef bint succeeds(const Row* there, const Row* row, uint64_t line_hlc) except -1:
@@ -145,12 +173,12 @@ cdef bint succeeds(const Row* there, const Row* row, uint64_t line_hlc) except -
     partition, or 0."""
     cdef Opened old, new
     try:
-        if not open_head(row, &new):
+        if not open_any_head(row, &new):
             return False
         if there == NULL:
             memset(&old, 0, sizeof(old))
             old.tag = new.tag
-        elif not open_head(there, &old):
+        elif not open_any_head(there, &old):
             return False
         if new.tag != old.tag or new.level < old.level or new.newest.hlc < line_hlc or (
                 below(new.newest, old.newest) or below(new.birth, old.birth) or below(new.ttl, old.ttl)):
@@ -163,7 +191,7 @@ cdef bint succeeds(const Row* there, const Row* row, uint64_t line_hlc) except -
         if line_hlc and new.deadline_ms and new.deadline_ms <= line_hlc >> 16:
             return False
         return is_within(&old.adds, &new.adds) and is_within(&old.cover, &new.cover) and (
-            items_succeed(&old, &new, line_hlc))
+            items_succeed(&old, &new, line_hlc) and rest_succeeds(&old, &new, line_hlc))
     except Malformed:
         return False
 

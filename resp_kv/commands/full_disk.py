@@ -11,6 +11,7 @@ from cluster.errors import DiskFull
 
 REMOVALS = frozenset("""
     del delex delifeq getdel kv.del unlink
+    json.del json.forget
     hdel hgetdel kv.hpurge spop srem
     blmpop blpop brpop lmpop lpop lrem ltrim rpop
     bzmpop bzpopmax bzpopmin zmpop zpopmax zpopmin zrem zremrangebylex zremrangebyrank zremrangebyscore

@@ -37,8 +37,15 @@ def small_integer(text, error=None):
 
 def database_index(client, text):
     """The number of an existing database."""
-    index = small_integer(text)
-    if not 0 <= index < len(client.node.keyspaces):
+    return existing_database(client, small_integer(text))
+
+
+def existing_database(client, index):
+    """Return the number, or raise Redis's error. That names the limit where Redis might have given none."""
+    count = len(client.node.keyspaces)
+    if index >= count and client.node.config.lacks_databases:
+        raise CommandError(f"ERR DB index is out of range: resp-kv has at most {count} databases")
+    if not 0 <= index < count:
         raise CommandError("ERR DB index is out of range")
     return index
 

@@ -26,7 +26,7 @@ from resp_kv.commands.row import Route as Route
 from resp_kv.commands.row import Trait
 
 ROUTES = {
-    Route.SCATTER: "del exists mget mset touch unlink",
+    Route.SCATTER: "del exists json.mget json.mset mget mset touch unlink",
     Route.SCRIPT: "eval eval_ro evalsha evalsha_ro fcall fcall_ro",
     Route.SORT: "sort sort_ro",
     Route.TWO_DATABASES: "copy move",
@@ -46,7 +46,7 @@ TRAITS = {
     Trait.KEY_BY_KEY: "exists mget",
     Trait.KEYLESS: "dbsize echo keys ping publish randomkey scan select spublish time unwatch wait waitaof",
     Trait.BY_SHA: "evalsha evalsha_ro",
-    Trait.GATED: " ".join([*NEW_COMMANDS, *NEW_OPTIONS]),
+    Trait.GATED: " ".join([*NEW_COMMANDS, *NEW_OPTIONS, "bitop"]),
 }
 # They change the state of a connection. Redis lets a script run them, without any effect on its caller.
 NOT_IN_SCRIPTS = frozenset(("asking", "readonly", "readwrite"))
@@ -63,6 +63,8 @@ def assign_route(command: Any) -> None:
         command.traits |= Trait.QUICK
     if command.route == Route.SCRIPT:
         command.traits |= Trait.DECIDES
+    if command.group == "json":            # of two versions of a document only one stays
+        command.traits |= Trait.GATED | (Trait.DECIDES if command.is_write else 0)
 
 
 def derived_route(command: Any) -> Any:

@@ -59,6 +59,9 @@ class Config:
         if skipped:
             self.notes.append("directives of Redis that have no meaning here were skipped: "
                               + ", ".join(dict.fromkeys(skipped)))
+        if self.lacks_databases:
+            self.notes.append(f"'databases {self._values['databases']}': resp-kv has at most "
+                              f"{DATABASE_COUNT} databases, and SELECT refuses the others")
         whole = "cluster-whole-databases"
         if self._values["cluster-standalone"] and self._values[whole] == self._defaults[whole]:
             self._values[whole] = tuple(range(DATABASE_COUNT))
@@ -73,7 +76,14 @@ class Config:
     def get(self, name):
         """The typed value: int for numbers and memory, bool, str, tuple, or as its kind says."""
         value = self._values[name]
+        if name == "databases":
+            return min(value, DATABASE_COUNT)
         return self.sizing.automatic.get(name) if value is None else value
+
+    @property
+    def lacks_databases(self) -> bool:
+        """Whether `databases` asks for more than there can be, as many a redis.conf does without need."""
+        return self._values["databases"] > DATABASE_COUNT
 
     def why_too_small(self, processes) -> str:
         """Return why so many processes cannot run in `maxmemory`, or ""."""

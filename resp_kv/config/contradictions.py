@@ -102,9 +102,10 @@ def _sentinel(values):
         yield "sentinel-port", f"{port} is this node's {name}, too"
     if values["sentinel-tls"] and not values["tls-port"]:
         yield "sentinel-tls", "needs a tls-port to send clients to"
+    count = min(values["databases"], DATABASE_COUNT)
     for database in values["sentinel-master"].values():
-        if database is not None and database >= values["databases"]:
-            yield "sentinel-master", f"names database {database}, but databases is {values['databases']}"
+        if database is not None and database >= count:
+            yield "sentinel-master", f"names database {database}, but databases is {count}"
 
 
 def _read_port(values):

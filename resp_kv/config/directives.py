@@ -153,7 +153,8 @@ general("loglevel", Enum("debug", "verbose", "notice", "warning", "nothing"), "n
 general("logfile", FilePath(), "", "File that log lines go to, relative to dir; empty: standard output.")
 general("log-format", LogFormat(), "text",
         "Log lines as people read them, or each as a JSON object.", ours=True)
-general("databases", Integer(1, 16), "16", "Logical databases, chosen with SELECT.")
+general("databases", Integer(1, INT_MAX), "16",
+        "Logical databases, chosen with SELECT. A number above 16 counts as 16, with a warning.")
 general("hz", Integer(1, INT_MAX), "10",
         "Background rounds a second (idle clients, statistics), cut to 1 to 500.", mutable=True)
 general("always-show-logo", YesNo(), "no", "There is no logo.", accepted=True)
@@ -179,8 +180,12 @@ limits("max-reply-bytes", OrAuto(Memory(MIB, BULK_BYTES_MAX)), "auto",
        "Size of one reply with several elements, or of all replies of a transaction; a larger read is "
        "refused." + _QUARTER.format("256mb"), mutable=True, ours=True)
 limits("max-expanded-bytes", OrAuto(Memory(MIB, BULK_BYTES_MAX)), "auto",
-       "What the compressed parts of one RESTORE may expand to; a larger value is refused and stores "
-       "nothing." + _QUARTER.format("256mb"), mutable=True, ours=True)
+       "What the compressed parts of one RESTORE, or the values that a JSON command parses or matches, may "
+       "take in memory; more is refused and stores nothing." + _QUARTER.format("256mb"),
+       mutable=True, ours=True)
+limits("json-max-steps", Integer(1000, LONG_MAX), "2000000",
+       "Work of one JSON command; more is refused and changes nothing. A look at one value, or at 512 "
+       "bytes, takes a few steps.", mutable=True, ours=True)
 limits("client-query-buffer-limit", OrAuto(Memory(MIB)), "auto",
        "Bytes that one client may pile up: of one command or transaction, or of commands that wait until it "
        "reads its replies. Beyond that it is closed." + _QUARTER.format("1gb")
@@ -208,7 +213,8 @@ durability("save", SavePoints(), "",
 memory = _group("Memory")
 memory("maxmemory", Memory(), "0",
        "Resident memory of the whole server, from which all that is `auto` here and under Limits follows. "
-       "Data that does not fit stays on disk. 0: the limit of the container or the process, if there is one.",
+       "Data that does not fit stays on disk. Peaks may take a quarter more. 0: a share of the limit of "
+       "the container or the process, if there is one.",
        mutable=True)
 memory("maxmemory-policy", EvictionPolicy(), "noeviction",
        "Nothing is evicted: another policy is accepted with a warning, and this stays noeviction.",
@@ -234,7 +240,8 @@ storage("log-keep-bytes", Memory(), "0",
         "Old log to keep for the next backup, so that any time since the last one can be restored.",
         mutable=True, ours=True)
 storage("block-bytes", Memory(512, 16 * MIB), "4kb",
-        "Size at which a block of a table is closed.", ours=True)
+        "Size at which a block of a table is closed; up to twice that for a few compressed records.",
+        ours=True)
 storage("compression", Enum("zstd", "none"), "zstd", "Compression of table blocks.", ours=True)
 storage("compression-level", Integer(1, 19), "1",
         "Zstandard level: higher is smaller and slower.", ours=True)

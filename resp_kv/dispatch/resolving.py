@@ -18,6 +18,9 @@ ONLY_LISTENING = ("ERR Can't execute '%s': only (P|S)SUBSCRIBE / (P|S)UNSUBSCRIB
 WHILE_LISTENING = frozenset((
     "subscribe", "psubscribe", "ssubscribe", "unsubscribe", "punsubscribe", "sunsubscribe", "ping", "quit",
     "reset"))
+MISSING_MODULES = {
+    b"FT": "search", b"BF": "Bloom filters", b"CF": "cuckoo filters", b"CMS": "count-min sketches",
+    b"TDIGEST": "t-digests", b"TOPK": "top-k sketches", b"TS": "time series"}
 RUN_AT_ONCE = frozenset(("exec", "discard", "multi", "watch", "quit", "reset"))
 
 
@@ -70,4 +73,8 @@ def unknown_command(args):
             break
         shown += "'" + word[: 128 - len(shown)].decode("utf-8", "surrogateescape") + "' "
     name = args[0][:128].decode("utf-8", "surrogateescape")
+    prefix, dot, _ = args[0][:128].upper().partition(b".")
+    if dot and prefix in MISSING_MODULES:          # libraries go by the first words
+        return (f"ERR unknown command '{name}': resp-kv has JSON, but not {MISSING_MODULES[prefix]} "
+                f"({prefix.decode()}.*)")
     return f"ERR unknown command '{name}', with args beginning with: {shown}"

@@ -166,6 +166,12 @@ cdef class Session(Call):
 
     @property
     def blocked(self):
+        """Whether Redis would call it blocked: it waits for keys, in WAIT, or for the end of a pause."""
+        return self.waiting in (WAIT_KEYS, WAIT_PAUSE) or (
+            self.waiting in (WAIT_TURN, WAIT_REPLICAS) and self.last_command in ("wait", "waitaof"))
+
+    @property
+    def is_waiting(self):
         """Whether a command of it waits for something other than its own turn, or its own reading."""
         return self.waiting not in (NOT_WAITING, WAIT_SHARE, WAIT_OUTPUT)
 

@@ -35,6 +35,7 @@ KEY_EVENT_KIND = 67              # to those who want PLAIN_KIND: an event of a k
 FENCE_KIND = 68                  # to the node of a job's client: its messages have been sent (reports.py)
 BUNDLE_KIND, COPY_KIND = 69, 70  # a job's messages, from its leader and from its client's node (bundles.py)
 PRESSURE_KIND = 71               # to nodes alone: writes shall slow down (shell/cluster/pressure.py)
+RETURNS_KIND = 72                # the same: members that have returned lately (shell/cluster/returns.py)
 
 
 class Message(NamedTuple):

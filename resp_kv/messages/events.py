@@ -15,7 +15,7 @@ Source: Redis's documentation of keyspace notifications.
 from itertools import takewhile
 
 OF_GROUP = {"string": "$", "bitmap": "$", "hyperloglog": "$", "list": "l", "set": "s", "hash": "h",
-            "sorted-set": "z", "geo": "z", "stream": "t"}
+            "sorted-set": "z", "geo": "z", "stream": "t", "json": "d"}
 NAMES = {
     **dict.fromkeys(("mset", "msetex", "msetnx", "setnx", "setex", "psetex", "getset", "bitop"),
                     ("$", "set")),
@@ -32,7 +32,7 @@ NAMES = {
     "xgroup|setid": ("t", "xgroup-setid"), "xgroup|createconsumer": ("t", "xgroup-createconsumer"),
     "xgroup|delconsumer": ("t", "xgroup-delconsumer"),
     **dict.fromkeys(("xack", "xclaim", "xautoclaim", "xreadgroup", "migrate", "xackdel", "xdelex"), None),
-    "restore-asking": ("g", "restore"),
+    "restore-asking": ("g", "restore"), "json.forget": ("d", "json.del"),
 }
 # What happens to the first and the second key of commands that do different things to them.
 PAIRS = {
@@ -46,7 +46,7 @@ PAIRS = {
 }
 ENDS = {b"LEFT": "l", b"RIGHT": "r", b"MIN": "min", b"MAX": "max"}
 ZADD_OPTIONS = frozenset((b"NX", b"XX", b"GT", b"LT", b"CH", b"INCR"))
-LEAVING = frozenset(("del", "rename_from", "move_from"))
+LEAVING = frozenset(("del", "rename_from", "move_from", "json.del"))
 
 
 class Events:

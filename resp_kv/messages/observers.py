@@ -29,7 +29,7 @@ MONITORED = b"monitored"                  # the key of an EVENTS_KIND frame of a
 WRITES, EVERYTHING = 1, 2                 # as node/traffic.pxd has them
 MAKE_CONSUMERS = frozenset(("xreadgroup", "xclaim", "xautoclaim"))
 LAST_FIRST = frozenset(("lmove", "blmove", "rpoplpush", "brpoplpush"))      # Redis tells of the push first
-EACH_MENTION = LAST_FIRST | {"mset", "msetex", "msetnx"}     # write a key as often as they name it
+EACH_MENTION = LAST_FIRST | {"json.mset", "mset", "msetex", "msetnx"}      # write a key for each mention
 DATABASE_AT = 3                           # in a stored key
 EXPIRED_AT_ONCE, EXPIRED_BEFORE_COMMAND = 200, 20    # timers
 

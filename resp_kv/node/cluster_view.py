@@ -3,6 +3,7 @@
 CLUSTER NODES, SLOTS and SHARDS tell clients of every node as the master of the slots that it is
 the first replica of, and of no replicas. All nodes of a data centre must tell the same, so this goes by
 what the cluster has agreed on (a member that is *down*), not by what one node sees at the moment.
+A member that returns gets its slots back a little later (shell/cluster/returns.py).
 
 Each data centre is told of its own nodes alone, as masters of all slots: else half of what clients send would
 cross to the other side and back. Only of what it has no replica another one is the master. What SCAN and
@@ -107,6 +108,8 @@ class LiveView(ClusterView):
         self.trust_clock, self.register = cluster_node.trust_clock, cluster_node.register
         self.timekeeper, self.shared, self.peers = cluster_node.timekeeper, shared, peers
         self.cluster_node, self.upgrade = cluster_node, cluster_node.upgrade
+        self.waiting = frozenset()         # members that are masters only where no other replica can be
+        self.unannounced = frozenset()     # members that have returned, and that MOVED does not name yet
         self.refresh()
 
     @property
@@ -148,8 +151,10 @@ class LiveView(ClusterView):
         """Somebody went down or came back, or there is another document: slots have other masters."""
         states = [line.state for line in self.membership.members_table()]
         partitions, is_near = self.document.partitions, [member.dc == self.dc for member in self.members]
-        serves = [near and state != DOWN for near, state in zip(is_near, states)]
-        self.masters = [replicas[0] if serves[replicas[0]] else master(replicas, states, is_near)
+        serves = [near and state != DOWN and member not in self.waiting
+                  for member, (near, state) in enumerate(zip(is_near, states))]
+        self.masters = [replicas[0] if serves[replicas[0]]
+                        else master(replicas, states, is_near, self.waiting)
                         for replicas in self.document.placement]
         self.ranges, width = [[] for _ in self.members], SLOTS // partitions
         for partition, member in enumerate(self.masters):
@@ -221,11 +226,13 @@ class LiveView(ClusterView):
         the master, or the next one while this node has no connection to it. `besides` is left out."""
         roster, replicas = self.coordinator.roster, self.document.placement[self.partition_of(slot)]
         up = [one for one in replicas if one != besides and one not in self.down and roster.is_alive(one)]
+        if self.waiting:
+            up.sort(key=self.waiting.__contains__)
         return next((one for one in up if roster.dcs[one] == roster.dcs[member]), up[0] if up else member)
 
 
-def master(replicas, states, is_near):
+def master(replicas, states, is_near, waiting):
     """The first replica that the cluster does not hold for down, of those in this data centre if there are
-    any."""
-    up = [member for member in replicas if states[member] != DOWN]
+    any. Those that are `waiting` come last."""
+    up = sorted([member for member in replicas if states[member] != DOWN], key=waiting.__contains__)
     return next((member for member in up if is_near[member]), up[0] if up else None)

@@ -114,6 +114,11 @@ class Host:
         """Forget that copy; a Token."""
         return Token(done=True)
 
+    def send_dump(self, client, request, libraries):
+        """Start sending a client the RDB file of a DumpRequest, with the code of these libraries; a Token. It
+        has an error only if nothing of the file was sent."""
+        return Token(done=True, error="this node has no files")
+
     def scrub(self, starts):
         """Return how far the check of all tables is, and what is damaged, by name; start one first."""
         return {}

@@ -51,6 +51,7 @@ class Node(Running):
         self.commands = commands
         self.clients = {}
         self.debugging_clients = set()     # those that have asked for the Lua debugger
+        self.dump_requests = {}            # by the id of the client: dump_request.py
         self.client_id_base = 0         # keeps the ids of the members of a cluster apart
         self.traffic = traffic or Traffic()
         self.stats = Stats(self.traffic, keyspaces[0].shared)
@@ -112,6 +113,7 @@ class Node(Running):
         """A client is gone."""
         self.clients.pop(client.id, None)
         self.debugging_clients.discard(client)
+        self.dump_requests.pop(client.id, None)
         self.observers.leave(client)
         self.waiting.remove(client)
 

@@ -58,6 +58,11 @@ class Spool:
             left, end = left[count:], end + count
         self.end = end
 
+    def truncate(self, count: int) -> None:
+        """Keep only so many of the queued bytes, and drop the later ones."""
+        self.end = self.start + count
+        os.ftruncate(self.fd, self.end)
+
     def read_into(self, room: Any) -> None:
         """Fill a buffer with the first bytes, which stay queued."""
         left, at = memoryview(room), self.start

@@ -36,6 +36,8 @@ from resp_kv.resp.held import HeldBytes
 from resp_kv.routing.scatter import HELD_BYTES_MIN, doubt, failure_in
 
 PARTS_MAX, PART_BYTES_MAX = 256, 1 << 20       # under way at a time
+# The first answer OK, and the second with an element for each key. All others answer with a count.
+SETTING, GETTING = ("mset", "json.mset"), ("mget", "json.mget")
 
 cdef bytes OK = b"+OK\r\n"
 cdef ReplyBuffer scratch = ReplyBuffer()
@@ -102,8 +104,9 @@ cdef class ScatteredCommand:
     cdef Coordinator coordinator
     cdef Pipeline pipeline
     cdef Job job
-    cdef list stored, parts
-    cdef bint is_mset, is_mget, has_plain_parts, is_starting, has_succeeded_in_part
+    cdef list stored, parts, trailing_words
+    cdef Py_ssize_t words_per_key
+    cdef bint sets_values, gets_values, has_plain_parts, is_starting, has_succeeded_in_part
     cdef Py_ssize_t started, ended, running_bytes, reply_bytes, reply_bytes_max
     cdef Py_ssize_t parts_max, part_bytes_max
     cdef uint64_t steady_ms                # when the parts that start now began to
@@ -112,13 +115,15 @@ cdef class ScatteredCommand:
         self.router, self.job, self.stored, self.then = router, job, stored, then
         self.pipeline = job.home.pipeline
         self.coordinator = self.pipeline.coordinator
-        self.is_mset, self.is_mget = job.row.name == "mset", job.row.name == "mget"
+        self.sets_values, self.gets_values = job.row.name in SETTING, job.row.name in GETTING
+        self.words_per_key = job.row.key_step
+        self.trailing_words = job.args[1 + self.words_per_key * len(stored):]
         self.reply_bytes_max = router.node.config.get("max-reply-bytes")
         self.parts_max, self.part_bytes_max = PARTS_MAX, PART_BYTES_MAX
-        self.has_plain_parts = (self.is_mset or self.is_mget) and not (
+        self.has_plain_parts = job.row.name in ("mset", "mget") and not (
             job.must_lock or self.pipeline.traffic.observed or job.home.tracked) and kind_of(
                 self.coordinator.roster, (<bytes>stored[0])[DATABASE_AT],
-                OVERWRITES if self.is_mset else READS_KEY, job.levels.read, job.levels.write,
+                OVERWRITES if self.sets_values else READS_KEY, job.levels.read, job.levels.write,
                 job.levels.flags) != ORDERED
         self.divide()
 
@@ -129,7 +134,7 @@ cdef class ScatteredCommand:
         cdef Part part
         cdef bytes key
         for index, key in enumerate(self.stored):
-            if self.is_mget:
+            if self.gets_values:
                 if key in asked:
                     continue
                 asked.add(key)
@@ -172,13 +177,13 @@ cdef class ScatteredCommand:
             return part.end(None, self.error)
         for index in part.indexes:
             part.size += len(<bytes>self.stored[index]) + (
-                len(<bytes>self.job.args[2 + 2 * index]) if self.is_mset else 0)
+                len(<bytes>self.job.args[self.words_per_key * (index + 1)]) if self.sets_values else 0)
         self.running_bytes += part.size
         part.is_plain = self.has_plain_parts and len(part.indexes) == 1
         try:
             if not part.is_plain:
                 self.router.run(self.job_of(part), (<object>part).end)
-            elif self.is_mset:
+            elif self.sets_values:
                 self.write(part, part.indexes[0])
             else:
                 self.read(part, self.stored[part.indexes[0]])
@@ -187,12 +192,13 @@ cdef class ScatteredCommand:
         return 0
 
     cdef Job job_of(self, Part part):
-        cdef Py_ssize_t index, step = 1 + self.is_mset
+        cdef Py_ssize_t index, step = self.words_per_key
         cdef list args = self.job.args[:1]
         for index in part.indexes:
             args += self.job.args[1 + step * index:1 + step * (index + 1)]
         cdef Job whole = self.job
-        cdef Job job = make_job(whole.row, args, whole.db, whole.resp, whole.home, whole.levels)
+        cdef Job job = make_job(whole.row, args + self.trailing_words, whole.db, whole.resp, whole.home,
+                                whole.levels)
         job.must_lock = whole.must_lock
         return job
 
@@ -251,9 +257,9 @@ cdef class ScatteredCommand:
         """Return the reply to the command. Raises ReplyTooLarge."""
         cdef Part part
         cdef dict of_key = {}
-        if self.is_mset:
+        if self.sets_values:
             return OK
-        if not self.is_mget:
+        if not self.gets_values:
             return b":%d\r\n" % sum([int(part.reply[1:-2]) for part in self.parts])
         for part in self.parts:
             reply, part.reply = bytes(part.reply), None

@@ -2,8 +2,8 @@
 
 Each node works out the map of slots by itself (node/cluster_view.py), so for a moment after a change two
 nodes may name each other. Every node therefore tells the others which partitions it takes for its own: its
-*claim*. A client is sent only to a node that claims the slot and answers. Otherwise its command is served
-where it is.
+*claim*. A client is sent only to a node that claims the slot and answers, and that has not just returned
+(shell/cluster/returns.py). Otherwise its command is served where it is.
 
     B   with CLAIM_KIND (shell/cluster/relay.py), body: a bit for each partition, the lowest first
 """
@@ -46,7 +46,7 @@ class Masters:
         view = self.node.cluster
         partition = view.partition_of(slot)
         member: int | None = view.masters[partition]
-        if member is None or not self.claims.get(member, 0) >> partition & 1:
+        if member is None or member in view.unannounced or not self.claims.get(member, 0) >> partition & 1:
             return None
         return member if self.coordinator.roster.is_responsive(member) else None
 

@@ -88,7 +88,7 @@ class Redirects:
         self.map = self.node.cluster.masters
         self.share = self.map.count(self.coordinator.roster.me) / max(1, len(self.map) - self.map.count(None))
         self.masters.refresh()
-        self.node.channels.note_absent(self.node.cluster.down)
+        self.node.channels.note_absent(self.node.cluster.down | self.node.cluster.waiting)
         has_newcomers = self.shares.masters_changed()
         for client in self.clients():
             redirection = client.pipeline.redirection
@@ -138,7 +138,8 @@ class Redirection:
     def check(self, client: Any, slot: int, is_write: bool) -> None:
         """Raise CommandError MOVED unless the client's command for this slot is served here."""
         redirects = self.redirects
-        self.awareness = max(self.awareness, Awareness.USED_KEYS)
+        if not redirects.node.cluster.unannounced:         # or no MOVED would tell it of that node
+            self.awareness = max(self.awareness, Awareness.USED_KEYS)
         if self.detector is not None:
             self.observe(self.detector, slot)
         member = redirects.masters.redirect_target(slot) if self.may_move(client, slot, is_write) else None
@@ -192,7 +193,8 @@ class Redirection:
     def choose_checks(self, pipeline: Any) -> None:
         """Tell the compiled path for which slots it has to call `check`."""
         if self.detector is not None or self.order is not None or (
-                self.is_always and self.awareness < Awareness.USED_KEYS and self.redirects.shares.newcomers):
+                self.is_always and self.awareness < Awareness.USED_KEYS and self.redirects.shares.newcomers
+                and not self.redirects.node.cluster.unannounced):
             pipeline.checked_slots = CheckedSlots.ALL_SLOTS
         elif self.is_always or self.slots_left or self.moved_slots:
             pipeline.checked_slots = CheckedSlots.OTHER_SLOTS

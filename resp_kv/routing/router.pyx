@@ -7,9 +7,12 @@ or join a batch, and are answered through a PendingReply of their connection. No
 import logging
 from functools import partial
 
+from cluster.placement.keys cimport SLOTS, key_slot
 from cluster.requests.remote cimport IncomingCommand
 from cluster.storage.store cimport PENDING
 from cluster.versions.row cimport Row
+from libc.stdint cimport uint8_t
+from libc.string cimport memset
 from resp_kv.commands.row cimport (
     BLOCKING, EXEC, FLUSH, GATED, KEY_BY_KEY, LISTENERS, MIGRATE, MULTI, ONE_KEY, SCAN, SCATTER, WATCH,
     Command)
@@ -29,8 +32,9 @@ from cluster.placement.keys import slot_of
 from cluster.quorum.levels import BadLevel
 from resp_kv.commands.connections.transactions import WATCH_REFUSED
 from resp_kv.commands.legacy.version_gate import check_command
+from resp_kv.commands.scattering import check_before_scattering
 from resp_kv.commands.scripts.scripts import scripts_of
-from resp_kv.errors import CommandError
+from resp_kv.errors import STANDALONE_ADVICE, CommandError
 from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.across_slots import ScatteredCommand
 from resp_kv.routing.causal_write import CausalWrite
@@ -196,8 +200,7 @@ class Router:
             client.watched = WATCH_REFUSED
         if job.row.route != SCATTER:
             raise self.cross_slot(client)
-        if job.row.name == "mset":
-            job.check_pairs()
+        check_before_scattering(client, job.row.name, job.args)
         pending = client.pipeline.reserve(stored, silent(client))
         if pending is None:
             return WAIT
@@ -216,11 +219,11 @@ class Router:
         """The error, in Redis's words. A client that may not know of slots is also told what to do."""
         self.advise("a client was answered CROSSSLOT")
         whole = self.whole_databases()
-        if not whole or client.db in whole or self.scans.is_cluster_client(client):
+        if client.db in whole or self.scans.is_cluster_client(client):
             return CommandError(CROSS_SLOT)
-        return CommandError(f"{CROSS_SLOT}: database {client.db} is spread over the nodes. Give the keys one "
-                            f"{{tag}}, or use a database that keeps them together, such as "
-                            f"redis://HOST:PORT/{whole[0]} (directive cluster-whole-databases)")
+        other = f", or use a whole database, such as redis://HOST:PORT/{whole[0]}" if whole else ""
+        return CommandError(f"{CROSS_SLOT}: database {client.db} is spread over the nodes. "
+                            f"{STANDALONE_ADVICE}. Otherwise give the keys one {{tag}}{other}")
 
     def whole_databases(self):
         return whole_in([keyspace.database for keyspace in self.node.keyspaces])
@@ -228,9 +231,9 @@ class Router:
     def advise(self, what):
         if what not in self.advised:
             self.advised.add(what)
-            log.warning("%s: the keys of its database are spread over the nodes. Applications made for a "
-                        "single Redis find all keys together in the databases '%s' "
-                        "(cluster-whole-databases): redis://HOST:PORT/1", what, shown(self.whole_databases()))
+            log.warning("%s: the keys of its database are spread over the nodes. %s. Some also work in the "
+                        "databases '%s' (cluster-whole-databases): redis://HOST:PORT/1",
+                        what, STANDALONE_ADVICE, shown(self.whole_databases()))
 
     # -- commands on whole databases and on all nodes -----------------------------------------
 
@@ -281,6 +284,8 @@ cdef object route(router, client, Pipeline pipeline, Command row, list args):
         if row.name != "kv.where":         # any node tells where a key is
             check_map(pipeline, stored, row.is_write)
         client.reads_one_replica = client.readonly and may_read_one_replica(client, pipeline, stored)
+    if stored is not None and len(stored) > 1:
+        pipeline.coordinator.prefetch_all(stored)
     if is_answered_here(client, pipeline, row, args):
         return HERE
     if row.route == EXEC:
@@ -314,6 +319,20 @@ cdef bint may_read_one_replica(client, Pipeline pipeline, list stored) except -1
     return not client.on_cluster_port and not any([pipeline.own_slots[slot_in(key)] for key in stored])
 
 
+cdef bint share_a_slot(list keys) except -1:
+    """Return whether any two of a client's keys have the same slot."""
+    cdef uint8_t[SLOTS >> 3] seen
+    cdef bytes key
+    cdef int slot
+    memset(seen, 0, sizeof(seen))
+    for key in keys:
+        slot = key_slot(key, len(key))
+        if seen[slot >> 3] >> (slot & 7) & 1:
+            return True
+        seen[slot >> 3] |= 1 << (slot & 7)
+    return False
+
+
 cdef bint is_answered_here(client, Pipeline pipeline, Command row, list args) except -1:
     """Return whether a command only reads, and this node has all that was acknowledged of its keys. Keys that
     may change together are read at their leader."""
@@ -323,7 +342,7 @@ cdef bint is_answered_here(client, Pipeline pipeline, Command row, list args) ex
         return False
     cdef list keys = args[1:2] if row.route == ONE_KEY else args[1:]
     cdef int database = client.keyspace.database
-    is_together = len(keys) > 1 and (is_whole(database) or len(set(map(slot_of, keys))) < len(keys))
+    is_together = len(keys) > 1 and (is_whole(database) or share_a_slot(keys))
     if not pipeline.open_leased(database, client.reads_one_replica, READS_KEYS if is_together else READS_KEY):
         return False
     for key in keys:

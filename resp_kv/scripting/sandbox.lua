@@ -171,6 +171,7 @@ local function version()
 end
 changing[redis] = version
 globals.redis = protect(redis, function(_, name) return version()[name] end)
+globals.server = globals.redis         -- Valkey's name
 
 local function words(...)
   local list = {...}

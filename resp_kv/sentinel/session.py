@@ -17,15 +17,16 @@ from resp_kv.commands.connections.connection import (
     hello_options,
     protocol_version,
 )
-from resp_kv.commands.parsing import check_attribute
 from resp_kv.errors import CommandError, ProtocolError
 from resp_kv.pattern import matches
 from resp_kv.printable import printable
 from resp_kv.resp.encoding import encoded_reply
 from resp_kv.resp.parser import Parser
-from resp_kv.resp.values import OK, Push, Several, Simple, Verbatim
+from resp_kv.resp.values import NO_REPLY, OK, Push, Several, Simple, Verbatim
+from resp_kv.sentinel.client import Client
 from resp_kv.sentinel.directory import Master
 from resp_kv.sentinel.discovery import Discovery, NoQuorum
+from resp_kv.sentinel.introspection import describe
 from resp_kv.users.user import digest_of
 
 # The port is often open to anybody, and no command of a Sentinel's clients is large.
@@ -41,9 +42,10 @@ class Session:
 
     def __init__(self, client_id: int, discovery: Discovery, password: str,
                  server_info: Callable[[], dict[str, object]]) -> None:
-        self.id, self.discovery, self.password, self.server_info = client_id, discovery, password, server_info
+        self.client = Client(client_id)
+        self.discovery, self.password, self.server_info = discovery, password, server_info
         self.parser, self.unparsed = Parser(COMMAND_BYTES_MAX), b""
-        self.is_authenticated, self.resp, self.name = not password, 2, b""
+        self.is_authenticated = not password
         self.channels: dict[bytes, None] = {}
         self.patterns: dict[bytes, None] = {}
         self.is_closing = False            # the connection is to be closed after what was returned last
@@ -54,7 +56,7 @@ class Session:
         try:
             for args in self.parse(text):
                 if args and not self.is_closing:
-                    replies.append(self.encoded(self.run(args)))
+                    replies.append(self.answer(args))
         except ProtocolError as error:
             replies.append(self.encoded(CommandError(f"ERR {printable(error)}")))
             self.is_closing = True
@@ -82,7 +84,17 @@ class Session:
         return commands
 
     def encoded(self, reply: Any) -> bytes:
-        return bytes(encoded_reply(reply, self.resp == 3))
+        return bytes(encoded_reply(reply, self.client.resp == 3))
+
+    def answer(self, args: list[bytes]) -> bytes:
+        """Run a command, and return as much of its reply as CLIENT REPLY lets through."""
+        reply = self.run(args)
+        if reply is NO_REPLY:
+            return b""
+        is_silent = self.client.reply_mode != "on" and not isinstance(reply, Several)
+        if self.client.reply_mode == "skip":
+            self.client.reply_mode = "on"
+        return b"" if is_silent else self.encoded(reply)
 
     def run(self, args: list[bytes]) -> Any:
         name = args[0].lower()
@@ -124,30 +136,24 @@ class Session:
         return OK
 
     def hello(self, args: list[bytes]) -> dict[str, object]:
-        version = protocol_version(args[0]) if args else self.resp
+        version = protocol_version(args[0]) if args else self.client.resp
         credentials, name = hello_options(args[1:])
         if credentials:
             self.auth(list(credentials))
         if not self.is_authenticated:
             raise CommandError(LOGIN_FIRST)
-        self.resp, self.name = version, self.name if name is None else name
-        return {"server": "redis", "version": self.server_info()["redis_version"], "proto": self.resp,
-                "id": self.id, "mode": "sentinel", "modules": [], "resp_kv_version": __version__}
+        self.client.resp = version
+        if name is not None:
+            self.client.name = name
+        return {"server": "redis", "version": self.server_info()["redis_version"], "proto": version,
+                "id": self.client.id, "mode": "sentinel", "modules": [], "resp_kv_version": __version__}
 
-    def client(self, args: list[bytes]) -> Any:
-        match args[0].lower(), args[1:]:
-            case b"id", []:
-                return self.id
-            case b"getname", []:
-                return self.name or None
-            case b"setname", [name]:
-                check_attribute("Client names", name)
-                self.name = name
-                return OK
-            case b"setinfo", [_, _]:
-                return OK
-        raise CommandError(f"ERR unknown subcommand '{printable(args[0][:128])}', or wrong number of "
-                           "arguments. The Sentinel port has CLIENT ID, GETNAME, SETNAME and SETINFO")
+    def run_client(self, args: list[bytes]) -> Any:
+        return self.client.run([b"client", *args])
+
+    def command(self, args: list[bytes]) -> Any:
+        return describe({name: 1 + least if least == most else -1 - least
+                         for name, (_, least, most) in COMMANDS.items()}, args)
 
     # -- the Sentinel -------------------------------------------------------------------------
 
@@ -186,7 +192,7 @@ class Session:
     @property
     def only_listens(self) -> bool:
         """In RESP2 a subscriber could not tell replies from messages."""
-        return self.resp == 2 and self.subscriptions > 0
+        return self.client.resp == 2 and self.subscriptions > 0
 
     def subscribe(self, names: list[bytes], prefix: bytes) -> Several:
         self.discovery.known_names()       # without a quorum no event would ever come
@@ -213,7 +219,8 @@ MANY = COMMAND_BYTES_MAX
 # The handler, and the least and the most arguments.
 COMMANDS: dict[bytes, tuple[Callable[[Session, list[bytes]], Any], int, int]] = {
     b"auth": (Session.auth, 1, 2),
-    b"client": (Session.client, 1, MANY),
+    b"client": (Session.run_client, 1, MANY),
+    b"command": (Session.command, 0, MANY),
     b"hello": (Session.hello, 0, MANY),
     b"info": (Session.info, 0, MANY),
     b"ping": (Session.ping, 0, 1),

@@ -187,6 +187,9 @@ class ServerHost(Host):
     def end_backup(self, moment_ms):
         return self.begin(self.server.copies.end_backup(moment_ms))
 
+    def send_dump(self, client, request, libraries):
+        return self.begin(self.server.open_dumps().send(client, request, libraries))
+
     def scrub(self, starts):
         scrub = self.server.scrub
         if starts:

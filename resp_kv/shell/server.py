@@ -30,6 +30,7 @@ from resp_kv import __version__, commands
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.index import CommandIndex
 from resp_kv.config.addresses import cluster_client_port, plain_address, speaks_tls
+from resp_kv.documents import libraries as json_libraries
 from resp_kv.node.cluster_view import GONE
 from resp_kv.node.node import Node
 from resp_kv.node.stats import RATE_SAMPLES
@@ -116,6 +117,7 @@ class Server:
         self.file_limit = FileLimit(has_sentinel=bool(config.get("sentinel-port")))
         self.pages = self.console = None      # at metrics-port, at console-port
         self.sentinel = None          # at sentinel-port
+        self.dumps = None             # until the first SYNC
         self.doors = []               # listening sockets, until clients are let in; then None
         self.last_clients = []        # who asked for SHUTDOWN: their connections end with the process
         self.seen_at_step = None
@@ -166,6 +168,7 @@ class Server:
         self.start(self.space.reclaim_forever())
         self.start(self.disk_health.watch_forever())
         self.background.step_soon()
+        self.loop.call_later(json_libraries.DELAY_S, json_libraries.libraries)
         if self.config.get("shared-port"):
             self.start(self.share_port())
         await self.stopping.wait()
@@ -401,6 +404,13 @@ class Server:
                 await self.console.listen(sock)
                 log.info("console: http://%s", written((plain_address(address), port)))
 
+    def open_dumps(self):
+        if self.dumps is None:
+            from resp_kv.shell.dumps.transfers import Dumps  # it takes memory
+
+            self.dumps = Dumps(self)
+        return self.dumps
+
     def member_addresses(self):
         """As KV.NODES shows them: a member that has moved is where gossip says."""
         lines = self.node.cluster.lines() if self.node.cluster is not None else ()
@@ -487,7 +497,7 @@ class Server:
         timeout_ms = self.config.get("timeout") * 1000
         for client in clients:
             if timeout_ms and now_ms - client.last_used_ms >= timeout_ms and not (
-                    client.blocked or client.subscriptions):
+                    client.is_waiting or client.subscriptions):
                 self.driver.close(client)
             elif client.output_bytes and node.host.output_too_large(client):
                 log.warning("client %d at %s is too slow for its replies: closed (directive "
@@ -578,6 +588,8 @@ class Server:
         for client in list(self.node.clients.values()):
             if client not in self.last_clients:
                 self.driver.close(client)
+        if self.dumps is not None:
+            await self.dumps.source.stop()
         self.reclaimer.stop()
         self.scrub.stop()
         await self.expiry.stop()

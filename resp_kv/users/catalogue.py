@@ -6,12 +6,12 @@ from resp_kv.users.rules import UNKNOWN, RuleError
 
 CATEGORIES = (
     "keyspace read write set sortedset list hash string bitmap hyperloglog geo stream pubsub admin "
-    "fast slow blocking dangerous connection transaction scripting"
+    "fast slow blocking dangerous connection transaction scripting json"
 ).split()
 # What Redis 8 and Valkey 9 have and we do not. Rules may name it, so that their ACL files load.
 ABSENT = frozenset(
     b"""
-    @array @bloom @cms @cuckoo @json @search @tdigest @timeseries @topk arcount ardel ardelrange arget
+    @array @bloom @cms @cuckoo @search @tdigest @timeseries @topk arcount ardel ardelrange arget
     argetrange argrep arinfo arinsert arlastitems arlen armget armset arnext arop arring arscan arseek arset
     client|capa client|import-source clusterscan cluster|cancelslotmigrations cluster|flushslot
     cluster|getslotmigrations cluster|migrateslots cluster|migration cluster|slot-stats cluster|syncslots
@@ -19,7 +19,7 @@ ABSENT = frozenset(
     vlinks vrandmember vrange vrem vsetattr vsim xcfgset xidmprecord xnack
     """.split()
 )
-MODULE_COMMANDS = (b"bf.", b"cf.", b"cms.", b"ft.", b"json.", b"tdigest.", b"topk.", b"ts.")
+MODULE_COMMANDS = (b"bf.", b"cf.", b"cms.", b"ft.", b"tdigest.", b"topk.", b"ts.")
 
 
 class Catalogue:

@@ -17,6 +17,12 @@ def by_transaction(client, key):
     return client.pipeline(transaction=True).incr(key).execute()[0]
 
 
+def in_document(client, key):
+    client.execute_command("JSON.SET", key, "$", '{"n":0,"pad":"%s"}' % ("x" * 2000), "NX")
+    client.execute_command("JSON.NUMINCRBY", key, "$.n", 1)
+    return int(client.execute_command("JSON.GET", key, ".n"))
+
+
 # Each adds one to its key and returns the result. With the step MGET, the counter then reads the key.
 STEPS = {
     "INCR": lambda client, key: client.incr(key),
@@ -26,6 +32,7 @@ STEPS = {
     "MULTI": by_transaction,
     "MGET": lambda client, key: client.incr(key),
 }
+NEWER_STEPS = {"JSON": in_document}        # which an older cluster version refuses
 
 
 class Counter(threading.Thread):
@@ -44,7 +51,7 @@ class Counter(threading.Thread):
 
     def count(self):
         try:
-            self.acknowledge(STEPS[self.step](self.client, self.key))
+            self.acknowledge((STEPS | NEWER_STEPS)[self.step](self.client, self.key))
             if self.step == "MGET" and self.client.mget(self.key, self.key) != [b"%d" % self.value] * 2:
                 self.errors.append(f"MGET does not show {self.value}")
         except (redis.ConnectionError, redis.TimeoutError):

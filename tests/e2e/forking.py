@@ -22,7 +22,8 @@ from pathlib import Path
 
 ROOT = Path(__file__).parents[2]
 PROGRAM = [sys.executable, "-m", "resp_kv"]
-PRELOADED = {"server": ("resp_kv.cli.serving", "resp_kv.shell.server", "resp_kv.shell.cluster.cluster_shell"),
+PRELOADED = {"server": ("resp_kv.cli.serving", "resp_kv.shell.server", "resp_kv.shell.cluster.cluster_shell",
+                        "resp_kv.documents.jsonpath_dialect", "orjson", "re2"),
              "tools": ("resp_kv.cli.app",)}
 LOCK = threading.Lock()
 CLONE_NEWNET = 0x40000000

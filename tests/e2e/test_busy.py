@@ -235,8 +235,13 @@ def test_a_kill_waits_for_the_threshold_and_ends_a_function(cluster):
     _, follower, third = leader_first(cluster, WHOLE)
     follower.client().function_load(LIBRARY)
     script = begin_endless(cluster, follower, WHOLE, key := new_key(), (b"FCALL", b"endless"))
+    asking = third.link()
+    running = eventually(lambda: asking.value(b"FUNCTION", b"STATS")[1])
+    assert running[:5] == [b"name", b"endless", b"command", [b"fcall", b"endless"], b"duration_ms"]
+    assert running[5] >= 50
     assert third.link().ask(b"FUNCTION", b"KILL") == b"+OK\r\n"
     assert b"killed by user" in script.reply() and not third.client(db=WHOLE).exists(key)
+    assert asking.value(b"FUNCTION", b"STATS")[1] is None
 
 
 def test_only_the_scripts_whole_database_is_refused(cluster):

@@ -5,11 +5,14 @@ transactions with another client in between, replies that are switched off, data
 """
 
 import itertools
+import json
 import threading
 
 import pytest
 import redis
+from typer.testing import CliRunner
 
+from resp_kv.cli.app import app
 from tests.e2e.server import eventually
 from tests.e2e.two_servers import Link
 
@@ -78,6 +81,32 @@ def test_several_slots_are_refused_as_a_whole(cluster, here):
 def test_only_one_slot_is_atomic(cluster, here, words):
     assert link_to(cluster, here).ask(*words).startswith(
         b"-CROSSSLOT Keys in request don't hash to the same slot: database 0 is spread")
+
+
+def test_the_error_and_the_doctor_name_the_standalone_mode(cluster):
+    assert b"cluster-standalone yes" in link_to(cluster, 1).ask(b"RENAME", b"a", b"b")
+    printed = CliRunner().invoke(app, ["doctor", "--json", "--at", f"127.0.0.1:{cluster[0].port}"]).stdout
+    (advice,) = [line for line in json.loads(printed)["recommendations"] if "CROSSSLOT" in line]
+    assert f":{cluster[1].port}" in advice and "cluster-standalone yes" in advice
+
+
+@pytest.mark.parametrize("here", NODES)
+def test_a_scan_of_few_keys_takes_one_call(cluster, here):
+    link, names = link_to(cluster, here), [b"user:%d" % number for number in range(5)]
+    link.ask_all([[b"CLIENT", b"SETINFO", b"LIB-NAME", b"plain"], *[[b"SET", name, b"1"] for name in names]])
+    cursor, found = link.value(b"SCAN", b"0")
+    assert (cursor, sorted(found)) == (b"0", names)
+
+
+@pytest.mark.parametrize("options", [(b"COUNT", b"3"), (), (b"COUNT", b"100"), (b"MATCH", b"*7")])
+def test_a_scan_at_several_nodes_at_once_lists_each_key_once(cluster, options):
+    names = [b"%b\r\n%d" % (tag, number) for tag in (b"", b"{a}", b"{b}") for number in range(70)]
+    link, cursor, found = link_to(cluster, 0), None, []
+    link.ask_all([[b"CLIENT", b"SETINFO", b"LIB-NAME", b"plain"], *[[b"SET", name, b"1"] for name in names]])
+    while cursor != b"0":
+        cursor, page = link.value(b"SCAN", cursor or b"0", *options)
+        found += page
+    assert sorted(found) == sorted(name for name in names if b"MATCH" not in options or name.endswith(b"7"))
 
 
 def test_a_transaction_of_all_kinds(cluster):

@@ -11,6 +11,7 @@ import pytest
 
 from resp_kv.commands.key_access import specs_of
 from resp_kv.commands.server.introspection import every_row
+from tests.e2e.documents.stand_in import loading_options
 from tests.e2e.two_servers import Link, redis_server, resp_kv_server
 
 pytestmark = pytest.mark.skipif(
@@ -77,10 +78,10 @@ MEMORY USAGE | MEMORY USAGE a SAMPLES | MEMORY USAGE a SAMPLES -1 | MEMORY USAGE
 MEMORY USAGE a FOO 1 | MEMORY PURGE | MEMORY FOO | LOLWUT VERSION x | SHUTDOWN FOO
 SHUTDOWN SAVE NOSAVE | SHUTDOWN ABORT | SHUTDOWN ABORT NOW | BGSAVE x | WAIT 0 0 | WAIT x 0
 WAIT 0 -1 | WAIT 0 x | WAIT 0 | ROLE | REPLICAOF no one | SLAVEOF NO ONE | FAILOVER
-FAILOVER ABORT | FAILOVER x | ACL WHOAMI | ACL USERS | ACL CAT nosuch | ACL CAT
+FAILOVER ABORT | FAILOVER x | ACL WHOAMI | ACL USERS | ACL CAT nosuch
 ACL GETUSER nosuch | ACL GENPASS 0 | ACL GENPASS x | ACL DRYRUN x get a
 ACL DRYRUN default get a | ACL DRYRUN default nosuch | ACL LOG RESET | ACL LOG x | ACL FOO
-MODULE LIST | MODULE FOO | CLUSTER INFO | CLUSTER HELP | READONLY | READWRITE | ASKING
+MODULE FOO | CLUSTER INFO | CLUSTER HELP | READONLY | READWRITE | ASKING
 NOSUCH | NOSUCH a b c | GET | RESET | QUIT
 """
 SHAPES = """
@@ -88,7 +89,7 @@ HELLO 2 | HELLO 3 | CLIENT ID | CLIENT INFO | CLIENT LIST | TIME | LOLWUT | LAST
 CONFIG GET appendfsync | LATENCY DOCTOR | MEMORY DOCTOR | MEMORY MALLOC-STATS | ACL GENPASS
 SLOWLOG GET 5 | MEMORY STATS | COMMAND COUNT | LATENCY HISTOGRAM ping | CLIENT HELP | CONFIG HELP
 SLOWLOG HELP | LATENCY HELP | MEMORY HELP | COMMAND HELP | ACL HELP | MODULE HELP
-COMMAND INFO get set client copy | COMMAND DOCS get client|id
+COMMAND INFO get set client copy | COMMAND DOCS get client|id | MODULE LIST
 """
 
 
@@ -101,7 +102,8 @@ def commands(text):
 
 @pytest.fixture(scope="module")
 def ports(tmp_path_factory):
-    with redis_server(tmp_path_factory.mktemp("redis")) as real, \
+    with_json = loading_options(tmp_path_factory.mktemp("module"))
+    with redis_server(tmp_path_factory.mktemp("redis"), *with_json) as real, \
             resp_kv_server(tmp_path_factory.mktemp("resp-kv")) as ours:
         yield real, ours
 
@@ -180,6 +182,11 @@ def names_of(reply):
     return {name for (_, name) in children[::2]}
 
 
+def test_categories(links):
+    real, ours = (link.value(b"ACL", b"CAT") for link in links)
+    assert sorted(ours) == sorted([*real, b"json"])        # Redis 7.0 lets no module add one
+
+
 def test_fields_of_hello(links):
     real, ours = (link.ask(b"HELLO", b"3") for link in links)
     assert names_of(ours) - names_of(real) == {b"resp_kv_version"}
@@ -238,7 +245,7 @@ def test_rows_of_the_command_table(links):
     wrong = []
     for row in every_row(package.load()):
         info = real.parse(real.ask(b"COMMAND", b"INFO", row.name.encode()))[0]
-        if info is None:
+        if info is None or row.group == "json":
             continue                                  # newer than 7.0
         mine = mine_of(row)
         redis = {

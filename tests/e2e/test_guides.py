@@ -70,6 +70,10 @@ def test_field_expiry(guide, node):
     assert node.client().hlen("session:7") == 2
 
 
+def test_json(guide):
+    assert f"prints `{guide.run_the_rest().strip()}`" in (ROOT / "docs/json.md").read_text()
+
+
 def test_messages(guide, configure):
     configure("notify-keyspace-events", "")
     listener = guide.start("subscribe news", "news")

@@ -23,6 +23,8 @@ def use_everything(client, metrics_port, console_port):
     assert client.eval("return cjson.encode({string.match('ab', 'a(.)')})", 0) == b'["b"]'
     client.function_load("#!lua name=lib\nredis.register_function('one', function() return 1 end)")
     assert client.fcall("one", 0) == 1
+    client.json().set("document", "$", ["a"])
+    assert client.json().get("document", '$[?(@ =~ "a")]') == ["a"]
     client.set("text", "a")
     assert len(client.execute_command("DIGEST", "text")) == 16
     client.hset("hash", mapping={"a": 1, "b": 2})
@@ -45,6 +47,8 @@ def test_a_running_node_reads_nothing_of_its_installation(tmp_path, monkeypatch,
     metrics_port, console_port = free_port(), free_port()
     with Node(tmp_path, "--cluster-enabled", is_cluster, "--metrics-port", str(metrics_port),
               "--console-port", str(console_port)) as node:
+        eventually(lambda: "/documents/jsonpath_dialect." in node.log.replace("__pycache__/", ""))
+        node.client().ping()               # the libraries for JSON are loaded shortly after the start
         started = node.log
         use_everything(node.client(), metrics_port, console_port)
         assert node.stop() == 0 and MARK in started

@@ -236,7 +236,7 @@ def test_hello_tells_what_clients_look_for(node, protocol):
     assert reply[b"server"] == b"redis"
     assert reply[b"version"].startswith(b"7.4.")
     assert reply[b"proto"] == protocol
-    assert (reply[b"mode"], reply[b"role"], reply[b"modules"]) == (b"standalone", b"master", [])
+    assert (reply[b"mode"], reply[b"role"], len(reply[b"modules"])) == (b"standalone", b"master", 1)
 
 
 def test_publish_and_subscribe(client):

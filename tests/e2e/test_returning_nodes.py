@@ -76,6 +76,11 @@ def slots_at(node):
         return client.execute_command("CLUSTER SLOTS")
 
 
+def await_slots(cluster, slots):
+    """A node that was declared down gets its slots back later."""
+    eventually(lambda: all(slots_at(node) == slots for node in cluster.nodes), PATIENCE_S)
+
+
 def names(prefix, count):
     return [b"%s:%d" % (prefix, number) for number in range(count)]
 
@@ -100,8 +105,8 @@ def test_scans_are_right_while_the_leader_returns(cluster, count):
     cluster.wait_for("ok")
     for client in (*clients, cluster[first].client(db=SPREAD), cluster[first].client(db=WHOLE)):
         check_scans(client, keys)
+    await_slots(cluster, slots)
     check_shares(others[0], keys)
-    assert slots_at(others[0]) == slots
 
 
 @pytest.mark.parametrize("count", sizes(300, 100_000))
@@ -121,8 +126,8 @@ def test_no_client_notices_that_the_leader_returns_with_an_empty_disk(cluster, c
             check_scans(node.client(db=db), keys)
         assert node.client(db=WHOLE).eval("return redis.call('DBSIZE')", 0) == count
     check_shares(others[0], keys)
-    assert slots_at(others[0]) == slots
     assert wiped.info("cluster")["partitions_behind"] and not leads(cluster[first])
+    await_slots(cluster, slots)
     wiped.config_set("repair-rate-limit", 0)
     client = others[0].client(db=WHOLE)
     eventually(lambda: client.set(keys[0], 1) and client.incr(keys[0]) and leads(cluster[first]), PATIENCE_S)

@@ -15,7 +15,7 @@ from redis.backoff import ConstantBackoff
 from redis.retry import Retry
 
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster, texts
-from tests.e2e.counters import STEPS, UNHARMED, Counters
+from tests.e2e.counters import NEWER_STEPS, STEPS, UNHARMED, Counters
 from tests.e2e.network import Network, why_not
 from tests.e2e.server import eventually
 from tests.e2e.test_network_cuts import outcome
@@ -63,8 +63,9 @@ def test_every_command_runs_once(cluster, database, fault, connections):
     """In the spread database the keys lie in many partitions, of which the victim leads a third."""
     name = next(NAMES).strip("{}")
     victim, *others = ranked(cluster, database, f"{name}:0")
-    clients = [cluster[others[number // len(STEPS) % 2]].client(db=database) for number in range(connections)]
-    with Counters(clients, name, tuple(STEPS)) as counters:
+    steps = *STEPS, *NEWER_STEPS
+    clients = [cluster[others[number // len(steps) % 2]].client(db=database) for number in range(connections)]
+    with Counters(clients, name, steps) as counters:
         assert counters.go_on(10)
         FAULTS[fault](cluster, victim)
         assert counters.go_on(10), counters.harm()
@@ -96,6 +97,9 @@ def test_redis_benchmark_as_a_cluster_client_counts_exactly(cluster, redis_bench
     """It has connections to all nodes and ends when one breaks, so the node only freezes, and returns."""
     name, node = next(NAMES).strip("{}"), cluster[0]
     client = node.client()
+    # The victim of an earlier test may not have its slots back yet.
+    with node.client(driver_info=redis.DriverInfo("map")) as reader:
+        eventually(lambda: len({row[2][2] for row in reader.execute_command("CLUSTER SLOTS")}) == 3)
     with subprocess.Popen([redis_benchmark, "--cluster", "-h", node.host, "-p", str(node.port), "-q",
                            "-c", "30", "-n", str(REQUESTS), "INCR", f"{name}:{{tag}}"],
                           stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True) as process:

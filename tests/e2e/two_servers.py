@@ -83,6 +83,12 @@ def redis_server(folder, *options, program="redis-server"):
                     port, folder, LC_ALL="C")
 
 
+def redis_sentinel(folder, master_port, program):
+    port, file = free_port(), folder / "sentinel.conf"
+    file.write_text(f"bind 127.0.0.1\nport {port}\nsentinel monitor mymaster 127.0.0.1 {master_port} 1\n")
+    return _serving([program, file, "--sentinel", "--dir", folder], port, folder)
+
+
 def resp_kv_server(folder, *options):
     port = free_port()
     return _serving([sys.executable, "-m", "resp_kv", "serve", "--port", str(port),

@@ -17,6 +17,7 @@ from cluster.placement.keys import SLOTS, slot_of
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.node.cluster_view import LiveView
 from resp_kv.shell.cluster.relay import Relay
+from resp_kv.shell.cluster.returns import Returns
 from tests.cluster.topology import changed
 from tests.resp_kv import replicated
 from tests.resp_kv.replicated import Client, Replicated
@@ -37,14 +38,14 @@ class Mapped(Replicated):
 
     node_class = Node
 
-    def __init__(self, folder, with_port=range(NODES)):
+    def __init__(self, folder, with_port=range(NODES), size=NODES, partitions=NODES):
         self.with_port = with_port
-        super().__init__(folder, NODES, [[(first + step) % NODES for step in range(3)]
-                                         for first in range(NODES)])
+        super().__init__(folder, size, [[(first + step) % size for step in range(3)]
+                                        for first in range(partitions)])
         for node in self.nodes:
             self.connect(node)
         for node in self.nodes:
-            node.rig.node.relay.tick(0, [other for other in range(NODES) if other != node.number])
+            node.rig.node.relay.tick(0, [other for other in range(size) if other != node.number])
         self.run()
 
     def connect(self, node):
@@ -56,6 +57,7 @@ class Mapped(Replicated):
         relay = own.relay = Relay(own.channels, partial(self.relay, node.number))
         relay.shelf, relay.observers, relay.masters = shelf_of(own), own.observers, redirects.masters
         own.cluster = LiveView(node.whole, node.router.shared)
+        relay.returns = Returns(own)
         node.router.masters_changed()
         redirects.use_mode("auto")
 

@@ -57,8 +57,8 @@ from cluster.quorum.plan import Plan
 from cluster.repair.format import EQUAL, ROOT
 from cluster.repair.part import Part
 from cluster.versions.parcels import packed, unpacked
-from resp_kv.shell.shipping.tables import EngineShipment
 from tests.sim.elements.canaries import KEYSPACES, delete_if_small
+from tests.sim.shipping import CheckedShipment
 
 GRACE_MS = 4000
 SUCCESS, OVERTAKEN, PAIRED = 1, 5, 8       # as cluster/bus/results.pxd has them
@@ -384,7 +384,7 @@ class Nostalgic(Honest):
 
 
 class Careless(Honest):
-    class Shipment(EngineShipment):
+    class Shipment(CheckedShipment):
         def end_check(self, sieve):
             return SimpleNamespace(parcel=b"", rest=None, collections={}, new_bytes=1, redundant_bytes=0, **{
                 name: getattr(sieve, name) for name in ("new_records", "newest_hlc", "is_stale")})
@@ -395,7 +395,7 @@ class Careless(Honest):
 
     def started(self, node):
         tables = node.whole.shipping.tables
-        tables.receive = partial(self.Shipment, tables)
+        tables.receive = partial(self.Shipment, tables, node.world)
 
 
 class Oblivious(Honest):

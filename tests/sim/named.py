@@ -345,6 +345,11 @@ def shipped(seed):
     else:
         options.schedule.append(Fault(at_ms, "wipe", victim, 100) if kind == "wipe"
                                 else Fault(at_ms - 700, "isolate", victim, 1500))
+    if seed % 12 == 6:         # the two sources of the lost disk disagree, and no client is left to merge
+        options.modes, options.key_count, options.hints, options.last_ms = ("causal",), 16, False, at_ms - 100
+        options.think_ms, options.resent, options.repair_interval_ms = 15, 0, 4000
+        options.schedule.append(Fault(250, "isolate", ((victim[0] + 1) % 4,), at_ms - 200))
+        options.writes_at_one = True
     return options
 
 

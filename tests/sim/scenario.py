@@ -95,6 +95,7 @@ class Options:
     last_ms: int = 1 << 40                 # nothing new is begun after it
     sticky: bool = False                   # clients stay where they are when they are refused
     write_at: tuple = ()                   # nodes that clients send their writes to, if not all
+    writes_at_one: bool = False            # all of them, so that both sides of a cut take writes
     heal_ms: int = 6000
     idle_tick_ms: tuple = (50, 50)         # while no request is under way: before the healing, and after
     fast_clock: int = -1                   # a node whose clock is ten seconds ahead

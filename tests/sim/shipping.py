@@ -6,10 +6,34 @@ any parcel shows that a replica is far behind. Steps take long, so that writes c
 
 from functools import partial
 
-from resp_kv.shell.shipping.tables import EngineTables
+from cluster.versions.state import merge
+from resp_kv.shell.shipping.tables import EngineShipment, EngineTables
 from tests.cluster.shipping.carrier import TimedCarrier
+from tests.sim.checkers import Violation
+from tests.sim.stored import record_of, state_of
 
 BROKEN_SHARE = 0.05            # of the shipments, while the network loses frames
+
+
+class CheckedShipment(EngineShipment):
+    """An ingested table hides no version that a merge would keep. Clients seldom notice if it does, because
+    another replica brings that version back."""
+
+    def __init__(self, tables, world):
+        super().__init__(tables)
+        self.world = world
+
+    def ingest(self):
+        keys = () if self.world.options.rots else self.world.keys      # a read would give up damaged blocks
+        states = [state_of(record_of(self.store, key.stored)) for key in keys]
+        super().ingest()
+        for key, before in zip(keys, states, strict=True):
+            after = state_of(record_of(self.store, key.stored))
+            if self.dots_of(merge(before, after)) - self.dots_of(after):
+                raise Violation("an ingested table hides a version", key, [], self.world.loop.now_us)
+
+    def dots_of(self, state):
+        return {(sibling.hlc, sibling.actor) for sibling in state.siblings if sibling.hlc >= self.line_hlc}
 
 
 def use_tables(node):
@@ -19,6 +43,8 @@ def use_tables(node):
     carrier.tamper = partial(break_some, node, random)
     tables, size = EngineTables(node.store, partial(hurry, node), bool), random.choice((300, 2000, 1 << 20))
     tables.shipment_bytes_max = lambda: size
+    if node.world.options.scenario == "shipped":
+        tables.receive = partial(CheckedShipment, tables, node.world)
     shipping = node.whole.shipping
     shipping.use(carrier, tables)
     shipping.table_bytes_min = random.choice((1, 1, 1, 200))

@@ -33,7 +33,7 @@ long = partial(pytest.param, marks=pytest.mark.long)
 ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
              "whole-full", "watches", "messages")
 # Few seeds catch these canaries, so their search begins at one that is known to.
-CATCHING = {"hurried": 5, "lenient": 21, "careless": 153, "offhand": 106, "hasty": 9}
+CATCHING = {"hurried": 5, "lenient": 21, "offhand": 106, "hasty": 9}
 # Each failed before its repair: cold hints, hints of deletes that were purged, late siblings.
 REGRESSIONS = [("lonely", 1), long("lonely", 4), ("heir", 1), long("heir", 4),
                ("keeper", 3), long("keeper", 10)]
@@ -43,7 +43,7 @@ REGRESSIONS = [("lonely", 1), long("lonely", 4), ("heir", 1), long("heir", 4),
 @pytest.mark.parametrize("scenario, first, count", [
     ("", 0, 4), slow("", 4, 4), slow("", 8, 4), ("tempest", 0, 8), slow("tempest", 8, 8),
     slow("rot", 1, 3), slow("whole-rot", 1, 6), long("rot", 4, 100), long("whole-rot", 7, 200),
-    slow("shipped", 1, 5), long("shipped", 6, 120), long("", 12, 20), long("tempest", 16, 284)])
+    slow("shipped", 1, 6), long("shipped", 7, 120), long("", 12, 20), long("tempest", 16, 284)])
 def test_nothing_is_lost_and_nothing_is_made_up(scenario, first, count):
     failures = list(run_many(FIRST + first, count, scenario, PROCESSES))
     assert not failures, "\n\n".join(failures[:5])

@@ -121,6 +121,8 @@ class World:
         strict = mode == "counter" or self.random.random() < 0.6 or bool(self.options.rots)
         key.write_levels = ("QUORUM",) * 4 + ("ALL",) + (() if strict else ("ONE", "ONE"))
         key.read_levels = ("QUORUM",) * 4 + ("ALL", "ONE")
+        if self.options.writes_at_one and not self.options.rots:
+            key.write_levels = ("ONE",)
         if mode == "serial":
             key.write_levels = key.read_levels = ("SERIAL",)
         return key

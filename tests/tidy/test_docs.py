@@ -69,13 +69,14 @@ def test_tests_named_in_the_docs_exist():
 
 
 def test_every_guarantee_names_a_test():
-    def rows(column):
+    def rows(name, column):
+        page = (ROOT / "docs" / name).read_text()
         tables = re.findall(rf"\| promise \| {column} \|\n.*\n((?:\|.*\n)+)", page)
         return "".join(tables).splitlines()
 
-    page = (ROOT / "docs/guarantees.md").read_text()
-    assert len(rows("details")) == len(rows("shown by")) > 0
-    assert [row for row in rows("shown by") if ".py::test_" not in row] == []
+    tested = rows("testing.md", "shown by")
+    assert len(rows("guarantees.md", "details")) == len(tested) > 0
+    assert [row for row in tested if ".py::test_" not in row] == []
 
 
 def test_every_decision_is_in_the_index_under_a_number_of_its_own():

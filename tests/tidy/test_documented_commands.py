@@ -70,7 +70,7 @@ def test_resp_kv_in_a_sentence(line):
 
 @pytest.mark.parametrize("line", commands("redis-cli", indented=False))
 def test_redis_cli_in_a_sentence(line):
-    line = re.sub(r"--rdb \S+", "", line)
+    line = re.sub(r"--rdb( \S+)?|--cluster backup", "", line)
     words = [word.encode() for word in words_of(line) if word not in ("-c", "--scan", "--cluster", "check")]
     assert not words or load()[words[0].lower()].arity_fits(len(words))
 

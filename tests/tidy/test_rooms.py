@@ -19,8 +19,9 @@ FLOORS = {
         "rescue short_ranges staging batch disk record snapshot",
     ),
     "resp_kv": (
-        "errors pattern printable shadowing", "config", "resp", "messages scripting", "users", "node",
-        "commands", "routing metrics sentinel", "dispatch",
+        "errors pattern printable shadowing", "config", "resp", "documents messages scripting", "users",
+        "node",
+        "commands", "routing metrics rdb sentinel", "dispatch",
         "shell autoscale", "cli",
     ),
 }

@@ -43,6 +43,8 @@ def test_only_the_element_whose_client_has_lost_its_node_comes_back(tmp_path, up
         cluster.freeze(COORDINATOR)
         worker.send([(b"BLPOP", key, b"0")])
         eventually(lambda: b"blocked_clients:1" in other.ask(b"INFO", b"clients"))
+        # A turn sends its replies before its frames, so only the next reply proves that the pop has left.
+        other.ask(b"PING")
         cluster.freeze(ORIGIN)
         cluster.thaw(COORDINATOR)
         eventually(lambda: observer.lrange(key, 0, -1) == [b"c"])

@@ -23,6 +23,7 @@ from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
 from resp_kv.cli.running.upgrade import next_step
 from resp_kv.cli.running.users import of_users
 from resp_kv.config import addresses
+from resp_kv.errors import STANDALONE_ADVICE
 
 APART_MS = 100
 SWAPPINESS_MAX = 10
@@ -46,6 +47,7 @@ def doctor(at, password, as_json):
         findings += of_nodes(nodes, bool(password or os.environ.get("REDISCLI_AUTH")), sight.adviser)
         findings += of_seeds(nodes, sight.members)
         recommendations += for_cluster_clients(nodes)
+        recommendations += for_keys_across_slots(nodes)
         recommendations += for_transfers(nodes)
         recommendations += [advice for told in sight.told.items() for advice in advice_about_damage(*told)]
         recommendations += filter(None, [next_step(sight.told, sight.adviser)])
@@ -107,11 +109,12 @@ def about(address, info, password):
     with Connection(address, password, ASK_S) as node:
         settings = node.ask("CONFIG", "GET", "maxclients", "cluster-seeds", "cluster-client-port",
                             "repair-rate-limit", *ABOUT_ACCESS, *SAME_EVERYWHERE, *SETTINGS)
+        has_crossed_slots = "errorstat_CROSSSLOT" in node.ask("INFO", "errorstats")
         asked_ms = time.time() * 1000
         seconds, micros = node.ask("TIME")
         half_ms = (time.time() * 1000 - asked_ms) / 2
     return {"address": address, "settings": settings, "version": info["resp_kv_version"],
-            "memory_warnings": info.get("memory_warnings", ""),
+            "memory_warnings": info.get("memory_warnings", ""), "has_crossed_slots": has_crossed_slots,
             "clients_max": int(info["maxclients"]), "half_ms": half_ms,
             "ahead_ms": int(seconds) * 1000 + int(micros) / 1000 - asked_ms - half_ms}
 
@@ -143,6 +146,13 @@ def for_cluster_clients(nodes):
     if guessing:
         yield (f"set cluster-client-port on {', '.join(guessing)}, and let cluster clients reach it. Without "
                "it a node has to guess who is a cluster client (docs/cluster-clients.md)")
+
+
+def for_keys_across_slots(nodes):
+    refusing = [node["address"] for node in nodes
+                if node["has_crossed_slots"] and node["settings"].get("cluster-standalone") == "no"]
+    if refusing:
+        yield f"check the clients of {', '.join(refusing)}, which have got CROSSSLOT. {STANDALONE_ADVICE}"
 
 
 def for_transfers(nodes):

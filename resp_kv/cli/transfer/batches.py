@@ -10,10 +10,10 @@ from typing import Any
 
 from redis import ResponseError
 
-from resp_kv.cli.transfer.contents.content import Changed, batched
 from resp_kv.cli.transfer.large.scanning import LENGTHS, read_large
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.values import Value
+from resp_kv.rdb.content import Changed, batched
 
 Read = Callable[[Pipeline, Sequence[bytes]], list[Value]]
 

@@ -5,11 +5,11 @@ from collections.abc import Callable, Iterable, Sequence
 from redis import ResponseError
 
 from resp_kv.cli.transfer.batches import BATCH_BYTES, BATCH_KEYS, scan
-from resp_kv.cli.transfer.contents.content import batched
 from resp_kv.cli.transfer.interrupts import uninterrupted
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.servers import Server, fields, is_unknown_command
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals
+from resp_kv.rdb.content import batched
 
 Absent = Callable[[Sequence[bytes]], Iterable[bytes]]      # those of some keys that the source lacks
 

@@ -15,12 +15,12 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape, progress, say
 from resp_kv.cli.transfer import rdb_file
 from resp_kv.cli.transfer.batches import for_each_batch, scan
-from resp_kv.cli.transfer.contents.content import Unreadable
 from resp_kv.cli.transfer.dumps import read_dumps
 from resp_kv.cli.transfer.interrupts import Interrupted, interruptible
 from resp_kv.cli.transfer.libraries import read_libraries
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.servers import Server
+from resp_kv.rdb.content import Unreadable
 
 
 def export(url, path, match=None):

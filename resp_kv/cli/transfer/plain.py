@@ -11,12 +11,15 @@ from typing import Any
 from redis import ResponseError
 from redis.exceptions import NoPermissionError
 
+from cluster.collections.document import Document
 from resp_kv.cli.transfer.contents import replies
-from resp_kv.cli.transfer.contents.content import ITEM_BYTES, Content, in_memory
 from resp_kv.cli.transfer.dumps import read_dumps
 from resp_kv.cli.transfer.pipeline import Command, Pipeline
 from resp_kv.cli.transfer.servers import fields
-from resp_kv.cli.transfer.values import Value, string_payload
+from resp_kv.cli.transfer.values import Value, document_payload, string_payload, unlimited_budget
+from resp_kv.documents.text import canonical
+from resp_kv.errors import CommandError
+from resp_kv.rdb.content import ITEM_BYTES, Content, in_memory
 
 ATTEMPTS = 3                     # for a key whose type changes between TYPE and the read
 
@@ -27,6 +30,7 @@ READS: dict[str, Callable[[bytes], Command]] = {
     "hash": lambda key: ("HGETALL", key),
     "zset": lambda key: ("ZRANGE", key, 0, -1, "WITHSCORES"),
     "stream": lambda key: ("XINFO", "STREAM", key, "FULL", "COUNT", 0),
+    Document.name: lambda key: ("JSON.GET", key),
 }
 
 
@@ -80,10 +84,20 @@ def _unreadable(pipeline: Pipeline, key: bytes, error: ResponseError) -> Value:
 def _value(key: bytes, type: str, reply: Any, field_deadlines: list[int] | None) -> Value:
     if type == "string":
         return Value(key, string_payload(reply))
+    if type == Document.name:
+        return _document(key, reply)
     content = _content(type, reply, field_deadlines)
     if not content.items() and content.stream is None:
         return Value(key, None)
     return Value(key, None, content=content, estimated_bytes=sum(map(ITEM_BYTES[type], content.items())))
+
+
+def _document(key: bytes, text: bytes) -> Value:
+    """Servers print the same number in different ways."""
+    try:
+        return Value(key, document_payload(canonical(text, unlimited_budget())))
+    except CommandError as error:
+        return Value(key, None, error=error.text)
 
 
 def _content(type: str, reply: Any, field_deadlines: list[int] | None) -> Content:

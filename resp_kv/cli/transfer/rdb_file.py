@@ -8,7 +8,7 @@ Files have the checksum since version 5; 0 means that it was not computed. `redi
 characters behind it with which the server has marked the end of the transfer.
 
 Values are those of DUMP (commands/keys/dump.py), so a small one is only framed. A large collection is encoded
-and decoded item by item (contents/).
+and decoded item by item (rdb/encoding.py, contents/).
 
 commands/keys/rdb_versions.py lists the versions, and the sources for their formats.
 """
@@ -27,14 +27,13 @@ from struct import pack
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer import other_files
-from resp_kv.cli.transfer.contents.content import Unreadable, spooled
 from resp_kv.cli.transfer.contents.decoding import decoded
-from resp_kv.cli.transfer.contents.encoding import encoded
 from resp_kv.cli.transfer.export_file import replacing
 from resp_kv.cli.transfer.file_reader import FileReader, FileText
 from resp_kv.cli.transfer.values import Value
 from resp_kv.commands.keys import rdb_versions
 from resp_kv.commands.keys.rdb_bytes import crc64
+from resp_kv.commands.keys.rdb_documents import MODULE
 from resp_kv.commands.keys.rdb_expansion import skip_value
 from resp_kv.commands.keys.rdb_hashes import (
     BY_TEMPLATE,
@@ -42,24 +41,19 @@ from resp_kv.commands.keys.rdb_hashes import (
     PACKED_BY_TEMPLATE,
     words_by_template,
 )
-from resp_kv.commands.keys.rdb_reader import written_length
-from resp_kv.commands.keys.rdb_streams import NEW_BACK_LENGTH_VERSION
 from resp_kv.commands.keys.rdb_unsupported import module_name, skip_unsupported
 from resp_kv.commands.keys.rdb_values import HASH, STRING, strings
 from resp_kv.commands.keys.rdb_versions import (
-    FOOTER_BYTES,
     VALKEY,
-    VERSION,
     read_type,
     sealed,
-    version_of,
 )
 from resp_kv.commands.scripts.transport import CODE_BYTES_MAX
+from resp_kv.rdb.content import Unreadable, spooled
+from resp_kv.rdb.writer import DATABASE, END, LIBRARY, MILLISECONDS, EntryWriter, header_of
 
-MAGIC = b"REDIS"
 HEADER, HEADER_BYTES = re.compile(rb"REDIS(\d{4})|VALKEY(\d{3})"), 9
-END, DATABASE, SECONDS, MILLISECONDS, SIZES, NOTE, USES, IDLE, MODULE_DATA, LIBRARY, SLOT_SIZES, TEMPLATE = (
-    255, 254, 253, 252, 251, 250, 249, 248, 247, 245, 244, 242)
+SECONDS, SIZES, NOTE, USES, IDLE, MODULE_DATA, SLOT_SIZES, TEMPLATE = 253, 251, 250, 249, 248, 247, 244, 242
 SLOT_IMPORT = VALKEY + 243
 CHECKSUM_VERSION, CHECKSUM_BYTES = 5, 8
 MARK_BYTES = 40
@@ -79,57 +73,30 @@ def written(path):
         writer.finish()
 
 
-class Writer:
+class Writer(EntryWriter):
     """The file gets the oldest version that can hold its values. That is known only at the end, and the
-    checksum covers it, so the file is read once more for that. `folder` takes temporary files.
-
-    `disputed_key` is the first stream for whose sake older servers must refuse the file (rdb_packed.py)."""
+    checksum covers it, so the file is read once more for that. `folder` takes temporary files."""
 
     def __init__(self, file, folder):
-        self.file, self.folder, self.version, self.database = file, folder, VERSION, None
-        self.keys, self.disputed_key = 0, None
-        file.write(MAGIC + b"%04d" % VERSION)
-
-    def library(self, code):
-        self.file.write(bytes([LIBRARY]) + string(code))
-
-    def key(self, database, name, payload, deadline_ms):
-        """`payload` as DUMP gave it; `deadline_ms` since 1970, 0: none."""
-        self.begin_key(database, name, payload[0], version_of(payload), deadline_ms)
-        self.file.write(payload[1:-FOOTER_BYTES])
+        super().__init__(file)
+        self.file, self.folder = file, folder
+        file.write(header_of(self.version))
 
     def collection(self, database, name, content, deadline_ms):
         """All items are read before the first is written, so the file is unchanged if reading them raises."""
         with spooled(content, self.folder) as stable:
-            if (form := encoded(stable, VERSION)) is not None:
-                self.begin_key(database, name, form.kind, form.version, deadline_ms)
-                self.file.writelines(form.pieces)
-
-    def begin_key(self, database, name, kind, version, deadline_ms):
-        if database != self.database:
-            self.file.write(bytes([DATABASE]) + written_length(database))
-            self.database = database
-        if version == NEW_BACK_LENGTH_VERSION and self.disputed_key is None:
-            self.disputed_key = name
-        self.version = max(self.version, version)
-        self.keys += 1
-        life = pack("<BQ", MILLISECONDS, deadline_ms) if deadline_ms else b""
-        self.file.write(life + bytes([kind]) + string(name))
+            super().collection(database, name, stable, deadline_ms)
 
     def finish(self):
         self.file.write(bytes([END]))
-        self.file.seek(len(MAGIC))
-        self.file.write(b"%04d" % self.version)
+        self.file.seek(0)
+        self.file.write(header_of(self.version))
         text = FileText(self.file)
         crc = checksum(text, len(text))
         self.file.seek(len(text))
         self.file.write(crc)
         self.file.flush()
         os.fsync(self.file.fileno())
-
-
-def string(text):
-    return written_length(len(text)) + text
 
 
 @contextlib.contextmanager
@@ -255,7 +222,7 @@ class RdbFile:
             reader.at = self.ends[start]
             return 0
         skip_value(reader, kind)
-        if kind != STRING and reader.at - start > PAYLOAD_BYTES_MAX:
+        if kind not in (STRING, MODULE) and reader.at - start > PAYLOAD_BYTES_MAX:
             self.ends[start] = reader.at
         return reader.at - start + reader.unpacked_bytes
 

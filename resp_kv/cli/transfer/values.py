@@ -1,16 +1,20 @@
 """A key with its value, and whether two servers hold the same under it."""
 
+import sys
 from collections.abc import Callable
 from struct import error as StructError
 from typing import NamedTuple
 
 from resp_kv.cli.transfer.contents import decoding
 from resp_kv.cli.transfer.contents.comparing import is_same_content
-from resp_kv.cli.transfer.contents.content import Changed, Content, Unreadable
-from resp_kv.cli.transfer.contents.encoding import OLDEST_VERSION
 from resp_kv.commands.keys import rdb_values
+from resp_kv.commands.keys.rdb_documents import MODULE, document_in, written_document
 from resp_kv.commands.keys.rdb_unsupported import skip_unsupported
 from resp_kv.commands.keys.rdb_versions import sealed, value_in
+from resp_kv.documents.values import Budget
+from resp_kv.errors import CommandError
+from resp_kv.rdb.content import Changed, Content, Unreadable
+from resp_kv.rdb.encoding import OLDEST_VERSION
 
 DEADLINE_MS_MAX = (1 << 63) - 1
 
@@ -43,7 +47,8 @@ class Value(NamedTuple):
         return len(self.key) + max(len(self.payload or b""), self.estimated_bytes)
 
     def decoded(self) -> "Value":
-        """Return this value with a collection as content, and a string as `string_payload` writes it."""
+        """Return this value with a collection as content, and a string or a document as `string_payload` or
+        `document_payload` writes it."""
         if (payload := self.payload) is None:
             return self
         bare = self._replace(payload=None, estimated_bytes=self.size())
@@ -53,9 +58,14 @@ class Value(NamedTuple):
                 return self._replace(payload=string_payload(reader.string(lambda size: None)))
             if name := skip_unsupported(reader, kind):
                 return bare._replace(unsupported=name)
+            if kind == MODULE:
+                text = document_in(reader, unlimited_budget(), lambda size: None)
+                return self._replace(payload=document_payload(text))
             return bare._replace(content=decoding.decoded(kind, lambda: value_in(payload)[1]))
         except (StructError, Unreadable):
             return bare._replace(error="its DUMP is damaged, or in a format that resp-kv cannot read")
+        except CommandError as error:
+            return bare._replace(error=error.text)
 
     def shifted(self, ahead_ms: int) -> "Value":
         """Return this decoded value with the same times to live on a server whose clock is so far ahead."""
@@ -76,6 +86,16 @@ class Value(NamedTuple):
 def string_payload(text: bytes) -> bytes:
     """Equal strings get equal payloads, which every server reads."""
     return sealed(rdb_values.written(text), OLDEST_VERSION)
+
+
+def document_payload(text: bytes) -> bytes:
+    """The same for the canonical text of a JSON document."""
+    return sealed(written_document(text), OLDEST_VERSION)
+
+
+def unlimited_budget() -> Budget:
+    """The limits on a document are those of the server that gets it."""
+    return Budget(sys.maxsize, sys.maxsize)
 
 
 def is_same(one: Value, other: Value, tolerance_ms: int, now_ms: Callable[[], int]) -> bool:

@@ -11,8 +11,6 @@ from typing import NamedTuple
 from redis import ResponseError
 
 from resp_kv.cli.transfer.batches import BATCH_BYTES, BATCH_KEYS
-from resp_kv.cli.transfer.contents.content import Content, Unreadable, batched, in_memory
-from resp_kv.cli.transfer.contents.encoding import OLDEST_VERSION, encoded
 from resp_kv.cli.transfer.interrupts import uninterrupted
 from resp_kv.cli.transfer.large.retries import MAY_BE_WRITTEN
 from resp_kv.cli.transfer.large.staging import write_large
@@ -21,6 +19,8 @@ from resp_kv.cli.transfer.servers import Server
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals
 from resp_kv.cli.transfer.values import Value
 from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, sealed
+from resp_kv.rdb.content import Content, Unreadable, batched, in_memory
+from resp_kv.rdb.encoding import OLDEST_VERSION, encoded
 
 # A server's work on a collection goes by its items, and a packed item may take only two bytes.
 UNCOUNTED_BYTES_MAX = 32 << 10             # of a payload that is passed on without counting its items

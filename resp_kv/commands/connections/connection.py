@@ -12,6 +12,7 @@ from resp_kv.commands.connections.transactions import end
 from resp_kv.commands.parsing import check_attribute, database_index, integer_or_none
 from resp_kv.commands.permission import note
 from resp_kv.commands.read_port import is_on_read_port
+from resp_kv.commands.server.modules import modules_of
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK, Simple
@@ -138,7 +139,7 @@ def hello(client, args):
         "id": client.id,
         "mode": client.node.mode,
         "role": "replica" if is_on_read_port(client) else "master",
-        "modules": [],
+        "modules": modules_of(client.node),
         "resp_kv_version": client.node.version,
     }
 

@@ -26,14 +26,20 @@ def tracker_of(client):
 @own_command("client|getredir", arity=2, since="6.0.0",
              summary="The client that hears what this one would be told: -1 without tracking, 0 itself.")
 def getredir(client, args):
-    tracker = tracker_of(client)
+    return redirect_of(tracker_of(client))
+
+
+def redirect_of(tracker):
     return -1 if tracker is None else tracker.redirect
 
 
 @own_command("client|trackinginfo", arity=2, since="6.2.0",
              summary="The state of client-side caching of this connection.")
 def trackinginfo(client, args):
-    tracker = tracker_of(client)
+    return described(tracker_of(client))
+
+
+def described(tracker):
     if tracker is None:
         return {"flags": SetOf(["off"]), "redirect": -1, "prefixes": []}
     prefixes = list(tracker.prefixes) or [b""] * tracker.broadcast
@@ -54,10 +60,13 @@ def flags_of(tracker):
     summary="Whether the keys of the next command are tracked, after OPTIN or OPTOUT.",
 )
 def caching(client, args):
-    tracker = tracker_of(client)
+    return choose_caching(tracker_of(client), args[2])
+
+
+def choose_caching(tracker, word):
     if tracker is None:
         raise CommandError(NO_CACHING)
-    word = args[2].lower()
+    word = word.lower()
     if word not in (b"yes", b"no"):
         raise SyntaxFault()
     if word == b"yes" and not tracker.opt_in:
@@ -82,16 +91,13 @@ def caching(client, args):
     summary="Tells this client when keys that it has read are changed, so that it can keep copies.",
 )
 def tracking(client, args):
-    tracker = yield from tracker_wanted(client, args[3:])
+    options = options_in(args[3:])
+    if "redirect" in options and not (yield from has_client(client, options["redirect"])):
+        raise CommandError("ERR The client ID you want redirect to does not exist")
     if not on_off(args[2]):
         client.node.observers.track(client, None)
         return OK
-    before = tracker_of(client)
-    check(tracker, before)
-    if before is not None:
-        tracker.prefixes = (*before.prefixes, *tracker.prefixes)
-        tracker.reads_weakly = before.reads_weakly
-    client.node.observers.track(client, tracker)
+    client.node.observers.track(client, continued(Tracker(**options), tracker_of(client)))
     relay = client.node.relay
     if relay is not None:                # no read may follow before the other nodes tell of changes
         relay.announce()
@@ -100,7 +106,17 @@ def tracking(client, args):
     return OK
 
 
-def tracker_wanted(client, words):
+def continued(tracker, before):
+    """Return a new Tracker with what it takes over from the one before, if any. Raises CommandError."""
+    check(tracker, before)
+    if before is not None:
+        tracker.prefixes = (*before.prefixes, *tracker.prefixes)
+        tracker.reads_weakly = before.reads_weakly
+    return tracker
+
+
+def options_in(words):
+    """Return the arguments of a Tracker. Raises CommandError."""
     chosen, prefixes, words = {}, [], iter(words)
     for word in words:
         token = word.upper()
@@ -116,9 +132,7 @@ def tracker_wanted(client, words):
         if "redirect" in chosen:
             raise CommandError("ERR A client can only redirect to a single other client")
         chosen["redirect"] = integer(value)
-        if not (yield from has_client(client, chosen["redirect"])):
-            raise CommandError("ERR The client ID you want redirect to does not exist")
-    return Tracker(prefixes=prefixes, **chosen)
+    return chosen | {"prefixes": prefixes}
 
 
 def check(tracker, before):

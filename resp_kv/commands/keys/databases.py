@@ -61,10 +61,7 @@ def swapdb(client, args):
         raise CommandError("ERR SWAPDB is not allowed in cluster mode")       # all nodes at one instant
     first = parsing.small_integer(args[1], "ERR invalid first DB index")
     second = parsing.small_integer(args[2], "ERR invalid second DB index")
-    count = len(client.node.keyspaces)
-    if not (0 <= first < count and 0 <= second < count):
-        raise CommandError("ERR DB index is out of range")
-    if first != second:
+    if parsing.existing_database(client, first) != parsing.existing_database(client, second):
         client.node.watches.before_keys_vanish()
         client.node.swap_databases(first, second)
         client.node.watches.after_swap(first, second)

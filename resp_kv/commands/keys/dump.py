@@ -9,16 +9,20 @@ versions of both write.
 from functools import partial
 from struct import error as StructError
 
+from cluster.collections.document import Document
 from cluster.collections.expiring_hash import ExpiringHash, replace_with_deadlines
 from cluster.collections.stream import Stream
 from resp_kv.commands import parsing
 from resp_kv.commands.hashes.field_options import DEADLINE_MS_MAX
+from resp_kv.commands.json.access import budget_of
 from resp_kv.commands.keys import rdb_values
+from resp_kv.commands.keys.rdb_documents import MODULE, document_in
 from resp_kv.commands.keys.rdb_expansion import Expansion, skip_value
 from resp_kv.commands.keys.rdb_hashes import EXPIRING_READERS, payload_of_fields
 from resp_kv.commands.keys.rdb_streams import NEW_BACK_LENGTH_VERSION, has_disputed_size
 from resp_kv.commands.keys.rdb_unsupported import skip_unsupported
 from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, check_footer, sealed, value_in
+from resp_kv.commands.legacy.version_gate import check_documents
 from resp_kv.commands.limits import check_pair
 from resp_kv.commands.strings.registers import SKETCH_BYTES, is_sketch
 from resp_kv.commands.table import KEY, arg, command
@@ -62,6 +66,9 @@ def _value_in(client, key, payload):
             return value
         if name := skip_unsupported(reader, kind):
             raise CommandError(f"{BAD_FORMAT}: resp-kv does not have the type {name}")
+        if kind == MODULE:
+            check_documents(client.node)
+            return Document.of(document_in(reader, budget_of(client), partial(check_pair, client, key)))
         return _collection_in(client, key, kind, reader)
     except StructError:
         raise CommandError(BAD_FORMAT) from None

@@ -29,7 +29,7 @@ cdef enum Condition:                       # bits
     LT = 8
 
 cdef dict TYPE_REPLIES = {ord("h"): b"+hash\r\n", ord("s"): b"+set\r\n", ord("z"): b"+zset\r\n",
-                          ord("l"): b"+list\r\n", ord("x"): b"+stream\r\n"}
+                          ord("l"): b"+list\r\n", ord("x"): b"+stream\r\n", ord("j"): b"+ReJSON-RL\r\n"}
 
 
 cdef int delete(Call call) except -1:

@@ -4,6 +4,7 @@ A value here has no encoding and no reference count. Clients ask nevertheless, m
 answers are those of a Redis 7.2 with the same thresholds that has just stored the same value.
 """
 
+from cluster.collections.document import Document
 from cluster.collections.expiring_hash import ExpiringHash
 from resp_kv.commands import parsing
 from resp_kv.commands.help import help_command
@@ -57,6 +58,8 @@ def encoding_of(collection, threshold):
     name, size = collection.name, len(collection)
     if name == "stream":
         return b"stream"
+    if name == Document.name:
+        return b"raw"
     if name == "list":
         return b"listpack" if is_small(collection, threshold("list-max-listpack-size")) else b"quicklist"
     if name == "set" and size <= threshold("set-max-intset-entries") and None not in map(

@@ -12,10 +12,12 @@ from struct import error as StructError
 from struct import unpack_from
 
 from resp_kv.commands.keys import rdb_hashes, rdb_streams
+from resp_kv.commands.keys.rdb_documents import MODULE
 from resp_kv.commands.keys.rdb_packed import count_at, listpack
 from resp_kv.commands.keys.rdb_reader import Reader
 from resp_kv.commands.keys.rdb_streams import ID_BYTES, PLAIN, STREAMS, WITH_ACTIVITY
 from resp_kv.commands.keys.rdb_values import HASH, LIST, PLAIN_NODE, SCORES, SET, SORTED_SET, STRING
+from resp_kv.commands.keys.rdb_versions import skip_module_fields
 from resp_kv.errors import CommandError
 
 ELEMENT_BYTES = 64               # charged for each element of a compressed part, for its object in memory
@@ -54,6 +56,9 @@ def skip_value(reader: Reader, kind: int, expansion: Expansion | None = None) ->
 
     if kind == STRING:
         skip_string()
+    elif kind == MODULE:
+        reader.count()
+        skip_module_fields(reader)
     elif kind in ONE_PART:
         skip_string(ONE_PART[kind])
     elif kind in STREAMS:

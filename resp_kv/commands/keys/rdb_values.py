@@ -1,6 +1,7 @@
 """Values of every type as DUMP writes them and RESTORE reads them.
 
     0 string   1 list   2 set   4 hash   5 sorted set          what is written; 3 is an older sorted set
+    7                     JSON documents, see rdb_documents.py
     15, 19, 21, 26, 27    streams, see rdb_streams.py
     22 - 25, 29 - 32      newer hashes, see rdb_hashes.py
     9 - 14     lists, sets, sorted sets and hashes of Redis before 7.0, packed
@@ -14,11 +15,13 @@ from functools import partial
 from struct import error as StructError
 from struct import pack
 
+from cluster.collections.document import Document
 from cluster.collections.hash import Hash
 from cluster.collections.list import List
 from cluster.collections.set import Set
 from cluster.collections.sorted_set import SortedSet
 from resp_kv.commands.doubles import double
+from resp_kv.commands.keys.rdb_documents import written_document
 from resp_kv.commands.keys.rdb_hashes import PACKED_WITH_NAMES, WITH_NAMES, words_with_names
 from resp_kv.commands.keys.rdb_packed import (
     grouped,
@@ -56,6 +59,7 @@ WRITERS = {
     "zset": lambda zset: bytes([SORTED_SET]) + written_length(len(zset)) + b"".join([
         written_string(member) + pack("<d", score) for member, score in zset.slice(0, len(zset))]),
     "stream": written_stream,
+    Document.name: lambda document: written_document(document.text),
 }
 
 

@@ -103,7 +103,7 @@ def of_type(keyspace, names, type_name):
     if type_name is None:
         return names
     keyspace.need(names)
-    return [name for name in names if keyspace.type(name) == type_name]
+    return [name for name in names if (keyspace.type(name) or "").lower() == type_name]
 
 
 @walking_command(
@@ -130,11 +130,12 @@ def scan(client, args):
                            "transaction, a script or another database")
     check_scan(client)
     left, found, budget = options.count, [], ReplyBudget(client)
+    range_starts = {first * BUCKETS for first, _ in client.keyspace.places}
     for page in _pages(client.keyspace, cursor, min(left, PAGE_KEYS)):
         if page is not None:
             cursor, names = page
             found += budget.charge(of_type(client.keyspace, options.chosen(names), options.type))
-            left -= max(len(names), 1)
+            left -= max(len(names), cursor not in range_starts)    # an empty range of slots is no work
             if cursor == 0 or left <= 0:
                 return [b"%d" % cursor, found]
         yield

@@ -11,7 +11,7 @@ from typing import Any
 from resp_kv.commands.routes import Route
 from resp_kv.commands.scripts.functions import functions_of
 from resp_kv.commands.scripts.libraries import Functions
-from resp_kv.commands.scripts.scripts import SPELLED_OUT, scripts_of, without_shebang
+from resp_kv.commands.scripts.scripts import scripts_of, with_text, without_shebang
 from resp_kv.errors import CommandError
 from resp_kv.scripting.lua import ScriptFailed, sha1
 
@@ -42,7 +42,7 @@ class DraftScripts:
     def spelled_out(self, args: list[bytes]) -> list[bytes] | None:
         text = self.texts.get(args[1].lower())
         if text is not None and self.compiles(text):
-            return [SPELLED_OUT[args[0].lower()], text, *args[2:]]
+            return with_text(args, text)
         return None if self.is_flushed else scripts_of(self.node).spelled_out(args)
 
     def compiles(self, text: bytes) -> bool:

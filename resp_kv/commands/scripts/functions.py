@@ -136,11 +136,21 @@ def stats(client, args):
     if running is not None and not running.command:
         raise functions.scripts.busy()
     return {
-        "running_script": None if running is None else {
+        "running_script": running_elsewhere(client, functions) if running is None else {
             "name": running.name, "command": running.command, "duration_ms": running.running_ms},
         "engines": {"LUA": {"libraries_count": len(functions.libraries),
                             "functions_count": len(functions.functions)}},
     }
+
+
+def running_elsewhere(client, functions):
+    """Describe the function that another node runs, or return None. Its keys and arguments stay there."""
+    remote = client.node.remote_scripts
+    found = remote and remote.running_function(function.name for function in functions.functions.values())
+    if not found:
+        return None
+    name, running_ms = found
+    return {"name": name, "command": ["fcall", name], "duration_ms": running_ms}
 
 
 @library_command("function|kill", arity=2, flags="noscript allow_busy",

@@ -9,6 +9,7 @@ import re
 from typing import NamedTuple
 
 from resp_kv.commands.other_nodes import asks_every_master
+from resp_kv.commands.read_port import refusal_of_write_flag
 from resp_kv.commands.scripts.run import Run
 from resp_kv.commands.scripts.scripts import FLAGS
 from resp_kv.errors import CommandError
@@ -191,7 +192,7 @@ class Functions:
         """The encoded reply to the FCALL in `args`. Raises CommandError."""
         may_write = "no-writes" not in function.flags
         if read_only and may_write:
-            raise CommandError("ERR Can not execute a script with write flag using *_ro command.")
+            raise CommandError(refusal_of_write_flag(args[0]))
         run = Run(client, read_only=not may_write, slots=slots, name=function.name)
         run.command = args
         return self.scripts.execute(run, client, function.body, keys, argv, of_library=True)

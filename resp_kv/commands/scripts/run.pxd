@@ -19,6 +19,7 @@ cdef class Run(Caller):
     cdef readonly ScriptClient client
     cdef readonly object node, slots, name
     cdef readonly bint read_only, must_wait
+    cdef bint is_on_replica            # it is read-only for the port of its client alone
     cdef public bint killed, wrote
     cdef public list command            # what FUNCTION STATS shows of it; None for EVAL
     cdef Traffic traffic

@@ -27,6 +27,7 @@ from resp_kv.resp.parser cimport Arg
 from resp_kv.resp.writer cimport ReplyBuffer
 from resp_kv.users.rights cimport allowed
 
+from resp_kv.commands import read_port
 from resp_kv.commands.permission import check_in_script
 from resp_kv.commands.portions import run_to_end
 from resp_kv.commands.table import row_of
@@ -229,7 +230,7 @@ cdef class Run(Caller):
         if row.no_script:
             return "ERR This Redis command is not allowed from script"
         if self.read_only and (row.is_write or row.name in ("publish", "spublish")):
-            return READ_ONLY
+            return read_port.READ_ONLY if self.is_on_replica else READ_ONLY
         return None if self.slots is None else self.refusal_on_a_cluster(row)
 
     cdef object refusal_on_a_cluster(self, Command row):

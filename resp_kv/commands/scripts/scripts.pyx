@@ -15,6 +15,7 @@ from functools import partial
 
 from cluster.errors import NeedsDisk
 from resp_kv.commands.legacy.version_gate import refusal_of
+from resp_kv.commands.read_port import refusal_of_write_flag, was_made_read_only
 from resp_kv.commands.scripts.run import KILLED
 from resp_kv.commands.scripts.shelf import NO_SCRIPTS, shelf_of
 from resp_kv.errors import CommandError, NotAnInteger, ScriptKilled
@@ -24,7 +25,7 @@ from resp_kv.scripting.lua import Lua, ScriptFailed, sha1
 
 SCRIPTS_MAX = 10_000
 FLAGS = "no-writes", "allow-oom", "allow-stale", "no-cluster", "allow-cross-slot-keys"
-SPELLED_OUT = {b"evalsha": b"eval", b"evalsha_ro": b"eval_ro"}
+SHA_COMMANDS, TEXT_COMMANDS = (b"evalsha", b"evalsha_ro"), (b"eval", b"eval_ro")
 NO_SCRIPT = "NOSCRIPT No matching script. Please use EVAL."
 BUSY = "BUSY Redis is busy running a script. You can only call %s KILL or SHUTDOWN NOSAVE."
 NOT_BUSY = "NOTBUSY No scripts in execution right now."
@@ -83,14 +84,14 @@ cdef class Scripts:
     def spelled_out(self, args):
         """EVALSHA of a script that is known here as an EVAL, for a node that may not know it. The text of an
         EVAL is known from then on, as if it had run here."""
-        name = SPELLED_OUT.get(args[0].lower())
-        if name is None:
-            if args[0].lower() in SPELLED_OUT.values() and args[1] not in self.by_text:
+        name = args[0].lower()
+        if name not in SHA_COMMANDS:
+            if name in TEXT_COMMANDS and args[1] not in self.by_text:
                 self.shelf.note(args[1])
             return args
         script = self.known.get(args[1].lower())
         text = self.shelf.scripts.get(args[1].lower()) if script is None else script.text
-        return args if text is None else [name, text, *args[2:]]
+        return args if text is None else with_text(args, text)
 
     def knows(self, sha):
         return sha.lower() in self.known or sha.lower() in self.shelf.scripts
@@ -111,6 +112,10 @@ cdef class Scripts:
         cdef Run run = Run.__new__(Run)
         cdef int resp = 3 if call.reply.resp3 else 2
         run.prepare(call, self.traffic, read_only or script.read_only, slots, script.name)
+        if read_only and not script.read_only:
+            if script.text.startswith(b"#!"):
+                raise CommandError(refusal_of_write_flag(word(call, 0)))
+            run.is_on_replica = was_made_read_only(word(call, 0))
         if keys:
             call.keyspace.need(keys)
         cdef Shared shared = call.keyspace.shared
@@ -181,6 +186,11 @@ cdef class Scripts:
 def clock_of(node):
     """Return what os.clock gives, the seconds of processor time; or None, and why a script may not ask."""
     return time.process_time() if is_upgraded(node) else (None, refusal_of("os.clock").encode())
+
+
+def with_text(args, text):
+    """Return an EVALSHA as the EVAL of a text. The name keeps its spelling, which read_port.py relies on."""
+    return [args[0][:len(b"eval")] + args[0][len(b"evalsha"):], text, *args[2:]]
 
 
 def scripts_of(node):

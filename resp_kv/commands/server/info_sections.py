@@ -15,6 +15,7 @@ from resp_kv.commands.cluster.cluster import cluster_state
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.scripts.shelf import shelf_of
 from resp_kv.commands.server.introspection import every_row
+from resp_kv.commands.server.modules import modules_of
 from resp_kv.config.addresses import client_port
 
 HUMAN_UNITS = ((1 << 40, "T"), (1 << 30, "G"), (1 << 20, "M"), (1 << 10, "K"))
@@ -253,7 +254,8 @@ def cpu(node):
 
 
 def modules(node):
-    return []
+    return [("module", {"name": module["name"], "ver": module["ver"], "api": 1, "filters": 0, "usedby": "[]",
+                        "using": "[]", "options": "[]"}) for module in modules_of(node)]
 
 
 def commandstats(node):

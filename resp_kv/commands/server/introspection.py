@@ -121,7 +121,7 @@ def name_filter(words):
         raise SyntaxFault()
     kind, value = words[1].lower(), words[2].lower()
     if kind == b"module":
-        return lambda row: False
+        return lambda row: value == b"rejson" and row.group == "json"
     if kind == b"aclcat":
         category = "@" + value.decode("utf-8", "surrogateescape")
         return lambda row: category in row.acl_categories

@@ -1,10 +1,14 @@
-"""MODULE: there are none, and none can be loaded."""
+"""MODULE: none can be loaded. The JSON commands are built in, and are listed as Redis's module for them,
+since libraries look for that."""
 
 from functools import partial
 
 from resp_kv.commands.help import help_command
+from resp_kv.commands.legacy.version_gate import offers_documents
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import CommandError
+
+JSON_MODULE = {"name": "ReJSON", "ver": 80800, "path": "", "args": []}
 
 container("module", group="server", since="4.0.0", complexity="Depends on subcommand.",
           acl_categories=("@slow",), summary="Commands about modules.")
@@ -18,9 +22,13 @@ ARGUMENTS = arg("arg", "string", flags=["optional", "multiple"])
 @admin_command("module|list", arity=2, flags="admin noscript",
                since="4.0.0", tips=("nondeterministic_output_order",),
                complexity="O(N) where N is the number of loaded modules.",
-               summary="The loaded modules: none.")
+               summary="Names the module of Redis whose commands are built in: ReJSON.")
 def module_list(client, args):
-    return []
+    return modules_of(client.node)
+
+
+def modules_of(node):
+    return [JSON_MODULE] if offers_documents(node) else []
 
 
 def refused(name, arity, arguments, since="4.0.0"):

@@ -104,20 +104,6 @@ follow("slaveof", "1.0.0", deprecated_since="5.0.0", replaced_by="`REPLICAOF`",
        doc_flags=("deprecated",))
 
 
-def refuse_replica(name, **fields):
-    @admin_command(name, summary="Refused: no server can follow this one.", **fields)
-    def refused(client, args):
-        raise CommandError(f"ERR {name.upper()} is not supported by resp-kv: there is no replication stream; "
-                           "`resp-kv export` writes an RDB file")
-
-
-refuse_replica("sync", arity=1, flags="admin noscript no_async_loading no_multi")
-refuse_replica("psync", arity=-3, flags="admin noscript no_async_loading no_multi", since="2.8.0",
-               args=[arg("replicationid", "string"), arg("offset", "integer")])
-refuse_replica("replconf", arity=-1, flags="admin noscript loading stale allow_busy", since="3.0.0",
-               doc_flags=("syscmd",))
-
-
 @admin_command(
     "failover", arity=-1, flags="admin noscript stale", since="6.2.0",
     args=[

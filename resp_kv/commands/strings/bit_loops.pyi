@@ -1,4 +1,6 @@
 from collections.abc import Iterable
 
+AGAINST_OTHERS: tuple[bytes, ...]
+
 def find_bit(value: bytes, start: int, end: int, bit: int) -> int: ...
 def combine(operation: bytes, values: Iterable[bytes]) -> bytes: ...

@@ -6,6 +6,8 @@ As Python integers, a bitmap of megabytes would be converted and copied several 
 from libc.stdint cimport uint8_t, uint64_t
 from libc.string cimport memcpy, memset
 
+AGAINST_OTHERS = (b"DIFF", b"DIFF1", b"ANDOR")
+
 
 def find_bit(bytes value not None, Py_ssize_t start, Py_ssize_t end, bint bit):
     """Return the first place from `start` to `end`, both included, that holds `bit`; -1 if none does."""
@@ -24,9 +26,14 @@ def find_bit(bytes value not None, Py_ssize_t start, Py_ssize_t end, bint bit):
 
 
 def combine(bytes operation not None, values):
-    """Return the AND, OR or XOR of some values, or the NOT of one. Zero bytes follow the shorter ones.
+    """Return the AND, OR or XOR of some values, or what another operation of BITOP gives. Zero bytes follow
+    the shorter ones.
 
     Only one of `values` is held at a time, however many there are."""
+    if operation == b"ONE":
+        return set_in_one(values)
+    if operation in AGAINST_OTHERS:
+        return against_others(operation, iter(values))
     cdef bytearray result = None
     cdef bytes value
     for value in values:
@@ -39,6 +46,36 @@ def combine(bytes operation not None, values):
     if operation == b"NOT":
         invert(result, len(result))
     return bytes(result)
+
+
+cdef bytes against_others(bytes operation, values):
+    """Return the bits that only the first value has (DIFF), only others (DIFF1), or both (ANDOR)."""
+    first = next(values)
+    others = combine(b"OR", values)
+    both = combine(b"AND", (first, others))
+    if operation == b"ANDOR":
+        return both
+    return combine(b"XOR", (first if operation == b"DIFF" else others, both))
+
+
+cdef bytes set_in_one(values):
+    """Return the bits that exactly one value has."""
+    cdef bytearray once = bytearray(), twice = bytearray()     # at least so often
+    cdef bytes value
+    for value in values:
+        if len(value) > len(once):
+            twice += bytes(len(value) - len(once))
+            once += bytes(len(value) - len(once))
+        count_up_to_two(once, twice, value, len(value))
+    merge(c"X", once, len(once), twice, len(twice))
+    return bytes(once)
+
+
+cdef void count_up_to_two(uint8_t* once, uint8_t* twice, const uint8_t* value, Py_ssize_t size) noexcept:
+    cdef Py_ssize_t i
+    for i in range(size):
+        twice[i] |= once[i] & value[i]
+        once[i] |= value[i]
 
 
 cdef void merge(char operation, uint8_t* result, Py_ssize_t result_bytes, const uint8_t* value,

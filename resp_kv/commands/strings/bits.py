@@ -7,8 +7,9 @@ SETBIT, GETBIT and BITCOUNT are compiled altogether (bit_bodies.pyx).
 from functools import partial
 
 from resp_kv.commands import parsing
+from resp_kv.commands.legacy.version_gate import require_bit_operation
 from resp_kv.commands.strings import bit_bodies
-from resp_kv.commands.strings.bit_loops import combine, find_bit
+from resp_kv.commands.strings.bit_loops import AGAINST_OTHERS, combine, find_bit
 from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 
@@ -17,7 +18,7 @@ bitmap_command = partial(command, group="bitmap")
 KEY = arg("key", "key", key_spec=0)
 UNIT = arg("unit", "oneof", flags=["optional"], since="7.0.0", args=[
     arg("byte", "pure-token", "BYTE"), arg("bit", "pure-token", "BIT")])
-OPERATIONS = frozenset((b"AND", b"OR", b"XOR", b"NOT"))
+OPERATIONS = (b"AND", b"OR", b"XOR", b"NOT", *AGAINST_OTHERS, b"ONE")
 UNIT_HISTORY = (("7.0.0", "BYTE and BIT"),)
 
 
@@ -119,8 +120,7 @@ def _first(value, within, bit, *, open_end):
     summary="Combines values bit by bit and stores the result.",
     args=[
         arg("operation", "oneof", args=[
-            arg("and", "pure-token", "AND"), arg("or", "pure-token", "OR"),
-            arg("xor", "pure-token", "XOR"), arg("not", "pure-token", "NOT")]),
+            arg(name.decode().lower(), "pure-token", name.decode()) for name in OPERATIONS]),
         arg("destkey", "key", key_spec=0),
         arg("key", "key", key_spec=1, flags=["multiple"]),
     ],
@@ -129,8 +129,11 @@ def bitop(client, args):
     operation, target, sources = args[1].upper(), args[2], args[3:]
     if operation not in OPERATIONS:
         raise SyntaxFault()
+    require_bit_operation(client, operation)
     if operation == b"NOT" and len(sources) != 1:
         raise CommandError("ERR BITOP NOT must be called with a single source key.")
+    if operation in AGAINST_OTHERS and len(sources) < 2:
+        raise CommandError(f"ERR BITOP {operation.decode()} must be called with at least two source keys.")
     client.keyspace.need(args[2:])
     records = map(client.keyspace.get, sources)
     result = combine(operation, (b"" if record is None else record.value for record in records))

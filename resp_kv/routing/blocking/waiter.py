@@ -54,7 +54,7 @@ from resp_kv.routing.scatter import ScatterGather, concatenated, failure_in
 RETRY_MS = 50
 GRACE_MS = 10                        # for a pop that is in flight when its client times out
 NOTHING = frozenset((b"*-1\r\n", b"$-1\r\n", b"_\r\n"))
-NO_LISTS = frozenset(b"+%b\r\n" % name for name in (b"string", b"hash", b"set", b"zset", b"stream"))
+LIST_OR_NONE = frozenset((b"+list\r\n", b"+none\r\n"))
 
 Versions = dict[bytes, int]          # stored key -> timestamp of its newest write
 
@@ -272,7 +272,8 @@ class BlockedClient:
     def met_other_type(self, error: Any) -> None:
         """Keep waiting, unless there is an element to move and the destination is no list."""
         def found_types(types: list[bytes], _: Any) -> None:
-            if types and types[0] == b"+list\r\n" and types[1] in NO_LISTS:
+            if types and types[0] == b"+list\r\n" and types[1].startswith(b"+") and (
+                    types[1] not in LIST_OR_NONE):
                 self.finish(CommandError(error))
             else:
                 self.wait(self.notified)

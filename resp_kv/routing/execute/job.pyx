@@ -112,13 +112,6 @@ cdef class Job:
         """Complete `stored` at the node that runs it. Raises BadFrame, CommandError."""
         return 0
 
-    def check_pairs(self):
-        """MSET stores all pairs or none of them as far as their sizes go."""
-        if len(self.args) % 2 == 0:
-            raise CommandError("ERR wrong number of arguments for 'mset' command")
-        for key, value in zip(self.args[1::2], self.args[2::2], strict=True):
-            self.home.keyspace.check_size(len(key), len(value))
-
     # -- where it may run ---------------------------------------------------------------------
 
     cdef Access access(self) except *:

@@ -11,6 +11,7 @@ A cursor carries a tag for what its scan covers. So a SCAN goes on as it began, 
 travel as the body of an `X` frame: SCAN_REQUEST, then RESP commands.
 
     KNOWS origin                                 the maps of slots that this origin has read there
+    HOLDS origin                                 the same as a Report (totals.py); from cluster version 3 on
     WALK db resp demand first last ...; command  the command's reply for those ranges of slots
 """
 
@@ -38,11 +39,19 @@ from resp_kv.routing.scan.client_kind import decoded_readings, encoded_readings,
 from resp_kv.routing.scan.level_check import LEVELS_OF_ONE, MAJORITIES, check_level, is_evident
 from resp_kv.routing.scan.local import BEHIND, REFILLING, Demand, ReplicaScans, partitions_in
 from resp_kv.routing.scan.shares import Shares
+from resp_kv.routing.scan.totals import (
+    all_report,
+    is_total,
+    joined_reports,
+    own_report,
+    total_share,
+)
 from resp_kv.routing.scatter import ScatterGather, concatenated
 
 SCAN_REQUEST = b"?"
 ANY_KEY = stored_key(0, b"")           # every `X` frame has one
 PARTITIONS_AT_ONCE = 1024              # bounds the work of a SCAN call that stops early
+WIDENING_MAX = 16                      # times the slots that a SCAN call has passed, for its next step
 ATTEMPTS_MAX = 3
 MEETING_MS, MEETINGS_MAX = 100, 10     # a node that has just started empty has yet to reach the others
 SCAN_MS_MAX = 600_000                  # a scan of a large database takes long
@@ -114,21 +123,33 @@ class ClusterScans:
         def scan(share):
             (CursorScan if row.name == "scan" else ClusterScan)(self, client, row, args, share, then).start()
 
-        def decided(readings):
+        def decided(readings, agreed=None):
             if not self.gets_share(client):
                 if not any(reading.is_running for reading in readings):
                     return scan(None)
                 self.advise(ONLY_A_SHARE)
-            scan(self.shares.share_for(client, row.name, readings))
+            if agreed is not None:
+                return scan(agreed)
+            is_settled = self.shares.is_settled(client) and self.gets_share(client)
+            scan(self.shares.own if is_settled else self.shares.share_for(client, row.name, readings))
 
+        def reported(replies):
+            report = joined_reports(replies)
+            decided((report.with_unseen() if self.gets_share(client) else report).readings,
+                    total_share(self.shares, report) if adds_up else None)
+
+        adds_up = self.mode == "auto" and is_total(self.node.cluster, row.name, args)
         if row.name == "scan" and (cursor := scan_cursor(args[1])):
             scan(self.shares.by_tag.get(cursor // POSITIONS))
-        elif self.gets_share(client) and (self.mode != "auto" or self.shares.is_settled(client)):
-            scan(self.shares.own)
-        elif self.gets_share(client) or self.must_guess(client):
-            self.collect_readings(client, decided)
-        else:
+        elif not self.gets_share(client) and not self.must_guess(client):
             scan(None)
+        elif not adds_up and self.gets_share(client) and (
+                self.mode != "auto" or self.shares.is_settled(client)):
+            scan(self.shares.own)
+        elif adds_up or (client.on_cluster_port and all_report(self.node.cluster)):
+            self.collect(client, b"HOLDS", partial(own_report, self.shares), reported)
+        else:
+            self.collect_readings(client, decided)
 
     def start_whole(self, client, row, args, then):
         """Answer a command for a whole database."""
@@ -147,8 +168,16 @@ class ClusterScans:
             decided(False)
 
     def collect_readings(self, client, then):
-        """Call `then` with the maps that the nodes of this data centre have told the client's origin. A node
-        that does not answer is left out, as soon as it counts as unresponsive."""
+        """Call `then` with the maps that the nodes of this data centre have told the client's origin."""
+        self.collect(client, b"KNOWS", self.own_readings, lambda replies: then(
+            [reading for reply in replies for reading in decoded_readings(reply)]))
+
+    def own_readings(self, origin):
+        return encoded_readings(self.readers.readings_of(origin))
+
+    def collect(self, client, question, own_answer, then):
+        """Call `then` with what the nodes of this data centre answer about the client's origin. A node that
+        does not answer is left out, as soon as it counts as unresponsive."""
         def hear(member, reply, _):
             if member in awaited:
                 awaited.pop(member)(reply, None)
@@ -162,13 +191,12 @@ class ClusterScans:
         roster, origin = self.roster, origin_of(client)
         others = [member for member, dc in enumerate(roster.dcs)
                   if member != roster.me and dc == roster.dcs[roster.me] and roster.is_responsive(member)]
-        answers = ScatterGather(1 + len(others), lambda replies, _: then(
-            [reading for reply in replies for reading in decoded_readings(reply)]))
+        answers = ScatterGather(1 + len(others), lambda replies, _: then(replies))
         awaited = {member: answers.slot(number) for number, member in enumerate(others)}
         for member in others:
-            self.ask(member, [[b"KNOWS", origin]], client.pipeline.read_timeout_ms, partial(hear, member))
+            self.ask(member, [[question, origin]], client.pipeline.read_timeout_ms, partial(hear, member))
         watch()
-        answers.slot(len(others))(encoded_readings(self.readers.readings_of(origin)), None)
+        answers.slot(len(others))(own_answer(origin), None)
 
     def ask(self, member, lines, timeout_ms, then):
         body = SCAN_REQUEST + encoded_commands(lines)
@@ -186,7 +214,9 @@ class ClusterScans:
             lines = []
         match lines:
             case [[b"KNOWS", origin]]:
-                then(encoded_readings(self.readers.readings_of(origin)), None)
+                then(self.own_readings(origin), None)
+            case [[b"HOLDS", origin]]:
+                then(own_report(self.shares, origin), None)
             case [[b"WALK", *numbers], [_, *_] as args]:
                 command, ranges, demand = decoded_request(numbers, args, len(self.node.keyspaces))
                 self.replicas.start(command, ranges, demand, then, is_wanted)
@@ -334,18 +364,24 @@ class WholeScan(ClusterScan):
 
 
 class CursorScan(ClusterScan):
-    """One call of SCAN: it asks for one range of slots after another, until COUNT is used up."""
+    """One call of SCAN. It asks for one range of slots, and goes on until COUNT is used up. Where keys are
+    sparse, several nodes scan at once, as many slots as should hold the rest of COUNT."""
 
     def __init__(self, scans, client, row, args, share, then):
         super().__init__(scans, client, row, args, share, then)
-        self.position = self.end = scan_cursor(args[1]) % POSITIONS
+        self.began = self.position = self.end = scan_cursor(args[1]) % POSITIONS
         self.left, self.found, self.found_bytes = ScanOptions(args[2:]).count, [], 0
 
     def start(self):
-        member, ranges = next(self.ranges_from(self.position // BUCKETS), (self.roster.me, []))
-        self.end = self.position_behind(ranges[-1][1]) if ranges else 0
+        width = (self.position - self.began) * min(self.left / (len(self.found) + 1), WIDENING_MAX)
+        ranges, self.end = {}, 0
+        for member, some in self.ranges_from(self.position // BUCKETS):
+            ranges.setdefault(member, []).extend(some)
+            self.end = self.position_behind(some[-1][1])
+            if self.end >= self.position + width:
+                break
         args = [b"SCAN", b"%d" % self.position, *self.command.args[2:], b"COUNT", b"%d" % self.left]
-        self.ask(self.command._replace(args=args), {member: ranges})
+        self.ask(self.command._replace(args=args), ranges or {self.roster.me: []})
 
     def position_behind(self, slot):
         """Return where the scan goes on after a slot, or 0 if that is its last one."""
@@ -353,13 +389,17 @@ class CursorScan(ClusterScan):
         return 0 if slot == last else (slot + 1) * BUCKETS
 
     def join(self, replies):
-        cursor, page = elements_of(replies[0])
-        stopped_at, names = int(cursor.split()[1]), elements_of(page)
+        """The call ends where the first node has stopped. What others found behind that comes again."""
+        cursors, pages = zip(*map(elements_of, replies), strict=True)
+        stopped_at = min(filter(None, [int(cursor.split()[1]) for cursor in cursors]), default=0)
+        names = [name for page in pages for name in elements_of(page)]
+        if stopped_at and len(pages) > 1:
+            names = [name for name in names if position_of(self.database, name) < stopped_at]
         self.found += names
-        self.found_bytes += len(page)
+        self.found_bytes += sum(map(len, names))
         if self.found_bytes > self.bytes_max:
             return self.then(None, ReplyTooLarge(self.bytes_max).text)
-        self.left -= max(len(names), 1)
+        self.left -= len(names)
         self.position = stopped_at or self.end
         if self.position and not stopped_at and self.left > 0 and self.is_wanted():
             self.start()
@@ -367,6 +407,11 @@ class CursorScan(ClusterScan):
             tag = ALL_NODES_TAG if self.share is None else self.scans.shares.tag_of(self.share)
             cursor = b"%d" % (self.position and self.position + tag * POSITIONS)
             self.then(array_of([encoded_reply(cursor, False), array_of(self.found)]), None)
+
+
+def position_of(database, encoded_name):
+    """Return the cursor at which a scan meets a key, which is given as a RESP string."""
+    return int.from_bytes(stored_key(database, encoded_name.partition(b"\r\n")[2][:-2])[:3], "big")
 
 
 def slot_ranges(partitions, count):

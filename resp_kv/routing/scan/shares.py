@@ -2,7 +2,7 @@
 
 A cluster client asks the masters of its own map, and only MOVED makes it read a new one. So it does not ask a
 node that has joined or returned since. The masters that it knows then list that node's partitions as well,
-each partition at exactly one of them.
+each partition at exactly one of them. KEYS and DBSIZE come here only where totals.py gives no share.
 
 Programs on one host with one library share an origin (client_kind.py), so a node cannot always tell whose map
 is the old one. In doubt a key is listed twice, never left out. An old map is disregarded only if the origin
@@ -60,7 +60,7 @@ class Shares:
         masters, before, me = self.node.cluster.masters, self.masters, self.roster.me
         self.own = tuple([partition for partition, master in enumerate(masters) if master == me])
         self.masters = frozenset(masters) - {None}
-        self.have_failed |= self.node.cluster.down
+        self.have_failed |= self.node.cluster.down | self.node.cluster.waiting
         has_newcomers = bool(before) and not self.masters <= before
         if has_newcomers:
             self.newcomers, self.newcomers_ms = self.masters - before, self.node.monotonic_ms

@@ -32,6 +32,7 @@ class Kind(IntEnum):
     SCRIPT = 2                 # the number of its long script, and the script's state (scripts.py)
     WITHDRAWN = 3              # it will not run the requests above the first id, up to the second
     DISK_HANGS = stalls.DISK_HANGS     # the kind of call in which its loop waits, and for how many ms
+    FUNCTION = 7               # the CRC-32 of the name of that script's function, and the ms that it has run
     # To that node.
     KILL = 4                   # the number of the script to end
     WITHDRAW = 5               # the id of the last request that it shall refuse, unless it has begun

@@ -4,6 +4,7 @@ A node that runs a script reads none of its links, so all of this goes over the 
 
     the script's node                          every other node
     SCRIPT (running)             ---------->   SCRIPT KILL waits, as it does in Redis
+    FUNCTION (which one)         ---------->   FUNCTION STATS names it
     SCRIPT (overdue)             ---------->   past busy-reply-threshold: BUSY in its whole database
                                  <----------   WITHDRAW: do not run the commands that wait in your socket
     WITHDRAWN (those not begun)  ---------->   their clients get BUSY, and nothing was done
@@ -18,7 +19,9 @@ from dataclasses import dataclass
 from enum import IntFlag
 from functools import partial
 from typing import Any
+from zlib import crc32
 
+from cluster.placement.cluster_version import RUNNING_FUNCTION
 from cluster.placement.databases import is_whole
 from cluster.quorum.failure import Failure
 from resp_kv.commands.routes import Route
@@ -64,6 +67,9 @@ class OwnScript:
                 return
             self.run, self.number, self.served_ms = run, self.number + 1, 0
             self.announce(State.FUNCTION if run.command else State(0))
+            if run.command and self.node.cluster_version >= RUNNING_FUNCTION:
+                for channel in self.signals.outgoing.values():
+                    channel.send(Kind.FUNCTION, crc32(run.name.encode()), run.running_ms)
         if is_overdue and State.OVERDUE not in self.state:
             self.announce(self.state | State.OVERDUE)
         if is_overdue and run.running_ms >= self.served_ms + REQUESTS_EVERY_MS:
@@ -110,6 +116,8 @@ class RemoteScript:
     database: int
     state: State
     heard_ms: int
+    name_crc: int | None = None        # of a function
+    began_ms: int = 0
 
 
 class RemoteScripts:
@@ -134,7 +142,9 @@ class RemoteScripts:
         if script is None:
             return
         script.heard_ms = now_ms
-        if message.kind == Kind.WITHDRAWN:     # in a turn of its own, since a command may be under way
+        if message.kind == Kind.FUNCTION:
+            script.name_crc, script.began_ms = message.first, now_ms - message.second
+        elif message.kind == Kind.WITHDRAWN:   # in a turn of its own, since a command may be under way
             self.node.host.call_later(0, partial(
                 self.shell.coordinator.remote.withdrawn, member, message.first, message.second,
                 Failure(BUSY % killer_of(script.state), True)))
@@ -155,6 +165,16 @@ class RemoteScripts:
         """Read what has arrived: a client may have had a script's reply before its end is read here."""
         for channel in [channel for channel, script in self.scripts.items() if self.is_running(script)]:
             self.signals.listen(channel)
+
+    def running_function(self, names: Iterable[str]) -> tuple[str, int] | None:
+        """Return which of these functions runs at another node, and for how many ms, or None."""
+        self.catch_up()
+        began_ms = {script.name_crc: script.began_ms for script in self.scripts.values()
+                    if self.is_running(script)}
+        for name in names if began_ms else ():
+            if (checksum := crc32(name.encode())) in began_ms:
+                return name, self.shell.peers.now_ms - began_ms[checksum]
+        return None
 
     # -- BUSY ---------------------------------------------------------------------------------
 

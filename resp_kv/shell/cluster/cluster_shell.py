@@ -53,10 +53,12 @@ from resp_kv.shell.cluster.peers import Peers
 from resp_kv.shell.cluster.pressure import SharedPressure
 from resp_kv.shell.cluster.readiness import Readiness
 from resp_kv.shell.cluster.relay import Relay
+from resp_kv.shell.cluster.returns import Returns
 from resp_kv.shell.cluster.sent_away import withdraw_if_staying
 from resp_kv.shell.cluster.ticker import Ticker
 from resp_kv.shell.cluster.unsynced import UnsyncedFile
 from resp_kv.shell.cluster.upgrade import upgrade_document
+from resp_kv.shell.dumps.protocol import DUMP_REQUEST
 from resp_kv.shell.durable_file import read_file
 from resp_kv.shell.expiry.votes import ExpiryVotes
 from resp_kv.shell.folder_version import promised_version
@@ -129,6 +131,8 @@ class ClusterShell(Events):
         self.ticker = Ticker(self.driver.sleepers, self.node, self.cluster_node, self.tick, self.is_at_rest)
         self.router = Router(self.node, self.coordinator, self.cluster_node.locks,
                                      siblings_max=config.get("siblings-max"))
+        self.router.services[DUMP_REQUEST] = lambda body, then, _: (
+            self.server.open_dumps().source.answer(body, then))
         self.blocked = self.router.blocked = BlockedClients(self.router)
         self.router.redirects.use_mode(config.get("cluster-redirect"))
         self.relay.masters = self.router.redirects.masters
@@ -325,12 +329,14 @@ class ClusterShell(Events):
             self.use_databases(document.databases)
             self.node.cluster = LiveView(self.cluster_node, self.shared, self.peers)
             self.readiness = Readiness(self.cluster_node)
+            self.relay.returns = Returns(self.node)
             self.router.masters_changed()
             self.node.use_router(self.router, True)
             if self.users is not None:
                 self.users.joined()
         else:
             self.refresh_masters()
+            self.relay.returns.update()
         self.heartbeats.update_soon()
         if self.told is None or self.told.cluster_version != document.cluster_version:
             self.on_promise()
@@ -383,6 +389,7 @@ class ClusterShell(Events):
     def on_change(self, member, before, now):
         self.ticker.end_rest()
         log.warning("member %s: %s, was %s", self.name_of(member), now, before)
+        self.relay.returns.on_change(member, now)
         self.refresh_masters()
 
     def on_address(self, member, place):

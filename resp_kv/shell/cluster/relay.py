@@ -31,6 +31,7 @@ from resp_kv.messages.channels import (
     PLAIN,
     PLAIN_KIND,
     PRESSURE_KIND,
+    RETURNS_KIND,
     SHARD,
     SHARD_KIND,
 )
@@ -61,6 +62,7 @@ class Relay:
         self.expiry_votes = None         # an ExpiryVotes
         self.pressure = None             # a SharedPressure
         self.masters = None              # a Masters
+        self.returns = None              # a Returns
         self.shelf = None                # a Shelf: code that all nodes have
         self.observers = None            # Observers: they tell of keys what anybody wants to hear
         self.miscounted: set[int] = set()          # members that may not know who listens here
@@ -126,6 +128,8 @@ class Relay:
     def tell_claim(self, member):
         if self.masters is not None:
             self.masters.tell(member)
+        if self.returns is not None:
+            self.returns.tell(member)
 
     def inform(self, member, kinds):
         """Tell it what all nodes have to know, if it wants to hear of that."""
@@ -249,6 +253,9 @@ class Relay:
         elif flags == CLAIM_KIND:
             if self.masters is not None:
                 self.masters.heard(member, message)
+        elif flags == RETURNS_KIND:
+            if self.returns is not None:
+                self.returns.heard(message)
         elif flags == CODE_KIND:
             if self.shelf is not None:
                 self.shelf.heard(channel, message)

@@ -17,6 +17,7 @@ from resp_kv.shell.counting.running import ALL_SLOTS, Base, RunningCount, Update
 
 RECORDS_PER_LOOKUP = 8         # a scan passes so many in the time of one lookup
 CREDIT_MIN = 50_000
+UNASKED_CREDIT = 5_000
 PENDING_WRITES_MAX = 2048
 UPDATES_MAX = 8                # that may wait for their thread
 JOURNAL_SHARE, JOURNAL_BYTES_MIN = 64, 1 << 20     # of memtable-bytes
@@ -45,7 +46,7 @@ class KeyCounter:
     def begin_unasked(self, now_ms: int) -> RunningCount:
         """The same where nobody may ever want the number, so that writes must not pay much for it."""
         running = self.update(now_ms)
-        self.credit = max(CREDIT_MIN, self.credit)
+        self.credit = max(UNASKED_CREDIT, self.credit)
         return running
 
     def update(self, now_ms: int) -> RunningCount:
@@ -112,8 +113,9 @@ class KeyCounter:
     def load(self, dumped: Sequence[Any], changed: bytes, now_ms: int) -> None:
         """Go on with an earlier process's count, except in the slots that have a 1 in `changed`."""
         self.drop()
-        known, tally, self.credit = dumped
-        running = self.begin_unasked(now_ms)
+        known, tally, credit = dumped
+        running = self.update(now_ms)
+        self.credit = max(CREDIT_MIN, credit)
         running.tally.load(tally)
         running.known[:] = known
         running.forget(changed)

@@ -8,6 +8,7 @@ from resp_kv.shell.storage.brake cimport Brake
 cdef enum:
     EVENTS_MAX = 512
     SHARES_MAX = 20                                # cut further, a share would cost more than it gives
+    BEHIND_SHARES_MAX = 4                          # of one batch, for all clients that are behind
     UNSENT_BYTES_MAX = 256 * 1024                  # replies that wait for their client to read
     # Of a client that has not said its password: read at once; unsent when it is closed, as in Redis.
     STRANGER_READ_BYTES = 16 * 1024
@@ -23,6 +24,7 @@ cdef class Driver(Links):
     cdef readonly list touched
     cdef list disk_waiters, room_waiters, pause_waiters, turn_waiters
     cdef object behind                             # deque: clients that had their share, in their order
+    cdef uint64_t behind_since_ns                  # when their last turn ended, or 0 if it left none
     cdef bint called                               # the loop will call `turn` for them
     cdef uint64_t next_id, layout_seen
     cdef public uint64_t budget_ns                 # of a turn, then the loop's other work goes first

@@ -15,7 +15,7 @@ waits for the loop itself, and gives way to the loop's other work when the budge
 docs/decisions/0001-driver.md has the measurements, also against one transport per client.
 
 No client holds up the others: its input is run for `share_ns`. What is left of it then waits `behind`,
-where all such clients together get as much of each batch, by turns, until they have caught up.
+where all such clients together get at least as much of each batch, by turns, until they have caught up.
 
 Connections that wait (connection.pxd, Wait) stand in one list per reason until whatever they wait
 for has happened; while one waits, its socket is not read, so TCP holds the sender back. There is one
@@ -198,13 +198,19 @@ cdef class Driver(Links):
         return 0
 
     cdef int go_on_behind(self) except -1:
-        """Clients that had their share of an earlier batch get another one, the longest waiting first."""
-        cdef uint64_t began = monotonic_ns()
+        """Clients that had their share of an earlier batch get another one, the longest waiting first.
+
+        They get as long as all other work has taken since their last turn. On a cluster most of a write
+        runs outside its client's share, so with less, writers would starve the clients that read."""
+        cdef uint64_t began = monotonic_ns(), allowed_ns = self.share_ns
         cdef Py_ssize_t left = len(self.behind)
-        self.traffic.share_ns = self.share_ns // min(left, SHARES_MAX)
+        if self.behind_since_ns:
+            allowed_ns = min(max(allowed_ns, began - self.behind_since_ns), BEHIND_SHARES_MAX * allowed_ns)
+        self.traffic.share_ns = allowed_ns // min(left, SHARES_MAX)
         while left:
             self.resume_one(self.behind.popleft())
-            left = left - 1 if monotonic_ns() - began < self.share_ns else 0
+            left = left - 1 if monotonic_ns() - began < allowed_ns else 0
+        self.behind_since_ns = monotonic_ns() if self.behind else 0
         return 0
 
     cdef int read_ended(self, Connection connection, ssize_t count) except -1:
@@ -554,8 +560,9 @@ cdef class Driver(Links):
         links, self.room_links = self.room_links, []
         for link in links:
             self.arm_link(link, EPOLLIN | (EPOLLOUT if link.unsent_bytes else 0))
-        if waiters:
-            self.resume(waiters)
+        while waiters and not self.brake.is_delaying:
+            self.resume(self.brake.take_turn(waiters))
+        self.room_waiters[:0] = waiters
 
     def let_writers_go(self):
         """Other nodes have caught up: writers go on by turns, or all together would fill the links again."""

@@ -5,6 +5,9 @@ for the whole of a flush. The engine says how many microseconds it would like to
 log; they are added up batch by batch, and once a millisecond is owed (a timer knows no less), writes
 wait that long, as they would wait for room, and their sockets are not read. Reads go on.
 
+Waiting writers go on by turns, as many at a time as owe a short delay. All of them together could write more
+than the longest delay pays for, and would reach the stop however hard the engine asked.
+
 On a cluster the delay is the greatest that any node asks for (cluster/pressure.py). A node without a replica
 logs nothing, so its clients' write commands count instead.
 
@@ -18,7 +21,9 @@ from resp_kv.shell.storage.store cimport EngineStore
 cdef double LEAST_USEC = 1000
 # Nobody waits longer at a time: what a huge batch owes beyond that is forgiven.
 cdef double MOST_USEC = 100_000, LARGE_MOST_USEC = 1_000_000
+cdef double TURN_USEC = 20_000         # what the writers that go on together may owe
 cdef enum:
+    SHALLOW_BYTES_MAX = 12 << 10       # of a client's input: one pair of the size that the store is tuned for
     LARGE_COMMAND_BYTES = 64 << 10     # that have arrived of an unfinished one; also what one read takes
     LARGE_BYTES_MAX = 64 << 20         # large commands that write nothing excuse no more of the log
 
@@ -72,6 +77,26 @@ cdef class Brake:
     def let_go(self):
         self.store.braked = False
         self.release()
+
+    def take_turn(self, list waiters):
+        """Remove and return the first of the waiting connections, as many as may go on together. Those with
+        little input have an allowance of their own, so that they do not wait behind all deep pipelines."""
+        cdef double usec_per_kib = max(self.engine.write_delay_usec_per_kib(), self.others_usec_per_kib)
+        cdef double[2] owed_usec = [0, 0]
+        cdef Connection connection
+        cdef list turn = [], later = []
+        cdef bint is_deep
+        for connection in waiters:
+            is_deep = connection.unread.left() > SHALLOW_BYTES_MAX
+            (turn if owed_usec[is_deep] < TURN_USEC else later).append(connection)
+            owed_usec[is_deep] += connection.unread.left() / 1024.0 * usec_per_kib
+        waiters[:] = later
+        return turn
+
+    @property
+    def is_delaying(self):
+        """Whether writers wait for its timer, which will call `release`."""
+        return self.store.braked and self.store.first is None
 
     def let_large_go(self):
         self.holds_large = False

@@ -17,6 +17,7 @@ SAME = {
 # More tables gather while those that level 0 has waited for are merged.
 LEVEL0 = {"level0_tables_patience": 16, "level0_tables_slowdown": 32, "level0_tables_stop": 40}
 LEVEL1_GROWTH = 4
+BLOCK_ENTRIES_MIN = 12
 DISK_PER_TABLE = 16
 SMALL_TABLE_BYTES, DISK_PER_SMALL_TABLE = 8 << 20, 8       # on a tiny disk, so that flushes stay rare
 DISK_PER_LOG_STEP = 64
@@ -29,6 +30,7 @@ def engine_options(config, disk_bytes=0):
     chosen = {field: config.get(name) for name, field in SAME.items()}
     chosen["compression_level"] = (
         config.get("compression-level") if config.get("compression") == "zstd" else 0)
+    chosen["block_entries_min"] = BLOCK_ENTRIES_MIN
     if disk_bytes:
         most = max(disk_bytes // DISK_PER_TABLE, min(SMALL_TABLE_BYTES, disk_bytes // DISK_PER_SMALL_TABLE))
         for field in ("log_bytes_max", "table_bytes_max"):

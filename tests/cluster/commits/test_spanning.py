@@ -224,3 +224,14 @@ def test_nothing_was_done_is_said_only_when_the_erasure_of_the_entry_is_synced(n
     nodes[0].coordinator.commits.synced(nodes[0].engine.written_position)
     nodes.run()
     assert pending.is_done() and pending.output.endswith(b"nothing was done\r\n")
+
+
+def test_after_a_megabyte_followers_hear_that_a_quiet_log_is_complete(nodes):
+    def entries_at_followers():
+        return [nodes[number].logs.stats()["commit_log_entries"] for number in (1, 2)]
+
+    replies(nodes, 0, *[("SETRANGE", key, 9000, "x") for key in (A, B, C)])
+    for expected in [3, 3], [2, 2]:
+        for _ in range(30):
+            replies(nodes, 0, *[("APPEND", key, "x") for key in (B, C)])
+        assert entries_at_followers() == expected

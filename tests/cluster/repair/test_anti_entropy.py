@@ -118,6 +118,17 @@ def test_lost_frames_and_a_peer_that_dies_in_the_middle(make, seed):
     assert_equal(cluster)
 
 
+def test_repeated_requests_leave_no_partition_waiting(make):
+    cluster = make(partitions=32)
+    repairer = cluster.nodes[0].repairer
+
+    def ask_again_and_look():
+        repairer.repair()
+        return all(part.verified_hlc for part in repairer.parts.values())
+
+    cluster.run(ask_again_and_look, limit_ms=5000)
+
+
 def test_a_late_answer_finds_nobody(make):
     cluster = make()
     cluster.store(0, b"a", b"1")

@@ -93,6 +93,16 @@ def test_what_is_stored_without_a_merge_is_the_merge(nodes, seed):
         assert nodes.state(0, b"a") == expected
 
 
+@pytest.mark.parametrize("there", [None, 2, 3, 4, 6])
+def test_the_first_command_on_a_plain_write_is_stored_as_the_merge(nodes, there):
+    before = State() if there is None else plain(there, b"plain")
+    if there is not None:
+        send(nodes, before)
+    changed = causal(5, b"changed", OTHER, over=plain(3, b"plain"))
+    send(nodes, changed)
+    assert nodes.state(0, b"a") == merge(before, changed)
+
+
 def test_a_plain_write_covers_older_causal_ones(nodes):
     send(nodes, causal(3, b"causal"))
     assert send(nodes, plain(5, b"plain")) == TAKEN

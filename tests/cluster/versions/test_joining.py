@@ -1,11 +1,22 @@
 """Two versions of one collection: what a merge keeps, whatever the order."""
 
 import random
+import struct
 
 import pytest
 
 from cluster.versions.head import decode_head, head_record, shown
-from cluster.versions.joining import change, delete, expire, join, without_late, without_ripe
+from cluster.versions.joining import (
+    change,
+    delete,
+    expire,
+    join,
+    spread,
+    with_items,
+    with_summary,
+    without_late,
+    without_ripe,
+)
 from cluster.versions.successor import is_successor
 
 HASH, SET, LIST = ord("h"), ord("s"), ord("l")
@@ -113,3 +124,35 @@ def test_what_was_purged_stays_away():
     late = change(first, HASH, [(b"c", b"3")], 0, 40, TWO)
     assert shown(join(kept, without_late(late, kept, 30)), 0) == {b"b": b"1", b"c": b"3"}
     assert without_ripe(delete(removed, 0, 25, ONE), 30) is None
+
+
+def with_field_deadlines(rng, head, now_ms):
+    """Return a hash after one more write, which mostly leaves a summary."""
+    hlc, actor, chance = now_ms << 16, rng.choice((ONE, ONE, TWO)), rng.random()
+    if head is not None and chance < 0.1:
+        return delete(head, now_ms, hlc, actor)
+    if head is not None and chance < 0.2:
+        return expire(head, now_ms + rng.choice((2, 100)), hlc, actor)
+    if head is not None and head.spread:
+        head = with_items(head, hlc, actor)
+    else:
+        head = change(head, HASH, [(b"%d" % rng.randint(0, 3), b"%d" % hlc)], now_ms, hlc, actor)
+        head = spread(head) if chance < 0.35 else head
+    summary = struct.pack("<QQ", now_ms + 1, rng.choice((0, now_ms + 2, now_ms + 100)))
+    return with_summary(head, summary if rng.random() < 0.9 else None, hlc + 1, actor)
+
+
+def test_a_successor_with_field_deadlines_is_what_the_merge_gives():
+    rng, found = random.Random(5), 0
+    for _ in range(300):
+        heads = [None]
+        for now_ms in range(10, 20):
+            heads.append(with_field_deadlines(rng, rng.choice(heads[-2:]), now_ms))
+        for _ in range(100):
+            old, new, line_hlc = rng.choice(heads), rng.choice(heads[1:]), rng.randrange(22) << 16
+            if is_successor(old and head_record(old), head_record(new), line_hlc):
+                believed = without_late(new, old, line_hlc)
+                merged = without_ripe(believed if old is None else join(old, believed), line_hlc)
+                assert bytes_of(merged) == bytes_of(new)
+                found += old not in (None, new) and len(old.parts) > 1
+    assert found > 1000

@@ -26,7 +26,7 @@ DURING = (programs.Keys, programs.Pipelines, programs.Transactions, programs.Scr
 NEVER_STALE = (programs.Events, programs.Flushes)
 # These see or change what all other programs have, so they run one at a time.
 EXCLUSIVE = (programs.Functions, programs.AllMasters, programs.Flushes)
-DURING_S, LEARN_S, PAUSE_S = 30, 30, 0.1
+DURING_S, LEARN_S, PAUSE_S = 45, 30, 0.1
 
 
 class Failed(str):

@@ -21,8 +21,6 @@ pytestmark = [
     pytest.mark.skipif(not shutil.which("node") or not (NODE_FOLDER / "node_modules").is_dir(),
                        reason="needs node, and npm install --prefix tests/e2e/node")]
 
-GLIDE_AFTER_A_RETURN = ("come_back", "informed", "valkey-glide", "Scans")
-
 
 def without_repeated_keys(result):
     """SCAN may return a key twice, by its contract. It does so here only after a change of the map."""
@@ -57,8 +55,6 @@ def compare(folder, changes, *, during):
         print("  ours: ", str(wrong(ours, case))[:300])
     print(f"{len(ours)} cases. Wrong only here: {len(only_ours)}, only on Redis: {len(only_theirs)}, "
           f"on both: {len(both)}")
-    if only_ours == [GLIDE_AFTER_A_RETURN]:
-        pytest.xfail("after a node has come back, the KEYS of valkey-glide repeats keys")
     assert not only_ours, "\n".join(
         f"{case}\n  right: {right[case[2:]]}\n  ours:  {wrong(ours, case)[0]}" for case in only_ours)
 

@@ -76,6 +76,11 @@ NOT_GENERATED = {
     "It is about the script engine, not about data.":
         "function|dump function|flush function|list function|restore function|stats script|debug "
         "script|flush",
+    "No package of Redis has its JSON module. tests/resp_kv/commands/json goes by the documentation.":
+        "json.arrappend json.arrindex json.arrinsert json.arrlen json.arrpop json.arrtrim json.clear "
+        "json.debug json.del json.forget json.get json.merge json.mget json.mset json.numincrby "
+        "json.nummultby json.numpowby json.objkeys json.objlen json.resp json.set json.strappend json.strlen "
+        "json.toggle json.type",
     "Help texts are our own.": "function|help object|help pubsub|help script|help xgroup|help xinfo|help",
 }
 

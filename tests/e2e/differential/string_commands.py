@@ -220,7 +220,8 @@ class Commands:
         return [self.integer(), self.integer(), self.pick([b"BIT", b"BYTE", b"bit", b"X"])][:count]
 
     def make_bitop(self):
-        operation = self.pick([b"AND", b"OR", b"XOR", b"NOT", b"NOT", b"xor", b"NAND"])
+        operation = self.pick([b"AND", b"OR", b"XOR", b"NOT", b"NOT", b"xor", b"NAND", b"DIFF", b"DIFF1",
+                               b"andor", b"ONE"])
         sources = [self.key()] if operation == b"NOT" and self.chance(0.8) else self.keys()
         return [operation, self.key(), *sources]
 

@@ -77,6 +77,10 @@ class DefaultCluster(Cluster):
         with self[asked].client(driver_info=redis.DriverInfo("map")) as client:
             return None if self.is_whole else client.execute_command("CLUSTER SLOTS")
 
+    def await_slots(self, slots):
+        """Wait until all nodes have this map. A node that was declared down gets its slots back later."""
+        eventually(lambda: all(self.slots(number) == slots for number in range(len(self))), PATIENCE_S)
+
     def rounds_for(self, seconds):
         """Return the argument with which the script WORK takes so much CPU time. On a loaded machine it may
         last much longer, so nobody gets BUSY from now on."""

@@ -36,8 +36,8 @@ def unnoticed(cluster, numbers, **options):
 def undisturbed(cluster):
     """Neither the bystanders at all nodes nor the nodes themselves notice a fault."""
     starts = [len(node.log) for node in cluster.nodes]
-    with unnoticed(cluster, range(3), all_run=True):
-        yield
+    with unnoticed(cluster, range(3), all_run=True) as counters:
+        yield counters
     assert not [line for node, start in zip(cluster.nodes, starts)
                 for line in TROUBLE.findall(node.log[start:])]
 
@@ -48,7 +48,7 @@ def check_lead_returns(cluster, key, first, slots):
     client = cluster[first].client()
     eventually(lambda: run_all(client, [("EXISTS", key)] * 200) or cluster.runner_of(key, first) == first,
                PATIENCE_S)
-    assert [cluster.slots(number) for number in range(3)] == [slots] * 3
+    cluster.await_slots(slots)
 
 
 @needs_network
@@ -132,6 +132,7 @@ def test_listings_are_right_when_the_leader_has_missed_5000_writes_and_500_delet
             for number in others:
                 check_scans(cluster[number].client(), keys)
         recovered.result()
+    cluster.await_slots(slots)
     check_listings(cluster, range(3), keys)
     check_lead_returns(cluster, "any", first, slots)
 
@@ -146,7 +147,7 @@ def test_cluster_clients_list_each_key_once_after_a_master_has_returned(cluster)
     with closing(RedisPyCluster(seed)) as old:
         assert sorted(old.client.scan_iter(count=2000)) == keys
         cluster.recover()
-        eventually(lambda: [cluster.slots(number) for number in range(3)] == [slots] * 3)
+        cluster.await_slots(slots)
         assert sorted(old.client.scan_iter(count=2000)) == keys
         check_shares(seed, keys, "cluster")
         assert sorted(old.client.scan_iter(count=2000)) == keys
@@ -162,7 +163,8 @@ def test_no_client_notices_that_the_leader_returns_with_an_empty_disk(cluster):
     shutil.rmtree(cluster[first].data)
     cluster.start(first, "--repair-rate-limit", "1000")
     check_listings(cluster, range(3), keys)
-    assert cluster.info(first)["partitions_behind"] and cluster.slots(others[0]) == slots
+    assert cluster.info(first)["partitions_behind"]
+    cluster.await_slots(slots)
     with unnoticed(cluster, range(3), all_run=True) as counters:
         cluster[first].client().config_set("repair-rate-limit", 0)
         go_on(counters, 3)
@@ -171,14 +173,16 @@ def test_no_client_notices_that_the_leader_returns_with_an_empty_disk(cluster):
 
 
 def test_a_script_of_two_seconds_runs_once_for_every_client(cluster):
+    """Others lead some partitions of a busy node meanwhile. They hand them back before the next script."""
     rounds = cluster.rounds_for(2)
-    with undisturbed(cluster):
+    with undisturbed(cluster) as counters:
         for place, kind in enumerate(kinds_for(cluster)):
             key = new_name()
             with closing(kind(cluster[cluster.ranked(key)[place % 2]])) as client:
                 client.call("EVAL", WORK.decode(), 1, key, rounds)
             assert cluster[0].client().get(key) == b"1", kind
             assert runs_of(cluster, key.encode()) == 1, kind
+            go_on(counters)
 
 
 def test_others_get_busy_after_five_seconds_and_any_node_kills_the_script(cluster):

@@ -15,13 +15,13 @@ import redis
 from resp_kv.cli.backups.commands import restore
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.transfer import batches, rdb_file, writing
-from resp_kv.cli.transfer.contents import content, stream_state
 from resp_kv.cli.transfer.exporting import export
 from resp_kv.cli.transfer.importing import import_from
 from resp_kv.cli.transfer.large import pages, retries, scanning, staging_streams
 from resp_kv.cli.transfer.large.staging_key import StagingKey
 from resp_kv.cli.transfer.loading import import_file
 from resp_kv.cli.transfer.pipeline import Pipeline
+from resp_kv.rdb import content, stream_state
 from tests.e2e.cluster import Cluster, accepted
 from tests.e2e.conftest import PATIENT
 from tests.e2e.forking import run

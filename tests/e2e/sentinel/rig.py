@@ -16,13 +16,15 @@ from pathlib import Path
 import redis
 
 from tests.e2e.cluster import Cluster
-from tests.e2e.server import eventually
+from tests.e2e.server import ROOT, eventually
 from tests.e2e.two_servers import free_port
 
 FOLDER = Path(__file__).parent
 NODE_FOLDER = FOLDER.parent / "node"
 NAME, DATABASE = "mymaster", 1
 PYTHON_CLIENTS, NODE_CLIENTS = ("redis-py", "celery"), ("ioredis", "node-redis", "bullmq")
+GO_PATH = Path("/usr/share/gocode")    # of Debian's packages
+GO_PACKAGES = ("FZambia/sentinel", "gomodule/redigo", "mna/redisc")
 
 
 class SentinelCluster(Cluster):
@@ -73,7 +75,24 @@ def agreed_master(sentinels, possible):
 
 def installed_clients():
     has_node = shutil.which("node") and (NODE_FOLDER / "node_modules" / "bullmq").is_dir()
-    return PYTHON_CLIENTS + (NODE_CLIENTS if has_node else ())
+    return PYTHON_CLIENTS + (NODE_CLIENTS if has_node else ()) + (("redigo",) if has_go() else ())
+
+
+def has_go():
+    return bool(shutil.which("go")) and all((GO_PATH / "src/github.com" / name).is_dir()
+                                            for name in GO_PACKAGES)
+
+
+def command_of(name, folder):
+    if name in PYTHON_CLIENTS:
+        return [sys.executable, FOLDER / "clients.py", name]
+    if name in NODE_CLIENTS:
+        return ["node", NODE_FOLDER / "sentinel.mjs", name]
+    settings = {"GOPATH": str(GO_PATH), "GO111MODULE": "off", "CGO_ENABLED": "0",
+                "GOCACHE": str(ROOT / "build" / "go")}
+    subprocess.run(["go", "build", "-o", folder / name, FOLDER / "redigo.go"], env=os.environ | settings,
+                   check=True)
+    return [folder / name, name]
 
 
 class Client:
@@ -81,8 +100,7 @@ class Client:
 
     def __init__(self, name, sentinels, folder):
         self.name, self.acknowledged, self.log_file = name, {}, folder / f"{name}.log"
-        command = ([sys.executable, FOLDER / "clients.py", name] if name in PYTHON_CLIENTS else
-                   ["node", NODE_FOLDER / "sentinel.mjs", name])
+        command = command_of(name, folder)
         environment = os.environ | {"SENTINELS": json.dumps(sentinels)}
         with open(self.log_file, "wb") as log:
             self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE,

@@ -1,4 +1,4 @@
-"""redis-py, ioredis, node-redis, Celery and BullMQ keep working while the master goes, and lose nothing.
+"""redis-py, ioredis, node-redis, redigo, Celery and BullMQ go on while the master fails, and lose nothing.
 
 They all run at once. The first Sentinel in their list is that of the master, so it fails with it.
 """

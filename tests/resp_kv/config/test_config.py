@@ -10,6 +10,7 @@ from resp_kv.config import config as configuration
 from resp_kv.config.config import Config
 from resp_kv.config.loader import ConfigurationError
 from resp_kv.errors import CommandError
+from tests.resp_kv.rig import Rig
 
 DISTRIBUTED = Path("/etc/redis/redis.conf")
 
@@ -359,3 +360,13 @@ def test_standalone_makes_all_databases_whole():
     assert Config({"cluster-standalone": "yes"}).text("cluster-whole-databases") == "0-15"
     with pytest.raises(ConfigurationError, match="cannot leave out a database"):
         Config({"cluster-standalone": "yes", "cluster-whole-databases": "0-3"})
+
+
+def test_more_databases_than_there_can_be_give_a_warning_and_select_names_the_limit(tmp_path):
+    rig = Rig(tmp_path, databases=64)
+    assert rig.config.get("databases") == 16 and "at most 16 databases" in rig.config.notes[0]
+    assert "databases 64" in rig.config.lines() and rig.config.match("databases") == {"databases": "16"}
+    assert rig.run("SELECT", 15) == b"OK"
+    for words in ("SELECT", 16), ("MOVE", "key", 63), ("SWAPDB", 0, 16):
+        assert str(rig.run(*words)) == "ERR DB index is out of range: resp-kv has at most 16 databases"
+    rig.close()

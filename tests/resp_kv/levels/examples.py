@@ -19,6 +19,7 @@ CONTENTS = {
     "@expiring": ["SET @ 10 EX 1000"],
     "@hash": ["HSET @ a 1 b 2"],
     "@fields": ["HSET @ a 1 b 2", "HEXPIRE @ 1000 FIELDS 1 a"],
+    "@json": ['JSON.SET @ $ {"a":[1,2],"n":2,"s":"x","t":true}'],
     "@list": ["RPUSH @ 1 2 3"],
     "@set": ["SADD @ a b"],
     "@zset": ["ZADD @ 1 a 2 b"],
@@ -48,6 +49,8 @@ GEOPOS @places a; GEOHASH @places a; GEODIST @places a b; GEOSEARCH @places FROM
 GEORADIUS_RO @places 13 38 1 km; GEORADIUSBYMEMBER_RO @places a 1 km
 XLEN @stream; XRANGE @stream - +; XREVRANGE @stream + -; XREAD STREAMS @stream 0; XPENDING @stream g
 XINFO STREAM @stream; XINFO GROUPS @stream; XINFO CONSUMERS @stream g
+JSON.GET @json; JSON.MGET @json @new $; JSON.TYPE @json; JSON.RESP @json; JSON.OBJKEYS @json
+JSON.OBJLEN @json; JSON.STRLEN @json s; JSON.ARRLEN @json a; JSON.ARRINDEX @json a 1; JSON.DEBUG MEMORY @json
 KV.GET @string; KV.VERSIONS @new; KV.CONFLICTS @string
 KEYS *; SCAN 0; RANDOMKEY; DBSIZE
 """
@@ -86,6 +89,10 @@ XTRIM @stream MAXLEN 1; XSETID @stream 5-1; XACK @stream g 1-1; XCLAIM @stream g
 XAUTOCLAIM @stream g d 0 0; XREADGROUP GROUP g c STREAMS @stream >; XGROUP CREATE @stream h 0
 XGROUP SETID @stream g $; XGROUP DESTROY @stream g; XGROUP CREATECONSUMER @stream g d
 XGROUP DELCONSUMER @stream g c
+JSON.SET @new $ 1; JSON.MSET @json n 5 @new $ 1; JSON.MERGE @json n 5; JSON.DEL @json; JSON.FORGET @json n
+JSON.CLEAR @json; JSON.NUMINCRBY @json n 2; JSON.NUMMULTBY @json n 2; JSON.NUMPOWBY @json n 2
+JSON.TOGGLE @json t; JSON.STRAPPEND @json s "y"; JSON.ARRAPPEND @json a 3; JSON.ARRINSERT @json a 0 3
+JSON.ARRPOP @json a; JSON.ARRTRIM @json a 0 0
 """
 # These look at their keys, and then find nothing to change.
 UNCHANGING = """

@@ -68,7 +68,7 @@ def test_commands_that_could_disturb_each_other_wait(nodes, first, second, repli
     nodes.hold(0, 2)
     assert client.raw(encode(*first.split())) + client.raw(encode(*second.split())) == b""
     before = under_way(nodes, 0)
-    assert client.connection.blocked
+    assert client.connection.is_waiting
     assert client.output() == b"" and under_way(nodes, 0) == before
     nodes.let_go()
     assert parsed(client.output()) == replies
@@ -96,7 +96,7 @@ def test_so_many_are_under_way_at_once(nodes, words, together):
     count = 2 * TICKETS_MAX + 100
     commands = [encode(words[0], f"{words[1]}{number}", *words[2:]) for number in range(count)]
     client.raw(b"".join(commands))
-    assert under_way(nodes, 1) == TICKETS_MAX // together and client.connection.blocked
+    assert under_way(nodes, 1) == TICKETS_MAX // together and client.connection.is_waiting
     nodes.let_go()
     assert len(parsed(client.output())) == count
     assert under_way(nodes, 1) == 0

@@ -48,7 +48,7 @@ def test_scripts_cannot_write_at_the_leader(clients):
         assert writer.nodes.new_client(node.number).run("FUNCTION", "LOAD", library) == b"l"
     for words in ["EVAL", WRITING], ["EVALSHA", sha], ["FCALL", "f"]:
         for reply in reader.run(*words, 1, "key"), *executed(reader, [*words, 1, "key"]):
-            assert "read-only scripts" in str(reply) or "*_ro command" in str(reply)
+            assert str(reply).startswith("READONLY ")
     assert writer.run("GET", "key") == b"value"
 
 

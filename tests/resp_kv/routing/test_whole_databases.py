@@ -223,7 +223,7 @@ def test_crossslot_tells_a_plain_client_of_them(nodes):
     client = nodes.new_client(0)
     for commands in ["MULTI", "DEL a", "DEL b", "EXEC"], ["EVAL return 2 a b"], ["BRPOPLPUSH a b 0"]:
         error, _, advice = str(client.pipeline(*commands)[-1]).partition(": ")
-        assert error == "CROSSSLOT Keys in request don't hash to the same slot" and "PORT/1 " in advice
+        assert error == "CROSSSLOT Keys in request don't hash to the same slot" and advice.endswith("PORT/1")
     client.connection.pipeline.redirection.knows_map = True
     assert str(client.run("RENAME", "a", "b")) == error
 

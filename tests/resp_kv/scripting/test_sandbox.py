@@ -213,3 +213,10 @@ def test_replies_in_resp3(rig):
         return {redis.call('hgetall', 'h').map.a, redis.call('smembers', 's').set.b, score, flags > 4,
                 redis.call('get', 'none') == nil}"""
     assert rig.run("EVAL", script, 0) == [b"1", 1, b"1.5", 1, 1]
+
+
+def test_server_is_valkeys_name_for_redis(rig):
+    assert rig.run("EVAL", "return server.call('INCRBY', KEYS[1], 2)", 1, "counter") == 2
+    library = "#!lua name=v\nserver.register_function('f', function(k) return server.pcall('GET', k[1]) end)"
+    assert rig.run("FUNCTION", "LOAD", library) == b"v" and rig.run("FCALL", "f", 1, "counter") == b"2"
+    assert "readonly table" in str(rig.run("EVAL", "server.call = nil", 0))

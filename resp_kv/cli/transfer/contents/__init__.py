@@ -1,1 +1,1 @@
-"""A collection as a sequence of items that need not fit into memory: decoded, encoded and compared."""
+"""A collection as a sequence of items (rdb/content.py): decoded from payloads and replies, and compared."""

@@ -12,8 +12,8 @@ from typing import Any
 
 from xxhash import xxh3_128, xxh3_128_intdigest
 
-from resp_kv.cli.transfer.contents.content import Content
-from resp_kv.cli.transfer.contents.stream_state import Group, StreamState
+from resp_kv.rdb.content import Content
+from resp_kv.rdb.stream_state import Group, StreamState
 
 MARSHAL_VERSION = 2              # the last one whose bytes depend only on the values, not on their identity
 LONGEST_READING_S = 86_400

@@ -10,15 +10,6 @@ from struct import error as StructError
 from typing import Any
 
 from cluster.collections.stream import ID, LEAST, UNKNOWN
-from resp_kv.cli.transfer.contents.content import Content, Unreadable
-from resp_kv.cli.transfer.contents.stream_state import (
-    NOBODY,
-    Consumer,
-    Counters,
-    Group,
-    PendingEntries,
-    StreamState,
-)
 from resp_kv.commands.keys.rdb_hashes import EXPIRING_READERS
 from resp_kv.commands.keys.rdb_packed import grouped, listpack_entries
 from resp_kv.commands.keys.rdb_reader import PART_BYTES_MAX, Reader
@@ -34,6 +25,15 @@ from resp_kv.commands.keys.rdb_streams import (
 )
 from resp_kv.commands.keys.rdb_values import READERS
 from resp_kv.commands.streams.groups import counter
+from resp_kv.rdb.content import Content, Unreadable
+from resp_kv.rdb.stream_state import (
+    NOBODY,
+    Consumer,
+    Counters,
+    Group,
+    PendingEntries,
+    StreamState,
+)
 
 BAD_FORMAT = f"its value is damaged, or has a part that expands to more than {PART_BYTES_MAX >> 20} MB"
 

@@ -3,7 +3,9 @@
 from typing import Any
 
 from cluster.collections.stream import ID, UNKNOWN
-from resp_kv.cli.transfer.contents.stream_state import (
+from resp_kv.cli.transfer.servers import fields
+from resp_kv.commands.keys.rdb_hashes import Field
+from resp_kv.rdb.stream_state import (
     NOBODY,
     Consumer,
     Counters,
@@ -12,8 +14,6 @@ from resp_kv.cli.transfer.contents.stream_state import (
     PendingEntries,
     StreamState,
 )
-from resp_kv.cli.transfer.servers import fields
-from resp_kv.commands.keys.rdb_hashes import Field
 
 FIELD_IS_GONE = -2
 

@@ -138,6 +138,8 @@ class Applier:
             self.queue(list(REWRITERS[name](words, self)))
         elif (step := WORDS_FOR_EACH_KEY.get(name)) and len(words) > step + 1:
             self.queue([[words[0], *words[at:at + step]] for at in range(1, len(words), step)])
+        elif name == b"json.mset":
+            self.queue(triplets_by_key(words))
         elif is_divisible(entry):
             step = WORDS_MAX // 4 * 2
             self.queue([[*words[:2], *words[at:at + step]] for at in range(2, len(words), step)])
@@ -214,6 +216,14 @@ class Applier:
 
 def other_database(entry: Entry) -> int:
     return effects.other_database(entry.name, entry.words, entry.database)
+
+
+def triplets_by_key(words: Words) -> list[Words]:
+    """Return a JSON.MSET for each key. Its triplets stay together, since their paths are looked up first."""
+    commands: dict[bytes, Words] = {}
+    for at in range(1, len(words), 3):
+        commands.setdefault(words[at], words[:1]).extend(words[at:at + 3])
+    return list(commands.values())
 
 
 def is_divisible(entry: Entry) -> bool:

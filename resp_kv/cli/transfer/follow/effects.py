@@ -14,8 +14,10 @@ STORES_EACH_WORD = frozenset([
     b"set", b"setex", b"psetex", b"setnx", b"getset", b"append", b"hset", b"hmset", b"hsetnx", b"hsetex",
     b"lpush", b"rpush", b"lpushx", b"rpushx", b"lset", b"sadd", b"zadd", b"zincrby", b"xadd"])
 GEO_STORES = frozenset([b"geosearchstore", b"georadius", b"georadiusbymember"])
+JSON_ARITHMETIC = frozenset([b"json.numincrby", b"json.nummultby", b"json.numpowby"])
 # `may_differ` is true only of these.
-INEXACT = GEO_STORES | {b"sort", b"zunionstore", b"zinterstore", b"zrangestore", b"zremrangebylex"}
+INEXACT = GEO_STORES | JSON_ARITHMETIC | {
+    b"sort", b"zunionstore", b"zinterstore", b"zrangestore", b"zremrangebylex"}
 GROWING = frozenset([b"setbit", b"setrange", b"bitfield"])
 # Their cost goes by values that the target has, however short they are.
 REWRITING = GROWING | {b"append", b"bitop", b"copy", b"rename", b"pexpireat", b"persist"}
@@ -25,6 +27,11 @@ def keys_of(words: Words) -> list[bytes]:
     """Return none for a command that resp-kv does not have."""
     row: Any = row_of(words)
     return row.keys_of(words) if row is not None and row.arity_fits(len(words)) else []
+
+
+def is_json(name: bytes) -> bool:
+    """These rewrite their document like REWRITING, and may make it too large or name a path that we lack."""
+    return name.startswith(b"json.")
 
 
 def written_keys(name: bytes, keys: list[bytes]) -> list[bytes]:
@@ -75,9 +82,12 @@ def may_differ(name: bytes, words: Words) -> bool:
     """Return whether the result may depend on more than the keys' values, so that a replay gives another.
 
     Redis replicates these as they are. They depend on the order of a hash table or of an unstable sort, on
-    the rounding of sines or of a long sum, or on the encoding of a sorted set whose scores differ."""
+    the rounding of sines or of a long sum, on the encoding of a sorted set whose scores differ, or on the
+    precision of a packed array in a document."""
     if name in GEO_STORES:
         return True
+    if name in JSON_ARITHMETIC:
+        return words[2].rstrip().endswith((b"]", b"*"))
     if name == b"sort":
         return {b"BY", b"ALPHA"} <= set(map(bytes.upper, words[2:]))
     if name in (b"zunionstore", b"zinterstore"):

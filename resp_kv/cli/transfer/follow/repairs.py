@@ -12,7 +12,6 @@ from contextlib import closing, suppress
 from redis import RedisError, ResponseError
 
 from resp_kv.cli.output import escape
-from resp_kv.cli.transfer.contents.content import batched
 from resp_kv.cli.transfer.dumps import read_dumps
 from resp_kv.cli.transfer.follow.applying import with_target_clock
 from resp_kv.cli.transfer.follow.source.shards import Source
@@ -22,6 +21,7 @@ from resp_kv.cli.transfer.follow.target.lanes import BATCH_BYTES
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.totals import NAME_BYTES_SHOWN
 from resp_kv.cli.transfer.values import Value
+from resp_kv.rdb.content import batched
 
 PERIOD_S = 1.0
 KEYS_AT_ONCE, KEYS_EACH_PERIOD, KEYS_SHOWN = 32, 2000, 10

@@ -31,7 +31,7 @@ from resp_kv.cli.transfer.follow.target.lanes import (
 from resp_kv.cli.transfer.follow.target.nodes import Nodes
 from resp_kv.cli.transfer.follow.target.scripts import KEEP, RISK
 
-ACROSS_SLOTS = frozenset([b"mset", b"msetex"])
+ACROSS_SLOTS = frozenset([b"mset", b"msetex", b"json.mset"])
 FROM_XREADGROUP = frozenset([b"xclaim", b"xgroup", b"xack"])
 WITHOUT_KEYS = SERVER_WIDE | {b"flushdb", b"eval", b"evalsha"}
 # Later releases of Redis have given these options or formats that the target may lack.
@@ -152,7 +152,7 @@ class Planner:
 
     def is_risky(self, write: Write) -> bool:
         entry, _, keys = write
-        if entry.name in EVOLVING or max(map(len, keys)) > LONG_KEY_BYTES:
+        if entry.name in EVOLVING or effects.is_json(entry.name) or max(map(len, keys)) > LONG_KEY_BYTES:
             return True
         if entry.name == b"xadd" and not XADD_OPTIONS_LACKED.isdisjoint(map(bytes.upper, entry.words[2:5])):
             return True

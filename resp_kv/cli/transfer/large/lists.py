@@ -8,8 +8,8 @@ nearest to their old one counts.
 
 from collections.abc import Iterator
 
-from resp_kv.cli.transfer.contents.content import PORTION_BYTES, Changed, batched
 from resp_kv.cli.transfer.large.pages import Pager
+from resp_kv.rdb.content import PORTION_BYTES, Changed, batched
 
 ANCHOR_ITEMS = 32
 ANCHOR_SHARE = 4                 # it is about this fraction of a page, so that it is not popped at once

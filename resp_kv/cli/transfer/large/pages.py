@@ -5,15 +5,15 @@ from typing import Any
 
 from redis import ResponseError
 
-from resp_kv.cli.transfer.contents.content import (
+from resp_kv.cli.transfer.large.retries import is_transient, patiently
+from resp_kv.cli.transfer.pipeline import Command, Pipeline
+from resp_kv.rdb.content import (
     ITEM_BYTES,
     PORTION_BYTES,
     PORTION_ITEMS,
     Changed,
     Unreadable,
 )
-from resp_kv.cli.transfer.large.retries import is_transient, patiently
-from resp_kv.cli.transfer.pipeline import Command, Pipeline
 
 COUNT_MIN = 2
 SHRINKAGE = 8                    # of a page that the server has refused for its size

@@ -5,7 +5,6 @@ from collections.abc import Callable
 from itertools import chain
 from typing import Any
 
-from resp_kv.cli.transfer.contents.content import Content
 from resp_kv.cli.transfer.interrupts import uninterrupted
 from resp_kv.cli.transfer.large.staging_key import Lost, Refused, StagingKey
 from resp_kv.cli.transfer.large.staging_streams import write_stream
@@ -13,6 +12,7 @@ from resp_kv.cli.transfer.pipeline import Command, Pipeline
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals
 from resp_kv.commands.hashes.field_options import DEADLINE_MS_MAX
 from resp_kv.commands.keys.rdb_hashes import Field
+from resp_kv.rdb.content import Content
 
 ATTEMPTS = 3
 

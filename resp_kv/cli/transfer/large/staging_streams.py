@@ -16,18 +16,18 @@ from operator import itemgetter
 from typing import IO, Any
 
 from cluster.collections.stream import ID, LEAST, UNKNOWN
-from resp_kv.cli.transfer.contents.content import (
+from resp_kv.cli.transfer.contents.replies import shown_id
+from resp_kv.cli.transfer.large.staging_key import StagingKey
+from resp_kv.cli.transfer.pipeline import Command
+from resp_kv.rdb.content import (
     PORTION_BYTES,
     PORTION_ITEMS,
     Content,
     batched,
     in_memory,
 )
-from resp_kv.cli.transfer.contents.encoding import COUNTERS_VERSION, encoded
-from resp_kv.cli.transfer.contents.replies import shown_id
-from resp_kv.cli.transfer.contents.stream_state import Counters, Group, PendingEntries, StreamState
-from resp_kv.cli.transfer.large.staging_key import StagingKey
-from resp_kv.cli.transfer.pipeline import Command
+from resp_kv.rdb.encoding import COUNTERS_VERSION, encoded
+from resp_kv.rdb.stream_state import Counters, Group, PendingEntries, StreamState
 
 PLACEHOLDER = [b"", b""]
 

@@ -29,7 +29,8 @@ def test_ping_and_echo(rig):
 def test_hello_tells_what_clients_look_for(rig):
     assert rig.run("HELLO", "3") == {
         b"server": b"redis", b"version": b"7.4.7", b"proto": 3, b"id": 1, b"mode": b"standalone",
-        b"role": b"master", b"modules": [], b"resp_kv_version": rig.node.version.encode()}
+        b"role": b"master", b"modules": rig.run("MODULE", "LIST"),
+        b"resp_kv_version": rig.node.version.encode()}
     assert rig.run("HELLO")[b"proto"] == 3
     assert rig.run("HELLO", "2")[:6] == [b"server", b"redis", b"version", b"7.4.7", b"proto", 2]
 

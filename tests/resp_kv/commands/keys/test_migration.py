@@ -176,5 +176,6 @@ def test_a_password_does_not_hide_a_key_from_the_rules(rig):
 def test_what_only_servers_send(rig):
     rig.run("SET", "a", 1)
     assert rig.run("RESTORE-ASKING", "b", 0, rig.run("DUMP", "a")) == b"OK" and rig.run("GET", "b") == b"1"
-    for line in ("SYNC", "PSYNC ? -1", "REPLCONF capa eof", "PFDEBUG GETREG a", "PFSELFTEST"):
-        assert str(rig.run(*line.split())).startswith(f"ERR {line.split()[0]} is not supported")
+    for line in ("PSYNC ? -1", "SYNC", "REPLCONF listening-port 1", "PFDEBUG GETREG a", "PFSELFTEST"):
+        error = str(rig.run(*line.split()))
+        assert error.startswith(f"ERR {line.split()[0]} ") and "is not supported" in error

@@ -6,7 +6,7 @@ from tests.resp_kv.commands.replies import is_error
 
 GROUPS = {"string", "generic", "bitmap", "connection", "server", "transactions", "cluster",
           "versions", "hash", "list", "set", "sorted-set", "stream", "pubsub", "scripting",
-          "hyperloglog", "geo"}
+          "hyperloglog", "geo", "json"}
 KINDS = {"key", "string", "integer", "double", "pattern", "unix-time", "pure-token", "oneof",
          "block"}
 FLAGS = set(
@@ -15,7 +15,7 @@ FLAGS = set(
     "allow_busy pubsub".split())
 CATEGORIES = set(
     "@keyspace @read @write @string @bitmap @admin @fast @slow @blocking @dangerous @connection "
-    "@transaction @hash @list @set @sortedset @stream @pubsub @scripting @hyperloglog @geo".split())
+    "@transaction @hash @list @set @sortedset @stream @pubsub @scripting @hyperloglog @geo @json".split())
 
 
 def test_info_of_one(rig):

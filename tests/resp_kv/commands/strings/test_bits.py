@@ -2,6 +2,8 @@ import random
 
 import pytest
 
+from resp_kv.node.node import Node
+
 BAD_OFFSET = "ERR bit offset is not an integer or out of range"
 NOT_INTEGER = "ERR value is not an integer or out of range"
 
@@ -109,3 +111,30 @@ def test_bitop_errors(rig):
     assert str(rig.run("BITOP", "NAND", "to", "a")) == "ERR syntax error"
     assert str(rig.run("BITOP", "NOT", "to", "a", "b")) == \
         "ERR BITOP NOT must be called with a single source key."
+
+
+RULES = {"DIFF": lambda first, others: first and not others,
+         "DIFF1": lambda first, others: others and not first,
+         "ANDOR": lambda first, others: first and others,
+         "ONE": lambda first, others: first + others == 1}
+
+
+@pytest.mark.parametrize("operation", RULES)
+def test_the_operations_of_redis_8_bit_by_bit(rig, operation):
+    draw = random.Random(2)
+    for _ in range(30):
+        values = {f"k{n}": draw.randbytes(draw.randrange(6)) for n in range(draw.randint(2, 4))}
+        for key, value in values.items():
+            rig.run(*(("SET", key, value) if value else ("DEL", key)))
+        size = max(map(len, values.values()))
+        assert rig.run("BITOP", operation, "result", *values) == size
+        for at in range(8 * size):
+            first, *others = [rig.run("GETBIT", key, at) for key in values]
+            assert rig.run("GETBIT", "result", at) == bool(RULES[operation](first, sum(others)))
+
+
+def test_they_wait_for_the_cluster_version(rig, monkeypatch):
+    assert "at least two source keys" in str(rig.run("BITOP", "diff", "result", "a"))
+    monkeypatch.setattr(Node, "cluster_version", property(lambda node: 2))
+    assert "BITOP ONE needs cluster version 3" in str(rig.run("BITOP", "one", "result", "a"))
+    assert rig.run("BITOP", "OR", "result", "a") == 0

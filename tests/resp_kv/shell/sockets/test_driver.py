@@ -21,10 +21,13 @@ BACKLOG_BYTES_MAX, STILL_BYTES_MAX, STILL_LOOKS_MAX = 16 << 20, 64 << 20, 20
 
 
 class Loop:
-    """call_soon, and nothing else that a driver without disk work needs."""
+    """Callbacks and timers, and nothing else that a driver without disk work needs."""
 
     def __init__(self):
-        self.soon = []
+        self.soon, self.timers = [], []
+
+    def call_later(self, delay_s, callback):
+        self.timers.append((delay_s, callback))
 
     def call_soon(self, callback, *arguments):
         self.soon.append((callback, arguments))
@@ -183,7 +186,7 @@ def test_unread_replies_end_what_is_run(served):
     sent = press(served, sock, text, most=3_000_000)
     assert sent >= 3_000_000                      # it may send its whole pipeline before it reads
     assert connection.output_bytes < 300_000 and connection.query_buffer_bytes > 1_000_000
-    assert not connection.blocked
+    assert not connection.is_waiting
     got, expected = 0, sent // len(text) * len(b"$9000\r\n\r\n" + b"x" * 9000)
     while got < expected:
         got += len(read(sock))
@@ -319,6 +322,25 @@ def test_without_room_answers_are_read_and_requests_wait(served, outgoing):
     ours.send(frame_of("G"))
     served.turn()
     assert bool(heard) == outgoing
+
+
+def test_many_deep_pipelines_wait_as_long_as_the_brake_asks_and_others_do_not(served):
+    writers, reader = [served.connect() for _ in range(30)], served.connect()
+    served.driver.brake.others_usec_per_kib = 1000
+    for sock in writers:
+        sock.sendall(b"".join(encode("SET", f"key{number}", "v" * 1000) for number in range(30)))
+        served.turn()
+    waited_s = 0
+    while served.loop.timers:
+        assert answers(served, reader, encode("STRLEN", "key0")) == b":1000\r\n"
+        delay_s, callback = served.loop.timers.pop()
+        waited_s += delay_s
+        reader.sendall(encode("SET", "small", "v"))
+        served.turn()
+        callback()
+        assert read(reader) == b"+OK\r\n"
+    assert [read(sock) for sock in writers] == [b"+OK\r\n" * 30] * 30
+    assert 0.85 < waited_s < 1             # for 900 KB
 
 
 def test_answers_to_a_pipeline_of_large_reads_close_no_connection(served):

@@ -10,7 +10,6 @@ from redis.crc import REDIS_CLUSTER_HASH_SLOTS
 
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape
-from resp_kv.cli.transfer.contents.content import Content, Unreadable, batched
 from resp_kv.cli.transfer.follow.errors import START_ANEW, Refused
 from resp_kv.cli.transfer.follow.target import keys
 from resp_kv.cli.transfer.follow.target.deadlines import Deadlines
@@ -25,6 +24,7 @@ from resp_kv.cli.transfer.values import Value
 from resp_kv.cli.transfer.writing import Restore, prepare, write
 from resp_kv.commands.keys.rdb_reader import Reader
 from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES
+from resp_kv.rdb.content import Content, Unreadable, batched
 
 MARKERS_AT_ONCE = 256
 PULSE_ITEMS = 1000

@@ -23,7 +23,6 @@ from dataclasses import dataclass, field
 from functools import partial
 from itertools import chain
 
-from resp_kv.cli.transfer.contents.content import batched
 from resp_kv.cli.transfer.follow.errors import DeadlinePassed
 from resp_kv.cli.transfer.follow.target.keys import HELD, MOVED, RECORD, WAITING
 from resp_kv.cli.transfer.follow.target.lanes import BATCH_BYTES, Call, Lanes, refusal
@@ -35,6 +34,7 @@ from resp_kv.cli.transfer.follow.target.scripts import (
 )
 from resp_kv.cli.transfer.follow.target.splitting import Outcome, send_all
 from resp_kv.commands.hashes.field_options import DEADLINE_MS_MAX
+from resp_kv.rdb.content import batched
 
 AHEAD_MS_MIN, AHEAD_MS_MAX = 10_000, 600_000
 HELD_COUNT = 2000

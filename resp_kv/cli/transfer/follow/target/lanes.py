@@ -18,7 +18,6 @@ from redis import ResponseError
 from redis.exceptions import NoScriptError
 
 from resp_kv.cli.output import escape
-from resp_kv.cli.transfer.contents.content import batched
 from resp_kv.cli.transfer.follow import effects
 from resp_kv.cli.transfer.follow.errors import START_ANEW, Refused, Resync
 from resp_kv.cli.transfer.follow.target.keys import marker_beside, shard_marker
@@ -37,6 +36,7 @@ from resp_kv.cli.transfer.follow.target.sizes import LARGE_BYTES, Sizes
 from resp_kv.cli.transfer.follow.target.splitting import Outcome, Refusal, send_all
 from resp_kv.cli.transfer.totals import NAME_BYTES_SHOWN
 from resp_kv.commands.keys.rdb_values import STRING
+from resp_kv.rdb.content import batched
 
 WORDS_MAX = 7000                 # of one command: Lua's stack takes 8,000 values
 COMMAND_BYTES_MAX = 4 << 20
@@ -109,7 +109,7 @@ class Lanes:
         lane.commands.append(Queued(keys, words, position, continues))
         lane.transaction = transaction
         name = words[0].lower()
-        lane.rewrites |= name in effects.REWRITING
+        lane.rewrites |= name in effects.REWRITING or effects.is_json(name)
         size = sum(map(len, words))
         may_be_large = size >= LARGE_BYTES or lane.rewrites or self.sizes.known
         if may_be_large and (large := self.sizes.apply(name, words, keys)):

@@ -1,4 +1,4 @@
-"""The sizes of the large strings that this process has written, by which it keeps its scripts small.
+"""The sizes of the large values that this process has written, by which it keeps its scripts small.
 
 The target loads all keys of a script before it begins, so it is too late when the script sees how large they
 are. A size is only an estimate, and keys of the same name in several databases share one.
@@ -36,6 +36,8 @@ class Sizes:
             size = self.of(keys[0]) + len(words[2])
         elif name in (b"set", b"mset", b"restore", b"del", b"unlink"):
             size = max(map(len, words))
+        elif effects.is_json(name):
+            size = max(self.of(keys[-1]), *map(len, words))
         elif name in (b"copy", b"rename", b"bitop"):
             size = max(before.values(), default=0)
         else:

@@ -3,7 +3,7 @@
 import pytest
 
 from resp_kv.cli.transfer.contents.comparing import is_same_content
-from resp_kv.cli.transfer.contents.content import in_memory
+from resp_kv.rdb.content import in_memory
 
 NOW_MS = 1_000_000
 

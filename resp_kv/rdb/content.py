@@ -14,7 +14,7 @@ import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any, NamedTuple, TypeVar
 
-from resp_kv.cli.transfer.contents.stream_state import StreamState
+from resp_kv.rdb.stream_state import StreamState
 
 T = TypeVar("T")
 

@@ -10,14 +10,14 @@ from struct import pack
 from typing import Any, NamedTuple
 
 from cluster.collections.stream import LEAST
-from resp_kv.cli.transfer.contents.content import ITEM_BYTES, Content, batched
-from resp_kv.cli.transfer.contents.stream_state import Group, PendingEntries, StreamState
 from resp_kv.commands.keys import rdb_streams
 from resp_kv.commands.keys.rdb_hashes import EXPIRING, EXPIRING_VERSION
 from resp_kv.commands.keys.rdb_reader import written_length, written_string
 from resp_kv.commands.keys.rdb_streams import written_id
 from resp_kv.commands.keys.rdb_values import HASH, LIST, SET, SORTED_SET
 from resp_kv.commands.keys.rdb_versions import sealed
+from resp_kv.rdb.content import ITEM_BYTES, Content, batched
+from resp_kv.rdb.stream_state import Group, PendingEntries, StreamState
 
 OLDEST_VERSION, COUNTERS_VERSION, ACTIVITY_VERSION = 9, 10, 11         # Redis 5, 7.0 and 7.2
 NODE_BYTES = 64 << 10

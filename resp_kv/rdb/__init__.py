@@ -1,0 +1,1 @@
+"""Writing RDB files from values that need not fit into memory, for `export` and for SYNC."""

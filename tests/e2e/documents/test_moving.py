@@ -1,0 +1,124 @@
+"""Import, --follow, export and backups carry documents. The peer is a real Redis (stand_in_module.c)."""
+
+import json
+import os
+import shutil
+
+import pytest
+
+from resp_kv.commands.keys.rdb_reader import written_string
+from tests.e2e.documents.stand_in import loading_options
+from tests.e2e.following.harness import Tool, real, three_nodes, url
+from tests.e2e.moving_in.sources import YEAR_2100_MS
+from tests.e2e.server import Node
+from tests.e2e.test_backup import run
+from tests.resp_kv.commands.json.saved_forms import FORMS
+
+pytestmark = pytest.mark.skipif(shutil.which("redis-server") is None, reason="redis-server is not installed")
+DOCUMENTS = {"small": '{"z":1.0,"a":[18446744073709551615,"é"],"n":0}', "number": "7",
+             "large": json.dumps({"n": 0, "pad": os.urandom(1 << 20).hex()}, separators=(",", ":"))}
+
+
+@pytest.fixture(scope="module")
+def with_module(tmp_path_factory):
+    return loading_options(tmp_path_factory.mktemp("module"))
+
+
+@pytest.fixture
+def source(tmp_path, with_module):
+    with real(tmp_path / "source", *with_module) as client:
+        fill(client)
+        yield client
+
+
+def fill(client):
+    for key, text in DOCUMENTS.items():
+        client.execute_command("JSON.SET", key, "$", text)
+    client.pexpireat("small", YEAR_2100_MS)
+
+
+def texts(client, keys=DOCUMENTS):
+    return {key: client.execute_command("JSON.GET", key).decode() for key in keys}
+
+
+def assert_filled(client):
+    assert texts(client) == DOCUMENTS and client.pexpiretime("small") == YEAR_2100_MS
+
+
+def test_a_file_with_every_encoding(node, tmp_path):
+    entries = [value[:1] + written_string(name.encode()) + value[1:] for name, (value, _) in FORMS.items()]
+    (tmp_path / "dump.rdb").write_bytes(b"".join([b"REDIS0013\xfe\x00", *entries, b"\xff", bytes(8)]))
+    run("import", tmp_path / "dump.rdb", "--to", url(node))
+    assert texts(node.client(), FORMS) == {name: text for name, (_, text) in FORMS.items()}
+
+
+@pytest.mark.parametrize("way", ["file", "commands", "dump"])
+def test_from_redis(source, node, tmp_path, way):
+    source.save()
+    source.execute_command("ACL", "SETUSER", "default", *["-json.get"] * (way == "dump"))
+    for _ in range(2):
+        facts = json.loads(run("import", tmp_path / "source" / "dump.rdb" if way == "file" else source.url,
+                               "--to", url(node), "--json"))
+        assert_filled(node.client())
+    assert facts["unchanged"] == (0 if way == "file" else len(DOCUMENTS))
+
+
+def test_to_redis(node, tmp_path, with_module):
+    fill(node.client())
+    (tmp_path / "loading").mkdir()
+    run("export", tmp_path / "loading" / "dump.rdb", "--from", url(node))
+    with real(tmp_path / "loading", *with_module, server="redis-7.4") as client:
+        assert_filled(client)
+        client.flushall()
+        run("import", url(node), "--to", client.url)
+        assert_filled(client)
+
+
+def test_following_into_a_spread_database(source, tmp_path):
+    with three_nodes(tmp_path, "spread") as cluster:
+        tool, client = Tool(tmp_path, source.url, url(cluster[0])), cluster[1].client()
+        try:
+            tool.wait_until_safe()
+            assert texts(client) == DOCUMENTS
+            source.restore("copy", 0, source.dump("large"))
+            for _ in range(20):
+                source.execute_command("JSON.NUMINCRBY", "copy", "$.n", 1)
+            source.execute_command("JSON.MSET", "small", "$.n", 5, "new", "$", "[]", "small", "$.a", "[]",
+                                   "small", "$.a[1]", 0)
+            source.pipeline().execute_command("JSON.NUMINCRBY", "small", ".n", 1).set("{small}", 1).execute()
+            tool.catch_up(source)
+            tool.switch()
+        finally:
+            tool.kill()
+        assert client.execute_command("JSON.MGET", "copy", "small", "new", "$.n") == [b"[20]", b"[6]", b"[]"]
+
+
+def test_arithmetic_on_an_element_is_copied_since_the_source_may_round_it(source, node, tmp_path):
+    """The stand-in leaves the number as it is, as Redis does for a small step in an array of FP16."""
+    source.execute_command("JSON.SET", "halves", "$", "[1.0]")
+    tool = Tool(tmp_path, source.url, url(node))
+    try:
+        tool.wait_until_safe()
+        source.execute_command("JSON.NUMINCRBY", "halves", "$[0]", 0.0001)
+        tool.catch_up(source)
+        tool.switch()
+    finally:
+        tool.kill()
+    assert texts(node.client(), ["halves"]) == {"halves": "[1.0]"}
+
+
+def test_a_kill_a_backup_and_a_new_cluster(tmp_path):
+    for name in "one", "two":
+        (tmp_path / name).mkdir()
+    with Node(tmp_path / "one") as server:
+        fill(server.client())
+        for step in 5, -5:
+            server.client().execute_command("JSON.NUMINCRBY", "large", "$.n", step)
+        server.kill()
+        server.start()
+        assert_filled(server.client())
+        run("backup", tmp_path / "backups", "--at", f"127.0.0.1:{server.port}")
+    run("restore", tmp_path / "backups", tmp_path / "two" / "data")
+    with Node(tmp_path / "two", "--cluster-enabled", "yes") as server:
+        assert_filled(server.client())
+        assert server.client().execute_command("JSON.NUMINCRBY", "large", ".n", 1)

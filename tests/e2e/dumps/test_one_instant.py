@@ -1,0 +1,97 @@
+"""While clients move money between the keys of a whole database, each dump has the same sum."""
+
+import contextlib
+import random
+import threading
+
+import pytest
+
+from resp_kv.cli.transfer.exporting import export
+from tests.e2e.cluster import FEW_PARTITIONS, Cluster
+from tests.e2e.conftest import PATIENT
+from tests.e2e.dumps.fetching import dump, parsed
+from tests.e2e.following.harness import Standalone
+from tests.e2e.server import eventually
+
+DATABASE, ACCOUNTS = 1, 600
+# Half of the accounts are keys, and half are fields of one large hash. Their sum is 0.
+TRANSFER = """
+redis.call('DECRBY', KEYS[1], ARGV[2])
+redis.call('HINCRBY', KEYS[2], ARGV[1], ARGV[2])
+return redis.call('INCR', KEYS[3])
+"""
+
+
+class Transfers(threading.Thread):
+    """`acknowledged` is the highest value of the key `count` that it has been told."""
+
+    def __init__(self, node, seed):
+        super().__init__()
+        self.client, self.chance = node.client(db=DATABASE), random.Random(seed)
+        self.acknowledged, self.is_stopping, self.error = 0, False, None
+
+    def run(self):
+        try:
+            while not self.is_stopping:
+                with self.client.pipeline(transaction=False) as pipe:
+                    for _ in range(10):
+                        key, field, amount = [1 + self.chance.randrange(ACCOUNTS) for _ in range(3)]
+                        pipe.eval(TRANSFER, 3, f"account:{key}", "accounts", "count", field, amount)
+                    self.acknowledged = pipe.execute()[-1]
+        except Exception as error:
+            self.error = error
+
+
+@contextlib.contextmanager
+def transferring(nodes):
+    writers = [Transfers(node, seed) for seed, node in enumerate(nodes)]
+    for writer in writers:
+        writer.start()
+    try:
+        eventually(lambda: all(writer.acknowledged > ACCOUNTS or writer.error for writer in writers))
+        yield writers
+    finally:
+        for writer in writers:
+            writer.is_stopping = True
+        for writer in writers:
+            writer.join()
+    assert [writer.error for writer in writers if writer.error] == []
+
+
+def sum_and_count(path):
+    keys = {key: value for (database, key), value in parsed(path)[0].items() if database == DATABASE}
+    count, fields = int(keys.pop(b"count")), keys.pop(b"accounts")
+    return sum(map(int, keys.values())) + sum(int(value) for _, value, _ in fields), count
+
+
+def check_dumps(nodes, path, rounds):
+    with transferring(nodes) as writers:
+        for node in nodes * rounds:
+            acknowledged = max(writer.acknowledged for writer in writers)
+            total, count = sum_and_count(dump(node, path))
+            assert total == 0 and count >= acknowledged
+
+
+def test_one_node(node, tmp_path):
+    check_dumps([node, node], tmp_path / "dump.rdb", 2)
+
+
+def test_the_check_fails_for_an_export_which_is_no_snapshot(node, tmp_path):
+    def is_torn():
+        export(f"redis://127.0.0.1:{node.port}/{DATABASE}", str(tmp_path / "export.rdb"))
+        return sum_and_count(tmp_path / "export.rdb")[0] != 0
+
+    with transferring([node]):
+        eventually(is_torn)
+
+
+def test_three_nodes(tmp_path):
+    with Standalone(tmp_path, *PATIENT) as cluster:
+        check_dumps(cluster.nodes, tmp_path / "dump.rdb", 1)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("options", [("--replication-factor", "5"), ("--appendfsync", "always"), ()])
+def test_five_nodes(tmp_path, options):
+    with Cluster(tmp_path, *PATIENT, *FEW_PARTITIONS, *options, nodes=5) as cluster:
+        check_dumps(cluster.nodes, tmp_path / "dump.rdb", 4)

@@ -1,0 +1,91 @@
+"""Nodes with a map of slots (mapped.py) that are killed and started again, as far as clients can tell.
+
+A node that is killed takes no connections, and forgets what it knew of clients and of the map. It goes on
+working as a replica.
+"""
+
+from cluster.members.detector import DOWN, UNREACHABLE, UP
+from resp_kv.routing.scan.shares import Shares
+from tests.cluster.topology import changed
+from tests.resp_kv.mapped import FIRST_CLUSTER_PORT, Mapped
+
+DETECTION_MS = 4000
+
+
+class Restarting(Mapped):
+    def __init__(self, folder, size=4, partitions=4, with_port=None):
+        self.killed, self.connections = set(), {}
+        super().__init__(folder, range(size) if with_port is None else with_port, size, partitions)
+
+    def running(self):
+        return [node for node in self.nodes if node.number not in self.killed]
+
+    def relay(self, source, target, frame):
+        return self.killed.isdisjoint((source, target)) and super().relay(source, target, frame)
+
+    def kill(self, member):
+        """The others find its port closed."""
+        self.killed.add(member)
+        self[member].rig.node.clients.clear()
+        self.connections.pop(member, None)
+        for node in self.running():
+            node.whole.membership.detector.heard_at[member] = node.monotonic_ms
+            node.rig.node.relay.forget(member)
+        self.notice(member, UNREACHABLE)
+
+    def fail(self, member):
+        """The same, until the others have declared it down."""
+        self.kill(member)
+        self.pass_ms(DETECTION_MS)
+        self.notice(member, DOWN)
+
+    def restart(self, member):
+        node, redirects = self[member], self[member].router.redirects
+        self.killed.remove(member)
+        node.rig.node.relay.returns.absences.clear()
+        redirects.shares.__dict__ = Shares(node.rig.node, node.coordinator.roster).__dict__
+        redirects.shares.readers = node.router.scans.readers
+        redirects.shares.readers.origins.clear()
+        node.whole.membership.detector.states[:] = [UP] * len(self.nodes)
+        self.connect(node)
+        node.rig.node.relay.tick(0, [other.number for other in self.nodes if other is not node])
+        for other in self.running():
+            other.whole.membership.table.rows[member].generation += 1
+        for other in sorted(self.killed):
+            self.notice(other, DOWN, seen_by=[node])
+        self.notice(member, UP)
+
+    def notice(self, member, state, seen_by=None):
+        """Do what the failure detector and the shell do."""
+        for node in seen_by or self.running():
+            if node.number != member:
+                node.whole.membership.detector.states[member] = state
+                node.rig.node.relay.returns.on_change(member, state)
+                node.rig.node.cluster.refresh()
+                node.router.masters_changed()
+        self.run()
+
+    def use_version(self, version):
+        for node in self.nodes:
+            membership = node.whole.membership
+            membership.document = changed(membership.document, cluster_version=version)
+
+    def masters(self):
+        """Return the master of each partition, on which all running nodes have to agree."""
+        [agreed] = {tuple(node.rig.node.cluster.masters) for node in self.running()}
+        return list(agreed)
+
+    def open(self, port):
+        """The `connect` of tests/backing_off.py."""
+        def ask(*words):
+            if self.connections.get(number) is not client:
+                raise ConnectionError(f"{port} has closed the connection")
+            return client.run(*words)
+
+        number = port - FIRST_CLUSTER_PORT
+        if number in self.killed:
+            raise ConnectionError(f"{port} refuses connections")
+        if number not in self.connections:
+            self.connections[number] = self.cluster_client(number)
+        client = self.connections[number]
+        return ask

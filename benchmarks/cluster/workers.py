@@ -1,6 +1,6 @@
 """What blocked workers cost, while they are idle and when a job wakes one: Redis, one node and three.
 
-    python -m benchmarks.cluster.workers [--only idle|wake] [--seconds 10]
+    python -m benchmarks.cluster.workers [--only idle|wake] [--seconds 10] [--baseline FOLDER]
 
 Idle: 300 workers repeat BRPOP on 50 empty queues with a time-out of two seconds, as Sidekiq does. All sides
 are measured at the same time. Wake: one job at a time goes to the longest waiting of 30 workers, which then
@@ -12,9 +12,12 @@ import asyncio
 import time
 from collections.abc import Sequence
 from contextlib import ExitStack
+from functools import partial
+from pathlib import Path
 
 from benchmarks.cluster.report import line
 from benchmarks.cluster.stores import NODES, Store, founded
+from benchmarks.server.revisions import served_from
 from benchmarks.server.servers import Server, redis, resp_kv
 
 IDLE_WORKERS, QUEUES, TIMEOUT_S = 300, 50, 2
@@ -31,13 +34,17 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(prog="benchmarks.cluster.workers", description=__doc__.split("\n")[0])
     parser.add_argument("--only", choices=("idle", "wake"))
     parser.add_argument("--seconds", type=float, default=10, help="for which idle workers are measured")
-    parser.add_argument("--port", type=int, default=7401, help="the first of five")
+    parser.add_argument("--port", type=int, default=7401, help="the first of five, or eight with --baseline")
+    parser.add_argument("--baseline", type=Path, metavar="FOLDER", help="another built tree, on three nodes")
     options = parser.parse_args(arguments)
     with ExitStack() as running:
         port = options.port
         stores = [Store("Redis", [running.enter_context(Server("redis", redis(), port + NODES))]),
                   Store("one node", [running.enter_context(Server("node", resp_kv(), port + NODES + 1))]),
                   Store("three nodes", running.enter_context(founded(port, resp_kv)))]
+        if options.baseline:
+            command = partial(served_from, options.baseline.resolve())
+            stores.append(Store("baseline", running.enter_context(founded(port + NODES + 2, command))))
         print(f"{'':32}" + "".join(f"{store.name:>14}" for store in stores))
         if options.only != "wake":
             asyncio.run(report_idle(stores, options.seconds))
@@ -47,9 +54,9 @@ def main(arguments: Sequence[str] | None = None) -> None:
 
 async def report_idle(stores: list[Store], seconds: float) -> None:
     for title, workers, db in IDLE_CASES:
-        theirs, one, three = await asyncio.gather(*[
-            idle_percent(store, workers, db, seconds) for store in stores])
-        print(f"{title + ', % of a core':32}{theirs:14.2f}{one:14.2f}{three:14.2f}", flush=True)
+        percents = await asyncio.gather(*[idle_percent(store, workers, db, seconds) for store in stores])
+        print(f"{title + ', % of a core':32}" + "".join(f"{one:14.2f}" for one in percents), flush=True)
+    theirs, one, three = percents[:3]
     print(line(one <= TIMES_REDIS_MAX * theirs, "idle workers on one node, times Redis", one / theirs,
                f"<= {TIMES_REDIS_MAX}"))
     print(line(three <= CLUSTER_PERCENT_MAX, "idle workers on three nodes, in percent of a core", three,

@@ -122,6 +122,10 @@ TEMPLATES = [line.strip() for line in f"""
     {GROUP}; XGROUP DELCONSUMER {{stream}} g c; XGROUP DESTROY {{stream}} g
 """.strip().splitlines()]
 
+JSON_COMMANDS = ("arrappend arrindex arrinsert arrlen arrpop arrtrim clear debug|memory del forget get merge "
+                 "mget mset numincrby nummultby numpowby objkeys objlen resp set strappend strlen toggle "
+                 "type").split()
+
 # Commands with keys that have no template, and why.
 LEFT_OUT = {
     **dict.fromkeys(("eval", "eval_ro", "evalsha", "evalsha_ro", "fcall", "fcall_ro", "watch"),
@@ -129,4 +133,5 @@ LEFT_OUT = {
     **dict.fromkeys(("restore", "restore-asking", "migrate", "move"), "it needs a second server or database"),
     **dict.fromkeys(("kv.conflicts", "kv.where", "kv.hpurge", "object|refcount", "object|idletime",
                      "object|freq", "pfdebug"), "it reads no value"),
+    **dict.fromkeys((f"json.{name}" for name in JSON_COMMANDS), "the Redis beside it has no JSON module"),
 }

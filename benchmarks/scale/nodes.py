@@ -52,14 +52,18 @@ class Nodes:
         """Found and fill the nodes, unless that has been done. They are stopped afterwards."""
         if self.plan_file.exists():
             return
+        self.found()
+        fill([self.data(number) for number in range(len(self))], self.keys)
+        self.plan_file.write_text(json.dumps([self.count, self.keys, self.is_spread, self.port]))
+
+    def found(self) -> None:
+        """Leave the nodes empty, compared with each other, and stopped."""
         self.folder.mkdir(parents=True, exist_ok=True)
         if any(self.folder.iterdir()):
             raise SystemExit(f"{self.folder} is not empty, and was not filled by this benchmark")
         self.start(*range(len(self)))
         self.repair()
         self.stop_all()
-        fill([self.data(number) for number in range(len(self))], self.keys)
-        self.plan_file.write_text(json.dumps([self.count, self.keys, self.is_spread, self.port]))
 
     # -- processes ----------------------------------------------------------------------------
 

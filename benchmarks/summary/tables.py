@@ -65,7 +65,7 @@ def headline(measured: dict[Row, Samples]) -> Iterator[str]:
                   for row, samples in measured.items() if not has_failed(samples[ours] + samples[theirs])}
         if ratios:
             ranked = sorted(ratios, key=ratios.__getitem__)
-            yield line(["one node" if nodes == 1 else "three nodes",
+            yield line(["one node" if nodes == 1 else "three standalone nodes",
                         figure(statistics.geometric_mean(ratios.values())),
                         *(f"{figure(ratios[name])} ({name})" for name in (ranked[-1], ranked[0]))])
 

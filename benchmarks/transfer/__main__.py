@@ -2,6 +2,7 @@
 
     make bench-transfer                                    a lost disk at 1 and 4 GB
     make bench-transfer ARGS="--gigabytes 1 --resize"      a join and a leave as well
+    make bench-transfer ARGS="--gigabytes 0.5 --fresh"     keys that clients have just written
     make bench-transfer ARGS="--gigabytes 10 --alone"      without Redis and Kvrocks
 
 The data are pairs of 500 bytes whose values compress by a little less than half (scale/filling.py). Clients
@@ -42,6 +43,7 @@ def parser() -> argparse.ArgumentParser:
     made.add_argument("--gigabytes", type=float, nargs="+", default=[1, 4])
     made.add_argument("--rounds", type=int, default=1)
     made.add_argument("--resize", action="store_true", help="measure a join and a leave as well")
+    made.add_argument("--fresh", action="store_true", help="write the keys just before the disk is lost")
     made.add_argument("--alone", action="store_true", help="leave Redis and Kvrocks out")
     made.add_argument("--redis", default=str(SERVERS / "redis-8.8/bin/redis-server"))
     made.add_argument("--kvrocks", default=str(SERVERS / "kvrocks/bin/kvrocks"))
@@ -78,14 +80,16 @@ def run_rounds(gigabytes: float, peers: list[Peer],
     results: dict[str, list[Measured]] = defaultdict(list)
     with tempfile.TemporaryDirectory(prefix="bench-transfer-") as folder:
         standalone = Nodes(Path(folder, "standalone"), 3, keys_in(gigabytes), is_spread=False)
-        standalone.prepare()
+        if not arguments.fresh:
+            standalone.prepare()
         if arguments.resize:
             spread = Nodes(Path(folder, "spread"), 3, keys_in(gigabytes), is_spread=True)
             spread.prepare()
         for peer in peers:
             peer.grow_to(keys_in(gigabytes))
         for _ in range(arguments.rounds):
-            note("resp-kv, lost disk", ours.lose_disk(standalone))
+            note("resp-kv, lost disk", ours.lose_fresh_disk(Path(folder, "fresh"), keys_in(gigabytes))
+                 if arguments.fresh else ours.lose_disk(standalone))
             for peer in peers:
                 note(f"{peer.name}, full sync", peer.sync())
                 if peer.name == REDIS:

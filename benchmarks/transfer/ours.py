@@ -5,6 +5,7 @@ import signal
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from pathlib import Path
 from typing import Any
 
 import redis
@@ -14,6 +15,7 @@ from redis.retry import Retry
 from benchmarks.scale.filling import DISTINCT_VALUES, NAME, make_values
 from benchmarks.scale.nodes import Nodes
 from benchmarks.transfer.measuring import Measured, measure, wait_until
+from benchmarks.transfer.writing import write_keys
 
 FAILOVER_S = 1.5
 CHECKED_KEYS = 2000
@@ -42,9 +44,9 @@ def pids_of(nodes: Nodes) -> list[int]:
     return [process.pid for process in nodes.processes.values()]
 
 
-def lose_disk(nodes: Nodes) -> Measured:
+def lose_disk(nodes: Nodes, *, is_fresh: bool = False) -> Measured:
     """The leader of database 0 is killed, and started again without its data. The time runs from that start
-    until it has all its partitions."""
+    until it has all its partitions. If the data `is_fresh`, the nodes are empty and get it just before."""
     def kill() -> None:
         nodes.stop(leader, signal.SIGKILL)
         shutil.rmtree(nodes.data(leader))
@@ -59,8 +61,19 @@ def lose_disk(nodes: Nodes) -> Measured:
         [first] = [row["replicas"][0] for row in ask(nodes, 0, "KV.LEADERS") if row["database"] == 0]
         leader = next(number for number in range(len(nodes)) if nodes.address(number) == first)
         ports = [nodes.port + number for number in range(len(nodes)) if number != leader]
+        if is_fresh:
+            write_keys(nodes.port + leader, 0, nodes.keys)
         measured = measure(ports, lambda: pids_of(nodes), kill, refill)
         check(nodes, leader)
+    return measured
+
+
+def lose_fresh_disk(folder: Path, keys: int) -> Measured:
+    """The same on a new cluster, whose keys no repair has compared yet."""
+    nodes = Nodes(folder, 3, keys, is_spread=False)
+    nodes.found()
+    measured = lose_disk(nodes, is_fresh=True)
+    shutil.rmtree(folder)
     return measured
 
 

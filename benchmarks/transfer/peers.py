@@ -10,12 +10,11 @@ from collections.abc import Callable
 from contextlib import ExitStack
 from typing import Any
 
-from benchmarks.scale.filling import DISTINCT_VALUES, NAME, PAIR_BYTES, VALUE_BYTES, make_values
-from benchmarks.server.load import expect
+from benchmarks.scale.filling import NAME, PAIR_BYTES
 from benchmarks.server.servers import Server, free_port
 from benchmarks.transfer.measuring import Measured, measure, wait_until
+from benchmarks.transfer.writing import write_keys
 
-PAIRS_AT_ONCE, COMMANDS_AT_ONCE = 200, 20
 REDIS_BYTES_PER_PAIR = 2 * 1.3 * PAIR_BYTES        # in the primary and in the replica
 REDIS_DELAY_S = 5                                  # its default
 
@@ -48,15 +47,7 @@ class Peer:
         self.primary.stop(kill=True)
 
     def grow_to(self, keys: int) -> None:
-        pair = b"$%d\r\n%b\r\n$%d\r\n%%b\r\n" % (len(NAME % 0), NAME, VALUE_BYTES)
-        values, step = make_values(), PAIRS_AT_ONCE * COMMANDS_AT_ONCE
-        with self.primary.connect() as sock:
-            for first in range(self.keys, keys, step):
-                parts = [range(at, min(at + PAIRS_AT_ONCE, keys))
-                         for at in range(first, min(first + step, keys), PAIRS_AT_ONCE)]
-                sock.sendall(b"".join([b"*%d\r\n$4\r\nMSET\r\n" % (1 + 2 * len(part)) + b"".join(
-                    [pair % (key, values[key % DISTINCT_VALUES]) for key in part]) for part in parts]))
-                expect(sock, b"+OK\r\n" * len(parts))
+        write_keys(self.primary.port, self.keys, keys)
         self.keys = keys
         self.primary.settle()
 

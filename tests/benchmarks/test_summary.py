@@ -19,13 +19,13 @@ def test_each_figure_is_the_median_of_its_rounds():
     assert "| thousands a second | 3 resp-kv | 3 Redis |" in lines
     assert [line for line in lines if line.startswith("| GET")] == [
         "| GET | 50 | 100 |", "| GET | 0.25/12 | 0.25/12 |", "| GET | 10 | 5.0 |"]
-    assert lines[-1] == "| three nodes | 2.0 | 8.0 (SET) | 0.50 (GET) |"
+    assert lines[-1] == "| three standalone nodes | 2.0 | 8.0 (SET) | 0.50 (GET) |"
 
 
 def test_a_cell_with_errors_has_no_figure_and_is_in_no_mean():
     lines = printed(GET=(turns(1000), turns(1000)), SET=(turns(9000) + turns(9000, errors=1), turns(1000)))
     assert sum(line.startswith("| SET | failed |") for line in lines) == 3
-    assert lines[-1] == "| three nodes | 1.0 | 1.0 (GET) | 1.0 (GET) |"
+    assert lines[-1] == "| three standalone nodes | 1.0 | 1.0 (GET) | 1.0 (GET) |"
 
 
 def test_a_load_without_latencies_has_no_row_for_them():

@@ -1,6 +1,7 @@
 """Permanent failure with real nodes: one is away, one loses its disk; KV.REPAIR makes all the same."""
 
 import os
+import random
 import shutil
 import signal
 from pathlib import Path
@@ -9,6 +10,7 @@ import pytest
 import redis
 
 from cluster.placement.keys import DATABASE_AT, RECEIPTS
+from cluster.repair.rate import BURST_BYTES
 from cluster.versions.state import from_record
 from engine import Engine
 from tests.e2e.local_cluster import END_S, LocalCluster, needs_clusters
@@ -137,7 +139,9 @@ def test_a_lost_disk_is_refilled_without_an_operator(cluster):
 
 
 def test_a_node_that_is_refilled_does_not_pretend_to_know_all_its_keys(cluster):
-    fill(cluster, 1, range(KEYS), "value")
+    """A rate limit lets its first BURST_BYTES pass at once, so the data has to be much larger than that."""
+    values = {f"key:{key}": random.randbytes(16 * BURST_BYTES // KEYS) for key in range(KEYS)}
+    cluster.client(1).mset(values)
     eventually(lambda: keys_shown(cluster) == KEYS)           # each by a replica that may come last
     down(cluster, 3)
     lose_disk(cluster, 3)
@@ -151,12 +155,12 @@ def test_a_node_that_is_refilled_does_not_pretend_to_know_all_its_keys(cluster):
     for words in (("CLUSTER", "COUNTKEYSINSLOT", "0"), ("CLUSTER", "GETKEYSINSLOT", "0", "1")):
         with pytest.raises(redis.BusyLoadingError, match="is being refilled"):
             client.execute_command(*words)
-    assert client.get("key:7") == b"value 7"
+    assert client.get("key:7") == values["key:7"]
     for number in (1, 2):
         cluster.client(number).config_set("repair-rate-limit", "8mb")
     assert eventually(lambda: repaired(cluster, 3), END_S)
     assert keys_shown(cluster) == KEYS
-    assert client.get("key:7") == b"value 7"
+    assert client.get("key:7") == values["key:7"]
 
 
 def test_what_is_asked_wrongly(cluster):

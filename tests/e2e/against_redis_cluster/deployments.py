@@ -17,6 +17,7 @@ from tests.e2e.server import eventually
 from tests.e2e.two_servers import TIMEOUT_S, free_port
 
 REDIS_SERVER = program("redis-8.8")
+PARTITIONS = 32                      # of our cluster
 PAUSE_S = 0.2                        # between two rounds of questions to all nodes
 TIMEOUTS = ("--read-request-timeout", "10000", "--write-request-timeout", "10000")
 EVENTS = ("--notify-keyspace-events", "K$g")
@@ -154,7 +155,7 @@ class OurCluster:
     """The `seeds` are both ports of the first node, since cluster clients may be given either."""
 
     def __init__(self, folder):
-        self.cluster = Cluster(folder, *TIMEOUTS, *EVENTS, "--cluster-partitions", "32",
+        self.cluster = Cluster(folder, *TIMEOUTS, *EVENTS, "--cluster-partitions", str(PARTITIONS),
                                "--cluster-unknown-outcome", "disconnect")
         self.ports = {}                  # node -> its cluster-client-port
         for node in self.cluster.nodes:

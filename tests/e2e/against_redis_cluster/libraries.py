@@ -26,6 +26,9 @@ import glide
 import redis
 import redis.asyncio
 
+from cluster.placement.keys import SLOTS
+from tests.e2e.against_redis_cluster.deployments import PARTITIONS
+
 HOST, TIMEOUT_S = "127.0.0.1", 20
 NODE_FOLDER = Path(__file__).parents[1] / "node"
 LOCK = threading.Lock()
@@ -180,6 +183,9 @@ class Glide:
         return per_master(decoded(await self.client.custom_command(words, glide.AllPrimaries())))
 
     async def masters(self):
+        """AllPrimaries leaves out a dead master that the map still names. A route to its slots fails."""
+        for slot in range(0, SLOTS, SLOTS // PARTITIONS):
+            await self.client.custom_command(["ECHO", ""], glide.SlotIdRoute(glide.SlotType.PRIMARY, slot))
         replies = await self.client.custom_command(["ECHO", ""], glide.AllPrimaries())
         return [int(address.rpartition(b":")[2]) for address in replies]
 

@@ -61,7 +61,7 @@ serve: $(RUNNABLE)  ## run one node; PORT=6379 DIR=./data ARGS="--appendfsync al
 cluster: $(RUNNABLE)  ## run a cluster of NODES=3 with Sentinels on this machine; ARGS=--standalone, see resp-kv local --help
 	@exec $(BIN)/resp-kv local --nodes $(NODES) --port $(CLUSTER_PORT) --dir "$(CLUSTER_DIR)" --sentinel $(ARGS)
 
-test: $(READY) lint  ## linters and the quick tests, within 5 minutes on two cores; WORKERS=4 at a time
+test: $(READY) lint  ## linters and the quick tests, in 5 to 10 minutes on two cores; WORKERS=4 at a time
 	$(PYTEST) $(SIDE_BY_SIDE) --level quick tests
 
 test-ci: $(READY)  ## what CI runs after make test: the slow tests, the failover scenarios and the upgrade

@@ -135,11 +135,12 @@ cdef class Overtaking(Arbiter):
         return ASK_LOG if is_in_doubt else STAMP_AND_STORE
 
     cdef Step after_coordinator(self, Write write, uint64_t newest_hlc) except *:
-        """`touched` says that the coordinator has stored the write before it met something newer.
+        """`touched` says that the coordinator has stored the write before it met something newer. A hedged
+        write that `yields` was stored in an earlier round, so it is just as much in doubt.
 
         A key that is written more often than the coordinator answers would overtake a write for ever. So one
         that is overtaken again and again, and that nobody has stored, goes on from here after a read."""
-        if write.touched and write.successor is None and write.probe is not None:
+        if write.was_hedged and write.yields and write.successor is None:
             return AWAIT_PROBE
         cdef bint is_free = not write.touched and self.may_pass(write, newest_hlc)
         cdef bint is_last = is_free and write.rounds == ROUNDS_FORWARDED - 1 and not write.was_hedged

@@ -183,6 +183,10 @@ def test_a_guess_shows_a_large_collection_that_is_only_staged():
     assert failure_of_seed("whole", "", 75000257) is None
 
 
+def test_a_hedged_set_that_its_delegate_has_let_yield_is_not_stamped_again():
+    assert failure_of_seed("", "", 235291895) is None
+
+
 def test_serial_commands_without_the_log_are_caught():
     failures = (failure_of_seed("serial", "offhand", seed)
                 for seed in seeds_of(("islands",), 64, CATCHING["offhand"]))

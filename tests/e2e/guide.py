@@ -34,7 +34,7 @@ class Guide:
     def take(self, words):
         line = next(line for line in self.left if words in line)
         self.left.remove(line)
-        if re.match("resp-kv (top|bench|where|hints|repair|backup)", line) and "--at" not in line:
+        if re.match("resp-kv (top|bench|where|hints|repair|scrub|backup)", line) and "--at" not in line:
             line += " --at 127.0.0.1:6379"
         line = line.replace("redis-cli", "redis-cli -e -p 6379")
         names = {"6379": self.port, "10.0.0.1": "127.0.0.1"} | self.names

@@ -34,15 +34,19 @@ needs_clusters = pytest.mark.skipif(
 
 
 class LocalCluster:
-    def __init__(self, folder, *options, nodes=3):
+    def __init__(self, folder, *options, nodes=3, preexec_fn=None):
         self.folder = Path(folder)
         self.numbers = range(1, nodes + 1)
         self.port = free_port(nodes)
-        self.options = options
+        self.options, self.preexec_fn = options, preexec_fn
         self.runs, self.opened = [], []
 
     def __enter__(self):
-        self.run(*self.options, "--port", str(self.port), *SETTINGS)
+        try:
+            self.run(*self.options, "--port", str(self.port), *SETTINGS)
+        except BaseException:
+            self.__exit__()
+            raise
         return self
 
     def __exit__(self, *_):
@@ -63,7 +67,8 @@ class LocalCluster:
         """The process, without waiting."""
         run = subprocess.Popen(
             [sys.executable, "-m", "resp_kv", "local", "--dir", str(self.folder), *options], cwd=ROOT,
-            text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+            text=True, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.PIPE,
+            preexec_fn=self.preexec_fn)
         self.runs.append(run)
         return run
 

@@ -95,14 +95,12 @@ def test_processes_divide_maxmemory(tmp_path):
 
 @pytest.mark.long
 def test_a_local_cluster_divides_a_limit_again_when_it_grows(tmp_path):
-    before = resource.getrlimit(resource.RLIMIT_DATA)
-    resource.setrlimit(resource.RLIMIT_DATA, (2 << 30, before[1]))
-    try:
-        with LocalCluster(tmp_path, "--nodes", "2") as cluster:
-            client = cluster.client(1)
-            half = client.info("memory")["memory_limit"]
-            assert 700 * MIB < half < 1024 * MIB
-            cluster.run("--nodes", "3")
-            eventually(lambda: client.info("memory")["memory_limit"] // MIB == half * 2 // 3 // MIB)
-    finally:
-        resource.setrlimit(resource.RLIMIT_DATA, before)
+    def limit():
+        resource.setrlimit(resource.RLIMIT_DATA, (2048 * MIB, 2048 * MIB))
+
+    with LocalCluster(tmp_path, "--nodes", "2", preexec_fn=limit) as cluster:
+        client = cluster.client(1)
+        half = client.info("memory")["memory_limit"]
+        assert 700 * MIB < half < 1024 * MIB
+        cluster.run("--nodes", "3")
+        eventually(lambda: client.info("memory")["memory_limit"] // MIB == half * 2 // 3 // MIB)

@@ -232,7 +232,8 @@ def test_a_replica_that_is_far_behind_gets_tables_and_a_point_in_time_has_them(t
         cluster.kill(2)
         fill(cluster[0], 10_000, 1000)
         cluster.start(2)
-        eventually(lambda: ingested(cluster[2]) > 8000 * VALUE_BYTES, PATIENCE_S)
+        # Each of the others may have kept a megabyte of hints, and the first parcels come as records.
+        eventually(lambda: ingested(cluster[2]) > 7000 * VALUE_BYTES, PATIENCE_S)
         eventually(lambda: not cluster[2].client().info("cluster")["partitions_behind"], PATIENCE_S)
         check(cluster[2], 11_000)
         assert list(cluster[2].data.glob("kept-log/*.ingested"))

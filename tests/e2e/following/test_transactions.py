@@ -49,7 +49,7 @@ def test_what_redis_wraps_in_multi_goes_into_a_spread_database(server, cluster_n
 @pytest.mark.parametrize("refused", [
     ("APPEND", "long", "x" * 600),
     *[pytest.param(words, marks=LONG) for words in [
-        ("SET", "large", "x" * 3000), ("BITOP", "DIFF", "bits", "long", "n"),
+        ("SET", "large", "x" * 3000), ("SETRANGE", "long", 1500, "x" * 600),
         ("SETBIT", "bits", 80_000, 1), ("MSET", "small", 1, "large", "x" * 3000),
         ("XADD", "stream", "IDMP", "producer", "1", "*", "n", 1),
         ("RPUSH", "list", "x" * 1995, "y" * 1999)]]], ids=lambda words: words[0])
@@ -92,6 +92,7 @@ def versions(node):
     (with_a_large_value, "--detach"), pytest.param(with_a_large_value, "--switch", marks=LONG),
     pytest.param(in_two_databases, "--detach", marks=LONG)])
 def test_a_kill_within_a_transaction(write, ending, source, node, follow):
+    source.config_set("repl-backlog-size", "2gb")          # for all the large values, however many it takes
     tool = follow(source.url, url(node)).wait_until_safe()
     clients = node.client(), node.client(db=int(write is in_two_databases))
 

@@ -3,7 +3,7 @@
 from functools import partial
 
 from resp_kv.commands.help import help_command
-from resp_kv.commands.key_access import SHARD_CHANNELS, flags_in, specs_of
+from resp_kv.commands.key_access import SHARD_CHANNELS, CountedKeys, flags_in, specs_of
 from resp_kv.commands.legacy.version_gate import is_offered
 from resp_kv.commands.server.command_docs import documentation
 from resp_kv.commands.table import COMMANDS, arg, command, row_of
@@ -165,7 +165,15 @@ def specs_in(words):
         raise CommandError("ERR The command has no key arguments")
     if not row.arity_fits(len(words)):
         raise CommandError("ERR Invalid number of arguments specified for command")
+    if "no_mandatory_keys" not in row.flags and not are_found(specs, words):
+        raise CommandError("ERR Invalid arguments specified for command")
     return specs
+
+
+def are_found(specs, words):
+    """Return whether a command has a key, and no count of keys that is zero or wrong."""
+    return any(spec.keys_of(words) for spec in specs) and all(
+        spec.keys_of(words) for spec in specs if isinstance(spec, CountedKeys))
 
 
 help_command("command", since="5.0.0", acl_categories=("@slow", "@connection"))

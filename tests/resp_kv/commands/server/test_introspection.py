@@ -85,6 +85,9 @@ def test_list_and_its_filters(rig):
     ("RENAME a b", [b"a", b"b"]),
     ("MEMORY USAGE a", [b"a"]),
     ("OBJECT ENCODING a", [b"a"]),
+    ("SORT a", [b"a"]),
+    ("EVAL script 0", []),
+    ("FCALL function 2 a", []),
 ])
 def test_getkeys(rig, line, keys):
     assert rig.run("COMMAND", "GETKEYS", *line.split()) == keys
@@ -101,6 +104,10 @@ def test_getkeysandflags(rig):
     ("COMMAND GETKEYS nosuch a", "ERR Invalid command specified"),
     ("COMMAND GETKEYS client nosuch", "ERR Invalid command specified"),
     ("COMMAND GETKEYS ping", "ERR The command has no key arguments"),
+    *[(f"COMMAND {name} {line}", "ERR Invalid arguments specified for command")
+      for name in ("GETKEYS", "GETKEYSANDFLAGS")
+      for line in ("zinter 3 a b", "lmpop 0 a left", "zinterstore to x a", "xread count 1 a 0",
+                   "migrate host 1 a 0 1 keys b")],
     ("COMMAND GETKEYS get", "ERR Invalid number of arguments specified for command"),
     ("COMMAND GETKEYS get a b", "ERR Invalid number of arguments specified for command"),
     ("COMMAND GETKEYS", "ERR wrong number of arguments for 'command|getkeys' command"),

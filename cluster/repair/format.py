@@ -51,6 +51,8 @@ from struct import Struct, pack, unpack_from
 from struct import error as struct_error
 from typing import NamedTuple
 
+from cluster.bus.wire import BadFrame
+
 QUESTION, ANSWER = "M", "N"
 ROOT, LEAVES, EXCHANGE, PUSH, MARK, KNOWN, FETCH, LINES = range(1, 9)
 DONE, REFUSED = 0, 2
@@ -72,7 +74,7 @@ KNOWN_MAX = 64
 SENTENCE_MAX = 200
 
 
-class BadRepair(ValueError):
+class BadRepair(BadFrame):
     """A body that is none of the above."""
 
 

@@ -8,7 +8,7 @@ import os
 
 import pytest
 
-from cluster.bus.wire import BadFrame, split_frame
+from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.placement.keys import stored_key
 from tests.cluster import nodes as rig
 from tests.fuzz.mutations import Mutator
@@ -62,6 +62,11 @@ def is_whole(frame):
         return split_frame(frame)[0] == len(frame)
     except (BadFrame, TypeError):
         return False
+
+
+def test_a_damaged_question_of_repair_is_a_bad_frame(nodes):
+    with pytest.raises(BadFrame, match="cut short"):
+        nodes[0].coordinator.receive_bytes(MAD, MAD, frame_of("M", body=b""))
 
 
 def test_frames_of_a_mad_member(nodes):

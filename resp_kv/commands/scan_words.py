@@ -7,7 +7,7 @@ from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.pattern import TooManySteps, matches_in_time
 
 SCAN_COUNT = 10
-CURSOR = re.compile(rb"([+-]?)(\d+)")
+CURSOR = re.compile(rb"\s*([+-]?)(\d+)")
 
 
 class ScanOptions:
@@ -57,7 +57,7 @@ def matching(pattern, elements, name=lambda element: element):
 
 
 def scan_cursor(text):
-    """A cursor as C's strtoul takes it: an optional sign, decimal digits; nothing at all is 0."""
+    """A cursor as C's strtoul takes it: optional spaces and sign, decimal digits; nothing at all is 0."""
     text = text.partition(b"\0")[0]
     if not text:
         return 0

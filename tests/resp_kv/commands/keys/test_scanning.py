@@ -58,17 +58,17 @@ def test_match_and_type(rig):
     assert walk(rig, "TYPE", "list")[0] == []
 
 
-@pytest.mark.parametrize("cursor", ["a", "-", "1 ", " 1", "18446744073709551616", "1.0"])
+@pytest.mark.parametrize("cursor", ["a", "-", "1 ", " ", "18446744073709551616", "1.0"])
 def test_bad_cursors(rig, cursor):
     assert str(rig.run("SCAN", cursor)) == "ERR invalid cursor"
 
 
-@pytest.mark.parametrize("cursor", ["18446744073709551615", "4194304", "-1", "", "+0"])
+@pytest.mark.parametrize("cursor", ["18446744073709551615", "4194304", "-1", "", "+0", " 0"])
 def test_cursors_that_no_reply_gave(rig, cursor):
     rig.run("SET", "a", "1")
     following, keys = rig.run("SCAN", cursor)
     assert following == b"0"
-    assert keys == ([b"a"] if cursor in ("", "+0") else [])
+    assert keys == ([b"a"] if cursor in ("", "+0", " 0") else [])
 
 
 def test_scan_errors(rig):

@@ -4,7 +4,7 @@ from resp_kv.resp.parser cimport Arg
 cpdef enum:
     COUNT = 16384
     HEADER_BYTES = 16
-    SPARSE_BYTES_MAX = 3000        # Redis's default for hll-sparse-max-bytes
+    SPARSE_BYTES_MAX = 3000 - HEADER_BYTES         # Redis's default hll-sparse-max-bytes counts the header
 
 
 cdef class Registers:

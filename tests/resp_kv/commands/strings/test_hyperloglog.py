@@ -1,6 +1,6 @@
 import pytest
 
-from resp_kv.commands.strings.registers import Registers, registers_in
+from resp_kv.commands.strings.registers import SPARSE_BYTES_MAX, Registers, registers_in
 
 NO_SKETCH = "WRONGTYPE Key is not a valid HyperLogLog string value."
 
@@ -18,6 +18,14 @@ def test_the_estimate_is_near(rig, count):
     for start in range(0, count, 5000):
         rig.run("PFADD", "k", *range(start, min(start + 5000, count)))
     assert abs(rig.run("PFCOUNT", "k") - count) < 0.03 * count
+
+
+def test_a_sketch_is_sparse_up_to_3000_bytes_with_its_header(rig):
+    lengths = set()
+    for number in range(2000):
+        rig.run("PFADD", "k", number)
+        lengths.add(rig.run("STRLEN", "k"))
+    assert max(lengths) == 12_304 and 2997 < sorted(lengths)[-2] <= 3000
 
 
 def test_a_dense_sketch_is_longer_than_a_pair_may_be_and_can_be_copied(rig):
@@ -66,7 +74,7 @@ def test_a_sparse_one_is_changed_in_place_as_it_would_be_as_a_whole(rig):
         elements = [b"%d" % (number + step) for step in range(1 + number % 4)]
         changed = sum(whole.add(element) for element in elements) > 0
         assert rig.run("PFADD", "k", *elements) == changed
-        assert rig.run("GET", "k") == whole.stored(3000)
+        assert rig.run("GET", "k") == whole.stored(SPARSE_BYTES_MAX)
         assert rig.run("PFCOUNT", "k") == whole.estimate()
     assert rig.run("STRLEN", "k") == 12_304
 

@@ -106,11 +106,14 @@ def check_siblings(key, read):
 
 def check_nothing(key, read, acknowledged):
     """That there is no value can be true only if something may have taken it away since. That includes a
-    delete with an unknown outcome that was stamped after the value, as it does for other reads."""
-    unsure = [dot for one in key.writes if one.kind == "DEL" and one.result not in (OK, NO)
+    delete with an unknown outcome that was stamped after the value, as it does for other reads, and such
+    an EXPIRE that was seen to end this very value."""
+    unsure = [dot for one in key.writes if one.kind in ("DEL", "EXPIRE") and one.result not in (OK, NO)
               and one.start_us < read.end_us for dot in one.dots]
     for write in acknowledged:
-        if any(dot > write.dot for dot in unsure):
+        if any(dot > write.dot for dot in unsure) or any(
+                one.result not in (OK, NO) and one.has_passed(read.end_us)
+                for one in key.annotations_of(write)):
             continue
         if write.end_us < read.start_us and not write.tombstone and not write.deadline_ms and (
                 promised(key, write, read)) and all(

@@ -187,6 +187,10 @@ def test_a_hedged_set_that_its_delegate_has_let_yield_is_not_stamped_again():
     assert failure_of_seed("", "", 235291895) is None
 
 
+def test_an_expire_that_has_waited_in_a_frozen_node_may_end_a_later_value():
+    assert failure_of_seed("sleeper", "", 235295496) is None
+
+
 def test_serial_commands_without_the_log_are_caught():
     failures = (failure_of_seed("serial", "offhand", seed)
                 for seed in seeds_of(("islands",), 64, CATCHING["offhand"]))

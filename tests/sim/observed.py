@@ -147,10 +147,17 @@ class ObservedNode(ServingNode):
         operation.stamped(request.hlc, request.changes[0].actor if is_bundle else request.actor)
 
     def frame_arrives(self, member, link, frame):
-        """Answers that come after the end of a read still change its request."""
+        self.note_ended_reads()
+        super().frame_arrives(member, link, frame)
+
+    def loaded(self):
+        self.note_ended_reads()
+        super().loaded()
+
+    def note_ended_reads(self):
+        """Answers that come after the end of a read still change its request, also those of its own disk."""
         for operation, request in self.reading.items():
             note_seen(operation, request)
-        super().frame_arrives(member, link, frame)
 
     def note_read(self, operation):
         note_seen(operation, self.reading.pop(operation, None))

@@ -191,6 +191,10 @@ def test_an_expire_that_has_waited_in_a_frozen_node_may_end_a_later_value():
     assert failure_of_seed("sleeper", "", 235295496) is None
 
 
+def test_a_read_that_another_replica_has_answered_is_judged_without_its_own_late_disk():
+    assert failure_of_seed("rot", "", 235295821) is None
+
+
 def test_serial_commands_without_the_log_are_caught():
     failures = (failure_of_seed("serial", "offhand", seed)
                 for seed in seeds_of(("islands",), 64, CATCHING["offhand"]))

@@ -42,12 +42,15 @@ def bystanders(seed, kind=None, **changes):
         at_ms += duration_ms + RECOVERY_MS + random.randint(0, 500)
     delay_ms = random.choice((0.3, 1, 1, 5))
     think_ms = max(40 if at_ms < LONG_CUT_MS else 120, ROUND_TRIPS_APART * 2 * delay_ms)
-    return waiting(seed, **{
+    options = waiting(seed, **{
         "scenario": "bystanders", "nodes": nodes, "places": [[0, 1, 2]] * PARTITIONS, "write_at": others,
         "servers": tuple(range(nodes)), "schedule": schedule, "heal_ms": at_ms, "ambushes": (),
         "weather": "calm", "loss": 0.0, "doubles": 0.0, "stragglers": 0.0, "resent": 1, "documents": 0,
         "handovers": 0, "delay_ms": delay_ms, "think_ms": think_ms, "elements_max": random.choice((1, 2)),
         "whole_database": random.random() < 0.3, **changes})
+    if options.cold_disks:      # then a round trip also waits for a read
+        options.think_ms = max(options.think_ms, ROUND_TRIPS_APART * (2 * delay_ms + options.load_ms / 2))
+    return options
 
 
 def outages(seed):

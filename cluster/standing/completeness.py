@@ -35,6 +35,7 @@ RECENT_MS = 60_000             # a fetch of more is left to another replica, or 
 FETCHES_MAX = 16               # at the same time
 TRIES_MAX = 3                  # of a scan whose fetch fails
 LOOK_MS, MENDING_MS = 50, 200
+SILENCE_MS = 800               # of a fetch, after which its sources are asked whether they can still be read
 
 
 class Witnesses(NamedTuple):
@@ -251,6 +252,8 @@ class CatchUp:
         self.env.call_later(0, self.watch)
 
     def watch(self) -> None:
+        if any(fetch.silent_ms() >= max(fetch.patience_ms, SILENCE_MS) for fetch in self.running):
+            self.completeness.inquiries.ask(self.partitions, self.check_sources)
         for fetch in list(self.running):
             if fetch.has_timed_out(self.coordinator.defaults.read_timeout_ms):
                 fetch.cancel()
@@ -259,6 +262,17 @@ class CatchUp:
         self.go_on()
         if not self.has_ended:
             self.env.call_later(LOOK_MS, self.watch)
+
+    def check_sources(self, inquiry: Inquiry) -> None:
+        """End at once if a source has frozen or lost its disk, and the next try can do without it."""
+        for fetch in self.running:
+            plan = fetch.plan
+            failed = set_of(position for position, member in enumerate(plan.replicas)
+                            if member not in inquiry.answers
+                            or inquiry.answers[member].refilling >> plan.partition & 1)
+            if fetch.pending & failed and inquiry.certain >> plan.partition & 1:
+                fetch.cancel()
+                self.waiting.clear()
 
     def go_on(self) -> None:
         while self.waiting and len(self.running) < FETCHES_MAX:

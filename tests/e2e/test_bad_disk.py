@@ -66,9 +66,10 @@ def load_on(cluster, nodes, uses, *, follows_maps):
     """Clients that follow a map of slots or a Sentinel also have connections to the victim."""
     clients = [(node.client(db=database), uses) for node in nodes for database in (0, DATABASE)]
     if follows_maps:
-        routed = redis.RedisCluster(cluster[0].host, cluster[0].port, retry=None,
+        routed = redis.RedisCluster(cluster[0].host, cluster[0].port, retry=None, socket_timeout=PATIENCE_S,
                                     driver_info=redis.DriverInfo("cluster"))
-        master = redis.Sentinel(cluster.sentinels).master_for(NAME, db=DATABASE, retry=None)
+        master = redis.Sentinel(cluster.sentinels).master_for(NAME, db=DATABASE, retry=None,
+                                                              socket_timeout=PATIENCE_S)
         clients += [(routed, [use for use in uses if use in cold_load.ONE_KEY]), (master, uses)]
     with cold_load.cold_load(clients) as load:
         try:

@@ -6,7 +6,7 @@ import pytest
 
 from cluster.placement.databases import numbers_of
 from cluster.quorum.levels import QUORUM
-from cluster.repair.format import FETCH
+from cluster.repair.format import ANSWER, FETCH, QUESTION
 from cluster.repair.hints import Replay
 from cluster.repair.round import Round
 from cluster.standing.completeness import CatchUp
@@ -366,6 +366,25 @@ def test_a_replica_that_cannot_fetch_what_it_has_missed_does_not_scan_without_it
     monkeypatch.setattr(ReplicaScans, "check_held", check_held)
     nodes[1].whole.repairer.answers.steps[FETCH] = lambda question: question.refuse("has a failed disk")
     assert str(nodes.ask(0, "KEYS *")).startswith(("TRYAGAIN", "IOERR"))
+
+
+@pytest.mark.parametrize("fate", ["frozen", "hanging sync"])
+def test_a_fetch_goes_on_without_a_replica_that_fails_after_it_has_answered_the_inquiry(nodes, fate):
+    """A link that owes an acknowledgement sends no answer while the sync hangs."""
+    def is_lost(frame):
+        if frame.kind == QUESTION and frame.target == 0:
+            nodes[0].whole.standings.inquiries.is_unreadable = True
+        return nodes[0].whole.standings.inquiries.is_unreadable and frame.source == 0 and (
+            fate == "frozen" or frame.kind == ANSWER)
+
+    fill(nodes, 0)
+    nodes.restart(0)
+    nodes[1].coordinator.defaults.read_timeout_ms = 5000
+    nodes.lose_frames(is_lost)
+    verdicts, completeness = [], nodes[1].whole.standings.completeness
+    completeness.confirm(completeness.inquiries.holdings.mine, True, verdicts.append)
+    nodes.wait_ms(1500)
+    assert nodes.lost and verdicts == [True]
 
 
 def refill(nodes, number):

@@ -31,8 +31,9 @@ def test_five_nodes_are_one_redis_unless_fallbacks_count(is_sloppy):
 
 
 def test_what_one_replica_says_is_found_to_be_too_little():
-    """W=1 and R=1 promise nothing, and the judge must notice."""
-    faults = soak(6, seed=18, level="ONE", directives=FEW_PARTITIONS)
+    """W=1 and R=1 promise nothing, and the judge must notice. The seed decides the faults, but real timing
+    decides whether a read meets a stale replica, so the search takes up to six runs."""
+    faults = (fault for _ in range(6) for fault in soak(6, seed=18, level="ONE", directives=FEW_PARTITIONS))
     assert any("overwritten" in fault or "gone" in fault for fault in faults)
 
 

@@ -123,6 +123,26 @@ def update_each(request: Request, path: Path, types: Sequence[str], change: Chan
     return [next(remaining) if value.type in types else None for value in matches]
 
 
+def read_each(document: OpenDocument, path: Path, type_name: str, read: Callable[[Any], object],
+              complaint: CommandError) -> object:
+    """Return what `read` gives for each match, and None for one of another type. A legacy path gets the
+    result of its first match, or the `complaint` if that has another type."""
+    matches = document.find(path)
+    if not path.is_legacy:
+        return [read(value) if value.type == type_name else None for value in matches]
+    if first_of(matches).type != type_name:
+        raise complaint
+    return read(matches[0])
+
+
+def read_lengths(request: Request, type_name: str, length: Callable[[Any], int],
+                 complaint: CommandError) -> object:
+    """`read_each` for the command's document. Only a legacy path gets None for an absent key."""
+    path = request.path()
+    document = request.open() if path.is_legacy else request.open_existing()
+    return read_each(document, path, type_name, length, complaint) if document.exists else None
+
+
 def reply_of(path: Path, results: Sequence[object]) -> object:
     """A write answers a legacy path with its last result."""
     return results[-1] if path.is_legacy else results

@@ -6,8 +6,9 @@ from resp_kv.commands.json.access import (
     PATH,
     VALUE,
     Request,
-    first_of,
     json_command,
+    read_each,
+    read_lengths,
     reply_of,
     update_each,
     wrong_arity,
@@ -109,16 +110,7 @@ def _counted_from_start(index: int, length: int) -> int:
 @json_command("arrlen", arity=-2, flags="readonly", args=[KEY, OPTIONAL_PATH],
               summary="Gives the lengths of the arrays at a path.")
 def arrlen(request: Request) -> object:
-    path = request.path()
-    document = request.open() if path.is_legacy else request.open_existing()
-    if not document.exists:
-        return None
-    matches = document.find(path)
-    if not path.is_legacy:
-        return [len(value) if isinstance(value, Array) else None for value in matches]
-    if not isinstance(first := first_of(matches), Array):
-        raise CommandError(f"{NO_PATH} or {NO_ARRAY}")
-    return len(first)
+    return read_lengths(request, "array", len, CommandError(f"{NO_PATH} or {NO_ARRAY}"))
 
 
 @json_command("arrindex", arity=-4, flags="readonly",
@@ -133,12 +125,8 @@ def arrindex(request: Request) -> object:
     wanted = root_of(canonical(request.args[3], request.budget), request.budget)
     if not document.exists:
         raise CommandError(NO_PATH)
-    matches = document.find(path)
-    if not path.is_legacy:
-        return [_index_in(one, wanted, start, stop) if isinstance(one, Array) else None for one in matches]
-    if not isinstance(first := first_of(matches), Array):
-        raise wrong_type("array")
-    return _index_in(first, wanted, start, stop)
+    return read_each(document, path, "array", lambda array: _index_in(array, wanted, start, stop),
+                     wrong_type("array"))
 
 
 def _index_in(array: Array, wanted: Value, start: int, stop: int) -> int:

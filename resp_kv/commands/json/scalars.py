@@ -11,8 +11,8 @@ from resp_kv.commands.json.access import (
     PATH,
     VALUE,
     Request,
-    first_of,
     json_command,
+    read_lengths,
     reply_of,
     update_each,
     wrong_type,
@@ -113,16 +113,7 @@ def strappend(request: Request) -> object:
 @json_command("strlen", arity=-2, flags="readonly", args=[KEY, OPTIONAL_PATH],
               summary="Gives the lengths in bytes of the strings at a path.")
 def strlen(request: Request) -> object:
-    path = request.path()
-    document = request.open() if path.is_legacy else request.open_existing()
-    if not document.exists:
-        return None
-    matches = document.find(path)
-    if not path.is_legacy:
-        return [_length(value.text) if value.type == "string" else None for value in matches]
-    if first_of(matches).type != "string":
-        raise wrong_type("string")
-    return _length(matches[0].text)
+    return read_lengths(request, "string", lambda value: _length(value.text), wrong_type("string"))
 
 
 def _length(text: bytes) -> int:

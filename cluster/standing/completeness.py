@@ -266,11 +266,7 @@ class CatchUp:
     def check_sources(self, inquiry: Inquiry) -> None:
         """End at once if a source has frozen or lost its disk, and the next try can do without it."""
         for fetch in self.running:
-            plan = fetch.plan
-            failed = set_of(position for position, member in enumerate(plan.replicas)
-                            if member not in inquiry.answers
-                            or inquiry.answers[member].refilling >> plan.partition & 1)
-            if fetch.pending & failed and inquiry.certain >> plan.partition & 1:
+            if fetch.pending & ~inquiry.sources(fetch.plan) and inquiry.certain >> fetch.plan.partition & 1:
                 fetch.cancel()
                 self.waiting.clear()
 
@@ -285,13 +281,11 @@ class CatchUp:
             self.end()
 
     def begin(self, partition: int, since_hlc: int) -> None:
-        part, answers = self.coordinator.repairer.parts.get(partition), self.finding.inquiry.answers
+        part = self.coordinator.repairer.parts.get(partition)
         if part is None or part.refilling:
             return
         plan = part.plan
-        wanted = set_of(position for position, member in enumerate(plan.replicas[:plan.readable])
-                        if position != plan.mine and member in answers
-                        and not answers[member].refilling >> partition & 1)
+        wanted = self.finding.inquiry.sources(plan)
         start, end = part.bounds
         fetch = Fetch(self.coordinator.repairer, plan, wanted, since_hlc, start, end, of_keys=True)
         fetch.wake = partial(self.env.call_later, 0, self.go_on)

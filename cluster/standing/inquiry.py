@@ -130,6 +130,12 @@ class Inquiry:
     def absent(self) -> list[int]:
         return [member for member in self.holdings.members if member not in self.answers]
 
+    def sources(self, plan: Any) -> int:
+        """Return the positions of a partition's other replicas that have answered, and can be read."""
+        return set_of(position for position, member in enumerate(plan.replicas[:plan.readable])
+                      if position != plan.mine and member in self.answers
+                      and not self.answers[member].refilling >> plan.partition & 1)
+
     def look(self) -> None:
         """Ask whoever has not been asked for a while, since a broken connection loses frames."""
         now_ms = self.env.monotonic_ms

@@ -25,10 +25,15 @@ of times. A leader that still reaches the origin refuses a RECLAIM.
 **Without a receipt** the undo is an ordinary command, which the replicas take turns to run (plain_undo.py).
 While that takes long, its replica repeats RETURNED, which restarts the wait of the others.
 
+The other nodes store a pop with a receipt only when they have held it for STORE_MS. To store each at once
+would cost every wake-up two writes on each replica. It would also let any replica that dies under load bring
+back delivered pops, which are delivered again if their origin has restarted meanwhile.
+
 An element is lost only if the disk of the node that popped it forgets HELD while another disk keeps the pop,
-and the other nodes that know of the pop die, too.
+and the other nodes that know of the pop die before they have stored it.
 """
 
+from contextlib import suppress
 from dataclasses import dataclass
 from enum import Enum
 from functools import partial
@@ -36,6 +41,7 @@ from typing import Any
 
 from cluster.atomic.receipts import CANCELLED
 from cluster.bus.wire import split_frame
+from cluster.errors import StoreError
 from cluster.placement.cluster_version import RECEIPTS_FOR_ALL_POPS
 from cluster.quorum.levels import QUORUM
 from resp_kv.resp.encoding import encoded_reply
@@ -57,6 +63,7 @@ from resp_kv.routing.blocking.pop_job import PopJob, ticket_of
 from resp_kv.routing.blocking.pop_log import PopLog, StoredPop
 from resp_kv.routing.route import may_leave_receipt
 
+STORE_MS = 100                       # in which a reply and its confirmation arrive, unless something fails
 ASK_MS = 1000                        # the end of nearly every pop has come by then
 ASK_WITNESSES_MS = 250
 CONNECT_MS = 3000                    # in which a node that has just started meets the others
@@ -78,7 +85,8 @@ class PendingPop:
     key: bytes
     undo: PlainUndo | None = None    # None if it has a receipt
     size: int = 0                    # as it counts towards BYTES_MAX
-    stored: StoredPop | None = None  # None if another node has run the pop
+    stored: StoredPop | None = None
+    store_ms: int = 0                # when it is stored, if another node has run it and it has a receipt
     state: State = State.HELD
     ask_ms: int = 0                  # HELD: when its end is asked for next
     silent_ms: int = 0               # HELD: for how long that has been in vain
@@ -140,7 +148,7 @@ class PendingPops:
 
     def give_back(self, ticket: Ticket, key: bytes, undo: PlainUndo | None = None) -> None:
         """Undo one of this member's pops. What it holds so far may be of a cancelled attempt."""
-        pop = PendingPop(ticket, key, undo)
+        pop = PendingPop(ticket, key, undo, store_ms=self.env.monotonic_ms + STORE_MS)
         if (former := self.pops.get(ticket)) is not None:
             pop.size, pop.stored = former.size, former.stored
         self.pops[ticket] = pop
@@ -262,7 +270,7 @@ class PendingPops:
             self.forget(ticket)
         self.pops[ticket] = pop
         self.size += pop.size
-        pop.ask_ms = self.env.monotonic_ms + ASK_MS
+        pop.store_ms, pop.ask_ms = self.env.monotonic_ms + STORE_MS, self.env.monotonic_ms + ASK_MS
         end = self.witness.take_end(ticket)
         if end is Message.DELIVERED:
             self.forget(ticket)
@@ -270,6 +278,11 @@ class PendingPops:
             self.make_due(pop)
         while self.size > BYTES_MAX and (oldest := next(filter(self.may_drop, self.pops.values()), None)):
             self.forget(oldest.ticket)
+
+    def store(self, pop: PendingPop) -> None:
+        """Let a pop with a receipt outlive this process. If the disk refuses, the next tick tries again."""
+        with suppress(StoreError):
+            pop.stored = self.log.add(self.announcer.encoded(Message.HELD, pop.ticket, pop.key, b""))
 
     def may_drop(self, pop: PendingPop) -> bool:
         return pop.size > 0 and not self.own.is_returning(pop.ticket)
@@ -359,6 +372,8 @@ class PendingPops:
         self.witness.tick()
         now_ms, undos = self.env.monotonic_ms, 0
         for pop in filter(self.is_current, list(self.pops.values())):
+            if pop.stored is None and pop.ticket.has_receipt and pop.store_ms <= now_ms:
+                self.store(pop)
             if pop.state is State.HELD:
                 if pop.ask_ms <= now_ms:
                     self.ask(pop)

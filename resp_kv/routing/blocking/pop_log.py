@@ -1,9 +1,9 @@
-"""The undelivered pops (pending_pops.py) that this node has run, kept in its store to outlive a crash.
+"""The undelivered pops (pending_pops.py) that this node keeps in its store, so that they outlive a crash.
 
     0x4004 | "w" | index u32  ->  the HELD frame; empty if the entry is free
 
-An entry is written before its pop, to the same log, so no crash leaves the pop without it. Free entries are
-reused, so there are as many as pops were ever in flight at once, with no gaps.
+The node that runs a pop writes the entry before it, to the same log, so no crash leaves the pop without it.
+Free entries are reused, so there are as many as pops were ever in flight at once, with no gaps.
 """
 
 from contextlib import suppress

@@ -12,6 +12,7 @@ from resp_kv.node.node import Node
 from resp_kv.routing.blocking import pop_job
 from resp_kv.routing.blocking.legacy import pop_frames
 from resp_kv.routing.blocking.messages import Message, ticket_in
+from resp_kv.routing.blocking.pending_pops import STORE_MS
 from resp_kv.routing.blocking.pop_log import PopLog
 from tests.resp_kv.faulty import FaultyNodes, nodes
 from tests.resp_kv.routing.test_waiting_at_the_leader import assert_at_rest, hang_up, is_message
@@ -90,6 +91,29 @@ def test_a_witness_remembers_a_delivery_when_the_node_of_the_client_has_died(nod
     nodes.lose(1)
     assert_at_rest(nodes, (0, 2))
     assert nodes.ask(0, "LRANGE q 0 -1") == [b"b"]
+
+
+@pytest.mark.parametrize("database", [0, 1])
+def test_a_replica_stores_a_pop_whose_end_is_overdue(nodes, database):
+    """The leader forgets the pop, as after a loss of power. Then the other two nodes restart."""
+    select = f"SELECT {database}"
+    nodes.ask(0, select, "RPUSH q a b")
+    nodes.lose_frames(lambda frame: frame.target == 1 and (
+        frame.kind == "Y" or is_message(frame, Message.SERVED)))
+    popping = nodes.begin(1, select, "BLPOP q 0")
+    [ticket] = nodes[2].blocked.pending_pops.pops
+    assert nodes[2].blocked.pending_pops.pops[ticket].stored is None
+    nodes[0].blocked.pending_pops.forget(ticket)
+    nodes.wait_ms(2 * STORE_MS)
+    assert not popping.is_done() and nodes.ask(0, select, "LRANGE q 0 -1") == [b"b"]
+    nodes.restart(1)
+    nodes.restart(2)
+    nodes.lose_frames()
+    nodes.wait_ms(STORE_MS)
+    assert_at_rest(nodes)
+    assert nodes.ask(0, select, "LRANGE q 0 -1") == [b"a", b"b"]
+    env = nodes[2].coordinator.env
+    assert not PopLog(env.store, env.clock).recovered
 
 
 def test_a_pop_that_comes_after_its_ticket_was_given_back_takes_nothing(nodes):

@@ -75,3 +75,7 @@ def test_a_pop_is_undone_although_its_node_has_lost_the_last_answers_of_the_othe
 
 def test_a_repeated_pop_does_not_wait_again_while_its_receipt_is_being_read():
     assert failure_of(waiting(59000199)) is None
+
+
+def test_a_pop_is_put_back_although_its_leader_has_lost_power_and_the_followers_are_killed_later():
+    assert failure_of(waiting(91000026)) is None

@@ -1,7 +1,7 @@
 """`resp-kv` with two switches for receipts.py, which the product does not have.
 
-Both replace a global name of a compiled module. A job gets a ticket only if its level is among those that
-`forwarding` knows by name, and a receipt's value begins with `receipts.REPLIED`. receipts.py checks by its
+Both replace a global name of a compiled module. A job gets a ticket only while fewer than
+`remote.LANES_MAX` are in use, and a receipt's value begins with `receipts.REPLIED`. receipts.py checks by its
 counts that both still work.
 """
 
@@ -11,7 +11,6 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from cluster.quorum.levels import QUORUM
 from resp_kv.__main__ import main
 
 STATUS_FILE = "receipts-counted"   # in the node's directory, after a switch: the count since the one before
@@ -37,14 +36,15 @@ class CountedPrefix(bytes):
 
 
 def install_switches(directory: Path) -> None:
-    forwarding: Any = import_module("resp_kv.routing.execute.forwarding")
+    remote: Any = import_module("cluster.requests.remote")
     receipts: Any = import_module("cluster.atomic.receipts")
     plain, counted = receipts.REPLIED, CountedPrefix(receipts.REPLIED)
+    lanes_max = remote.LANES_MAX
     modes = [Mode(has_tickets, counts) for has_tickets in (False, True) for counts in (False, True)]
 
     def switch(number: int, _frame: object) -> None:
         mode = next(mode for mode in modes if mode.signal_number == number)
-        forwarding.QUORUM = QUORUM if mode.has_tickets else None
+        remote.LANES_MAX = lanes_max if mode.has_tickets else 0
         receipts.REPLIED = counted if mode.counts else plain
         draft = directory / f"{STATUS_FILE}.new"
         draft.write_text(str(counted.uses))

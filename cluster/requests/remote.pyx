@@ -34,6 +34,7 @@ from cluster.quorum import outcome
 from cluster.quorum.failure import Cause, Failure, as_failure
 
 HOPS_MAX = 3
+LANES_MAX = 1 << LANE_BITS
 WATCH_MS = 20                  # between two looks at the commands that take long
 PROBE_MS = 100
 # The receipt of a plain write has its stamp in place of a session (atomic/seen_writes.pyx). No stamp has this
@@ -136,7 +137,7 @@ cdef class RemoteCommands(Course):
     cdef Ticket take_ticket(self) except *:
         """Return a ticket on a lane that no other command uses until `return_ticket`. Its session is 0 if all
         lanes are in use, or the time is not known yet."""
-        if not self.clock.agreed or (not self.free_lanes and self.lanes == 1 << LANE_BITS):
+        if not self.clock.agreed or self.lanes - len(self.free_lanes) >= <int>LANES_MAX:
             return Ticket(0, 0)
         if not self.free_lanes:
             self.free_lanes.append(self.lanes)

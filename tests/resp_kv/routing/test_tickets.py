@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.bus import deadline
+from cluster.requests import remote
 from tests.resp_kv.routing.test_fence import made_of, warm_up
 
 
@@ -31,3 +32,14 @@ def test_no_write_can_have_a_session_as_its_stamp(nodes):
     nodes.lose_frames(lambda frame: frame.kind == "X" and sessions.append(frame.header["actor"]))
     assert nodes.ask(3, "INCR n") == 2
     assert max(sessions) >> 16 > nodes[3].clock.now_ms * 10
+
+
+@pytest.mark.parametrize("lanes, has_ticket", [(0, False), (1, True)])
+def test_a_command_goes_without_a_ticket_only_while_all_lanes_are_in_use(nodes, monkeypatch, lanes,
+                                                                         has_ticket):
+    monkeypatch.setattr(remote, "LANES_MAX", lanes)
+    sessions = []
+    nodes.lose_frames(lambda frame: frame.kind == "X" and frame.body and sessions.append(
+        frame.header["actor"]))
+    assert [nodes.ask(3, "INCR n") for _ in range(2)] == [2, 3]
+    assert list(map(bool, sessions)) == [has_ticket, has_ticket]

@@ -156,7 +156,10 @@ class Machine:
                 part.refilling or whole.logs.abstains(part.plan) for part in whole.repairer.parts.values())
 
     def may_forget(self, despite_rot=False):
-        """Return whether all other machines have all that they have acknowledged, and will keep it."""
+        """Return whether all other machines have all that they have acknowledged, and will keep it. That is
+        of no use where keys have only one copy."""
+        if self.world.epochs.newest.replication == 1:
+            return False
         others = [machine for machine in self.world.machines if machine is not self]
         for machine in others:
             machine.look_at_recovery()

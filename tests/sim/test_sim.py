@@ -127,6 +127,10 @@ def test_a_hedged_set_is_not_acknowledged_as_the_older_sibling_of_an_earlier_wri
     assert failure_of(SCENARIOS["tempest"](3002605)) is None
 
 
+def test_the_only_copy_of_a_serial_key_is_not_made_to_forget():
+    assert failure_of(SCENARIOS["tempest"](726410643)) is None
+
+
 @pytest.mark.slow
 @pytest.mark.parametrize("seed", [0, 1, 35, *map(long, range(2, 12))])
 def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):

@@ -92,7 +92,7 @@ cdef class Execution(Proposer):
             self.end(TOO_MANY)
 
     def resume(self):
-        """A key is free that it has waited for."""
+        """The keys are free that it has waited for."""
         self.end_if_stuck()
         self.start()
 

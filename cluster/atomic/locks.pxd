@@ -5,6 +5,7 @@ cdef class Locks:
     cdef set working                       # Executions that have made progress since the last look
     cdef dict latest                       # keys that are locked but not in `queues`, or None
     cdef readonly Py_ssize_t waiting
+    cdef Py_ssize_t arrivals               # of all that have ever waited
     cdef bint has_timer
     cpdef bint acquire(self, dict keys) except -1
     cdef bint are_only(self, dict keys) except -1

@@ -2,6 +2,7 @@ from collections.abc import Container
 from typing import Any
 
 WAITERS_MAX: int
+PASSES_MAX: int
 
 class Locks:
     held: dict[bytes, Any]

@@ -1,9 +1,29 @@
-"""The keys that commands use at their coordinator while they wait for other replicas or for the disk."""
+"""The keys that commands use at their coordinator while they wait for other replicas or for the disk.
 
-from collections import deque
+Those who wait are served in the order of their arrival. One that needs several keys may never find them free
+together, if later commands keep taking single ones. So once it has been passed PASSES_MAX times, it reserves
+its keys one by one. It reserves only keys that sort before the one that it waits for, and a command that runs
+waits for no key, so there is no deadlock. To reserve at once would let every long command hold up keys that
+it does not use.
+"""
+
+from heapq import heappop, heappush
 
 WAITERS_MAX = 10_000
+PASSES_MAX = 2
 OVERDUE_LOOK_MS = 100
+
+
+cdef class Waiter:
+    """An Execution in the queue of one of its keys. A queue is a heap of (number of arrival, Waiter)."""
+
+    cdef object execution
+    cdef Py_ssize_t number
+    cdef int passes                        # how often its turn came while another of its keys was in use
+    cdef dict reserved
+
+    def __init__(self, execution, Py_ssize_t number):
+        self.execution, self.number, self.reserved = execution, number, {}
 
 
 cdef class Locks:
@@ -18,7 +38,7 @@ cdef class Locks:
 
     @property
     def held(self):
-        """{locked key: those who wait for it, or None}"""
+        """{locked or reserved key: those who wait for it, or None}"""
         self.enter_latest()
         return self.queues
 
@@ -48,19 +68,23 @@ cdef class Locks:
         return 0
 
     cpdef bint wait(self, execution) except -1:
-        """Call `execution.resume` when the first of its keys that is in use is free. Return False instead if
-        too many executions wait."""
+        """Call `execution.resume` when all its keys are free. Return False instead if too many executions
+        wait."""
         if self.waiting >= WAITERS_MAX:
             return False
         self.waiting += 1
-        self.queue_of(next(filter(self.held.__contains__, execution.keys))).append(execution)
+        self.arrivals += 1
+        self.enqueue(Waiter(execution, self.arrivals), next(filter(self.held.__contains__, execution.keys)))
         self.set_timer()
         return True
 
-    def queue_of(self, key):
+    def enqueue(self, Waiter waiter, key):
         if self.queues[key] is None:
-            self.queues[key] = deque()
-        return self.queues[key]
+            self.queues[key] = []
+        heappush(self.queues[key], (waiter.number, waiter))
+
+    def waiters_for(self, keys):
+        return [waiter for key in keys for _, waiter in self.queues.get(key) or ()]
 
     cdef int set_timer(self) except -1:
         if not self.has_timer and (self.waiting or self.running):
@@ -70,19 +94,23 @@ cdef class Locks:
 
     def end_overdue(self):
         """End the commands whose Deadline has passed, whatever they wait for."""
+        cdef Waiter waiter
         self.has_timer = False
         for keys in [execution.keys for execution in self.running if execution in self.working]:
-            for execution in [execution for key in keys for execution in self.queues.get(key) or ()]:
-                execution.prolong_wait()
+            for waiter in self.waiters_for(keys):
+                waiter.execution.prolong_wait()
+                self.release_reserved(waiter)
         self.working.clear()
-        for execution in [execution for queue in self.queues.values() for execution in queue or ()]:
-            execution.end_if_stuck()
+        for waiter in self.waiters_for(self.queues):
+            waiter.execution.end_if_stuck()
+            if waiter.execution.task is None:
+                self.release_reserved(waiter)
         for execution in list(self.running):
             execution.end_if_overdue()
         self.set_timer()
 
     cpdef int release(self, dict keys) except -1:
-        """Let the keys go; whoever waited for them tries again, in order, until somebody has the key."""
+        """Let the keys go; whoever waited for them has a turn, in order, until somebody has the key."""
         if keys is self.latest:
             self.latest = None
             return 0
@@ -91,12 +119,56 @@ cdef class Locks:
             for key in keys:
                 del self.queues[key]
             return 0
-        for key, queue in [(key, self.queues.pop(key)) for key in keys]:
-            while queue:
-                self.enter_latest()
-                if key in self.queues:
-                    self.queue_of(key).extend(queue)
-                    break
-                self.waiting -= 1
-                queue.popleft().resume()
+        self.hand_on(keys)
         return 0
+
+    def hand_on(self, dict keys):
+        """Free keys that are in `queues`. The earliest waiter of all of them has the next turn."""
+        cdef list turns = [], queue
+        for key in keys:
+            if queue := self.queues.pop(key):
+                heappush(turns, (queue[0][0], key, queue))
+        while turns:
+            _, key, queue = heappop(turns)
+            self.enter_latest()
+            if key in self.queues:
+                for entry in self.queues[key] or ():
+                    heappush(queue, entry)
+                self.queues[key] = queue
+                continue
+            _, waiter = heappop(queue)
+            if queue:
+                heappush(turns, (queue[0][0], key, queue))
+            self.take_turn(waiter)
+
+    def take_turn(self, Waiter waiter):
+        """The key that it has waited for is free."""
+        execution = waiter.execution
+        if execution.task is None:
+            self.waiting -= 1
+            self.release_reserved(waiter)
+            return
+        used = min([key for key in execution.keys if key in self.queues and key not in waiter.reserved],
+                   default=None)
+        if used is not None:
+            self.pass_over(waiter, used)
+        elif waiter.reserved:
+            self.enqueue(waiter, next(iter(waiter.reserved)))
+            self.release_reserved(waiter)
+        else:
+            self.waiting -= 1
+            execution.resume()
+
+    def pass_over(self, Waiter waiter, used):
+        """Let it wait for the least of its keys that others use."""
+        waiter.passes += 1
+        if waiter.passes > PASSES_MAX:
+            for key in waiter.execution.keys:
+                if key < used and key not in waiter.reserved:
+                    self.queues[key] = waiter.reserved[key] = None
+        self.enqueue(waiter, used)
+
+    def release_reserved(self, Waiter waiter):
+        if waiter.reserved:
+            reserved, waiter.reserved = waiter.reserved, {}
+            self.hand_on(reserved)

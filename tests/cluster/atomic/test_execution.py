@@ -402,7 +402,7 @@ def test_what_lies_elsewhere_is_read_and_not_written(nodes):
 
 class Waiter:
     def __init__(self, *keys):
-        self.keys, self.started = dict.fromkeys(keys), 0
+        self.keys, self.started, self.task = dict.fromkeys(keys), 0, object()
 
     def resume(self):
         self.started += 1

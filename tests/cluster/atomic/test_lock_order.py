@@ -1,0 +1,108 @@
+"""No command waits for its keys for ever, whatever later commands use some of them."""
+
+import random
+from types import SimpleNamespace
+
+import pytest
+
+from cluster.atomic.locks import PASSES_MAX, Locks
+from tests.sim.named import SCENARIOS
+from tests.sim.run import failure_of
+
+
+class Command:
+    """Takes its locks as an Execution does, and keeps them until it is ended."""
+
+    def __init__(self, locks, keys):
+        self.locks, self.keys, self.task, self.is_locked = locks, dict.fromkeys(keys), object(), False
+        self.resume()
+
+    def resume(self):
+        self.is_locked = self.locks.acquire(self.keys)
+        if self.is_locked:
+            self.locks.running[self] = ()
+        else:
+            assert self.locks.wait(self)
+
+    def end(self):
+        self.task = None
+        if self.is_locked:
+            self.is_locked = False
+            del self.locks.running[self]
+            self.locks.release(self.keys)
+
+    def end_if_stuck(self):
+        pass
+
+    end_if_overdue = end_if_stuck
+
+
+@pytest.fixture
+def locks():
+    return Locks(SimpleNamespace(call_later=lambda delay_ms, callback: None))
+
+
+def take_turns(locks, holders, turns):
+    """Each key's holder ends in turn, and a later command takes that key at once if it can."""
+    for turn in range(turns):
+        key = "ab"[turn % 2]
+        holders[key].end()
+        holders[key] = Command(locks, key)
+
+
+def test_a_command_gets_two_keys_that_others_never_leave_free_together(locks):
+    holders = {key: Command(locks, key) for key in "ab"}
+    both = Command(locks, "ab")
+    take_turns(locks, holders, PASSES_MAX + 3)
+    assert both.is_locked
+
+
+def test_the_earlier_command_goes_first_whichever_key_it_waits_for(locks):
+    first, early, late = Command(locks, "ab"), Command(locks, "b"), Command(locks, "ab")
+    first.end()
+    assert early.is_locked and not late.is_locked
+
+
+def test_a_command_that_has_not_been_passed_holds_nothing_up(locks):
+    Command(locks, "b")
+    Command(locks, "ab")
+    assert Command(locks, "a").is_locked
+
+
+def test_a_command_that_gives_up_frees_what_it_has_reserved(locks):
+    holders = {key: Command(locks, key) for key in "ab"}
+    both = Command(locks, "ab")
+    take_turns(locks, holders, PASSES_MAX + 1)
+    locks.end_overdue()
+    assert not holders["a"].is_locked
+    both.end()
+    locks.end_overdue()
+    assert holders["a"].is_locked
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_no_deadlock_no_shared_key_and_no_long_wait(locks, seed):
+    """Twelve clients send commands of one to three keys, and some give up."""
+    draw = random.Random(seed)
+
+    def new(step):
+        return Command(locks, draw.sample("abcde", draw.randint(1, 3))), step
+
+    clients = [new(0) for _ in range(12)]
+    for step in range(2000):
+        keys = [key for command in locks.running for key in command.keys]
+        assert keys and len(keys) == len(set(keys))
+        assert step - min(since for command, since in clients if not command.is_locked) < 100
+        ending = draw.choice([number for number, (command, _) in enumerate(clients)
+                              if command.is_locked or draw.random() < 0.02])
+        clients[ending][0].end()
+        locks.end_overdue()
+        clients[ending] = new(step)
+    while locks.running:
+        next(iter(locks.running)).end()
+    assert locks.held == {} and locks.waiting == 0
+
+
+@pytest.mark.slow
+def test_a_transaction_on_busy_keys_of_a_calm_cluster_does_not_time_out():
+    assert failure_of(SCENARIOS["watches"](726411711)) is None

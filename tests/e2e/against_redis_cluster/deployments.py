@@ -19,6 +19,7 @@ from tests.e2e.two_servers import TIMEOUT_S, free_port
 REDIS_SERVER = program("redis-8.8")
 PARTITIONS = 32                      # of our cluster
 PAUSE_S = 0.2                        # between two rounds of questions to all nodes
+FAILOVER_S = 6                       # Redis gives a manual failover up after 5 s
 TIMEOUTS = ("--read-request-timeout", "10000", "--write-request-timeout", "10000")
 EVENTS = ("--notify-keyspace-events", "K$g")
 
@@ -139,9 +140,20 @@ class RedisCluster:
     def come_back(self):
         self.start(self.victim)
         self.await_replica(self.victim)
-        ask(self.victim, "CLUSTER", "FAILOVER")
+        eventually(lambda: fails_over(self.victim))
         self.masters[self.masters.index(self.replica)] = self.victim
         self.settle()
+
+
+def fails_over(port):
+    """Return whether a replica of Redis has become master. One that has just started may ignore the votes."""
+    ask(port, "CLUSTER", "FAILOVER")
+    end_s = time.monotonic() + FAILOVER_S
+    while time.monotonic() < end_s:
+        if ask(port, "ROLE")[0] == "master":
+            return True
+        time.sleep(PAUSE_S)
+    return False
 
 
 def is_up(port):

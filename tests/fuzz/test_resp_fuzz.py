@@ -147,6 +147,7 @@ def test_the_parser_knows_no_other_errors(cases, trusted):
 @pytest.mark.timeout(300)
 def test_whole_and_in_pieces_get_the_same_replies(cases, tmp_path):
     one, other = Rig(tmp_path / "one"), Rig(tmp_path / "other")
+    one.node.wall_ns = other.node.wall_ns = lambda: 1_700_000_000 * 10**9      # damage can make a TIME
     for number, (stream, pieces, told) in enumerate(cases(1 / 2), 1):
         whole, in_pieces = one.new_client(), other.new_client()
         expected = whole.raw(stream)

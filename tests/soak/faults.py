@@ -55,7 +55,8 @@ class Faults:
         due = time.monotonic() + self.random.uniform(*PAUSE_S)
         while (now := time.monotonic()) < end:
             for fault in [fault for fault in self.under_way if fault[0] <= now]:
-                self.undo(fault)
+                if fault in self.under_way:            # the end of a guest ends all other faults
+                    self.undo(fault)
             if now >= due:
                 self.strike()
                 due = time.monotonic() + self.random.uniform(*PAUSE_S)

@@ -19,12 +19,18 @@ READERS = {
 
 def essence(words, reply, link):
     """Return what must be equal of a raw reply. `link` is the connection that it came from."""
-    if name_of(words).startswith(("z", "bz")):     # whether Redis keeps the sign depends on its encoding
-        reply = reply.replace(b",-0\r\n", b",0\r\n").replace(b"$2\r\n-0\r\n", b"$1\r\n0\r\n")
+    reply = with_plain_zeros(words, reply)
     rule = RULES.get(name_of(words))
     if rule is None or reply[:1] == b"-" or reply == b"+QUEUED\r\n":
         return reply
     return reply[:1], rule(words, Link.parse(reply), link)
+
+
+def with_plain_zeros(words, reply):
+    """Whether Redis keeps the sign of a score of -0 depends on the encoding of its set."""
+    if not name_of(words).startswith(("z", "bz")):
+        return reply
+    return reply.replace(b",-0\r\n", b",0\r\n").replace(b"$2\r\n-0\r\n", b"$1\r\n0\r\n")
 
 
 def readers_of(link, key):
@@ -105,7 +111,8 @@ def drawn(words, value, link):
     pairs = [[value]] if isinstance(value, bytes) else [[one] for one in value]
     if len(words) == 4:
         pairs = value if isinstance(value[0], list) else list(zip(value[::2], value[1::2]))
-    stored = map(Link.parse, link.ask_all([[asking, words[1], pair[0]] for pair in pairs]))
+    stored = [Link.parse(with_plain_zeros(words, reply))
+              for reply in link.ask_all([[asking, words[1], pair[0]] for pair in pairs])]
     are_stored = all(one not in (None, 0) and one == [one, *pair[1:]][-1] for one, pair in zip(stored, pairs))
     may_repeat = len(words) > 2 and words[2].startswith(b"-")
     return len(pairs), are_stored, may_repeat or len({pair[0] for pair in pairs})

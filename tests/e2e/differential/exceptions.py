@@ -40,7 +40,7 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         and it.words[1 if it.name == "scan" else 2][:1] in (b"", b"-"),
     "SORT takes an empty weight for 0.":
         lambda it: b"scores can't be converted" in it.expected and (
-            b"BY" in map(bytes.upper, it.words)
+            b"BY" in map(bytes.upper, it.words) or b"\n$0\r\n\r\n" in it.reply
             or b"" in it.server.links[0].value(b"SORT_RO", it.words[1], b"ALPHA")),
     "The error for unbalanced streams does not mention the id +.":
         lambda it: it.name == "xread" and it.expected.replace(b", '+',", b"") == it.reply,
@@ -51,6 +51,8 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         lambda it: (it.reply[:1] == b"-" and b"\0" in it.reply
                     and it.expected.startswith(it.reply.partition(b"\0")[0]))
         or it.expected[:23] == it.reply[:23] == b"-ERR unknown argument: ",
+    "Redis's XAUTOCLAIM allocates memory for all of its COUNT, and fails if there is not so much.":
+        lambda it: it.name == "xautoclaim" and it.expected.startswith(b"-ERR Insufficient memory, failed "),
     "DELIFEQ is Valkey's. Redis gets DELEX, which has another text for a wrong type.":
         lambda it: it.name == "delifeq" and it.reply.startswith(b"-WRONGTYPE")
         and b"string type" in it.expected,

@@ -1,5 +1,6 @@
 """Nodes of two releases confirm and undo each other's pops in a spread database."""
 
+import time
 from itertools import count
 
 import pytest
@@ -12,6 +13,7 @@ from tests.upgrade.releases import InstalledCluster
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 ORIGIN, COORDINATOR, THIRD = range(3)
 PATIENT = "--write-request-timeout", "20000"       # the origin keeps to its frozen coordinator for seconds
+SETTLE_S = 2                       # in which the others learn that a restarted node leads its keys again
 
 
 def key_at(node):
@@ -35,6 +37,8 @@ def test_only_the_element_whose_client_has_lost_its_node_comes_back(tmp_path, up
         if len(upgraded) == len(cluster):
             upgrade(cluster[0].address, "", as_json=True)
             eventually(lambda: all(client.info()["cluster_version"] == 3 for client in cluster.clients()))
+        eventually(lambda: not any(client.info()["partitions_behind"] for client in cluster.clients()))
+        time.sleep(SETTLE_S)
         key, worker, other = key_at(cluster[COORDINATOR]), cluster[ORIGIN].link(), cluster[ORIGIN].link()
         observer = cluster[COORDINATOR].client()
         observer.rpush(key, "a", "b", "c")

@@ -20,7 +20,7 @@ from resp_kv.messages.channels import BUNDLE_KIND, COPY_KIND, KEY_EVENT_KIND, PL
 from resp_kv.resp.encoding import decoded_commands, encoded_commands
 
 LEADER = Struct(">h")
-NOBODY = -1
+NOBODY, UNSENT = -1, -2            # in place of a leader, so that a copy waits for no bundle
 WAIT_MS = 200                      # less than a leader's lease, so that the next leader's messages come later
 NAMES_MAX = 200_000
 BUNDLED_KINDS = frozenset((PLAIN_KIND, SHARD_KIND, KEY_EVENT_KIND))

@@ -11,7 +11,8 @@ knows as little of them as of its writes: they are published once or never, as w
 A job that has only keyspace events has no bundle, since every write would pay for it.
 
     B   with BUNDLE_KIND   key: the name; body: RESP arrays of the kind, key and body of ordinary frames
-    B   with COPY_KIND     the same, with the leader i16 in front of the name; -1 if it may have sent nothing
+    B   with COPY_KIND     the same, with the leader i16 in front of the name; -1 if it may have sent nothing,
+                           and -2 if it has sent nothing to this member, of whose subscribers it did not know
     name := origin u16 | session u64 | number u64                                           (big-endian)
 """
 
@@ -21,7 +22,7 @@ from struct import Struct
 from typing import Any
 
 from cluster.placement.cluster_version import MESSAGES_IN_RECEIPTS
-from resp_kv.messages.arrivals import LEADER, NOBODY, WAIT_MS, Frame, encoded_frames
+from resp_kv.messages.arrivals import LEADER, NOBODY, UNSENT, WAIT_MS, Frame, encoded_frames
 from resp_kv.messages.channels import BUNDLE_KIND, COPY_KIND, KEY_EVENT_KIND, PLAIN_KIND, Message
 from resp_kv.messages.reports import PUBLISHED, SENT, Line
 
@@ -88,7 +89,8 @@ class JobMessages:
         listening = self.listening()
         reached = self.send_to(listening, BUNDLE_KIND, b"", bundle.name, bundle.messages)
         left_out = [b"%d" % member for member in listening if member not in reached]
-        bundle.report.add_lines([*bundle.lines(), [SENT, b"%d" % self.me, *left_out]])
+        sent = [SENT, b"%d" % self.me, b" ".join(b"%d" % member for member in reached), b" ".join(left_out)]
+        bundle.report.add_lines([*bundle.lines(), sent])
 
     # -- at the node of its clients -----------------------------------------------------------
 
@@ -97,17 +99,21 @@ class JobMessages:
 
         Without a line SENT, the report is from a receipt. Then the reply waits until the copies have arrived,
         or the client's next messages could overtake them by way of the next leader."""
-        leader, *left_out = map(int, lines.pop()[1:]) if lines[-1][0] == SENT else [NOBODY]
+        leader, sent_to, left_out = sending_in(lines.pop()) if lines[-1][0] == SENT else (NOBODY, [], [])
         name, messages = lines[-1][2], []
         while lines and lines[-1][0] == PUBLISHED:
             _, position, _, kind, slot, channel, text = lines.pop()
             messages.append(Message(int(kind), channel, text, int(position), int(slot)))
+        messages.reverse()
         listening = {member: kinds for member, kinds in self.listening().items() if member not in left_out}
-        reached = self.send_to(listening, COPY_KIND, LEADER.pack(leader), name, messages[::-1])
         if leader == NOBODY:
+            reached = self.send_to(listening, COPY_KIND, LEADER.pack(NOBODY), name, messages)
             self.node.relay.calls.when_handled([one for one in reached if one != self.me], WAIT_MS, then)
-        else:
-            then()
+            return
+        for member, kinds in listening.items():
+            awaited = leader if member in sent_to else UNSENT
+            self.send_to({member: kinds}, COPY_KIND, LEADER.pack(awaited), name, messages)
+        then()
 
     # -- at both ------------------------------------------------------------------------------
 
@@ -136,6 +142,12 @@ class JobMessages:
         if message.kind != KEY_EVENT_KIND:
             return message.kind, message.channel, message.text
         return message.kind, message.channel, self.key_events.body_for(member, message.slot, message.text)
+
+
+def sending_in(line: Line) -> tuple[int, list[int], list[int]]:
+    """Return the leader of a line SENT, the members that got its bundle, and those that did not want it."""
+    _, leader, sent_to, left_out = line
+    return int(leader), list(map(int, sent_to.split())), list(map(int, left_out.split()))
 
 
 def kind_of_listeners(message: Message) -> int:

@@ -12,7 +12,7 @@
     UNDONE      position        none. The batch has ended early, and the commands from here on go again
     STAMP       timestamp       none. The versions and flushes of the job are no later than this
     PUBLISHED   position        the name of a bundle (bundles.py), and a message: kind, slot, channel, text
-    SENT        member          the members that it has not sent the bundle to, since they did not listen
+    SENT        member          the members that got its bundle, and those that did not listen: two words
     FENCE       fence           the member that ran the job
 
 The leader itself publishes the job's messages and events, so that subscribers get them in the order of the

@@ -150,6 +150,17 @@ def test_a_slow_connection_from_the_leader_keeps_the_order_of_commits_and_of_eac
     assert not any(node.rig.node.relay.arrivals.seen or node.rig.node.relay.arrivals.queues for node in nodes)
 
 
+def test_a_copy_waits_for_no_bundle_that_the_leader_has_not_sent(nodes):
+    """The connection is back, and the leader has not yet heard that node 3 has subscribers."""
+    warm_up(nodes, 1)
+    nodes[0].rig.node.relay.forget(3)
+    nodes.ask(1, "SELECT 1", ("EVAL", SCRIPT, 1, "n", "a"), "PUBLISH c b")
+    nodes[3].rig.node.relay.greet(0)
+    nodes.run()
+    nodes.ask(1, "SELECT 1", ("EVAL", SCRIPT, 1, "n", "c"))
+    assert nodes.heard() == [[b"a", b"b", b"c"]] * 4
+
+
 @pytest.mark.parametrize("number", range(3))
 def test_no_name_stays_at_a_node_whose_last_subscriber_has_just_left(nodes, number):
     warm_up(nodes, 1)

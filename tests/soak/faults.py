@@ -55,8 +55,7 @@ class Faults:
         due = time.monotonic() + self.random.uniform(*PAUSE_S)
         while (now := time.monotonic()) < end:
             for fault in [fault for fault in self.under_way if fault[0] <= now]:
-                if fault in self.under_way:            # the end of a guest ends all other faults
-                    self.undo(fault)
+                self.undo(fault)
             if now >= due:
                 self.strike()
                 due = time.monotonic() + self.random.uniform(*PAUSE_S)
@@ -99,6 +98,9 @@ class Faults:
                 for wanted in (True, False)]
 
     def undo(self, fault):
+        """End a fault, unless the end of a guest or of another cut has done so."""
+        if fault not in self.under_way:
+            return
         _, undo, name, victim = fault
         self.under_way.remove(fault)
         self.say(f"  end of {name}" + ("" if victim == GUEST else f" {victim}"))
@@ -106,8 +108,7 @@ class Faults:
 
     def undo_all(self):
         for fault in sorted(self.under_way, key=lambda fault: fault[3] == GUEST):
-            if fault in self.under_way:
-                self.undo(fault)
+            self.undo(fault)
         self.settle()
 
     # -- each gives what undoes it ------------------------------------------------------------
@@ -168,8 +169,7 @@ class Faults:
     def see_off(self, node):
         """With all others there: a member that cannot hand over its data does not leave."""
         for fault in list(self.under_way):
-            if fault in self.under_way:
-                self.undo(fault)
+            self.undo(fault)
         self.settle()
         end = self.random.choice((self.leave, self.leave, self.die, self.be_replaced))
         with self.cluster[0].client() as client, node.client() as own:

@@ -6,7 +6,6 @@ import pytest
 
 from cluster.atomic.execution import APART
 from cluster.atomic.keyspace_view import KeyspaceView
-from cluster.atomic.locks import WAITERS_MAX, Locks
 from cluster.atomic.task import Levels
 from cluster.atomic.unlogged import LEASE_MS
 from cluster.collections.hash import Hash
@@ -400,14 +399,6 @@ def test_what_lies_elsewhere_is_read_and_not_written(nodes):
     assert nodes.command(0, stray, b"{t}a") == [(None, APART)] and nodes.values(b"b") == [b"1"] * 3
 
 
-class Waiter:
-    def __init__(self, *keys):
-        self.keys, self.started, self.task = dict.fromkeys(keys), 0, object()
-
-    def resume(self):
-        self.started += 1
-
-
 def test_nothing_is_written_for_somebody_who_has_given_up(nodes):
     """Its node was frozen between reading and writing; the client was told long ago that nobody knows."""
     levels = Levels(QUORUM, QUORUM, 5000, 2000)
@@ -419,47 +410,3 @@ def test_nothing_is_written_for_somebody_who_has_given_up(nodes):
         nodes.run()
         assert ended == [expected]
     assert nodes.values(b"a") == [b"1"] * 3
-
-
-def new_locks():
-    env = SimpleNamespace(call_later=lambda delay_ms, callback: None)
-    return Locks(env)
-
-
-def test_locks_are_had_together_or_not_at_all():
-    locks, one, two, three = new_locks(), Waiter("a", "b"), Waiter("b", "c"), Waiter("c")
-    assert locks.acquire(one.keys) and not locks.acquire(two.keys) and locks.acquire(three.keys)
-    assert locks.wait(two)
-    locks.release(three.keys)
-    assert two.started == 0
-    locks.release(one.keys)
-    assert two.started == 1 and locks.acquire(two.keys)
-
-
-def test_keys_that_were_acquired_in_two_steps_are_released_together():
-    locks, keys, more = new_locks(), {"a": None}, {"b": None}
-    assert locks.acquire(keys) and locks.acquire(more)
-    locks.release(keys | more)
-    assert locks.acquire({"a": None, "b": None}) and not locks.acquire(more)
-
-
-def test_who_waits_goes_in_order():
-    locks, first = new_locks(), Waiter("a")
-    order = []
-    locks.acquire(first.keys)
-    for number in range(5):
-        waiter = Waiter("a")
-        waiter.resume = lambda number=number: order.append(number)
-        assert locks.wait(waiter)
-    locks.release(first.keys)
-    assert order == [0, 1, 2, 3, 4]
-
-
-def test_so_many_may_wait():
-    locks = new_locks()
-    locks.acquire({"a": None})
-    for _ in range(WAITERS_MAX):
-        assert locks.wait(Waiter("a"))
-    assert not locks.wait(Waiter("a"))
-    locks.release({"a": None})
-    assert locks.waiting == 0

@@ -1,11 +1,11 @@
-"""No command waits for its keys for ever, whatever later commands use some of them."""
+"""A command has all its keys or none, and never waits for ever, whatever later commands use some of them."""
 
 import random
 from types import SimpleNamespace
 
 import pytest
 
-from cluster.atomic.locks import PASSES_MAX, Locks
+from cluster.atomic.locks import PASSES_MAX, WAITERS_MAX, Locks
 from tests.sim.named import SCENARIOS
 from tests.sim.run import failure_of
 
@@ -40,6 +40,37 @@ class Command:
 @pytest.fixture
 def locks():
     return Locks(SimpleNamespace(call_later=lambda delay_ms, callback: None))
+
+
+def test_locks_are_had_together_or_not_at_all(locks):
+    one, two, three = Command(locks, "ab"), Command(locks, "bc"), Command(locks, "c")
+    assert one.is_locked and not two.is_locked and three.is_locked
+    three.end()
+    assert not two.is_locked
+    one.end()
+    assert two.is_locked
+
+
+def test_keys_that_were_acquired_in_two_steps_are_released_together(locks):
+    keys, more = {"a": None}, {"b": None}
+    assert locks.acquire(keys) and locks.acquire(more)
+    locks.release(keys | more)
+    assert locks.acquire({"a": None, "b": None}) and not locks.acquire(more)
+
+
+def test_who_waits_goes_in_order(locks):
+    commands = [Command(locks, "a") for _ in range(6)]
+    for command in commands:
+        assert [one for one in commands if one.is_locked] == [command]
+        command.end()
+
+
+def test_so_many_may_wait(locks):
+    commands = [Command(locks, "a") for _ in range(1 + WAITERS_MAX)]
+    assert not locks.wait(commands[-1])
+    for command in commands:
+        command.end()
+    assert locks.waiting == 0
 
 
 def take_turns(locks, holders, turns):

@@ -19,6 +19,7 @@ from resp_kv.node.host import Host
 from resp_kv.node.latency import LatencyMonitor
 from resp_kv.node.legacy import REDIS_VERSION_BEFORE_UPGRADE, is_upgraded
 from resp_kv.node.meter import Meter, Series
+from resp_kv.node.purged_hashes import PurgedHashes
 from resp_kv.node.running import Running
 from resp_kv.node.slowlog import SlowLog
 from resp_kv.node.stats import Stats
@@ -77,6 +78,7 @@ class Node(Running):
         self.relay = None               # takes messages to other nodes (shell/cluster/relay.py)
         self.waiting = Waiting(self.traffic, self.host.call_after_timeout)
         self.absent_keys, self.watches = AbsentKeys(), Watches(self)
+        self.purged_hashes = PurgedHashes()
         self.scripts = None             # commands/scripts/scripts.pyx, from the first script on
         self.shelf = None               # the code that it keeps: commands/scripts/shelf.py
         self.follow_config()

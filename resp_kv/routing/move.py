@@ -6,14 +6,14 @@
               also deleted if the second step is refused
 
 The key is in both databases for a moment, and stays there if the node of its client dies meanwhile; it is
-never in none. COPY to such a database is the first step alone.
+never in none. COPY to such a database is the first step alone. Expiry is no change (execute/watching.py).
 """
 
 from cluster.quorum.failure import as_failure, partly_done
 from resp_kv.commands.table import row_of
 from resp_kv.resp.encoding import elements_of
 from resp_kv.routing.execute.job import Job
-from resp_kv.routing.execute.watching import dot_of
+from resp_kv.routing.execute.watching import Copied, dot_of, watch_copied
 
 TRIES_MAX = 10
 CHANGED = frozenset((b"*-1\r\n", b"_\r\n"))
@@ -55,6 +55,8 @@ class CrossDatabaseMove:
     def undone(self, reply, error):
         if error is not None:
             self.then(None, partly_done(error, COPY_STAYS))
+        elif reply in CHANGED and isinstance(self.copy_dot, Copied):
+            self.then(None, IN_BOTH)
         elif reply in CHANGED:
             read_dot(self.router, self.at_target, self.key, self.check_copy)
         elif self.refusal is None and self.tries < TRIES_MAX:
@@ -63,7 +65,7 @@ class CrossDatabaseMove:
             self.then(None, self.refusal or CHANGES_ALWAYS)
 
     def check_copy(self, dot, error):
-        """A copy that has merely expired is as good as deleted."""
+        """Below cluster version 3 expiry counts as a change. But an expired copy is as good as deleted."""
         if error is not None or dot == (*self.copy_dot[:-1], True):
             self.undone(b"", error)
         else:
@@ -71,12 +73,12 @@ class CrossDatabaseMove:
 
 
 class DotRead(Job):
-    """Reads what WATCH would note of a key, from a quorum: `dot`."""
+    """Reads what `watch_copied` notes of a key, from a quorum: `dot`."""
 
     dot = None
 
     def run_for(self, context, view):
-        self.dot = context.keyspace.dot(self.args[1])
+        self.dot = watch_copied(context, self.db, self.args[1])
 
 
 def read_dot(router, job, key, then):

@@ -211,12 +211,22 @@ def set_field(client: Any, hash_: ExpiringHash, field: bytes, value: bytes, opti
                tips=("nondeterministic_output",), complexity="O(1): a few hundred fields at each call",
                summary="Frees some expired fields, as the server does; gives when more is due, or 0.")
 def hpurge(client: Any, args: list[bytes]) -> int:
-    if (summary := client.keyspace.summary_if_ended(args[1])) is not None:
-        client.keyspace.delete(args[1])
+    key = args[1]
+    if not client.node.traffic.replicated:
+        return purge_fields(client, key)
+    before = client.keyspace.written_dot(key)
+    next_ms = purge_fields(client, key)
+    client.node.purged_hashes.note((client.db, key), before, client.keyspace.written_dot(key))
+    return next_ms
+
+
+def purge_fields(client: Any, key: bytes) -> int:
+    if (summary := client.keyspace.summary_if_ended(key)) is not None:
+        client.keyspace.delete(key)
         client.node.stats.expired_subkeys += count_fields(summary)
-        client.node.observers.last_field_expired(client, args[1])
+        client.node.observers.last_field_expired(client, key)
         return 0
-    hash_ = client.keyspace.collection(args[1], Hash, ())
+    hash_ = client.keyspace.collection(key, Hash, ())
     if not isinstance(hash_, ExpiringHash):
         return 0
     removed, next_ms = hash_.purge()

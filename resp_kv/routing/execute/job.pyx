@@ -30,7 +30,7 @@ from resp_kv.commands.scripts.drafts import CHANGING_FUNCTIONS, draft_functions
 from resp_kv.errors import CommandError, ScriptKilled
 from resp_kv.resp.sizes import is_short
 from resp_kv.resp.values import NO_REPLY, NULL_ARRAY, OK
-from resp_kv.routing.execute.watching import are_unchanged, dot_words, watch
+from resp_kv.routing.execute.watching import are_unchanged, dot_words, watch, watch_copied
 
 cdef int SERIAL = levels.SERIAL
 log = logging.getLogger(__name__)
@@ -369,4 +369,4 @@ cdef object copy_for_move(CommandContext context, bytes key, bytes target):
     version that was copied and of the copy."""
     if not context.run(context.real.commands[b"copy"], [b"COPY", key, key, b"DB", target]):
         return 0
-    return [b" ".join(dot_words(context.node.keyspaces[db].dot(key))) for db in (context.db, int(target))]
+    return [b" ".join(dot_words(watch_copied(context, db, key))) for db in (context.db, int(target))]

@@ -1,14 +1,18 @@
 """WATCH at the leader of its keys, and the check of the watched keys there (node/watches.py).
 
     seen := "nothing" | hlc actor annotation expired | "missing" since_hlc seen           (words)
+          | "copied" hlc actor annotation
 
 A renewal is a WATCH that carries what was seen before, as a transaction does. If a key may have changed since
 then, it is answered like a transaction that does not run.
+
+MOVE and MIGRATE watch the key that they have *copied*. That watch outlasts the expiry of the key and of its
+fields, since the copy expires alike.
 """
 
-from typing import Any
+from typing import Any, NamedTuple
 
-from cluster.placement.cluster_version import WATCH_OF_MISSING_KEYS
+from cluster.placement.cluster_version import COPIED_DOTS, WATCH_OF_MISSING_KEYS
 from cluster.placement.keys import stored_key
 from cluster.versions.hlc import first_timestamp
 from cluster.versions.state import winner
@@ -16,7 +20,18 @@ from resp_kv.node.watches import Dot, Missing, Place, is_unchanged, look_at
 from resp_kv.resp.encoding import elements_of
 
 CLOCK_ERROR_MS = 500               # less than repair allows for, so the line stays below a new watch
-NOTHING, MISSING = b"nothing", b"missing"
+NOTHING, MISSING, COPIED = b"nothing", b"missing", b"copied"
+
+
+class Copied(NamedTuple):
+    """The `written_dot` of a key that was copied."""
+
+    hlc: int
+    actor: int
+    annotation: int
+
+
+Seen = Dot | Missing | Copied | None
 
 
 def watch(context: Any, key: bytes) -> bytes:
@@ -27,6 +42,16 @@ def watch(context: Any, key: bytes) -> bytes:
     if node.cluster_version >= WATCH_OF_MISSING_KEYS:
         seen = look_at(keyspace, key, seen_below(node.router.coordinator, stored_key(keyspace.database, key)))
     return b" ".join(dot_words(seen))
+
+
+def watch_copied(context: Any, db: int, key: bytes) -> Seen:
+    """Return what to note of a key that is deleted later, unless a client writes it. Raises NeedsDisk."""
+    keyspace = context.node.keyspaces[db]
+    if context.node.real.cluster_version < COPIED_DOTS:
+        dot: Dot | None = keyspace.dot(key)
+        return dot
+    written = keyspace.written_dot(key)
+    return None if written is None else Copied(*written)
 
 
 def seen_below(coordinator: Any, stored: bytes) -> int:
@@ -40,8 +65,11 @@ def are_unchanged(context: Any, watched: dict[Place, Any]) -> bool:
     return all(holds(context, place, seen) for place, seen in watched.items())
 
 
-def holds(context: Any, place: Place, seen: Dot | Missing | None) -> bool:
+def holds(context: Any, place: Place, seen: Seen) -> bool:
     node, keyspace, key = context.node.real, context.node.keyspaces[place[0]], place[1]
+    if isinstance(seen, Copied):
+        written = keyspace.written_dot(key)
+        return bool(written == seen or node.purged_hashes.was_only_purged(place, seen, written))
     dot = keyspace.dot(key)
     if isinstance(seen, Missing) and may_be_purged(
             node.router.coordinator, stored_key(keyspace.database, key), dot, seen.since_hlc):
@@ -73,14 +101,19 @@ def seen_in(reply: bytes, db: int, keys: list[bytes]) -> dict[Place, Any]:
             for key, element in zip(keys, elements_of(reply), strict=False)}
 
 
-def dot_words(seen: Dot | Missing | None) -> list[bytes]:
+def dot_words(seen: Seen) -> list[bytes]:
+    if isinstance(seen, Copied):
+        return [COPIED, *(b"%d" % number for number in seen)]
     if isinstance(seen, Missing):
         return [MISSING, b"%d" % seen.since_hlc, *dot_words(seen.dot)]
     return [NOTHING] if seen is None else [b"%d" % number for number in seen]
 
 
-def dot_of(words: list[bytes]) -> Dot | Missing | None:
+def dot_of(words: list[bytes]) -> Seen:
     """The reverse of `dot_words`. Raises ValueError and IndexError."""
+    if words[0] == COPIED:
+        hlc, actor, annotation = map(int, words[1:])
+        return Copied(hlc, actor, annotation)
     if words[0] == MISSING:
         return Missing(plain_dot_of(words[2:]), int(words[1]))
     return plain_dot_of(words)

@@ -10,9 +10,12 @@ from unittest.mock import patch
 import pytest
 
 from cluster.atomic import opening
+from cluster.placement.cluster_version import COPIED_DOTS
 from cluster.quorum.outcome import MOVED_ON, too_late
 from cluster.repair import fetch
+from resp_kv.node.node import Node
 from resp_kv.routing.move import CrossDatabaseMove
+from resp_kv.shell.storage.field_purger import FieldPurger
 from tests.resp_kv.routing.test_whole_databases import nodes
 
 __all__ = ["nodes"]
@@ -112,11 +115,69 @@ def test_a_move_begins_again_if_only_the_source_has_changed(nodes, write, read, 
     assert target.pipeline(read) == [reply]
 
 
-def test_a_key_that_expires_while_it_is_moved_is_in_neither(nodes):
+def purge_fields(nodes):
+    purgers = [FieldPurger(node.rig.node) for node in nodes]
+    for _ in range(40):                    # a large hash is first scanned, in several steps
+        for purger in purgers:
+            purger.step()
+        nodes.run()
+
+
+def fields(size):
+    return " ".join(f"f{number} 1" for number in range(size))
+
+
+@pytest.mark.parametrize("is_purged", [False, True])
+@pytest.mark.parametrize("writes", [
+    ["SET k 1 PX 20"], [f"HSET k {fields(3000)}", "PEXPIRE k 20"], ["HSETEX k PX 20 FIELDS 2 a 1 b 1"]],
+    ids=["string", "large hash", "all fields"])
+def test_a_key_that_expires_while_it_is_moved_is_in_neither(nodes, writes, is_purged):
+    nodes.clients[0].pipeline(*writes)
+    finish, source, target = begin_move(nodes)
+    nodes.pass_ms(30)
+    if is_purged:
+        purge_fields(nodes)
+    assert finish() == b":1\r\n" and source.run("EXISTS", "k") == target.run("EXISTS", "k") == 0
+
+
+def test_a_key_that_expires_is_in_neither_at_an_older_cluster_version(nodes, monkeypatch):
+    monkeypatch.setattr(Node, "cluster_version", COPIED_DOTS - 1)
     nodes.clients[0].run("SET", "k", 1, "PX", 20)
     finish, source, target = begin_move(nodes)
     nodes.pass_ms(30)
     assert finish() == b":0\r\n" and source.run("EXISTS", "k") == target.run("EXISTS", "k") == 0
+
+
+def move_with_expiring_fields(nodes, size, is_purged, at_source=(), at_target=()):
+    """Two fields expire in turn during a MOVE, and clients write between them. Return the reply of the MOVE,
+    and how many fields the source and the target have then."""
+    nodes.clients[0].pipeline(f"HSET k {fields(size)}", "HPEXPIRE k 20 FIELDS 1 f0",
+                              "HPEXPIRE k 50 FIELDS 1 f1")
+    finish, source, target = begin_move(nodes)
+    for source_writes, target_writes in (at_source, at_target), ((), ()):
+        nodes.pass_ms(30)
+        if is_purged:
+            purge_fields(nodes)
+        source.pipeline("PING", *source_writes)
+        target.pipeline("PING", *target_writes)
+    assert sum(node.rig.node.stats.expired_subkeys for node in nodes) >= 4 * is_purged
+    return finish(), source.run("HLEN", "k"), target.run("HLEN", "k")
+
+
+@pytest.mark.parametrize("is_purged", [False, True])
+@pytest.mark.parametrize("size", [4, 3000])
+@pytest.mark.parametrize("at_source, at_target, added", [
+    ([], [], 0), (["HSET k new 1"], [], 1), ([], ["HSET k new 1"], 1), (["HDEL k f2"], [], -1)])
+def test_fields_that_expire_do_not_disturb_a_move(nodes, size, is_purged, at_source, at_target, added):
+    found = move_with_expiring_fields(nodes, size, is_purged, at_source, at_target)
+    assert found == (b":1\r\n", 0, size - 2 + added)
+
+
+@pytest.mark.parametrize("size", [4, 3000])
+@pytest.mark.parametrize("write", ["HDEL k f2", "HINCRBY k f2 1", "EXPIRE k 100", "HEXPIRE k 90 FIELDS 1 f2"])
+def test_a_purge_hides_no_write_from_a_move(nodes, size, write):
+    reply, at_source, at_target = move_with_expiring_fields(nodes, size, True, [write], [write])
+    assert reply.endswith(b"it is in both databases now\r\n") and at_source == at_target > 0
 
 
 def move_with_failed_deletions(nodes, failure, databases):

@@ -215,11 +215,6 @@ cdef class KeyspaceView(Database):
         due = may_have_summary(state.head) and is_field_due(state.head, self.view.clock.now_ms)
         return (sibling.hlc, sibling.actor, due + sibling.annotation, expired)
 
-    def written_dot(self, key):
-        """Return what names the last write of a key, or None. Unlike `dot`, it stays when deadlines pass."""
-        sibling = winner(self.view.inspect(self.stored(key)))
-        return None if sibling is None else (sibling.hlc, sibling.actor, sibling.annotation)
-
     cpdef need(self, keys):
         """In a spread database this is no look at the keys, on which the command's writes would depend."""
         cdef Row row

@@ -53,6 +53,9 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         or it.expected[:23] == it.reply[:23] == b"-ERR unknown argument: ",
     "Redis's XAUTOCLAIM allocates memory for all of its COUNT, and fails if there is not so much.":
         lambda it: it.name == "xautoclaim" and it.expected.startswith(b"-ERR Insufficient memory, failed "),
+    "Redis's LSET cuts its index to 32 bits, and so overwrites an element that was not meant.":
+        lambda it: it.name == "lset" and it.reply == b"-ERR index out of range\r\n"
+        and it.expected == b"+OK\r\n" and abs(int(it.words[2])) >= 1 << 31,
     "DELIFEQ is Valkey's. Redis gets DELEX, which has another text for a wrong type.":
         lambda it: it.name == "delifeq" and it.reply.startswith(b"-WRONGTYPE")
         and b"string type" in it.expected,

@@ -8,10 +8,20 @@ run that is never committed adds a dot that nobody will see.
 """
 
 from collections.abc import Hashable
+from typing import Any
 
+from cluster.placement.keys import stored_key
+from cluster.versions.state import winner
 from resp_kv.node.watches import Place
 
 KEYS_MAX, KEY_BYTES_MAX, DOTS_MAX = 1000, 1024, 32
+
+
+def written_dot(keyspace: Any, key: bytes) -> tuple[int, int, int] | None:
+    """Return what names the last write of a key in a job's keyspace. Unlike `Database.dot`, it stays the same
+    when deadlines pass. Raises NeedsDisk."""
+    last = winner(keyspace.view.state(stored_key(keyspace.database, key)))
+    return None if last is None else (last.hlc, last.actor, last.annotation)
 
 
 class PurgedHashes:

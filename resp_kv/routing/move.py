@@ -14,6 +14,7 @@ from resp_kv.commands.table import row_of
 from resp_kv.resp.encoding import elements_of
 from resp_kv.routing.execute.job import Job
 from resp_kv.routing.execute.watching import Copied, dot_of, watch_copied
+from resp_kv.routing.legacy import has_only_expired
 
 TRIES_MAX = 10
 CHANGED = frozenset((b"*-1\r\n", b"_\r\n"))
@@ -65,8 +66,7 @@ class CrossDatabaseMove:
             self.then(None, self.refusal or CHANGES_ALWAYS)
 
     def check_copy(self, dot, error):
-        """Below cluster version 3 expiry counts as a change. But an expired copy is as good as deleted."""
-        if error is not None or dot == (*self.copy_dot[:-1], True):
+        if error is not None or has_only_expired(self.copy_dot, dot):
             self.undone(b"", error)
         else:
             self.then(None, IN_BOTH)

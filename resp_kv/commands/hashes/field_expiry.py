@@ -19,6 +19,7 @@ from resp_kv.commands.hashes.field_options import (
 )
 from resp_kv.commands.table import KEY, arg, family
 from resp_kv.errors import CommandError
+from resp_kv.node.purged_hashes import written_dot
 
 T = TypeVar("T")
 Handler = Callable[[Any, list[bytes]], object]
@@ -214,9 +215,9 @@ def hpurge(client: Any, args: list[bytes]) -> int:
     key = args[1]
     if not client.node.traffic.replicated:
         return purge_fields(client, key)
-    before = client.keyspace.written_dot(key)
+    before = written_dot(client.keyspace, key)
     next_ms = purge_fields(client, key)
-    client.node.purged_hashes.note((client.db, key), before, client.keyspace.written_dot(key))
+    client.node.purged_hashes.note((client.db, key), before, written_dot(client.keyspace, key))
     return next_ms
 
 

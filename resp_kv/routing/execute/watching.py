@@ -10,12 +10,13 @@ MOVE and MIGRATE watch the key that they have *copied*. That watch outlasts the 
 fields, since the copy expires alike.
 """
 
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, cast
 
 from cluster.placement.cluster_version import COPIED_DOTS, WATCH_OF_MISSING_KEYS
 from cluster.placement.keys import stored_key
 from cluster.versions.hlc import first_timestamp
 from cluster.versions.state import winner
+from resp_kv.node.purged_hashes import written_dot
 from resp_kv.node.watches import Dot, Missing, Place, is_unchanged, look_at
 from resp_kv.resp.encoding import elements_of
 
@@ -48,9 +49,8 @@ def watch_copied(context: Any, db: int, key: bytes) -> Seen:
     """Return what to note of a key that is deleted later, unless a client writes it. Raises NeedsDisk."""
     keyspace = context.node.keyspaces[db]
     if context.node.real.cluster_version < COPIED_DOTS:
-        dot: Dot | None = keyspace.dot(key)
-        return dot
-    written = keyspace.written_dot(key)
+        return cast(Dot | None, keyspace.dot(key))
+    written = written_dot(keyspace, key)
     return None if written is None else Copied(*written)
 
 
@@ -68,7 +68,7 @@ def are_unchanged(context: Any, watched: dict[Place, Any]) -> bool:
 def holds(context: Any, place: Place, seen: Seen) -> bool:
     node, keyspace, key = context.node.real, context.node.keyspaces[place[0]], place[1]
     if isinstance(seen, Copied):
-        written = keyspace.written_dot(key)
+        written = written_dot(keyspace, key)
         return bool(written == seen or node.purged_hashes.was_only_purged(place, seen, written))
     dot = keyspace.dot(key)
     if isinstance(seen, Missing) and may_be_purged(

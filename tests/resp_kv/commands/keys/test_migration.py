@@ -78,6 +78,20 @@ def test_a_write_that_comes_meanwhile_moves_too(run, target):
         assert (target.run(*read.split()), run("EXISTS", key)) == (shown, 0)
 
 
+def test_a_field_that_expires_meanwhile_has_nothing_sent_again(nodes, target):
+    client, sendings = nodes.clients[1], []
+
+    def expire():
+        sendings.append(target.run("HLEN", "h"))
+        for node in nodes:
+            node.clock.now_ms += 60_000
+
+    client.pipeline("HSET h a 1 b 2", "HEXPIRE h 50 FIELDS 1 a")
+    target.meanwhile = expire
+    assert on_cluster(client, target, *MIGRATE, "h", 0, 0) == b"OK"
+    assert sendings == [2] and client.run("EXISTS", "h") == 0
+
+
 def test_of_two_that_move_one_key_the_second_finds_none(nodes, target):
     """It would take the key's absence for a DEL, and delete it at the target."""
     nodes.clients[1].run("SET", "a", 1)

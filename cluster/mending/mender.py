@@ -104,7 +104,8 @@ class Mender:
             self.store.regain(stored, [refill.keys for refill in refills if refill.is_doubtful])
 
     def shares_of(self, loss: Any) -> Iterator[tuple[int, Range]]:
-        """Yield (partition, range of the store) for the keys and the items that a loss touches."""
+        """Yield (partition, range of the store) for the keys and the items that a loss touches. The shares
+        leave nothing out: a zone begins before its first slot, and what no share has would stay lost."""
         slots = SLOTS // len(self.repairer.assignments)
         for zone in KEYS, ITEMS:
             if (keys := common((loss.start, loss.end), zone)) is None:
@@ -113,7 +114,7 @@ class Mender:
             for partition in range(first // slots, min(last, SLOTS - 1) // slots + 1):
                 start, end = ((number * slots).to_bytes(2, "big") for number in (partition, partition + 1))
                 bounds = (start, end) if zone is KEYS else (stored_at(start), stored_at(end))
-                if share := common(keys, bounds):
+                if share := common(keys, (keys[0], bounds[1]) if partition == first // slots else bounds):
                     yield partition, share
 
     def is_gone(self, partition: int) -> bool:

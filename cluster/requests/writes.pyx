@@ -223,8 +223,8 @@ cdef class Writes(Course):
             if answer == OLDER and is_stamped_elsewhere(request) and request.changes is None:
                 request.newest_hlc = self.replica.newest_hlc       # however far ahead: who stamps shall know
                 return self.requests.finish(request, OVERTAKEN, None)
-            if answer == REFUSED_HERE and must_be_stored(request):
-                return self.requests.finish(request, FAILED, Failure(request.text, not request.has_left()))
+            if answer == REFUSED_HERE and must_be_stored(request) and not request.has_left():
+                return self.requests.finish(request, FAILED, Failure(request.text, True))
             if answer == TAKEN and not request.is_final and request.changes is None:
                 request.is_at_holder = has_all(self.leases, plan, request.key)
                 request.is_final = request.is_at_holder and request.level == QUORUM
@@ -557,5 +557,6 @@ cdef bint only_annotates(Write request):
 
 cdef inline bint must_be_stored(Write request) noexcept:
     """Whether this node may not ship it without having it: its next causal version covers all its earlier
-    ones. A blind write covers nothing of its actor's, and a leader reads from a majority."""
+    ones. A blind write covers nothing of its actor's, and a leader reads from a majority. One that has left
+    was stored here in an earlier round."""
     return request.changes is not None and not restampable(request) and request.owner != LOGGED_STAMP

@@ -1,12 +1,17 @@
 """Coordinators that go by an older or a newer plan of a partition than its replicas."""
 
+import errno
+
 import pytest
 
+from cluster.atomic.view import version_of
 from cluster.bus.wire import frame_of
 from cluster.placement.assignment import AT_REST, FILLED, FILLING, Assignment
 from cluster.placement.keys import stored_key
-from cluster.quorum.levels import ALL
+from cluster.quorum.levels import ALL, QUORUM
 from cluster.quorum.plan import Plan
+from cluster.versions.context import EMPTY
+from cluster.versions.state import State, put
 from cluster.versions.version import Version
 from tests.cluster.nodes import START_MS, Asked, Nodes
 from tests.cluster.topology import changed
@@ -115,6 +120,24 @@ def test_a_write_keeps_its_dot_when_it_begins_again(nodes):
     nodes.run()
     go_over(nodes, FILLING, 0, 4)
     assert written.succeeded and written.request.hlc == hlc
+    assert nodes.value(1, b"a") == nodes.value(2, b"a") == b"1"
+
+
+def test_a_causal_write_that_has_left_goes_on_although_its_coordinators_disk_fails(nodes):
+    """The disk's own error would not tell the client that other replicas may have the write."""
+    def refuse_reads(operation, path, count):
+        if operation == "read":
+            raise OSError(errno.EIO, "the disk has failed")
+
+    written, coordinator = Asked(), nodes[0].coordinator
+    state = put(State(), EMPTY, nodes[0].clock.stamp(), coordinator.roster.actor | 1, b"1")
+    go_over(nodes, FILLING, 1, 2, 3)
+    coordinator.write_changes([version_of(stored_key(0, b"a"), state)], QUORUM, 2000, written)
+    nodes.run()
+    nodes[0].engine.flush()
+    nodes[0].disk.fault = refuse_reads
+    go_over(nodes, FILLING, 0, 4)
+    assert written.text is None and written.succeeded
     assert nodes.value(1, b"a") == nodes.value(2, b"a") == b"1"
 
 

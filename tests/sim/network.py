@@ -214,6 +214,11 @@ class Network:
             else:
                 self.depart(link, epoch, back, one, other, frame)
 
+    def last_arrival_ms(self):
+        """Return when the frames that are under way on ordered links will have arrived. A straggler on a slow
+        link can hold up its connection for long after the healing."""
+        return max([max(link.last_us) for row in self.links for link in row if link.open], default=0) / 1000
+
     def heal(self):
         self.lossy = False
         count = self.count

@@ -50,7 +50,7 @@ from tests.sim.scenario import PARTITIONS
 from tests.sim.trace import Trace
 from tests.sim.upgrade import Upgrade
 
-SETTLE_MS = 4500                # longer than any time-out, straggler or broken link
+SETTLE_MS = 4500                # longer than any time-out or broken link
 REFILL_MS, LOOK_MS = 8000, 250
 REPAIR_ROUNDS = 8
 FAST_MS = 10_000
@@ -215,7 +215,7 @@ class World:
         self.loop.run(self.loop.now_ms + 120_000, lambda: all(c.done for c in self.clients))
         if late := [one for one in unanswered(self.operations, self.machines) if one.late_us is None]:
             self.loop.run(self.loop.now_ms + 10_000, lambda: all(one.late_us for one in late))
-        self.loop.run(self.loop.now_ms + SETTLE_MS)
+        self.loop.run(max(self.loop.now_ms + SETTLE_MS, self.network.last_arrival_ms()))
         self.await_refills()
         self.moves.settle()
         self.epochs.check()

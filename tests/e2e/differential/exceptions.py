@@ -35,9 +35,9 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         lambda it: b"of SORT denied in Cluster mode" in it.reply and not it.server.setting.is_whole
         and any(b"*" in word for word in it.words[2:]),
     # We answer as Redis 7.4, and programs may rely on what it accepts.
-    "A cursor may be empty or negative.":
+    "A cursor may be negative, or empty up to its first zero byte.":
         lambda it: it.expected == b"-ERR invalid cursor\r\n"
-        and it.words[1 if it.name == "scan" else 2][:1] in (b"", b"-"),
+        and it.words[1 if it.name == "scan" else 2][:1] in (b"", b"\0", b"-"),
     "SORT takes an empty weight for 0.":
         lambda it: b"scores can't be converted" in it.expected and (
             b"BY" in map(bytes.upper, it.words) or b"\n$0\r\n\r\n" in it.reply

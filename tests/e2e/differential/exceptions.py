@@ -1,9 +1,13 @@
 """What the differential test does not compare, and why. Anything else that differs from Redis is a bug."""
 
+import re
 from collections.abc import Callable
 from typing import NamedTuple
 
 from tests.e2e.differential.episodes import name_of
+
+DOUBLE = re.compile(rb",?-?\d+(\.\d+)?(e[-+]\d+)?")
+EXACT_DIGITS = 15                  # that every double has
 
 
 class Exchange(NamedTuple):
@@ -17,6 +21,20 @@ class Exchange(NamedTuple):
     @property
     def name(self):
         return name_of(self.words)
+
+
+def has_longer_scores(exchange):
+    """Return whether the replies differ only in scores that Redis prints with needless digits."""
+    def is_longer(theirs, ours):
+        digits = [len(re.sub(rb"e.*|\D", b"", text).strip(b"0")) for text in (theirs, ours)]
+        return all(map(DOUBLE.fullmatch, (theirs, ours))) and digits[0] > max(digits[1], EXACT_DIGITS) and (
+            float(theirs.lstrip(b",")) == float(ours.lstrip(b",")))
+
+    expected, reply = (re.sub(rb"\$\d+\r\n", b"", raw).split(b"\r\n")
+                       for raw in (exchange.expected, exchange.reply))
+    if not exchange.name.startswith(("z", "bz")) or expected == reply or len(expected) != len(reply):
+        return False
+    return all(one == other or is_longer(one, other) for one, other in zip(expected, reply, strict=True))
 
 
 KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
@@ -56,6 +74,8 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
     "Redis's LSET cuts its index to 32 bits, and so overwrites an element that was not meant.":
         lambda it: it.name == "lset" and it.reply == b"-ERR index out of range\r\n"
         and it.expected == b"+OK\r\n" and abs(int(it.words[2])) >= 1 << 31,
+    "Redis prints a few scores, such as 1e23, with more digits than the same double needs.":
+        has_longer_scores,
     "DELIFEQ is Valkey's. Redis gets DELEX, which has another text for a wrong type.":
         lambda it: it.name == "delifeq" and it.reply.startswith(b"-WRONGTYPE")
         and b"string type" in it.expected,

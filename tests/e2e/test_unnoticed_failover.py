@@ -116,19 +116,22 @@ def test_redis_benchmark_as_a_cluster_client_counts_exactly(cluster, redis_bench
 @pytest.mark.long
 @pytest.mark.parametrize("fault", ["kill", "freeze", pytest.param("cut", marks=needs_network)])
 def test_redis_py_as_a_cluster_client_repeats_only_what_it_sent_to_the_failed_node(cluster, fault):
-    """It sends each command to the master of its key, and again to the next master if it gets no reply."""
+    """It sends each command to the master of its key, and again to the next master if it gets no reply.
+    The masters are those of its map, in which the victim of the test before may not have its slots yet."""
     name, steps = next(NAMES).strip("{}"), ("INCR", "RPUSH", "HINCRBY", "EVAL", "MGET")
-    masters = [ranked(cluster, SPREAD, f"{name}:{number}")[0] for number in range(15)]
+    ports = [node.port for node in cluster.nodes]
+    clients = [redis.RedisCluster(cluster[0].host, ports[0], socket_timeout=3, socket_connect_timeout=3,
+                                  retry=Retry(ConstantBackoff(0.1), 100)) for _ in range(15)]
+    masters = [ports.index(client.get_node_from_key(f"{name}:{number}").port)
+               for number, client in enumerate(clients)]
     victim = masters[0]
-    node = cluster[victim - 1]
-    clients = [redis.RedisCluster(node.host, node.port, socket_timeout=3, socket_connect_timeout=3,
-                                  retry=Retry(ConstantBackoff(0.1), 100)) for _ in masters]
     with Counters(clients, name, steps, interval_s=0.005) as counters:
         assert counters.go_on(10)
         FAULTS[fault](cluster, victim)
         assert counters.go_on(10), counters.harm()
     assert counters.harm() | {"repeated": 0} == UNHARMED, cluster.logs
-    assert all(counter.repeated <= (master == victim) for counter, master in zip(counters, masters))
+    repeats = [(master, counter.repeated) for counter, master in zip(counters, masters)]
+    assert all(repeated <= (master == victim) for master, repeated in repeats), (victim, repeats)
 
 
 @pytest.mark.parametrize("fault, database", [

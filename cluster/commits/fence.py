@@ -98,7 +98,10 @@ class Fence:
             election.establish()
 
     def rank_in(self, plan: Any, election: Any) -> int:
-        """Return how many replicas are expected to campaign before this one."""
+        """Return how many replicas are expected to campaign before this one. None is, if this one leads
+        already and only has to complete an entry."""
+        if election.leader.role is Role.LEADER:
+            return 0
         roster, last_leader = self.roster, member_in(election.log.promised)
         behind = roster.next_in_rank(plan, roster.me)
         return sum(member not in (roster.me, last_leader, *behind) and roster.is_alive(member)

@@ -15,11 +15,11 @@ from resp_kv.messages.observers import Observers
 from resp_kv.node.absent_keys import AbsentKeys
 from resp_kv.node.atomicity import Atomicity
 from resp_kv.node.consistency import apply_choices, usual_flags
+from resp_kv.node.equivalent_dots import EquivalentDots
 from resp_kv.node.host import Host
 from resp_kv.node.latency import LatencyMonitor
 from resp_kv.node.legacy import REDIS_VERSION_BEFORE_UPGRADE, is_upgraded
 from resp_kv.node.meter import Meter, Series
-from resp_kv.node.purged_hashes import PurgedHashes
 from resp_kv.node.running import Running
 from resp_kv.node.slowlog import SlowLog
 from resp_kv.node.stats import Stats
@@ -78,7 +78,7 @@ class Node(Running):
         self.relay = None               # takes messages to other nodes (shell/cluster/relay.py)
         self.waiting = Waiting(self.traffic, self.host.call_after_timeout)
         self.absent_keys, self.watches = AbsentKeys(), Watches(self)
-        self.purged_hashes = PurgedHashes()
+        self.purged_hashes = EquivalentDots()
         self.scripts = None             # commands/scripts/scripts.pyx, from the first script on
         self.shelf = None               # the code that it keeps: commands/scripts/shelf.py
         self.follow_config()

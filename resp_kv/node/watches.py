@@ -18,6 +18,7 @@ from typing import Any, NamedTuple
 
 from cluster.errors import StoreError
 from cluster.placement.keys import KEY_BYTES_MAX, stored_key, unit_of
+from cluster.versions.state import winner
 
 RENEWAL_MS = 1000
 KEYS_AT_ONCE = 200                 # in one turn, or in one job
@@ -32,6 +33,13 @@ class Missing(NamedTuple):
 
     dot: Dot | None
     since_hlc: int
+
+
+def written_dot(keyspace: Any, key: bytes) -> tuple[int, int, int] | None:
+    """Return what names the last write of a key in a job's keyspace. Unlike `Database.dot`, it stays the same
+    when deadlines pass. Raises NeedsDisk."""
+    last = winner(keyspace.view.state(stored_key(keyspace.database, key)))
+    return None if last is None else (last.hlc, last.actor, last.annotation)
 
 
 def look_at(keyspace: Any, key: bytes, since_hlc: int) -> Dot | Missing | None:

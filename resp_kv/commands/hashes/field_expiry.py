@@ -19,7 +19,7 @@ from resp_kv.commands.hashes.field_options import (
 )
 from resp_kv.commands.table import KEY, arg, family
 from resp_kv.errors import CommandError
-from resp_kv.node.purged_hashes import written_dot
+from resp_kv.node.watches import written_dot
 
 T = TypeVar("T")
 Handler = Callable[[Any, list[bytes]], object]
@@ -217,7 +217,9 @@ def hpurge(client: Any, args: list[bytes]) -> int:
         return purge_fields(client, key)
     before = written_dot(client.keyspace, key)
     next_ms = purge_fields(client, key)
-    client.node.purged_hashes.note((client.db, key), before, written_dot(client.keyspace, key))
+    # MOVE and MIGRATE must not take a purge for a change: their copy loses the same fields by itself.
+    if (after := written_dot(client.keyspace, key)) != before:
+        client.node.purged_hashes.note((client.db, key), before, after)
     return next_ms
 
 

@@ -16,8 +16,7 @@ from cluster.placement.cluster_version import COPIED_DOTS, WATCH_OF_MISSING_KEYS
 from cluster.placement.keys import stored_key
 from cluster.versions.hlc import first_timestamp
 from cluster.versions.state import winner
-from resp_kv.node.purged_hashes import written_dot
-from resp_kv.node.watches import Dot, Missing, Place, is_unchanged, look_at
+from resp_kv.node.watches import Dot, Missing, Place, is_unchanged, look_at, written_dot
 from resp_kv.resp.encoding import elements_of
 
 CLOCK_ERROR_MS = 500               # less than repair allows for, so the line stays below a new watch
@@ -69,13 +68,13 @@ def holds(context: Any, place: Place, seen: Seen) -> bool:
     node, keyspace, key = context.node.real, context.node.keyspaces[place[0]], place[1]
     if isinstance(seen, Copied):
         written = written_dot(keyspace, key)
-        return bool(written == seen or node.purged_hashes.was_only_purged(place, seen, written))
+        return bool(written == seen or node.purged_hashes.are_equivalent(place, seen, written))
     dot = keyspace.dot(key)
     if isinstance(seen, Missing) and may_be_purged(
             node.router.coordinator, stored_key(keyspace.database, key), dot, seen.since_hlc):
         return False
     return is_unchanged(keyspace, key, seen) or bool(
-        node.absent_keys.was_only_flushed(place, seen.dot if isinstance(seen, Missing) else seen, dot))
+        node.absent_keys.are_equivalent(place, seen.dot if isinstance(seen, Missing) else seen, dot))
 
 
 def may_be_purged(coordinator: Any, stored: bytes, dot: Dot | None, since_hlc: int) -> bool:

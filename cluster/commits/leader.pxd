@@ -76,6 +76,7 @@ cdef class Leader:
     cdef int check_drained(self) except -1
     cdef int fail(self) except -1
     cdef int resend(self, int position, uint64_t index) except -1
+    cdef int resend_oldest(self) except -1
 
 
 @cython.final
@@ -95,10 +96,11 @@ cdef class Entry(Course):
     cdef int level                         # that the proposer waits for
     cdef list companions                   # where it waits for a sync: all that were proposed with it
     cdef list readers                      # proposers that have only read what it staged, or None
-    cdef uint32_t voters                   # positions, as are the next three
+    cdef uint32_t voters                   # positions, as are the next four
     cdef uint32_t logged                   # have logged it
     cdef uint32_t counted                  # of these: may vote
     cdef uint32_t exposed                  # may have logged it
+    cdef uint32_t lacking                  # have answered GAP, and were not sent it since
     cdef Phase phase
     cdef bint is_abandoned                 # its term has failed; a late answer may still advance its phase
     cdef bint is_over                      # its request has ended
@@ -110,6 +112,7 @@ cdef class Entry(Course):
     cdef int receive_unapplied(self, int position, int status, bint may_have) except -1
     cdef bint is_unsent(self) except -1
     cdef int send_synced(self) except -1
+    cdef int send_again(self, int position) except -1
     cdef int choose(self) except -1
     cdef int check_level(self) except -1
     cdef int tell(self, Outcome result, object error) except -1

@@ -277,6 +277,8 @@ cdef class Leader:
             self.unstage(entry)
             self.check_drained()
             self.log.trim(self.term, self.complete)
+            if self.queue and (<Entry>self.queue[0]).lacking:
+                self.resend_oldest()
             if not self.queue and not self.has_notice:
                 self.notices[self.log.group], self.has_notice = None, True
             entry.check_level()
@@ -349,19 +351,25 @@ cdef class Leader:
         return 0
 
     cdef int resend(self, int position, uint64_t index) except -1:
-        """Send all entries in flight again, whole, to a follower that lacks one before `index` or a base."""
+        """Send all entries in flight again to a follower that lacks one before `index` or a base. That is
+        done once: an entry that meets a gap again waits until it is the oldest."""
         cdef Entry entry
         if self.resent.get(position, 0) >= index:
-            return 0
+            return self.resend_oldest()
         for entry in self.queue:
             if entry.phase >= SENT and not entry.logged >> position & 1:
-                entry.is_resent, self.resent[position] = True, entry.head.index
-                if not self.roster.ask(self.plan.members[position], frame_for(
-                        entry, body_of([entry]), entry.need.met(entry.counted | 1 << position))):
-                    continue
-                entry.exposed |= 1 << position
-                if entry.phase < CHOSEN and not entry.is_over:
-                    entry.request.tally.ask(1 << position)
+                self.resent[position] = entry.head.index
+                entry.send_again(position)
+        return 0
+
+    cdef int resend_oldest(self) except -1:
+        """Send the oldest entry again to the followers that have met a gap before it. All earlier entries are
+        complete now, so they meet none this time, and no entry waits for an answer that cannot come."""
+        cdef Entry entry = self.queue[0]
+        cdef int position
+        for position in range(entry.plan.count):
+            if (entry.lacking & ~entry.logged) >> position & 1:
+                entry.send_again(position)
         return 0
 
 
@@ -423,6 +431,7 @@ cdef class Entry(Course):
         if status == GAP:
             leader.whole_until_ms = leader.env.monotonic_ms + WHOLE_MS
             if self.is_in_flight():
+                self.lacking |= bit
                 return leader.resend(position, self.head.index)
         if status == LOGGED or status == UNCOUNTED:
             self.logged |= bit
@@ -484,6 +493,18 @@ cdef class Entry(Course):
         for entry in synced:               # their requests are not numbered in a row
             if entry.is_unsent():
                 send([entry], body_of([entry]))
+        return 0
+
+    cdef int send_again(self, int position) except -1:
+        """Send it to one follower, whole and with the leader's present progress."""
+        cdef uint32_t bit = 1 << position
+        self.is_resent = True
+        self.lacking &= ~bit
+        frame = frame_for(self, body_of([self]), self.need.met(self.counted | bit))
+        if self.leader.roster.ask(self.plan.members[position], frame):
+            self.exposed |= bit
+            if self.phase < CHOSEN and not self.is_over:
+                self.request.tally.ask(bit)
         return 0
 
     cdef int choose(self) except -1:

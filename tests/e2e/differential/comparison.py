@@ -139,7 +139,7 @@ class Comparison:
         if reason is None:
             return False
         self.counts[reason] += 1
-        may_write = ROWS[words[0].lower()].is_write or name_of(words) == "xgroup"
+        may_write = ROWS[words[0].lower()].is_write or name_of(words) in ("client", "xgroup")
         if may_write and not expected[:1] == reply[:1] == b"-":
             raise Diverged
         return True

@@ -74,6 +74,9 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
     "Redis's LSET cuts its index to 32 bits, and so overwrites an element that was not meant.":
         lambda it: it.name == "lset" and it.reply == b"-ERR index out of range\r\n"
         and it.expected == b"+OK\r\n" and abs(int(it.words[2])) >= 1 << 31,
+    "Redis checks the name of a client only up to a zero byte, and so accepts what its own rule forbids.":
+        lambda it: it.name == "client" and it.reply.startswith(b"-ERR Client names cannot contain ")
+        and it.expected == b"+OK\r\n" and b"\0" in it.words[2],
     "Redis prints a few scores, such as 1e23, with more digits than the same double needs.":
         has_longer_scores,
     "DELIFEQ is Valkey's. Redis gets DELEX, which has another text for a wrong type.":

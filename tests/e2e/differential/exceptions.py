@@ -56,10 +56,11 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
     "A cursor may be negative, or empty up to its first zero byte.":
         lambda it: it.expected == b"-ERR invalid cursor\r\n"
         and it.words[1 if it.name == "scan" else 2][:1] in (b"", b"\0", b"-"),
-    "SORT takes an empty weight for 0.":
+    "SORT reads a weight up to its first zero byte, and takes an empty one for 0.":
         lambda it: b"scores can't be converted" in it.expected and (
-            b"BY" in map(bytes.upper, it.words) or b"\n$0\r\n\r\n" in it.reply
-            or b"" in it.server.links[0].value(b"SORT_RO", it.words[1], b"ALPHA")),
+            b"BY" in map(bytes.upper, it.words) or b"\n$0\r\n\r\n" in it.reply or b"\0" in it.reply
+            or any(not weight or b"\0" in weight
+                   for weight in it.server.links[0].value(b"SORT_RO", it.words[1], b"ALPHA"))),
     "The error for unbalanced streams does not mention the id +.":
         lambda it: it.name == "xread" and it.expected.replace(b", '+',", b"") == it.reply,
     # Redis has these for reasons of its own.

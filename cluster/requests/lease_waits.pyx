@@ -32,16 +32,15 @@ cdef class LeaseWaits:
     cdef int await_lease_end(self, Write request) except -1:
         """Have `take_due` yield a write when the leases are over that hold it back. The leader of a commit
         log has no such end, and is waited for until it counts as silent. Each answer calls this again,
-        since it may have been the last that was to come from a replica which is not silent."""
+        and may shorten the wait: it names an end, or no more is to come from a replica that is not silent."""
         cdef uint32_t silent, wait_ms = request.lease_left_ms
         self.leases.roster.asked_last(request.plan, &silent)
         if wait_ms == 0 and request.tally.open & ~silent:
             wait_ms = SILENT_MS
-        if request.ask_again_ms and wait_ms:
-            return 0
+        cdef uint64_t due_ms = self.leases.env.steady_ms() + wait_ms + 1
         if not request.ask_again_ms:
             self.waiting.append(request)
-        request.ask_again_ms = self.leases.env.steady_ms() + wait_ms + 1
+        request.ask_again_ms = min(request.ask_again_ms or due_ms, due_ms)
         return 0
 
     def take_due(self):

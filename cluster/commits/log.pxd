@@ -16,6 +16,7 @@ cdef struct Slot:
 cdef struct Logged:
     uint64_t index
     int slot
+    uint64_t oldest_hlc                    # that it may bring to the data; 0 until somebody has asked
 
 
 cdef class Slots:

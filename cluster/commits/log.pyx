@@ -238,7 +238,7 @@ cdef class ReplicaLog:
         """Make an entry in a slot the newest."""
         if self.count == self.capacity:
             self.held = <Logged*>grown(self.held, &self.capacity, sizeof(Logged))
-        self.held[self.count] = Logged(index, slot)
+        self.held[self.count] = Logged(index, slot, 0)
         self.count += 1
         self.slots.table[slot].uses += 1
         return 0
@@ -328,9 +328,15 @@ cdef class ReplicaLog:
         return sum([len(self.slots.bodies[self.held[at].slot]) for at in range(self.count)])
 
     def oldest_hlc(self):
-        """Return the oldest timestamp that the entries may still bring to the data, or 0."""
-        return min([earliest_hlc(version, self.slots.clock) for at in range(self.count)
-                    for version in tail_versions(self.records_of(at))], default=0)
+        """Return the oldest timestamp that the entries may still bring to the data, or 0.
+
+        Repair asks for it with each of its messages, so an entry is decoded only the first time."""
+        cdef int at
+        for at in range(self.count):
+            if not self.held[at].oldest_hlc:
+                self.held[at].oldest_hlc = min([earliest_hlc(version, self.slots.clock)
+                                                for version in tail_versions(self.records_of(at))], default=0)
+        return min(filter(None, [self.held[at].oldest_hlc for at in range(self.count)]), default=0)
 
     def records_of(self, int at):
         cdef bytes body = self.slots.bodies[self.held[at].slot]

@@ -3,6 +3,8 @@
 import pytest
 
 from cluster.atomic import large
+from cluster.commits import log
+from cluster.commits.entries import tail_versions
 from tests.resp_kv.faulty import FaultyNodes
 from tests.resp_kv.large import purge
 from tests.resp_kv.rig import ReplyError
@@ -120,3 +122,14 @@ def test_a_command_that_begins_again_fetches_the_items_again(nodes):
     nodes.up(0)
     nodes.deliver_late(entry)
     assert nodes.finish(adding) == 1001
+
+
+def test_an_entry_is_not_decoded_again_for_each_question_of_a_repair(nodes, monkeypatch):
+    """With a million items that takes most of a second, and a fetch of them has hundreds of questions."""
+    leave_in_the_log(nodes, "SET {t}c 1 NX")
+    decoded = []
+    monkeypatch.setattr(log, "tail_versions", lambda parcel: decoded.append(parcel) or tail_versions(parcel))
+    for _ in range(3):
+        nodes.wait_ms(1000)
+        nodes[0].whole.repairer.repair()
+    assert nodes[0].logs.oldest_hlc(0) and len(decoded) <= 1

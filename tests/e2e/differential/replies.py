@@ -95,7 +95,7 @@ def walked(words, value, link):
     cursor, found = value
     while cursor != b"0":
         cursor = b"%.14g" % int(cursor)            # as a script passes it on that makes a number of it
-        cursor, more = link.value(*words[:at], cursor, *words[at + 1:])
+        cursor, more = Link.parse(with_plain_zeros(words, link.ask(*words[:at], cursor, *words[at + 1:])))
         found += more
     has_pairs = name_of(words) in ("hscan", "zscan") and b"NOVALUES" not in map(bytes.upper, words[3::2])
     return as_dict(found) if has_pairs else set(found)

@@ -142,7 +142,7 @@ def test_deadlines_are_held_as_they_come_near_and_released_when_they_have_passed
     tool.catch_up(source)
     tool.wait_for(lambda: not client.exists(WAITING))
     with tool.frozen():
-        source.persist(3 * HELD_COUNT - 1)
+        assert source.persist(3 * HELD_COUNT - 1), "the key has expired at the source before the freeze"
         eventually(lambda: not source.exists(3 * HELD_COUNT - 2))
     tool.wait_for(lambda: not client.exists(HELD))
     tool.switch()

@@ -5,6 +5,10 @@ together, if later commands keep taking single ones. So once it has been passed 
 its keys one by one. It reserves only keys that sort before the one that it waits for, and a command that runs
 waits for no key, so there is no deadlock. To reserve at once would let every long command hold up keys that
 it does not use.
+
+An attempt of another node's command cannot wait beyond its cut-off (requests/remote.pyx). At the end of a
+long queue, the next one would fail in the same way, while this node's own commands were served. So it counts
+as having arrived one time-out earlier.
 """
 
 from heapq import heappop, heappush
@@ -15,15 +19,15 @@ OVERDUE_LOOK_MS = 100
 
 
 cdef class Waiter:
-    """An Execution in the queue of one of its keys. A queue is a heap of (number of arrival, Waiter)."""
+    """An Execution in the queue of one of its keys. A queue is a heap of (rank, Waiter)."""
 
     cdef object execution
-    cdef Py_ssize_t number
+    cdef tuple rank                        # the time and the number of its arrival
     cdef int passes                        # how often its turn came while another of its keys was in use
     cdef dict reserved
 
-    def __init__(self, execution, Py_ssize_t number):
-        self.execution, self.number, self.reserved = execution, number, {}
+    def __init__(self, execution, tuple rank):
+        self.execution, self.rank, self.reserved = execution, rank, {}
 
 
 cdef class Locks:
@@ -74,14 +78,15 @@ cdef class Locks:
             return False
         self.waiting += 1
         self.arrivals += 1
-        self.enqueue(Waiter(execution, self.arrivals), next(filter(self.held.__contains__, execution.keys)))
+        rank = self.env.monotonic_ms - execution.task.waited_ms, self.arrivals
+        self.enqueue(Waiter(execution, rank), next(filter(self.held.__contains__, execution.keys)))
         self.set_timer()
         return True
 
     def enqueue(self, Waiter waiter, key):
         if self.queues[key] is None:
             self.queues[key] = []
-        heappush(self.queues[key], (waiter.number, waiter))
+        heappush(self.queues[key], (waiter.rank, waiter))
 
     def waiters_for(self, keys):
         return [waiter for key in keys for _, waiter in self.queues.get(key) or ()]

@@ -16,6 +16,7 @@ cdef class Task(Sink):
     cdef public Leader leader
     cdef public list keys, reads
     cdef public Py_ssize_t pair_bytes_max, siblings_max
+    cdef public uint32_t waited_ms
     cdef public bint gathers, is_impatient, is_noted, reads_committed, runs_script
     cpdef run(self, View view)
     cpdef list further_reads(self)

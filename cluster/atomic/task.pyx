@@ -23,6 +23,7 @@ cdef class Task(Sink):
     keys            the stored keys that it locks; this node has a replica of their partition
     reads           those that it will certainly ask for: they are read before its first run
     deadline        that of its command
+    waited_ms       for so long it counts as having waited for its keys already, in earlier attempts
     leader          this node's Leader of the commit log that it goes through, or None (CommitLogs.leader_for)
     gathers         it is a dry run, to which large collections look empty
     is_impatient    it fails at once where others use one of its keys

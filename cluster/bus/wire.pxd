@@ -49,6 +49,7 @@ cpdef enum:                # flags
     MAY_HAVE = 1           # of an answer to one: the follower may have logged it, now or earlier
     SHA_ONLY = 1           # of a command: its sender can give the texts of the scripts that it names
     PLAIN = 8              # of a command: it does not wait for a node that is busy with another partition
+    REPEATED = 128         # of a command: an earlier attempt has failed
     IS_FAILURE = 1         # of a reply: the command has failed as a whole (quorum/failure.py)
     DEFINITE = 2           # of such a reply, or of an outcome: nothing was done
     LOCAL_LOG = 4          # the log of one data centre is meant

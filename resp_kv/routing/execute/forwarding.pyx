@@ -20,7 +20,7 @@ from cluster.atomic.view cimport View
 from cluster.bus.deadline cimport new_deadline
 from cluster.bus.results cimport DECLINED, MOVED, SUCCESS
 from cluster.bus.roster cimport Roster, is_logged_level
-from cluster.bus.wire cimport PLAIN, SHA_ONLY
+from cluster.bus.wire cimport PLAIN, REPEATED, SHA_ONLY
 from cluster.placement.keys cimport DATABASE_AT, PREFIX_BYTES, SLOTS, WHOLE
 from cluster.requests.remote cimport ForwardedJob
 from cluster.requests.request cimport Request, Sink
@@ -129,6 +129,8 @@ cdef class RoutedJob(Task):
             self.ticket = self.coordinator.remote.take_ticket()
         cdef int flags = job.flags() | self.coordinator.roster.flags_to_send(
             self.plan, database_of(job), job.levels.read, job.levels.write, job.levels.flags)
+        if self.deadline.failures:
+            flags |= REPEATED
         return self.coordinator.remote.execute(
             self.member, job.stored[0], body, job.levels.write, job.levels.write_timeout_ms,
             flags | (0 if self.sends_texts else SHA_ONLY) | PLAIN * (route.kind == PLAIN_WRITE), self,

@@ -7,6 +7,7 @@ partition that it changes (cluster/atomic/receipts.pyx).
 from cluster.atomic.execution cimport RETRY_ELSEWHERE, RETRY_MOVED, Execution
 from cluster.atomic.receipts cimport RECEIPT_REPLY_BYTES_MAX, number_in, write_receipt
 from cluster.bus.roster cimport Roster
+from cluster.bus.wire cimport REPEATED
 from resp_kv.commands.messages.report cimport joined
 from resp_kv.resp.encoding cimport encoded_reply, text_bytes_in
 from resp_kv.routing.execute.command_keys cimport named_by
@@ -32,6 +33,8 @@ cdef class IncomingJob(RoutedJob):
         self.member = self.coordinator.roster.me
         if self.command.origin != self.member:             # it may have been relayed back
             self.origin = self.command.origin
+        if self.command.flags & REPEATED:
+            self.waited_ms = self.command.timeout_ms
         cdef bint leaves_receipts = self.command.ticket.session and self.job.has_effects()
         self.job.needs_log |= leaves_receipts
         cdef Route route = self.route_to(self.member)

@@ -13,8 +13,9 @@ from tests.sim.run import failure_of
 class Command:
     """Takes its locks as an Execution does, and keeps them until it is ended."""
 
-    def __init__(self, locks, keys):
-        self.locks, self.keys, self.task, self.is_locked = locks, dict.fromkeys(keys), object(), False
+    def __init__(self, locks, keys, waited_ms=0):
+        self.locks, self.keys, self.is_locked = locks, dict.fromkeys(keys), False
+        self.task = SimpleNamespace(waited_ms=waited_ms)
         self.resume()
 
     def resume(self):
@@ -38,8 +39,13 @@ class Command:
 
 
 @pytest.fixture
-def locks():
-    return Locks(SimpleNamespace(call_later=lambda delay_ms, callback: None))
+def env():
+    return SimpleNamespace(call_later=lambda delay_ms, callback: None, monotonic_ms=0)
+
+
+@pytest.fixture
+def locks(env):
+    return Locks(env)
 
 
 def test_locks_are_had_together_or_not_at_all(locks):
@@ -62,6 +68,15 @@ def test_who_waits_goes_in_order(locks):
     commands = [Command(locks, "a") for _ in range(6)]
     for command in commands:
         assert [one for one in commands if one.is_locked] == [command]
+        command.end()
+
+
+def test_a_repeated_attempt_goes_before_those_who_have_come_since_its_first(env, locks):
+    holder, early = Command(locks, "a"), Command(locks, "a")
+    env.monotonic_ms += 1500
+    late, repeated = Command(locks, "a"), Command(locks, "a", waited_ms=1000)
+    for command in holder, early, repeated, late:
+        assert command.is_locked
         command.end()
 
 

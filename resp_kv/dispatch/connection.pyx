@@ -127,6 +127,8 @@ cdef class Connection(Session):
         self.traffic.reads += 1
         self.traffic.share_end_ns = self.traffic.turn_ns + self.traffic.share_ns
         if self.unread.left() == 0 and not self.waiting:
+            if self.pipeline is not None:
+                self.pipeline.written_slot = -1
             used = self.run(text, count)
         if used < count and not self.closing:
             self.save(text + used, count - used)

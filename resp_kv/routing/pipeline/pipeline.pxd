@@ -88,6 +88,7 @@ cdef class Pipeline:
     cdef public object redirection         # decides about MOVED: see redirects.py
     cdef public int checked_slots          # for which that is asked
     cdef public bytearray own_slots        # 1 for each slot of which this node is the master
+    cdef int written_slot                  # the last for which a write of its current input was served, or -1
     cdef public int read_level, write_level
     cdef int named_level                   # in the words of the command that runs now; 0: none
     cdef public uint32_t read_timeout_ms, write_timeout_ms
@@ -145,9 +146,16 @@ cdef bytes stored_bytes(int database, const char* key, Py_ssize_t key_bytes)
 
 
 cdef inline int check_slot(Pipeline pipeline, int slot, bint is_write) except -1:
-    """Raise CommandError MOVED unless a command for this slot of database 0 is served here."""
-    if pipeline.checked_slots == ALL_SLOTS or (pipeline.checked_slots and not pipeline.own_slots[slot]):
+    """Raise CommandError MOVED unless a command for this slot of database 0 is served here.
+
+    The commands that have come with a write and wait behind it are served even if its slot moves meanwhile.
+    Redis runs them all at once, and ioredis repeats no pipeline of which a write was done."""
+    if not pipeline.checked_slots or slot == pipeline.written_slot:
+        return 0
+    if pipeline.checked_slots == ALL_SLOTS or not pipeline.own_slots[slot]:
         pipeline.redirection.check(pipeline.owner, slot, is_write)
+    if is_write:
+        pipeline.written_slot = slot
     return 0
 
 

@@ -236,6 +236,7 @@ cdef class Pipeline:
         self.leased = leased_keyspace(coordinator, shared)
         self.replies, self.busy, self.slots, self.gathering = replies, {}, {}, {}
         self.window, self.blind_window = TICKETS_MAX, FIRST_BLIND_WINDOW
+        self.written_slot = -1
         self.follow_defaults()
 
     def follow_defaults(self):

@@ -8,6 +8,8 @@ from cluster.placement.databases import numbers_of
 from resp_kv.routing.redirect_order import QUIET_MS, SLOT_MS
 from resp_kv.routing.redirects import IGNORED_MS, MOVED_SLOTS_MAX
 from tests.resp_kv.mapped import Mapped, guessing, moved, nodes
+from tests.resp_kv.replicated import parsed
+from tests.resp_kv.rig import encode
 
 __all__ = ["guessing", "nodes"]
 COMMANDS = ["GET K", "SET K 1", "SET K 1 NX", "SETEX K 10 1", "INCR K", "STRLEN K", "HGET K f", "HGETALL K",
@@ -145,6 +147,18 @@ def test_no_command_overtakes_a_redirected_one(nodes, change):
     assert texts(client, *pushes[2:], f"LLEN {key}", f"DEL {other} {key}") == [moved(key, 12002)] * 4
     assert client.run("GET", other) is None
     assert [client.run_patiently(*push.split()) for push in pushes] == [1, 2, 3, 4]
+
+
+@pytest.mark.parametrize("rest", [["RPUSH K a", "RPUSH K b"], ["INCR K", "SET K 5", "GET K"],
+                                  ["MULTI", "INCR K", "EXEC"]])
+def test_a_pipeline_that_has_begun_to_write_is_not_redirected_in_its_middle(nodes, rest):
+    """Redis runs all commands of a read at once. ioredis repeats no pipeline of which a write was done."""
+    client, key = nodes.cluster_client(0), nodes.key_of(0)
+    client.raw(b"".join(encode(*words.split()) for words in on(key, ["SET K 1", "DEL K", *rest])), go=False)
+    nodes.move(0, to=1)
+    replies = parsed(client.output())
+    assert len(replies) == 2 + len(rest) and not any(isinstance(reply, Exception) for reply in replies)
+    assert texts(client, f"DEL {key}") == [moved(key, 12001)]
 
 
 @pytest.mark.parametrize("is_busy, steps", [(False, 2), (True, SLOT_MS // QUIET_MS)])

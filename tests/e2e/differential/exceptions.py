@@ -8,6 +8,7 @@ from tests.e2e.differential.episodes import name_of
 
 DOUBLE = re.compile(rb",?-?\d+(\.\d+)?(e[-+]\d+)?")
 EXACT_DIGITS = 15                  # that every double has
+WEIGHT = rb"(?i: *[-+]?([\d.]+(e[-+]?\d+)?|0x[\da-f.]+|inf(inity)?))?"     # a number for strtod, or nothing
 
 
 class Exchange(NamedTuple):
@@ -58,8 +59,9 @@ KNOWN_DIFFERENCES: dict[str, Callable[[Exchange], bool]] = {
         and it.words[1 if it.name == "scan" else 2][:1] in (b"", b"\0", b"-"),
     "SORT reads a weight up to its first zero byte, and takes an empty one for 0.":
         lambda it: b"scores can't be converted" in it.expected and (
-            b"BY" in map(bytes.upper, it.words) or b"\n$0\r\n\r\n" in it.reply or b"\0" in it.reply
-            or any(not weight or b"\0" in weight
+            b"BY" in map(bytes.upper, it.words) or b"\n$0\r\n\r\n" in it.reply
+            or re.search(rb"\n%b\0" % WEIGHT, it.reply)
+            or any(not weight or re.match(WEIGHT + b"\0", weight)
                    for weight in it.server.links[0].value(b"SORT_RO", it.words[1], b"ALPHA"))),
     "The error for unbalanced streams does not mention the id +.":
         lambda it: it.name == "xread" and it.expected.replace(b", '+',", b"") == it.reply,

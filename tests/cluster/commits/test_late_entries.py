@@ -5,19 +5,12 @@ import pytest
 from cluster.atomic import large
 from cluster.commits import log
 from cluster.commits.entries import tail_versions
-from tests.resp_kv.faulty import FaultyNodes
+from tests.cluster.commits.led import nodes
 from tests.resp_kv.large import purge
 from tests.resp_kv.rig import ReplyError
 
+__all__ = ["nodes"]
 LOG_FRAMES = "abvw"
-
-
-@pytest.fixture
-def nodes(tmp_path):
-    made = FaultyNodes(tmp_path)
-    assert made.ask(0, "INCR {t}n") == 1
-    yield made
-    made.close()
 
 
 def leave_in_the_log(nodes, *commands):
@@ -125,7 +118,7 @@ def test_a_command_that_begins_again_fetches_the_items_again(nodes):
 
 
 def test_an_entry_is_not_decoded_again_for_each_question_of_a_repair(nodes, monkeypatch):
-    """With a million items that takes most of a second, and a fetch of them has hundreds of questions."""
+    """An entry may have a million items, and a fetch of them has hundreds of questions."""
     leave_in_the_log(nodes, "SET {t}c 1 NX")
     decoded = []
     monkeypatch.setattr(log, "tail_versions", lambda parcel: decoded.append(parcel) or tail_versions(parcel))

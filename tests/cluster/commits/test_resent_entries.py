@@ -1,16 +1,8 @@
 """An entry that a follower could not log for lack of an earlier one reaches it without a time-out."""
 
-import pytest
+from tests.cluster.commits.led import nodes
 
-from tests.resp_kv.faulty import FaultyNodes
-
-
-@pytest.fixture
-def nodes(tmp_path):
-    made = FaultyNodes(tmp_path)
-    assert made.ask(0, "INCR {t}n") == 1
-    yield made
-    made.close()
+__all__ = ["nodes"]
 
 
 def held_for(nodes, follower):

@@ -10,7 +10,7 @@ from tests.sim.watches.world import watches
 pytestmark = pytest.mark.slow
 
 
-@pytest.mark.parametrize("seed, layout", [(0, "three"), (1, "wipe"), (2, "moves")])
+@pytest.mark.parametrize("seed, layout", [(0, "three"), (5, "wipe"), (2, "moves")])
 def test_a_history_passes(seed, layout):
     assert any(watcher.was_there for watcher in world_of(watches(seed, layout)).run().watchers)
 

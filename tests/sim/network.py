@@ -5,7 +5,8 @@ What TCP promises is kept only in a mild form, so that the protocol rests on as 
 
     loss, doubles, disorder   of single frames, at the rates of the run (a doubled EXECUTE excepted:
                               no command that reads and writes is repeated by a connection; nor is a
-                              FORWARD after the answer that nothing was done)
+                              FORWARD that its receiver may stamp anew, or one after the answer that
+                              nothing was done)
     a cut, in one direction   frames wait at it (TCP sends again) until it heals or the link breaks,
                               or are lost with some probability
     a broken link             is noticed after a while, by the side that opened it: `set_alive(False)`;
@@ -15,7 +16,7 @@ What TCP promises is kept only in a mild form, so that the protocol rests on as 
 
 from math import log
 
-from cluster.bus.wire import DEFINITE, split_frame
+from cluster.bus.wire import DEFINITE, DELEGATED, split_frame
 
 WATCH_MS = 80
 CLOCKS_MS = 2000                # between two comparisons of clocks that are right
@@ -72,7 +73,10 @@ class Network:
         self.depart(link, epoch, back, one, other, frame)
         if self.lossy and frame[8:9] not in b"XY" and self.random.random() < self.options.doubles:
             if frame[8:9] == b"F":
-                link.doubled[split_frame(frame)[2]["request"]] = frame
+                header = split_frame(frame)[2]
+                if header["flags"] & DELEGATED:
+                    return
+                link.doubled[header["request"]] = frame
             self.depart(link, epoch, back, one, other, frame)
 
     def depart(self, link, epoch, back, one, other, frame):

@@ -13,6 +13,8 @@ from typing import NamedTuple
 
 from resp_kv.users import rights
 
+COUNT_DIGITS_MAX = 20                   # Python refuses to convert thousands
+
 
 class KeySpec(NamedTuple):
     """Keys from position `first` to `last` (negative: from the end), every `step`-th."""
@@ -60,7 +62,8 @@ class CountedKeys(NamedTuple):
 
     def keys_of(self, args):
         count = args[self.at]
-        if not count.isdigit() or int(count) * self.step > len(args) - self.at - 1:
+        if len(count) > COUNT_DIGITS_MAX or not count.isdigit() or (
+                int(count) * self.step > len(args) - self.at - 1):
             return []                   # the command will say what is wrong
         return args[self.at + 1:self.at + 1 + int(count) * self.step:self.step]
 

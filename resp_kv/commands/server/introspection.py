@@ -1,5 +1,6 @@
 """COMMAND: the command table as clients see it. Every answer is made from the rows."""
 
+import re
 from functools import partial
 
 from resp_kv.commands.help import help_command
@@ -14,6 +15,7 @@ from resp_kv.resp.values import SetOf, Simple
 command_command = partial(command, group="server", flags="loading stale",
                           acl_categories=("@slow", "@connection"))
 UNORDERED = ("nondeterministic_output_order",)
+LEADING_DIGITS = re.compile(rb"\s*\+?(\d+)")
 NAMES_MAX = 1000              # there are far fewer
 NAMES = [arg("command-name", "string", flags=["optional", "multiple"])]
 
@@ -138,8 +140,8 @@ def name_filter(words):
     summary="Finds the keys in a whole command.",
 )
 def getkeys(client, args):
-    words = args[2:]
-    return [key for spec in specs_in(words) for key in spec.keys_of(words)]
+    specs, words = specs_and_words(args[2:])
+    return [key for spec in specs for key in spec.keys_of(words)]
 
 
 @command_command(
@@ -150,13 +152,13 @@ def getkeys(client, args):
     summary="Finds the keys in a whole command, and what it does with each.",
 )
 def getkeysandflags(client, args):
-    words = args[2:]
-    return [[key, statuses(flags_in(spec, words))]
-            for spec in specs_in(words) for key in spec.keys_of(words)]
+    specs, words = specs_and_words(args[2:])
+    return [[key, statuses(flags_in(spec, words))] for spec in specs for key in spec.keys_of(words)]
 
 
-def specs_in(words):
-    """The KeySpecs of the command in `words`, or the error that says why there are none."""
+def specs_and_words(words):
+    """Return the KeySpecs of a command, and its words with each count of keys cut to its leading digits, as
+    Redis reads it here. Raises the error that says why there are no keys."""
     row = row_of(words)
     if row is None:
         raise CommandError("ERR Invalid command specified")
@@ -165,9 +167,13 @@ def specs_in(words):
         raise CommandError("ERR The command has no key arguments")
     if not row.arity_fits(len(words)):
         raise CommandError("ERR Invalid number of arguments specified for command")
+    words = list(words)
+    for spec in specs:
+        if isinstance(spec, CountedKeys) and (digits := LEADING_DIGITS.match(words[spec.at])):
+            words[spec.at] = digits[1]
     if "no_mandatory_keys" not in row.flags and not are_found(specs, words):
         raise CommandError("ERR Invalid arguments specified for command")
-    return specs
+    return specs, words
 
 
 def are_found(specs, words):

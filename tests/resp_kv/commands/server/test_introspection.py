@@ -1,7 +1,7 @@
 import pytest
 
 from resp_kv.commands.server.introspection import every_row
-from resp_kv.commands.table import COMMANDS
+from resp_kv.commands.table import COMMANDS, row_of
 from tests.resp_kv.commands.replies import is_error
 
 GROUPS = {"string", "generic", "bitmap", "connection", "server", "transactions", "cluster",
@@ -91,6 +91,18 @@ def test_list_and_its_filters(rig):
 ])
 def test_getkeys(rig, line, keys):
     assert rig.run("COMMAND", "GETKEYS", *line.split()) == keys
+
+
+@pytest.mark.parametrize("count", ["1x", " 1", "+1", "01", "1.5", "1\0"])
+def test_getkeys_reads_the_digits_with_which_a_count_begins_as_redis_does(rig, count):
+    assert rig.run("COMMAND", "GETKEYS", "ZMPOP", count, "a", "MIN") == [b"a"]
+    assert rig.run("COMMAND", "GETKEYSANDFLAGS", "EVAL", "return 1", count, "a", "b")[0][0] == b"a"
+
+
+def test_a_count_of_thousands_of_digits_names_no_keys(rig):
+    words = [b"ZMPOP", b"1" * 5000, b"a", b"MIN"]
+    assert row_of(words).keys_of(words) == []
+    assert str(rig.run("COMMAND", "GETKEYS", *words)) == "ERR Invalid arguments specified for command"
 
 
 def test_getkeysandflags(rig):

@@ -15,6 +15,7 @@ DURATIONS_MS = (20, 300, 1500, 4000)
 LONG_CUT_MS = 18_000            # longer than a replica holds a pop
 RECOVERY_MS = 2500              # between two faults, so that there is one at a time
 ROUND_TRIPS_APART = 20          # pushes wait for no reply, and must not overload their key
+CLOCK_OFF_MS_MAX = 249          # two clocks that are further apart than max-clock-drift are a second fault
 
 
 class BystanderWorld(WaitingWorld):
@@ -48,6 +49,7 @@ def bystanders(seed, kind=None, **changes):
         "weather": "calm", "loss": 0.0, "doubles": 0.0, "stragglers": 0.0, "resent": 1, "documents": 0,
         "handovers": 0, "delay_ms": delay_ms, "think_ms": think_ms, "elements_max": random.choice((1, 2)),
         "whole_database": random.random() < 0.3, **changes})
+    options.offset_ms = min(options.offset_ms, CLOCK_OFF_MS_MAX - options.drift * options.heal_ms)
     if options.cold_disks:      # then a round trip also waits for a read
         options.think_ms = max(options.think_ms, ROUND_TRIPS_APART * (2 * delay_ms + options.load_ms / 2))
     return options

@@ -13,7 +13,7 @@
             print(view.count())           # delete_range, approximate_size, verify, stats, checkpoint
         engine.run_steps()                # flush and compaction: whenever the caller has time
 
-docs/engine.md goes through all doors. It is part of resp-kv.
+docs/internals/engine.md goes through all doors. It is part of resp-kv.
 """
 
 from engine.batch import Batch

@@ -31,5 +31,5 @@ def test_an_old_node_is_refused_until_it_is_updated(tmp_path):
 
 
 def test_the_manual_names_the_version():
-    manual = Path(__file__).parents[2] / "docs" / "wire-format.md"
+    manual = Path(__file__).parents[2] / "docs/internals/wire-format.md"
     assert f"The handshake has version {PROTOCOL}." in manual.read_text()

@@ -1,4 +1,4 @@
-"""The doors that docs/engine.md promises: its program runs, and what they mean for whoever moves
+"""The doors that docs/internals/engine.md promises: its program runs, and what they mean for whoever moves
 partitions, keeps snapshots and wants to know that all is well."""
 
 import inspect
@@ -12,7 +12,7 @@ from engine import Batch, Engine
 from engine.errors import DamagedFile
 from engine.files.file_names import table_name
 
-PAGE = Path(__file__).parents[2] / "docs" / "engine.md"
+PAGE = Path(__file__).parents[2] / "docs/internals/engine.md"
 
 
 def fill(engine, prefix, count):

@@ -74,7 +74,7 @@ def test_every_guarantee_names_a_test():
         tables = re.findall(rf"\| promise \| {column} \|\n.*\n((?:\|.*\n)+)", page)
         return "".join(tables).splitlines()
 
-    tested = rows("testing.md", "shown by")
+    tested = rows("internals/testing.md", "shown by")
     assert len(rows("guarantees.md", "details")) == len(tested) > 0
     assert [row for row in tested if ".py::test_" not in row] == []
 

@@ -14,4 +14,4 @@ def test_it_is_built_without_a_warning(tmp_path):
     done = subprocess.run([sys.executable, "-m", "sphinx", "-W", "--keep-going", "-q", "-c", "docs", ".",
                            str(tmp_path)], cwd=ROOT, capture_output=True, text=True)
     assert (done.returncode, done.stderr) == (0, "")
-    assert (tmp_path / "docs/operations.html").exists()
+    assert (tmp_path / "docs/internals/engine.html").exists()

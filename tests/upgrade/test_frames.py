@@ -40,6 +40,6 @@ def test_the_handshake_has_the_same_bytes(version):
 
 
 def test_each_kind_of_the_manual_is_recorded():
-    manual = (HERE.parents[1] / "docs" / "wire-format.md").read_text().partition("## Kinds")[2]
+    manual = (HERE.parents[1] / "docs/internals/wire-format.md").read_text().partition("## Kinds")[2]
     kinds = set(re.findall(r"^\| `(.)` \|", manual, re.MULTILINE))
     assert len(kinds) > 30 and kinds <= {recorded["shape"][0] for recorded in RECORDINGS[BEFORE]}

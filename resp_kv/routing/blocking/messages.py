@@ -1,7 +1,7 @@
 """What the node of a blocked client, the leader and the other replicas tell each other, in `Q` frames.
 
 All of them may be lost. A frame names a Ticket, and its key is a stored key with the same replicas as those
-of the command. The *origin* is the node of the client. docs/wire-format.md has the other fields.
+of the command. The *origin* is the node of the client. docs/internals/wire-format.md has the other fields.
 
 About a client that waits at the leader (at_leader/):
 

@@ -8,7 +8,7 @@ carries only messages of a fixed size, which hold no keys or values:
     tag      =  SipHash-2-4 of  sequence u64 | kind | first | second
 
 Each direction counts its messages from 0, and has a key of its own from the handshake. So a message can be
-neither forged nor repeated. docs/wire-format.md lists the kinds.
+neither forged nor repeated. docs/internals/wire-format.md lists the kinds.
 """
 
 import socket

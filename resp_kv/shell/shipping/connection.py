@@ -6,7 +6,7 @@ It begins as a link, with the handshake (shell/cluster/handshake.py), and keeps 
     tag   := the first 16 bytes of HMAC-SHA256 of  sequence:u64 | kind | length | payload
 
 Each direction counts its frames from 0 and has a key of its own from the handshake. So a frame that is
-damaged, forged, repeated or left out ends the connection. docs/wire-format.md lists the kinds.
+damaged, forged, repeated or left out ends the connection. docs/internals/wire-format.md lists the kinds.
 """
 
 import hmac

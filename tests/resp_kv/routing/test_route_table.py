@@ -1,4 +1,4 @@
-"""The table of routes in ARCHITECTURE.md is what `choose_route` answers. Nodes 0 to 2 are replicas."""
+"""The table in docs/internals/requests.md is what `choose_route` answers. Nodes 0 to 2 are replicas."""
 
 from contextlib import closing
 from pathlib import Path as File
@@ -15,7 +15,7 @@ TWO_CENTRES = "there are two data centres"
 
 
 def rows():
-    text = (File(__file__).parents[3] / "ARCHITECTURE.md").read_text()
+    text = (File(__file__).parents[3] / "docs/internals/requests.md").read_text()
     section = text.partition("## The route of a command")[2].partition("\n## ")[0]
     lines = section.replace("`", "").split("\n")
     cells = [[cell.strip() for cell in line.split("|")[1:-1]] for line in lines]

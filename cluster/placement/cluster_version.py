@@ -10,7 +10,7 @@ because the members learn of a new document one after the other. Decision 0048 h
 """
 
 OLDEST = 1                     # that this release can share a cluster in
-NEWEST = 3                     # with which new clusters begin
+NEWEST = 4                     # with which new clusters begin
 
 # What waits for version 2 (release 0.3.0). docs/upgrading.md has the list for operators.
 TABLE_TRANSFER = 2
@@ -33,3 +33,5 @@ WAITING_RETURNS = 3
 AGREED_TOTALS = 3
 DUMPS = 3
 COPIED_DOTS = 3
+
+# What waits for version 4 (release 0.5.0).

@@ -1,6 +1,6 @@
 """A cluster that begins at an older cluster version, and is raised to the newest while clients work.
 
-`--upgrade-from 1` or `2` adds that to any scenario, and the scenarios `mixed*` (named.py) draw the version.
+`--upgrade-from VERSION` adds that to any scenario, and the scenarios `mixed*` (named.py) draw the version.
 The operator asks just before a fault begins. All members have promised by then, which
 tests/cluster/topology/test_upgrade.py covers. The new document is lost on its way to some members for up to
 a second, so nodes of both versions serve the same keys meanwhile.
@@ -23,9 +23,9 @@ AGAIN_MS = 300
 
 
 def mixed(scenario, seed):
-    """Return the options of a scenario's seed with an upgrade, mostly from the version before."""
+    """Return the options of a scenario's seed with an upgrade from any older version."""
     options = scenario(seed)
-    options.first_version = stream(seed, "first version").choice((*OLDER_VERSIONS, NEWEST - 1))
+    options.first_version = stream(seed, "first version").choice(OLDER_VERSIONS)
     return options
 
 

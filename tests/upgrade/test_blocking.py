@@ -5,6 +5,7 @@ from itertools import count
 
 import pytest
 
+from cluster.placement.cluster_version import NEWEST
 from resp_kv.cli.running.upgrade import upgrade
 from tests.e2e.cluster import FEW_PARTITIONS, texts
 from tests.e2e.server import ROOT, eventually
@@ -36,7 +37,7 @@ def test_only_the_element_whose_client_has_lost_its_node_comes_back(tmp_path, up
             cluster.wait_until_well()
         if len(upgraded) == len(cluster):
             upgrade(cluster[0].address, "", as_json=True)
-            eventually(lambda: all(client.info()["cluster_version"] == 3 for client in cluster.clients()))
+            eventually(lambda: {client.info()["cluster_version"] for client in cluster.clients()} == {NEWEST})
         eventually(lambda: not any(client.info()["partitions_behind"] for client in cluster.clients()))
         time.sleep(SETTLE_S)
         key, worker, other = key_at(cluster[COORDINATOR]), cluster[ORIGIN].link(), cluster[ORIGIN].link()

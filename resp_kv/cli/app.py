@@ -324,7 +324,7 @@ app.command()(backups.restore)
 @app.command()
 def autoscale(
     policy: Annotated[
-        Path, typer.Option("--policy", metavar="FILE", help="When to grow and shrink: docs/autoscaling.md.")],
+        Path, typer.Option("--policy", metavar="FILE", help="When to grow and shrink: docs/scale.md.")],
     folder: Annotated[
         Path, typer.Option("--dir", help="Folder of a cluster that resp-kv local has made.")
     ] = Path("./data/local"),

@@ -1,4 +1,4 @@
-"""The users of a standalone cluster as a value that nodes merge. docs/security.md states the design.
+"""The users of a standalone cluster as a value that nodes merge (docs/internals/shared-users.md).
 
 A set of users is a map from keys to ACL rules. No rules means that the key is absent:
 

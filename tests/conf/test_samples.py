@@ -65,9 +65,10 @@ def test_only_what_is_marked_differs():
 
 
 def test_the_walk_through_names_directives_that_exist():
-    text = (ROOT / "docs" / "deployment.md").read_text()
-    walk = text[text.index("## A cluster of three machines"):].split("\n## ")[0]
-    named = {setting.name for path in FILES for setting in loader.read_file(str(path))}
+    text = (ROOT / "docs" / "production.md").read_text()
+    walk = text[text.index("## Other networks and machines"):].split("\n## ")[0]
+    named = {setting.name for path in [*FILES, ROOT / "conf/resp-kv.conf"]
+             for setting in loader.read_file(str(path))}
     table = re.findall(r"^\| `([a-z-]+)`", walk, re.MULTILINE)
     assert len(table) > 5
     assert set(table) <= named

@@ -1,26 +1,35 @@
 """Each test follows the page in docs/ that it is named after, and must run all its indented command lines.
 
-Blocks marked `sh` need no scene, and are run by test_readme.py. Pages that need several clusters or nodes of
-their own are marked `long`.
+It must run the blocks marked `bash` too. Those marked `sh` need no scene, and are run by test_readme.py.
+Pages that start many nodes are marked `long`.
 """
 
-import json
+import contextlib
+import os
 import re
 import shutil
+import ssl
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 import redis
 
+from cluster.placement.cluster_version import NEWEST
+from resp_kv import __version__
 from resp_kv.cli.backups.points import written
-from tests.e2e.certificates import make_certificates, needs_openssl
-from tests.e2e.cluster import SECRET, Cluster
+from tests.e2e.cluster import Cluster, accepted
 from tests.e2e.following.harness import real
 from tests.e2e.guide import Guide, lines_of
-from tests.e2e.local_cluster import UP, until
+from tests.e2e.local_cluster import END_S, UP, until
+from tests.e2e.production import Production, complaints
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_backup import pass_time, run
 from tests.e2e.two_servers import free_port
+from tests.upgrade.releases import BEFORE, release_before
 
 pytestmark = pytest.mark.slow
 READY = "ready to accept"
@@ -31,10 +40,11 @@ FEW_PARTITIONS = ("--cluster-partitions", "16")
 def guide(request, redis_cli, node, tmp_path, monkeypatch):
     monkeypatch.chdir(tmp_path)
     name = request.node.originalname.removeprefix("test_").replace("_", "-")
-    guide = Guide(ROOT / "docs" / f"{name}.md", node.port)
-    yield guide
+    guide = Guide(next((ROOT / "docs").rglob(f"{name}.md")), node.port)
+    with patch.dict(os.environ):
+        yield guide
     guide.stop()
-    assert guide.left == []
+    assert guide.left + guide.scripts_left == []
 
 
 @pytest.fixture
@@ -42,6 +52,21 @@ def three(guide, tmp_path):
     with Cluster(tmp_path, *FEW_PARTITIONS) as cluster:
         guide.port = cluster[0].port
         yield cluster
+
+
+@pytest.fixture
+def produce(guide):
+    """`produce(*options)` starts the cluster of docs/production.md."""
+    def start(*options, **how):
+        cluster = stack.enter_context(Production(guide, *options, **how))
+        cluster.start(1, 2, 3)
+        cluster.wait_until_healthy()
+        return cluster
+
+    if not shutil.which("openssl"):
+        pytest.skip("openssl is not installed")
+    with contextlib.ExitStack() as stack:
+        yield start
 
 
 def at(node):
@@ -82,12 +107,6 @@ def test_messages(guide, configure):
     until(listener, "hello")
 
 
-def test_monitoring(guide):
-    guide.names["--seconds 30"] = "--seconds 0.1"
-    guide.start("top", "commands/s")
-    guide.run_the_rest()
-
-
 def test_backup(guide, node, configure):
     configure("log-keep-bytes", "1gb")
     client = node.client()
@@ -99,47 +118,6 @@ def test_backup(guide, node, configure):
     client.set("a", "wrong")
     guide.run_the_rest()
     assert client.get("a") == b"right"
-
-
-def test_moving_from_redis(guide, node):
-    Path("redis.conf").write_text("appendonly yes\n")
-    node.client().set("a", "1")
-    run("export", "dump.rdb", "--from", f"redis://{at(node)}")
-    guide.names |= {"6380": free_port(), ":PASSWORD@old-host": "127.0.0.1", "/var/lib/redis/": ""}
-    guide.start("serve", READY)
-    guide.run_the_rest()
-
-
-@pytest.mark.long
-def test_following_redis(guide, node, tmp_path):
-    with real(tmp_path / "old") as old:
-        old.set("a", "1")
-        guide.names |= {"6380": node.port, ":PASSWORD@old-host:6379": at(old)}
-        guide.start("import", "safe to switch")
-        assert "switched" in guide.run_the_rest() and node.client().get("a") == b"1"
-
-
-def test_troubleshooting(guide, make_node):
-    node = make_node("--cluster-enabled", "yes", *FEW_PARTITIONS)
-    eventually(lambda: READY in node.log)
-    node.client().set("session:42", "1")
-    guide.port = node.port
-    assert "written" in guide.run("where")
-    node.stop()
-    guide.names |= {"./data": node.data, "/var/lib/resp-kv": node.data,
-                    "000012.sst": next(node.data.glob("*.sst")).name}
-    guide.names["1734424342000"] = re.search(r"--heal (\d+)", guide.run("--heal now"))[1]
-    guide.run_the_rest()
-
-
-@needs_openssl
-def test_security(guide, tmp_path):
-    make_certificates(tmp_path)
-    guide.names |= {"6380": free_port(), "/etc/resp-kv": tmp_path}
-    guide.run("ACL SETUSER")
-    guide.run("--user shop")
-    guide.start("serve", READY)
-    assert guide.run() == "PONG\n"
 
 
 def test_quick_start(guide, three):
@@ -161,26 +139,6 @@ def test_applications(guide):
 
 
 @pytest.mark.long
-def test_operations(guide, three):
-    guide.run_the_rest()
-
-
-@pytest.mark.long
-def test_deployment(guide, three):
-    shutil.copy(ROOT / "conf" / "resp-kv.conf", ".")
-    guide.names |= {"/etc/resp-kv/": "", "6380": free_port(), "--port 6379": f"--port {free_port(3)}",
-                    "auto": 2, "-h 10.0.0.3": f"-p {three[2].port}"}
-    guide.names["7301"] = free_port(5)
-    guide.start("local --dc", UP)
-    guide.stop()
-    guide.start("resp-kv.conf", READY)
-    guide.start("--processes", READY, "--dir", "processes")
-    for client in three.clients():
-        client.config_set("requirepass", "PASSWORD")
-    assert guide.run_the_rest() == "hello\n"
-
-
-@pytest.mark.long
 def test_command_line(guide):
     guide.names |= {"7101": free_port(5), "7201": free_port(3)}
     while guide.left:
@@ -188,50 +146,188 @@ def test_command_line(guide):
         guide.stop()
 
 
-@pytest.mark.long
-def test_autoscaling(guide):
-    Path("policy.toml").write_text("every-seconds = 1\n")
-    guide.start("resp-kv local", UP, "--port", str(free_port(3)))
-    while guide.left:
-        guide.start("autoscale", "stays at 3")
+def test_production(guide, produce):
+    cluster = produce()
+    guide.run("SET")
+    assert guide.run("GET") == "hello\n"
+    assert complaints(guide.run("status")) == []
+    printed = guide.run("doctor")
+    assert complaints(printed) == [] and "and 3 nodes" in printed
+
+    application = {}
+    exec(guide.localized(re.search(r"(?s)```python\n(.*?)```", guide.page.read_text())[1]), application)
+    with application["client"] as client:
+        with pytest.raises(redis.exceptions.NoPermissionError):
+            client.flushall()
+        host, _ = application["sentinel"].discover_master("mymaster")
+        cluster.nodes[int(host[-1])].kill()
+
+        def visits():
+            with contextlib.suppress(redis.ConnectionError, redis.TimeoutError):
+                return client.get("visits")
+
+        eventually(visits)
 
 
-@pytest.mark.long
-def test_resizing(guide, three):
-    def settle():
-        run("cluster", "status", "--watch", "--at", at(three[0]))
+def test_security(guide, produce):
+    cluster = produce(*FEW_PARTITIONS)
+    guide.names["/etc/resp-kv"] = folder = cluster.nodes[1].folder
+    guide.run_script("make-cert")
+    guide.run_the_rest()
+    shown = cluster.client().connection_pool.get_connection()._sock.getpeercert(binary_form=True)
+    assert shown == ssl.PEM_cert_to_DER_cert((folder / "node.crt").read_text())
+    assert "user shop" in (cluster.nodes[3].folder / "users.acl").read_text()
+    client = cluster.client(3)
+    assert client.auth("second-password", "shop") and client.get("shop:1") == "milk"
+    with pytest.raises(redis.AuthenticationError):
+        client.auth("first-password", "shop")
 
-    def join(name):
-        three.nodes.append(node := three.newcomer(name))
-        node.start()
-        three.wait_for("ok")
-        settle()
-        return at(node)
 
-    def states():
-        shown = json.loads(run("cluster", "status", "--json", "--at", at(three[0])))
-        return {member["state"] for member in shown["members"]}
+def test_operate(guide, produce):
+    cluster = produce(*FEW_PARTITIONS)
+    cluster.client().set("kept", "1")
+    guide.run_script("export")
+    for words in "status", "restart", "CONFIG SET", "CONFIG REWRITE":
+        guide.run(words)
+    cluster.nodes[3].kill()
+    guide.run_script("make-cert")
+    cluster.start(4)
+    cluster.wait_for_state(4, "up")
+    cluster.wait_for_state(3, "down")
+    guide.run("cluster status")
+    guide.run("replace")
+    cluster.wait_until_healthy()
+    assert "127.0.0.3" not in guide.run("status")
 
-    def lose(number):
-        three.kill(number)
-        eventually(lambda: "down" in states())
-        return at(three[number])
+    cluster.nodes[2].kill()                                # only its disk is replaced
+    shutil.rmtree("data-127.0.0.2")
+    cluster.start(2)
+    cluster.wait_until_healthy()
+    guide.run_the_rest()
+    cluster.nodes[1].kill()
+    assert eventually(lambda: accepted(lambda: cluster.client(4).get("kept"))) == "1"
 
+
+@pytest.mark.skipif(not shutil.which("redis-server"), reason="apt-get install redis-server")
+def test_migrate(guide, produce, make_node, tmp_path):
+    Path("redis.conf").write_text("appendonly yes\nrequirepass PASSWORD\n")
     port = free_port()
-    guide.names |= {"10.0.0.1:16379": three[0].seed, "SECRET": f"'{SECRET}'", "/var/lib/resp-kv": "new",
-                    "NODE": f"127.0.0.1:{port}", "10.0.0.4": "127.0.0.1"}
-    newcomer = guide.start("serve", READY, "--port", str(port))
-    eventually(lambda: guide.names["NODE"] in run("cluster", "status", "--at", at(three[0])))
-    for words in "--watch", "status", "--plan", "leave":
+    with real(tmp_path / "old", password="PASSWORD") as old, redis.Redis(port=port, password="PASSWORD") as new:
+        guide.names |= {"6380": port, "old-host:6379": at(old), "/var/lib/redis": "old",
+                        "/var/lib/resp-kv": "new"}
+        guide.run("config")
+        guide.start("serve", READY)
+        guide.run_script("export")
+        guide.start("--follow", "safe to switch")
+        old.set("followed", "1", ex=3600)
+        old.save()
+        eventually(lambda: new.exists("followed"))
+        time.sleep(0.2)                                    # a switch is refused just after a write
+        assert "switched" in guide.run("--switch") and 0 < new.ttl("followed") <= 3600
+        guide.started[-1].wait(END_S)
+        import_twice(guide, old, new)
+        new.flushall()
+        guide.run("dump.rdb")
+        guide.run("--to $SOURCE")
+        assert old.keys() == [b"followed"]
+
+    spread = make_node("--cluster-enabled", "yes", *FEW_PARTITIONS, "--user", "mover on >word ~* &* +@all")
+    eventually(lambda: READY in spread.log)
+    standalone = produce(*FEW_PARTITIONS)
+    os.environ.update(OLD=f"redis://mover:word@{at(spread)}", NEW=standalone.url())
+    import_twice(guide, spread.client(), standalone.client())
+    assert standalone.client().rename("late", "another slot")
+
+
+def import_twice(guide, old, new):
+    old.rpush("jobs", "one")
+    guide.run("import")
+    assert new.llen("jobs") == 1
+    old.lpop("jobs")
+    old.set("late", "1")
+    guide.run("--delete")
+    assert (new.exists("jobs"), new.exists("late")) == (0, 1)
+
+
+def test_monitor(guide, three):
+    client = three[0].client()
+    client.set("large", "x" * 5000)
+    assert "large" in guide.run("--bigkeys") and "large" in guide.run("--memkeys")
+    guide.names |= {"--seconds 30": "--seconds 0.1", "timeout 10": "timeout 3"}
+    with ThreadPoolExecutor() as threads:
+        sample = threads.submit(guide.run_script, "MONITOR")
+        eventually(lambda: client.incr("hot") and sample.done())
+    assert sample.result().split()[1] == '"hot"'
+    guide.start("top", "commands/s")
+    guide.run_the_rest()
+
+
+def test_troubleshoot(guide, three):
+    node = three[0]
+    node.client().set("session:42", "1")
+    three.catch_up()
+    for words in "status", "doctor", "KV.CLOCK":
         guide.run(words)
-    assert newcomer.wait() == 0
-    for number, words in (1, "remove"), (2, "replace"):
-        guide.names |= {"NEW": join(words), "NODE": lose(number)}
+    assert "written" in guide.run("where")
+    three.kill(1)
+    three.kill(2)
+    node.stop()
+    guide.names |= {"/var/lib/resp-kv": node.data, "000012.sst": next(node.data.glob("*.sst")).name,
+                    "10.0.0.2:6379": at(three[1]), "10.0.0.3:6379": at(three[2])}
+    for words in "recover", "check", "dump", "--salvage":
         guide.run(words)
-        eventually(lambda: "down" not in states())
-        settle()
-    for node in three.running():
-        node.kill()
-    guide.names |= {"/var/lib/resp-kv": three[0].data, "10.0.0.2:6379": at(three[3]),
-                    "10.0.0.3:6379": at(three[4])}
-    guide.run("recover")
+    guide.names["1734424342000"] = re.search(r"--heal (\d+)", guide.run("--heal now"))[1]
+    guide.run_the_rest()
+    node.start()
+    assert eventually(lambda: accepted(lambda: node.client().get("session:42"))) == b"1"
+
+
+@pytest.mark.long
+@pytest.mark.timeout(1800)                                 # it may have to compile the release before
+def test_upgrading(guide, produce, tmp_path):
+    installed = tmp_path / "installed"
+    installed.symlink_to(release_before())
+    cluster = produce(*FEW_PARTITIONS,
+                      program=["env", f"PYTHONPATH={installed}", sys.executable, "-P", "-m", "resp_kv"])
+    cluster.client().set("kept", "1")
+    guide.names["/backup/"] = "./"
+    assert BEFORE in guide.run("status")
+    guide.run("backup")
+    installed.unlink()
+    installed.symlink_to(ROOT)
+    guide.run("restart")
+    assert __version__ in guide.run("status")
+    assert f"is now {NEWEST}" in guide.run("upgrade")
+    assert cluster.client(3).get("kept") == "1"
+
+
+@pytest.mark.long
+def test_scale(guide, produce):
+    guide.names |= {"7301": free_port(5), "--port 6379": f"--port {free_port(3)}",
+                    "--processes auto": "--processes 2"}
+    guide.start("local --dc", UP)
+    guide.stop()
+    guide.start("--processes", READY, "--dir", "processes")
+    guide.stop()
+    guide.run_script("policy.toml")
+    guide.start("resp-kv local", UP, "--port", str(free_port(3)))
+    for words in "--dry-run", "autoscale":
+        guide.start(words, "stays at 3")
+    guide.stop()
+
+    cluster = produce(*FEW_PARTITIONS)
+    Guide(ROOT / "docs/operate.md", cluster.port).run_script("make-cert")
+    guide.names["/etc/resp-kv"] = "127.0.0.4"
+    newcomer = guide.start("serve", READY, *FEW_PARTITIONS)
+    cluster.wait_for_state(4, "up")
+    for words in "status", "--plan", "leave":
+        guide.run(words)
+    assert newcomer.wait(END_S) == 0
+    shutil.rmtree("data-127.0.0.4")
+    cluster.start(4)
+    cluster.wait_for_state(4, "up")
+    cluster.wait_until_healthy()
+    cluster.nodes[3].kill()
+    cluster.wait_for_state(3, "down")
+    guide.run("remove")
+    cluster.wait_until_healthy()

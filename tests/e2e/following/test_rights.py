@@ -21,7 +21,7 @@ def listed(row):
     return re.search(rf"^\| {row} \| `(.*?)`", manual, re.MULTILINE)[1].replace("\\|", "|").split()
 
 
-AT_SOURCE, AT_TARGET = listed("its user"), listed("the target's user")
+AT_SOURCE, AT_TARGET = listed("at the source"), listed("at the target")
 
 
 def login(client, address, rules):

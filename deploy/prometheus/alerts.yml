@@ -1,4 +1,4 @@
-# What somebody should know of, and what to do: docs/troubleshooting.md.
+# What somebody should know of, and what to do: docs/troubleshoot.md.
 groups:
 - name: resp-kv
   rules:

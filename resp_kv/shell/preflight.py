@@ -157,4 +157,4 @@ def warn_of_redis_data(path):
     found = [name for name in REDIS_FILES if os.path.exists(os.path.join(path, name))]
     if found:
         log.warning("%s holds %s of a Redis: that data is not read. `resp-kv import FILE` copies what is in "
-                    "a dump.rdb, see docs/moving-from-redis.md", path, " and ".join(found))
+                    "a dump.rdb, see docs/migrate.md", path, " and ".join(found))

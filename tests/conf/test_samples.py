@@ -1,4 +1,4 @@
-"""The sample files start, found one cluster, and are the ones that docs/deployment.md talks of."""
+"""The sample files start, found one cluster, and are the ones that docs/production.md talks of."""
 
 import re
 from pathlib import Path

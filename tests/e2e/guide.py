@@ -23,6 +23,7 @@ from tests.e2e.local_cluster import END_S, until
 
 LINE = re.compile(r"^(?: {4}| {7})(?:\.venv/bin/)?((?:resp-kv|redis-cli|kill) .*?)(?: +#.*)?$", re.MULTILINE)
 SCRIPT = re.compile(r"```bash\n(.*?) *```", re.DOTALL)
+TAKES_ADDRESS = re.compile("resp-kv (status|doctor|top|bench|where|hints|repair|scrub|backup)")
 ABOUT_HEALTH = ("resp-kv status", "resp-kv doctor")        # they may find this machine's disk full
 
 
@@ -41,7 +42,7 @@ class Guide:
     def take(self, words):
         line = next(line for line in self.left if words in line)
         self.left.remove(line)
-        if re.match("resp-kv (status|doctor|top|bench|where|hints|repair|scrub|backup)", line) and "--at" not in line:
+        if TAKES_ADDRESS.match(line) and "--at" not in line:
             line += " --at 127.0.0.1:6379"
         return self.localized(line)
 

@@ -15,7 +15,7 @@ from tests.e2e.server import ROOT, Node, eventually
 from tests.e2e.two_servers import free_port
 
 LOGIN = "--tls --cacert ca.crt --cert admin.crt --key admin.key --user admin"
-ABOUT_THE_MACHINE = ("sysctl", "open file limit", "% full")
+ABOUT_THE_MACHINE = ("sysctl", "open file limit", "of its disk left")
 
 
 class Production(contextlib.ExitStack):

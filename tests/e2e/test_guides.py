@@ -212,7 +212,8 @@ def test_operate(guide, produce):
 def test_migrate(guide, produce, make_node, tmp_path):
     Path("redis.conf").write_text("appendonly yes\nrequirepass PASSWORD\n")
     port = free_port()
-    with real(tmp_path / "old", password="PASSWORD") as old, redis.Redis(port=port, password="PASSWORD") as new:
+    with (real(tmp_path / "old", password="PASSWORD") as old,
+          redis.Redis(port=port, password="PASSWORD") as new):
         guide.names |= {"6380": port, "old-host:6379": at(old), "/var/lib/redis": "old",
                         "/var/lib/resp-kv": "new"}
         guide.run("config")

@@ -169,7 +169,7 @@ def of_one(node, has_password):
         yield (f"{address} lets in {node['clients_max']} clients instead of {wanted}, because of its "
                "open file limit: raise ulimit -n, or LimitNOFILE in the systemd unit")
     for warning in filter(None, node.get("memory_warnings", "").split("; ")):
-        yield f"{address}: {warning} (docs/deployment.md#memory)"
+        yield f"{address}: {warning} (docs/production.md#memory)"
     if not has_password and (not is_loopback(address) or is_exposed(node["settings"])):
         yield (f"{address} accepts remote clients without a password: set requirepass, "
                "or users (docs/security.md)")

@@ -4,7 +4,7 @@
     KV.CLOCK TRUST    take this node's time for right, though no majority of the members agrees with it yet
 
 How it is found out stands in cluster/members/timekeeper.pyx; what to do about a store that a wrong clock has
-written to in docs/troubleshooting.md.
+written to in docs/troubleshoot.md.
 """
 
 from cluster.storage.ahead import Ahead

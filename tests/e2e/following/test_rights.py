@@ -17,7 +17,7 @@ LONG = pytest.mark.long
 
 def listed(row):
     """Return the rules at the start of a row of the manual's table."""
-    manual = (ROOT / "docs/following-redis.md").read_text()
+    manual = (ROOT / "docs/migrate.md").read_text()
     return re.search(rf"^\| {row} \| `(.*?)`", manual, re.MULTILINE)[1].replace("\\|", "|").split()
 
 

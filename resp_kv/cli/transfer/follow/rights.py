@@ -1,4 +1,4 @@
-"""Checking the rights of both users before anything is written. docs/following-redis.md lists them.
+"""Checking the rights of both users before anything is written. docs/migrate.md lists them.
 
 A right that only some imports need is named in a warning at the source, whose administrators may not grant
 more than replication.
@@ -49,7 +49,7 @@ def check_target(nodes: Nodes) -> bool:
         raise Failure(f"the user of {nodes.server.name} needs +eval and all keys (~*): {error}") from None
     if needed := [right_for(command) for command in denied if command not in PUBLISHING]:
         raise Failure(f"the user of {nodes.server.name} lacks {' '.join(needed)}. Nothing was changed. "
-                      "docs/following-redis.md lists the rights that an import needs")
+                      "docs/migrate.md lists the rights that an import needs")
     if denied:
         warn(f"the user of {nodes.server.name} lacks +publish +spublish, or some channels (&*). The import "
              "stops at the first message that it may not pass on")

@@ -142,7 +142,7 @@ cython-lint-%:
 format: $(INSTALLED)  ## sort imports and repair what ruff can repair
 	$(BIN)/ruff check --fix .
 
-docs: $(READY)  ## write docs/commands.md and docs/configuration.md again, and all of it as a site
+docs: $(READY)  ## generate the references of commands, directives and metrics, and build the site
 	$(BIN)/python -m docs.generate
 	$(BIN)/python -m sphinx -W --keep-going -q -c docs . build/site
 	@echo "open build/site/docs/index.html"

@@ -67,6 +67,8 @@ def row_of(words):
 
 KEY = arg("key", "key", key_spec=0)
 KEYS = arg("key", "key", key_spec=0, flags=["multiple"])
+# The complexity of a command that writes a key's record again, but none of a large collection's items.
+PER_RECORD = "O(N), N the size of the value; O(1) for a large collection"
 
 
 def family(group, category, since, keys=(1, 1, 1)):

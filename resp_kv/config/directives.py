@@ -212,7 +212,7 @@ durability("save", SavePoints(), "",
 
 memory = _group("Memory")
 memory("maxmemory", Memory(), "0",
-       "Resident memory of the whole server, from which all that is `auto` here and under Limits follows. "
+       "Resident memory of the entire server. The `auto` values here and under Limits follow from it. "
        "Data that does not fit stays on disk. Peaks may take a quarter more. 0: a share of the limit of "
        "the container or the process, if there is one.",
        mutable=True)
@@ -258,7 +258,7 @@ storage("compaction-rate-limit", Memory(), "0",
         "Bytes of keys and values a second that a compaction may merge; 0 is no limit.",
         mutable=True, ours=True)
 storage("scrub-interval", Integer(0, INT_MAX), "604800",
-        "Seconds over which one check of all tables for damage is spread. With 0 they are checked only on "
+        "Seconds that one paced check of all tables for damage takes. With 0 they are checked only on "
         "request (KV.SCRUB).", mutable=True, ours=True)
 storage("compaction-threads", Integer(1, 64), "1",
         "Threads for flushes and compactions.", ours=True)
@@ -346,7 +346,7 @@ cluster("cluster-standalone", YesNo(), "no",
         "cluster is founded. The data of a single node that founds it is converted.", ours=True)
 cluster("node-dc", Label(), "dc1", "Data centre of this node.", ours=True)
 cluster("node-rack", Label(), "rack1",
-        "Rack of this node; copies of a key are spread over racks.", ours=True)
+        "Rack of this node; copies of a key go to different racks.", ours=True)
 cluster("node-weight", Weight(), "1",
         "Share of the data that this node takes when it joins, relative to the others; KV.WEIGHT changes "
         "it.", ours=True)

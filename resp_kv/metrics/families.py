@@ -15,79 +15,72 @@ from cluster.repair.transfers import UNKNOWN
 from cluster.topology.redundancy import available_copies, redundancy_of
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.server.introspection import every_row
+from resp_kv.metrics.catalogue import METRICS, PREFIX
 from resp_kv.node.cluster_view import GONE
 from resp_kv.node.stats import ERROR_CODES
 from resp_kv.printable import printable
 
-PREFIX = "resp_kv_"
+FAMILIES = {"counter": CounterMetricFamily, "gauge": GaugeMetricFamily, "histogram": HistogramMetricFamily}
 USEC, NSEC = 1e-6, 1e-9
 USEC_SHOWN = range(5, 24)              # powers of two between two bounds of a histogram: 32 us to 8 s
 QUORUM_ERROR_CODES = ("NOQUORUM", "TIMEOUT")
 
+# Pairs of a field in the node's statistics and its name in catalogue.py.
 STATS = (
-    ("total_connections_received", "connections", "Client connections accepted."),
-    ("rejected_connections", "connections_rejected", "Connections refused because of maxclients."),
-    ("total_net_input_bytes", "received_bytes", "Bytes received from clients."),
-    ("total_net_output_bytes", "sent_bytes", "Bytes sent to clients."),
-    ("keyspace_hits", "key_hits", "Reads that found their key."),
-    ("keyspace_misses", "key_misses", "Reads that did not find their key."),
-    ("expired_keys", "keys_expired", "Keys that expired while this node was their master."),
+    ("total_connections_received", "connections"),
+    ("rejected_connections", "connections_rejected"),
+    ("total_net_input_bytes", "received_bytes"),
+    ("total_net_output_bytes", "sent_bytes"),
+    ("keyspace_hits", "key_hits"),
+    ("keyspace_misses", "key_misses"),
+    ("expired_keys", "keys_expired"),
 )
-ENGINE_COUNTERS = (
-    ("flushes", "flushes", "Memtables written as tables."),
-    ("flush_bytes", "flushed_bytes", "Bytes written by flushes."),
-    ("compactions", "compactions", "Compactions that have ended."),
-    ("compaction_bytes", "compacted_bytes", "Bytes that compactions have written."),
-    ("ingested_bytes", "ingested_bytes", "Bytes of tables that were taken from other nodes."),
-    ("stalls", "write_stalls", "Times that writes had to wait for the disk."),
-    ("cache_hits", "cache_hits", "Blocks that were in the cache."),
-    ("cache_misses", "cache_misses", "Blocks that had to be read."),
-    ("damage_found", "damage_found", "Damaged places that were found in tables or in the manifest."),
-    ("damage_mended", "damage_mended", "Lost ranges that were fetched from other replicas."),
-    ("damage_doubtful", "damage_doubtful", "Those of them in which another replica had lost records, too."),
-    ("scrub_read_bytes", "scrubbed_bytes", "Bytes that the scrub has checked."),
-)
-ENGINE_GAUGES = (
-    ("memtable_bytes", "memtable_bytes", "Size of the active memtable."),
-    ("sealed_bytes", "sealed_bytes", "Memtables that are full and not yet tables."),
-    ("log_bytes", "log_bytes", "Size of the commit log."),
-    ("table_bytes", "table_bytes", "Size of all tables."),
-    ("tables", "tables", "How many tables there are."),
-    ("entries", "entries", "Versions in tables, tombstones included."),
-    ("tombstones", "tombstones", "Tombstones in tables."),
-    ("cache_bytes", "cache_bytes", "Size of the block cache."),
-    ("compactions_running", "compactions_running", "Compactions under way."),
-    ("stalled", "writes_stalled", "1 while writes wait for the disk."),
-    ("lost_ranges", "lost_ranges", "Ranges of keys that were in damaged blocks, and are not back yet."),
+ENGINE_STATS = (
+    ("flushes", "flushes"),
+    ("flush_bytes", "flushed_bytes"),
+    ("compactions", "compactions"),
+    ("compaction_bytes", "compacted_bytes"),
+    ("ingested_bytes", "ingested_bytes"),
+    ("stalls", "write_stalls"),
+    ("cache_hits", "cache_hits"),
+    ("cache_misses", "cache_misses"),
+    ("damage_found", "damage_found"),
+    ("damage_mended", "damage_mended"),
+    ("damage_doubtful", "damage_doubtful"),
+    ("scrub_read_bytes", "scrubbed_bytes"),
+    ("memtable_bytes", "memtable_bytes"),
+    ("sealed_bytes", "sealed_bytes"),
+    ("log_bytes", "log_bytes"),
+    ("table_bytes", "table_bytes"),
+    ("tables", "tables"),
+    ("entries", "entries"),
+    ("tombstones", "tombstones"),
+    ("cache_bytes", "cache_bytes"),
+    ("compactions_running", "compactions_running"),
+    ("stalled", "writes_stalled"),
+    ("lost_ranges", "lost_ranges"),
 )
 COORDINATOR_COUNTERS = (
-    ("coordinated_reads", "reads", "Reads of single keys that this node has asked replicas for."),
-    ("coordinated_writes", "writes", "Writes that this node has sent to replicas."),
-    ("timeouts", "timeouts", "Requests that too few replicas answered in time."),
-    ("no_quorums", "no_quorums", "Requests refused because too few replicas were reachable."),
-    ("read_repairs", "read_repairs", "Stale replicas updated by read repair."),
-    ("hedged_requests", "hedged_requests", "Reads sent to one more replica, since one was slow."),
+    ("coordinated_reads", "reads"),
+    ("coordinated_writes", "writes"),
+    ("timeouts", "timeouts"),
+    ("no_quorums", "no_quorums"),
+    ("read_repairs", "read_repairs"),
+    ("hedged_requests", "hedged_requests"),
 )
-REPAIR_GAUGES = (
-    ("partitions_refilling", "partitions_refilling", "Own partitions that lack data and are being copied."),
-    ("partitions_held_up", "partitions_held_up",
-     "Own partitions that may lack writes, and wait for a replica that is down."),
-    ("partitions_unverified", "partitions_unverified",
-     "Own partitions not compared with the other replicas since they last could have differed."),
-)
+REPAIR_GAUGES = ("partitions_refilling", "partitions_held_up", "partitions_unverified")
 TRANSFER_GAUGES = (
-    ("done_bytes", "transfer_done_bytes", "Bytes that a transfer under way has copied."),
-    ("total_bytes", "transfer_expected_bytes", "Its estimated size."),
-    ("bytes_per_second", "transfer_bytes_per_second", "Its rate in the last ten seconds."),
-    ("seconds_left", "transfer_remaining_seconds", "Its estimated time left."),
+    ("done_bytes", "transfer_done_bytes"),
+    ("total_bytes", "transfer_expected_bytes"),
+    ("bytes_per_second", "transfer_bytes_per_second"),
+    ("seconds_left", "transfer_remaining_seconds"),
 )
 
 
 def collect(node):
     """Every metric, in the loop of the node."""
     yield from ProcessCollector(registry=None).collect()
-    yield labelled(GaugeMetricFamily(PREFIX + "info", "Always 1, with the version and the node id.",
-                                     labels=("version", "node_id")), {(node.version, node.node_id): 1})
+    yield labelled("info", {(node.version, node.node_id): 1})
     yield from clients(node)
     yield from commands(node)
     if node.meter is not None:
@@ -102,57 +95,50 @@ def collect(node):
             yield from repair(node.cluster.coordinator.repairer, node)
 
 
-def counter(name, text, value):
-    return CounterMetricFamily(PREFIX + name, text, value=value)
+def empty(name):
+    """The family of a row in the catalogue, without samples."""
+    metric = METRICS[name]
+    return FAMILIES[metric.kind](PREFIX + name, metric.meaning, labels=metric.labels)
 
 
-def gauge(name, text, value):
-    return GaugeMetricFamily(PREFIX + name, text, value=value)
+def single(name, value):
+    return labelled(name, {(): value})
 
 
-def labelled(family, rows):
+def labelled(name, rows):
     """A family with {labels: value}. Labels may hold users' text; the library escapes only quotes,
     backslashes and line feeds."""
+    family = empty(name)
     for labels, value in rows.items():
         family.add_metric(list(map(printable, labels)), value)
     return family
 
 
 def clients(node):
-    yield gauge("clients", "Clients that are connected.", len(node.clients))
-    yield gauge("clients_blocked", "Clients that wait for a key.",
-                sum(client.blocked for client in node.clients.values()))
-    for field, name, text in STATS:
-        yield counter(name, text, getattr(node.stats, field))
+    yield single("clients", len(node.clients))
+    yield single("clients_blocked", sum(client.blocked for client in node.clients.values()))
+    for field, name in STATS:
+        yield single(name, getattr(node.stats, field))
     # Shown as 0 from the start: rate() misses the first error of a series that begins with it.
     errors = dict.fromkeys(ERROR_CODES, 0) | dict(node.stats.errors)
-    yield labelled(CounterMetricFamily(PREFIX + "errors", "Error replies sent to clients.", labels=("code",)),
-                   {(code,): count for code, count in errors.items()})
+    yield labelled("errors", {(code,): count for code, count in errors.items()})
 
 
 def commands(node):
     """Each command that was ever called."""
     rows = [row for row in every_row(node.commands) if row.calls or row.rejected_calls]
-    seconds = HistogramMetricFamily(
-        PREFIX + "command_seconds", "Execution time of commands on this node, without waiting.",
-        labels=("command",))
+    seconds = empty("command_seconds")
     for row in rows:
         seconds.add_metric((row.name,), bounds(row.usec_buckets), row.usec * USEC)
     yield seconds
-    for field, name, text in (
-            ("failed_calls", "commands_failed", "Commands that ended in an error."),
-            ("rejected_calls", "commands_rejected", "Commands that were not run.")):
-        yield labelled(CounterMetricFamily(PREFIX + name, text, labels=("command",)),
-                       {(row.name,): getattr(row, field) for row in rows if getattr(row, field)})
+    for field, name in (("failed_calls", "commands_failed"), ("rejected_calls", "commands_rejected")):
+        yield labelled(name, {(row.name,): getattr(row, field) for row in rows if getattr(row, field)})
 
 
 def requests(meter):
     """Commands as their clients see them, by consistency level."""
-    seconds = HistogramMetricFamily(
-        PREFIX + "request_seconds", "Latency of client requests, including the wait for replicas.",
-        labels=("command", "level"))
-    errors = CounterMetricFamily(PREFIX + "request_errors", "Client requests that ended in an error.",
-                                 labels=("command", "level", "code"))
+    seconds = empty("request_seconds")
+    errors = empty("request_errors")
     for command, level, series in meter.series():
         labels = command, text_of(level) if level else "none"
         seconds.add_metric(labels, bounds(series.usec_buckets), series.nsec * NSEC)
@@ -176,24 +162,20 @@ def keys(node):
         return
     rows = {(str(db),): counts.get(keyspace.database, (0, 0)) for db, keyspace in enumerate(node.keyspaces)
             if db == 0 or keyspace.database in counts}
-    for at, name, text in ((0, "keys", "Keys that this node is the master of."),
-                           (1, "keys_expiring", "Those of them that have a deadline.")):
-        yield labelled(GaugeMetricFamily(PREFIX + name, text, labels=("db",)),
-                       {labels: row[at] for labels, row in rows.items()})
+    for at, name in enumerate(("keys", "keys_expiring")):
+        yield labelled(name, {labels: row[at] for labels, row in rows.items()})
 
 
 def storage(node):
     numbers = node.host.engine_stats()
-    for field, name, text in ENGINE_COUNTERS:
-        yield counter("engine_" + name, text, numbers.get(field, 0))
-    for field, name, text in ENGINE_GAUGES:
-        yield gauge("engine_" + name, text, numbers.get(field, 0))
-    yield gauge("writes_refused", "1 while the disk takes no writes.", bool(numbers.get("refused")))
-    failed = GaugeMetricFamily(PREFIX + "disk_failed", "1 while the disk fails or hangs.", labels=("cause",))
-    yield labelled(failed, {(cause_in(numbers.get("disk_fault", "")),): bool(numbers.get("disk_fault"))})
+    for field, name in ENGINE_STATS:
+        yield single("engine_" + name, numbers.get(field, 0))
+    yield single("writes_refused", bool(numbers.get("refused")))
+    fault = numbers.get("disk_fault", "")
+    yield labelled("disk_failed", {(cause_in(fault),): bool(fault)})
     free, total = node.host.disk_space()
-    yield gauge("disk_free_bytes", "Free space on the data disk.", free)
-    yield gauge("disk_total_bytes", "Size of the data disk.", total)
+    yield single("disk_free_bytes", free)
+    yield single("disk_total_bytes", total)
 
 
 def cause_in(fault: str) -> str:
@@ -204,80 +186,60 @@ def cause_in(fault: str) -> str:
 def loop(node):
     """One thread serves all clients: how busy it is, and how long others waited for one turn of it."""
     numbers = node.host.loop_stats()
-    yield counter("loop_cpu_seconds", "CPU time of the thread that serves clients.",
-                  sum(node.host.loop_times()))
-    yield counter("loop_turns", "Iterations of the event loop.", numbers.get("turns", 0))
-    yield counter("loop_slow_turns", "Iterations longer than 10 ms.", numbers.get("turns_over_10ms", 0))
-    yield HistogramMetricFamily(
-        PREFIX + "loop_lag_seconds", "How late the event loop ran its periodic timer.",
-        buckets=bounds(node.loop_lag.usec_buckets), sum_value=node.loop_lag.nsec * NSEC)
+    yield single("loop_cpu_seconds", sum(node.host.loop_times()))
+    yield single("loop_turns", numbers.get("turns", 0))
+    yield single("loop_slow_turns", numbers.get("turns_over_10ms", 0))
+    lag = empty("loop_lag_seconds")
+    lag.add_metric((), bounds(node.loop_lag.usec_buckets), node.loop_lag.nsec * NSEC)
+    yield lag
 
 
 def cluster(view):
     everybody = view.lines()
     yield from hints(view.coordinator.hints, list(map(address_of, everybody)))
     lines = [line for line in everybody if line.state != GONE]
-    named = GaugeMetricFamily(PREFIX + "member_reachable", "1: this node can send requests there.",
-                              labels=("address", "dc"))
-    yield labelled(named, {(address_of(line), line.dc): line.is_connected for line in lines})
-    states = GaugeMetricFamily(PREFIX + "member_state", "1 for the current state of each member.",
-                               labels=("address", "dc", "state"))
-    yield labelled(states, {(address_of(line), line.dc, line.state): 1 for line in lines})
-    hanging = GaugeMetricFamily(PREFIX + "member_disk_hangs", "1: a member's loop hangs in its disk.",
-                                labels=("address",))
-    yield labelled(hanging, {(address_of(line),): bool(view.disk_hang(member))
-                             for member, line in enumerate(everybody) if line.state != GONE})
-    yield gauge("slots_unserved", "Slots, of 16384, that have too few reachable replicas.",
-                view.slots_unserved)
+    yield labelled("member_reachable", {(address_of(line), line.dc): line.is_connected for line in lines})
+    yield labelled("member_state", {(address_of(line), line.dc, line.state): 1 for line in lines})
+    yield labelled("member_disk_hangs", {(address_of(line),): bool(view.disk_hang(member))
+                                         for member, line in enumerate(everybody) if line.state != GONE})
+    yield single("slots_unserved", view.slots_unserved)
     redundancy = redundancy_of(view.document)
-    yield gauge("copies", "Machines that hold a copy of the keys with the fewest.", redundancy.copies)
-    yield gauge("copies_wanted", "The replication factor, of all data centres together.", redundancy.wanted)
-    yield gauge("copies_available", "Copies that are neither down nor behind, of the keys with the fewest.",
-                available_copies(view.document, view.down, view.behind()))
-    yield gauge("partitions_to_move", "Partitions of the cluster that still have to move.",
-                len(view.document.unsettled))
-    yield gauge("clock_correction_seconds", "By how much the system clock differs from that of most nodes.",
-                view.timekeeper.correction_ms / 1000)
-    yield gauge("halted", "1: this node has found a broken invariant, and serves no keys until a restart.",
-                bool(view.coordinator.env.broken_invariant))
+    yield single("copies", redundancy.copies)
+    yield single("copies_wanted", redundancy.wanted)
+    yield single("copies_available", available_copies(view.document, view.down, view.behind()))
+    yield single("partitions_to_move", len(view.document.unsettled))
+    yield single("clock_correction_seconds", view.timekeeper.correction_ms / 1000)
+    yield single("halted", bool(view.coordinator.env.broken_invariant))
     numbers = view.coordinator.stats()
-    for field, name, text in COORDINATOR_COUNTERS:
-        yield counter("coordinator_" + name, text, numbers.get(field, 0))
+    for field, name in COORDINATOR_COUNTERS:
+        yield single("coordinator_" + name, numbers.get(field, 0))
 
 
 def peers(node):
     lines = node.cluster.lines()
-    for counts, name, text in zip(node.host.peer_bytes(), ("peer_sent_bytes", "peer_received_bytes"),
-                                  ("Bytes sent to a member.", "Bytes received from a member.")):
-        yield labelled(CounterMetricFamily(PREFIX + name, text, labels=("address",)),
-                       {(address_of(line),): counts[member] for member, line in enumerate(lines)
-                        if member in counts and line.state != GONE})
+    for counts, name in zip(node.host.peer_bytes(), ("peer_sent_bytes", "peer_received_bytes")):
+        yield labelled(name, {(address_of(line),): counts[member] for member, line in enumerate(lines)
+                              if member in counts and line.state != GONE})
 
 
 def repair(repairer, node):
     """A partition that was never verified counts from the start of this node."""
     progress, up_ms = repairer.progress(), node.monotonic_ms - node.started_ms
-    for field, name, text in REPAIR_GAUGES:
-        yield gauge(name, text, progress[field])
+    for name in REPAIR_GAUGES:
+        yield single(name, progress[name])
     ages_ms = [node.now_ms - (part.verified_hlc >> 16) if part.verified_hlc else up_ms
                for part in repairer.parts.values() if part.others]
-    yield gauge("repair_age_seconds", "Writes older than this are known to be on all their replicas.",
-                max([0, *ages_ms]) / 1000)
-    yield counter("repair_sent_bytes", "Bytes sent for repair and moves.", progress["sent_bytes"])
-    yield counter("repair_received_bytes", "Bytes received for repair and moves.", progress["received_bytes"])
+    yield single("repair_age_seconds", max([0, *ages_ms]) / 1000)
+    yield single("repair_sent_bytes", progress["sent_bytes"])
+    yield single("repair_received_bytes", progress["received_bytes"])
     reports, lines = repairer.transfers.reports(), node.cluster.lines()
-    for field, name, text in TRANSFER_GAUGES:
-        yield labelled(GaugeMetricFamily(PREFIX + name, text, labels=("to", "reason")),
-                       {(address_of(lines[report.target]), report.reason): getattr(report, field)
-                        for report in reports if getattr(report, field) != UNKNOWN})
+    for field, name in TRANSFER_GAUGES:
+        yield labelled(name, {(address_of(lines[report.target]), report.reason): getattr(report, field)
+                              for report in reports if getattr(report, field) != UNKNOWN})
 
 
 def hints(kept, addresses):
     """What this node keeps for others while they are away; `addresses` by the number of the member."""
     rows = [] if kept is None else kept.table()
-    for at, name, text, scale in (
-            (1, "hints", "Writes kept for a member until it is back.", 1),
-            (2, "hints_bytes", "Size of the hints for a member.", 1),
-            (3, "hints_oldest_seconds", "Age of the oldest hint for a member.", 0.001)):
-        yield labelled(GaugeMetricFamily(PREFIX + name, text, labels=("address",)),
-                       {(addresses[row[0]],): row[at] * scale for row in rows})
+    for at, name, scale in ((1, "hints", 1), (2, "hints_bytes", 1), (3, "hints_oldest_seconds", 0.001)):
+        yield labelled(name, {(addresses[row[0]],): row[at] * scale for row in rows})

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from resp_kv.metrics.catalogue import METRICS
 from tests.e2e.cluster import Cluster
 from tests.e2e.server import eventually, read_to_end
 from tests.e2e.two_servers import free_port
@@ -89,6 +90,8 @@ def test_a_cluster_sees_who_is_gone(tmp_path):
         cluster.mend()
         asked_for = "\n".join((DEPLOY / name).read_text() for name in ("alerts.yml", "dashboard.json"))
         assert names_in(asked_for) <= names_in(get(ports[0], "/metrics")[1])
+        documented = {metric.exported_name for metric in METRICS.values()}
+        eventually(lambda: documented <= names_in(get(ports[0], "/metrics")[1]))
         lost = f"127.0.0.1:{cluster[2].port}"
         assert get(ports[0], "/readyz")[0] == 200
         assert metrics(ports[0])[f"resp_kv_member_state {lost} dc1 up"] == 1

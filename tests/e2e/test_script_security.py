@@ -1,4 +1,4 @@
-"""Redis's security fixes to scripting, as docs/internals/threat-model.md lists them: each gets a clean result.
+"""Redis's security fixes to scripting (docs/internals/threat-model.md): each gets a clean result.
 
 The node runs with Python's checked allocator, which Lua's memory comes from. It ends the process after a
 write beyond a block, and overwrites what is freed.

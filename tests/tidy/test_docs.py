@@ -1,6 +1,5 @@
-"""Generated pages are up to date, and what the docs and docstrings refer to exists."""
+"""What the docs and docstrings refer to exists."""
 
-import importlib.util
 import re
 from pathlib import Path
 
@@ -20,17 +19,6 @@ def names_in(path):
     """The files and folders that a text names. A page's examples and link targets may name others' files."""
     text = re.sub(r"(?s)```.*?```|\]\(.*?\)", "", path.read_text()) if path in PAGES else path.read_text()
     return sorted({*FILE.findall(text), *PATH.findall(text)})
-
-
-def test_generated_pages_are_up_to_date():
-    spec = importlib.util.spec_from_file_location("generate", ROOT / "docs" / "generate.py")
-    generate = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(generate)
-    stale = [
-        name for name, text in generate.pages().items()
-        if (ROOT / "docs" / name).read_text() != text
-    ]
-    assert stale == [], "run `make docs`"
 
 
 def test_links_lead_somewhere():

@@ -99,8 +99,8 @@ def expire(name: str, client: Any, args: list[bytes]) -> list[int]:
 
 
 for _name, _time in zip(EXPIRE_COMMANDS, (
-        "a time to live in seconds", "a time to live in milliseconds", "a deadline as Unix time in seconds",
-        "a deadline as Unix time in milliseconds"), strict=True):
+        "a TTL in seconds", "a TTL in milliseconds", "an expiry as Unix time in seconds",
+        "an expiry as Unix time in milliseconds"), strict=True):
     field_command(_name, arity=-6, flags="write fast", summary=f"Gives fields of a hash {_time}.",
                   args=[KEY, arg(*TIMES[EXPIRE_COMMANDS[_name]]), one_of("condition", *CONDITIONS), FIELDS],
                   )(partial(expire, _name))
@@ -118,30 +118,30 @@ READING = {"arity": -5, "flags": "readonly fast", "args": [KEY, FIELDS]}
 
 
 @field_command("httl", tips=("nondeterministic_output",), **READING,
-               summary="Gives the seconds that fields of a hash have left to live.")
+               summary="Gives the TTL of fields of a hash in seconds.")
 def httl(client: Any, args: list[bytes]) -> list[int]:
     return deadlines(client, args, client.node.now_ms, 1000)
 
 
 @field_command("hpttl", tips=("nondeterministic_output",), **READING,
-               summary="Gives the milliseconds that fields of a hash have left to live.")
+               summary="Gives the TTL of fields of a hash in milliseconds.")
 def hpttl(client: Any, args: list[bytes]) -> list[int]:
     return deadlines(client, args, client.node.now_ms, 1)
 
 
-@field_command("hexpiretime", **READING, summary="Gives the deadlines of fields as Unix time in seconds.")
+@field_command("hexpiretime", **READING, summary="Gives when fields expire, as Unix time in seconds.")
 def hexpiretime(client: Any, args: list[bytes]) -> list[int]:
     return deadlines(client, args, 0, 1000)
 
 
 @field_command("hpexpiretime", **READING,
-               summary="Gives the deadlines of fields as Unix time in milliseconds.")
+               summary="Gives when fields expire, as Unix time in milliseconds.")
 def hpexpiretime(client: Any, args: list[bytes]) -> list[int]:
     return deadlines(client, args, 0, 1)
 
 
 @field_command("hpersist", arity=-5, flags="write fast", args=[KEY, FIELDS],
-               summary="Removes the deadlines of fields of a hash.")
+               summary="Removes the TTL of fields of a hash.")
 def hpersist(client: Any, args: list[bytes]) -> list[int]:
     fields = parsed(client, args, partial(trailing_fields, args))
     hash_, replies = open_fields(client, args[1], fields), []
@@ -168,7 +168,7 @@ def hgetdel(client: Any, args: list[bytes]) -> list[bytes | None]:
 
 @field_command("hgetex", arity=-5, flags="write fast", since="8.0.0",
                args=[KEY, one_of("expiration", *TIMES, b"PERSIST"), FIELDS],
-               summary="Gives the values of fields, and sets or removes their deadlines.")
+               summary="Gives the values of fields, and sets or removes their TTL.")
 def hgetex(client: Any, args: list[bytes]) -> list[bytes | None]:
     options = parsed(client, args, partial(access_options, args, "hgetex", client.node.now_ms))
     hash_, values = open_fields(client, args[1], options.words), []
@@ -187,7 +187,7 @@ def hgetex(client: Any, args: list[bytes]) -> list[bytes | None]:
                      arg("fields", "block", "FIELDS", args=[COUNT, arg(
                          "data", "block", flags=["multiple"],
                          args=[arg("field", "string"), arg("value", "string")])])],
-               summary="Sets fields of a hash together with their deadline.")
+               summary="Sets fields of a hash together with their TTL.")
 def hsetex(client: Any, args: list[bytes]) -> int:
     options = access_options(args, "hsetex", client.node.now_ms)
     fields = options.words[::2]

@@ -97,7 +97,7 @@ def hincrbyfloat(client, args):
 
 @hash_command("hscan", arity=-3, flags="readonly", since="2.8.0", tips=("nondeterministic_output",),
               args=[*elements.SCANNING, arg("novalues", "pure-token", "NOVALUES", flags=["optional"])],
-              complexity="O(1) for a call, O(N) for a whole walk over N fields",
+              complexity="O(1) for a call, O(N) for a full scan of N fields",
               summary="Walks over the fields of a hash, some at each call.")
 def hscan(client, args):
     cursor, found = elements.scan(client, args, Hash)

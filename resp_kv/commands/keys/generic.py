@@ -7,7 +7,7 @@ from functools import partial
 
 from resp_kv.commands import parsing
 from resp_kv.commands.keys import key_bodies
-from resp_kv.commands.table import arg, command
+from resp_kv.commands.table import PER_RECORD, arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK
 
@@ -19,7 +19,7 @@ SUM_TIPS = ("request_policy:multi_shard", "response_policy:agg_sum")
 NO_SUCH_KEY = "ERR no such key"
 SAME_OBJECT = "ERR source and destination objects are the same"
 PER_KEY = "O(N), N the number of keys"
-PER_ITEM = "O(1) for a string; O(N) for a collection, N the number of its items"
+PER_VALUE = "O(N), N the size of the value"
 
 key_command(
     "del", arity=-2, flags="write", keys=(1, -1, 1), args=[KEYS], tips=SUM_TIPS,
@@ -74,8 +74,8 @@ class CopyOptions:
 @key_command(
     "copy", arity=-3, flags="write denyoom", keys=(1, 2, 1), since="6.2.0",
     acl_categories=("@keyspace", "@write", "@slow"),
-    complexity=PER_ITEM,
-    summary="Copies the value and the deadline of a key to another key.",
+    complexity=PER_VALUE,
+    summary="Copies the value and the TTL of a key to another key.",
     args=[
         arg("source", "key", key_spec=0), arg("destination", "key", key_spec=1),
         arg("destination-db", "integer", "DB", flags=["optional"]),
@@ -97,7 +97,8 @@ def copy(client, args):
     return 1
 
 
-RENAMING = dict(arity=3, keys=(1, 2, 1), args=[KEY, arg("newkey", "key", key_spec=1)])
+RENAMING = dict(complexity=f"{PER_RECORD}, unless a cluster has to copy it, as while a replica is down",
+                arity=3, keys=(1, 2, 1), args=[KEY, arg("newkey", "key", key_spec=1)])
 
 
 def _rename(client, source, target, *, unless_exists):
@@ -136,7 +137,7 @@ def renamenx(client, args):
 @key_command(
     "move", arity=3, flags="write fast", keys=(1, 1, 1), args=[KEY, arg("db", "integer")],
     acl_categories=("@keyspace", "@write", "@fast"),
-    complexity=PER_ITEM,
+    complexity=PER_VALUE,
     summary="Moves a key to another database, unless it exists there.",
 )
 def move(client, args):

@@ -110,7 +110,7 @@ def of_type(keyspace, names, type_name):
     "scan", arity=-2, since="2.8.0", acl_categories=("@keyspace", "@read", "@slow"),
     history=(("6.0.0", "TYPE"),),
     tips=("nondeterministic_output", "request_policy:special", "response_policy:special"),
-    complexity="O(1) for a call, O(N) for a whole walk over N keys",
+    complexity="O(1) for a call, O(N) for a full scan of N keys",
     summary="Walks over the keys, some at each call.",
     args=[
         arg("cursor", "integer"),

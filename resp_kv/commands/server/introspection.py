@@ -137,7 +137,7 @@ def name_filter(words):
     complexity="O(N) where N is the number of arguments to the command",
     args=[arg("command", "string"),
           arg("arg", "string", flags=["optional", "multiple"])],
-    summary="Finds the keys in a whole command.",
+    summary="Finds the keys in a full command.",
 )
 def getkeys(client, args):
     specs, words = specs_and_words(args[2:])
@@ -149,7 +149,7 @@ def getkeys(client, args):
     complexity="O(N) where N is the number of arguments to the command",
     args=[arg("command", "string"),
           arg("arg", "string", flags=["optional", "multiple"])],
-    summary="Finds the keys in a whole command, and what it does with each.",
+    summary="Finds the keys in a full command, and what it does with each.",
 )
 def getkeysandflags(client, args):
     specs, words = specs_and_words(args[2:])

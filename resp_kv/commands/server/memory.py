@@ -21,7 +21,7 @@ RECORD_OVERHEAD_BYTES = 64      # entry header, dot, order in the memtable
 
 @memory_command(
     "memory|usage", arity=-3, flags="readonly", keys=(2, 2, 1),
-    acl_categories=("@read", "@slow"), complexity="O(N) where N is the number of samples.",
+    acl_categories=("@read", "@slow"),
     args=[arg("key", "key", key_spec=0),
           arg("count", "integer", "SAMPLES", flags=["optional"])],
     summary="About how many bytes a key with its value takes.",

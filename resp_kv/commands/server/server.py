@@ -56,8 +56,7 @@ def lolwut(client, args):
 
 @admin_command(
     "shutdown", arity=-1, flags="admin noscript loading stale no_multi allow_busy",
-    complexity="O(N) when saving, where N is the total number of keys in all databases when saving "
-               "data, otherwise O(1)",
+    complexity="That of SAVE when saving, otherwise O(1)",
     history=(("7.0.0", "NOW, FORCE and ABORT."),),
     args=[
         arg("save-selector", "oneof", flags=["optional"], args=[
@@ -100,7 +99,7 @@ def restart(client, args):
 
 @admin_command(
     "save", arity=1, flags="admin noscript no_async_loading no_multi",
-    complexity="O(N) where N is the total number of keys in all databases",
+    complexity="O(N+M), N the size of the memtables, M the number of tables",
     summary="Flushes memory to tables and makes a checkpoint; answers when that is done.",
 )
 def save(client, args):

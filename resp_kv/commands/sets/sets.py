@@ -36,7 +36,7 @@ set_command("smembers", body=bodies.SMEMBERS, arity=2, flags="readonly", args=[K
 
 @set_command("sscan", arity=-3, flags="readonly", since="2.8.0", args=elements.SCANNING,
              tips=("nondeterministic_output",),
-             complexity="O(1) for a call, O(N) for a whole walk over N members",
+             complexity="O(1) for a call, O(N) for a full scan of N members",
              summary="Walks over the members of a set, some at each call.")
 def sscan(client, args):
     return list(elements.scan(client, args, Set))

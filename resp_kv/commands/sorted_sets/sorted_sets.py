@@ -75,7 +75,7 @@ _rank("zrevrank", "Tells how many members stand behind this one.", bodies.ZREVRA
 
 @sorted_set_command("zscan", arity=-3, flags="readonly", since="2.8.0", args=elements.SCANNING,
                     tips=("nondeterministic_output",),
-                    complexity="O(1) for a call, O(N) for a whole walk over N members",
+                    complexity="O(1) for a call, O(N) for a full scan of N members",
                     summary="Walks over the members of a sorted set, some at each call.")
 def zscan(client, args):
     cursor, found = elements.scan(client, args, SortedSet)

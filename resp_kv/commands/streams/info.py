@@ -79,7 +79,7 @@ def whole_consumer(consumer, count):
 
 
 @info_command("xinfo|groups", arity=3, args=[KEY], history=(("7.0.0", "entries-read and lag"),),
-              summary="Lists the groups of a stream.")
+              complexity="O(N), N the number of groups", summary="Lists the groups of a stream.")
 def info_groups(client, args):
     stream = existing(client, args)
     return [{
@@ -92,7 +92,7 @@ def info_groups(client, args):
 
 @info_command("xinfo|consumers", arity=4, tips=("nondeterministic_output",),
               args=[KEY, arg("group", "string")], history=(("7.2.0", "inactive"),),
-              summary="Lists the consumers of a group.")
+              complexity="O(N), N the number of consumers", summary="Lists the consumers of a group.")
 def info_consumers(client, args):
     stream = existing(client, args)
     group = stream.groups.get(args[3])

@@ -15,7 +15,7 @@ from resp_kv.commands.table import arg, command
 from resp_kv.errors import CommandError, SyntaxFault
 
 field_command = partial(command, group="bitmap", arity=-2, keys=(1, 1, 1),
-                        complexity="O(1) for each operation")
+                        complexity="O(N+M), N the length of the entire value, M the number of operations")
 
 KEY = arg("key", "key", key_spec=0)
 OPERATIONS_MAX = 10_000      # they are one step: others would wait for more of them

@@ -38,6 +38,7 @@ bitmap_command(
     "setbit", arity=4, flags="write denyoom", keys=(1, 1, 1), since="2.2.0",
     args=[KEY, arg("offset", "integer"), arg("value", "integer")],
     acl_categories=("@write", "@bitmap", "@slow"),
+    complexity="O(N), N the length of the entire value",
     summary="Sets or clears one bit of a value, which grows when needed.",
     body=bit_bodies.SETBIT,
 )

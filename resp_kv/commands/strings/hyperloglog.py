@@ -39,7 +39,8 @@ def merged(client, keys):
 
 sketch_command("pfadd", arity=-2, flags="write denyoom fast",
                args=[KEY, arg("element", "string", flags=["optional", "multiple"])],
-               summary="Counts elements in, each once; tells whether the estimate may have changed.",
+               complexity="O(N), N the number of elements",
+               summary="Adds elements to a HyperLogLog; tells whether the estimate may have changed.",
                body=sketch_bodies.PFADD)
 sketch_command("pfcount", arity=-2, flags="readonly", keys=(1, -1, 1), args=[KEYS],
                complexity="O(N), N the number of keys",

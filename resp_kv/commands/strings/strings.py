@@ -61,7 +61,8 @@ string_command(
 string_command(
     "getex", arity=-2, flags="write fast", keys=(1, 1, 1), since="6.2.0",
     acl_categories=("@write", "@string", "@fast"),
-    summary="Gives the value of a key and sets or removes its deadline.",
+    complexity="O(N), N the length of the entire value",
+    summary="Gives the value of a key and sets or removes its TTL.",
     args=[KEY, expiration(arg("persist", "pure-token", "PERSIST"))],
     body=string_bodies.GETEX,
 )
@@ -91,7 +92,7 @@ string_command(
     "setex", arity=4, flags="write denyoom", keys=(1, 1, 1), since="2.0.0",
     args=[KEY, arg("seconds", "integer"), VALUE],
     acl_categories=("@write", "@string", "@slow"),
-    summary="Stores a value that lives for so many seconds.",
+    summary="Stores a value with a TTL in seconds.",
     doc_flags=("deprecated",), deprecated_since="2.6.12",
     replaced_by="`SET` with the `EX` argument",
     body=string_bodies.SETEX,
@@ -100,7 +101,7 @@ string_command(
     "psetex", arity=4, flags="write denyoom", keys=(1, 1, 1), since="2.6.0",
     args=[KEY, arg("milliseconds", "integer"), VALUE],
     acl_categories=("@write", "@string", "@slow"),
-    summary="Stores a value that lives for so many milliseconds.",
+    summary="Stores a value with a TTL in milliseconds.",
     doc_flags=("deprecated",), deprecated_since="2.6.12",
     replaced_by="`SET` with the `PX` argument",
     body=string_bodies.PSETEX,
@@ -129,7 +130,7 @@ string_command(
     ],
     acl_categories=("@write", "@string", "@slow"), complexity="O(N), N the number of keys",
     tips=("request_policy:multi_shard", "response_policy:all_succeeded"),
-    summary="Stores several values at once with one deadline; NX or XX must hold for all keys.",
+    summary="Stores several values at once with one TTL; NX or XX must hold for all keys.",
     body=string_bodies.MSETEX,
 )
 
@@ -156,7 +157,7 @@ def msetnx(client, args):
 string_command(
     "append", arity=3, flags="write denyoom fast", keys=(1, 1, 1), since="2.0.0",
     args=[KEY, VALUE], acl_categories=("@write", "@string", "@fast"),
-    complexity="O(N), N the length of the new value",
+    complexity="O(N), N the length of the entire value",
     summary="Adds bytes to the end of a value; the key need not exist.",
     body=string_bodies.APPEND,
 )
@@ -172,7 +173,7 @@ string_command(
     "setrange", arity=4, flags="write denyoom", keys=(1, 1, 1), since="2.2.0",
     args=[KEY, arg("offset", "integer"), VALUE],
     acl_categories=("@write", "@string", "@slow"),
-    complexity="O(N), N the length of the new value",
+    complexity="O(N), N the length of the entire value",
     summary="Overwrites a part of a value; a gap before it is filled with zero bytes.",
 )
 def setrange(client, args):

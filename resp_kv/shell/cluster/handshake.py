@@ -27,8 +27,9 @@ roles in both proofs then say so, and each side derives the keys of the channel 
 `"transfer": true` beside it, the channel is one for tables (shell/shipping/connection.py).
 
 Left out: the frames that follow are neither signed nor encrypted. Whoever can change packets between two
-nodes can take over their connection; docs/internals/threat-model.md says what to do. An opener proves itself to
-whoever answers at the address, who may then try secrets at home: hence their length.
+nodes can take over their connection; docs/internals/threat-model.md says what to do.
+An opener proves itself to whoever answers at the address, who may then try secrets at home: hence their
+length.
 """
 
 import hmac

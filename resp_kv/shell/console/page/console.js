@@ -418,8 +418,9 @@ async function lookAtKey(key, database) {
       : "does not answer"})`).join(", "));
   const names = Object.fromEntries((nodes.value ?? place.replicas).map((node) => [node.id, node.address]));
   const isCollection = kind.value && !["none", "string"].includes(kind.value);
-  const found = (versions.value ?? []).map((version) =>
-    isCollection ? {...version, value: `(a ${kind.value}: replicas merge it element by element)`} : version);
+  const description = kind.value === "ReJSON-RL" ? "(a JSON document: replicas keep the one that was written last)"
+    : `(a ${kind.value}: replicas merge it element by element)`;
+  const found = (versions.value ?? []).map((version) => isCollection ? {...version, value: description} : version);
   const cards = found.map((version) => card(key, database, version, names, found.length > 1 ? value.value?.[0] : null));
   at("versions").replaceChildren(...(cards.length ? cards : [made("p", versions.error ?? "There is no such key.")]));
 }

@@ -3,8 +3,11 @@
 import re
 from pathlib import Path
 
+from tests.tidy.links import broken_links, missing_pages
+
 ROOT = Path(__file__).parents[2]
-PAGES = [*ROOT.glob("*.md"), ROOT / "benchmarks/README.md", *(ROOT / "docs").rglob("*.md")]
+PAGES = [*ROOT.glob("*.md"), ROOT / "benchmarks/README.md", ROOT / "tests/sim/README.md",
+         *(ROOT / "docs").rglob("*.md")]
 FILE = re.compile(r"(?<![\w/.*{}-])(?:[\w-]+/)*[\w-]+\.(?:pyx|pxd|pyi|py|md)\b")
 PATH = re.compile(r"(?<![\w/.\"-])(?:resp_kv|cluster|engine|conf|tests|benchmarks|docs)/"
                   r"[\w/.-]*\w(?![\w/.]*[*{])")
@@ -21,14 +24,43 @@ def names_in(path):
     return sorted({*FILE.findall(text), *PATH.findall(text)})
 
 
-def test_links_lead_somewhere():
-    broken = [
-        f"{page.relative_to(ROOT)} -> {target}"
-        for page in PAGES
-        for target in re.findall(r"\]\(([^)#:]+)(?:#[^)]*)?\)", page.read_text())
-        if not (page.parent / target).exists()
-    ]
-    assert broken == []
+def texts_beside_the_pages():
+    """Every file whose messages or comments may name a page."""
+    shipped = [path for folder in ("conf", "deploy", ".ci", "resp_kv/shell/console/page")
+               for path in (ROOT / folder).rglob("*") if path.is_file()]
+    code = sources("resp_kv", "cluster", "engine", "benchmarks", "docs", "tests")
+    others = [*(ROOT / "resp_kv").rglob("*.lua"), ROOT / "Makefile", ROOT / "pyproject.toml"]
+    return {path.relative_to(ROOT): path.read_text(errors="replace") for path in [*shipped, *code, *others]
+            if path != Path(__file__) and "node_modules" not in path.parts}
+
+
+def test_links_and_their_anchors_lead_somewhere():
+    assert [f"{page.relative_to(ROOT)} -> {target}" for page in PAGES for target in broken_links(page)] == []
+
+
+def test_pages_and_decisions_named_in_messages_and_comments_exist():
+    decisions = {path.name[:4] for path in (ROOT / "docs/decisions").glob("0*")}
+    missing = []
+    for path, text in texts_beside_the_pages().items():
+        numbers = set(re.findall(r"ecisions?[ /](0\d{3})\b", text))
+        missing += [f"{path} names {name}" for name in [*missing_pages(text, ROOT), *numbers - decisions]]
+    assert missing == []
+
+
+def test_a_missing_page_or_heading_is_noticed(tmp_path):
+    page = tmp_path / "docs/a.md"
+    page.parent.mkdir()
+    page.write_text("## 1. Undo a `FLUSHALL`\n```sh\n# comment\n```\n"
+                    "[a](#1-undo-a-flushall) [b](#comment) [`c`](a.md#gone) [d](b.md) `[e](code)`\n")
+    assert broken_links(page) == ["#comment", "a.md#gone", "b.md"]
+    message = "See docs/a.md#1-undo-a-flushall, docs/a.md#gone and /opt/resp-kv/docs/b.md."
+    assert missing_pages(message, tmp_path) == ["docs/a.md#gone", "docs/b.md"]
+
+
+def test_every_page_is_in_its_table_of_contents():
+    for index in ROOT / "docs/index.md", ROOT / "docs/internals/README.md":
+        listed = re.findall(r"\]\(([^)#]+)", index.read_text())
+        assert {page.name for page in index.parent.glob("*.md")} - {index.name, *listed} == set()
 
 
 def test_files_named_in_pages_and_sources_exist():

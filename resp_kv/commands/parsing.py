@@ -5,8 +5,8 @@ order, because clients and tests look for it: a handler checks its words in the 
 Redis command of that name does.
 """
 
-from resp_kv.commands.integers import integer_or_none
 from resp_kv.errors import CommandError, NotAnInteger
+from resp_kv.resp.integers import integer_or_none
 
 DEADLINES = {                    # word of an option: seconds, absolute
     b"EX": (True, False), b"PX": (False, False), b"EXAT": (True, True), b"PXAT": (False, True),

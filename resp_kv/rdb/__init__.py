@@ -1,1 +1,1 @@
-"""Writing RDB files from values that need not fit into memory, for `export` and for SYNC."""
+"""Redis's RDB format, for DUMP, RESTORE, SYNC, `export` and `import`."""

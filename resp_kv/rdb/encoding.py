@@ -1,7 +1,7 @@
 """A collection in RDB format, piece by piece, in the oldest form that holds it.
 
 The format states the number of items before the items. So they are read twice, and must be the same both
-times. commands/keys/rdb_values.py, rdb_hashes.py and rdb_streams.py describe the format.
+times. values.py, hashes.py and streams.py describe the format.
 """
 
 from collections.abc import Callable, Iterator
@@ -10,14 +10,14 @@ from struct import pack
 from typing import Any, NamedTuple
 
 from cluster.collections.stream import LEAST
-from resp_kv.commands.keys import rdb_streams
-from resp_kv.commands.keys.rdb_hashes import EXPIRING, EXPIRING_VERSION
-from resp_kv.commands.keys.rdb_reader import written_length, written_string
-from resp_kv.commands.keys.rdb_streams import written_id
-from resp_kv.commands.keys.rdb_values import HASH, LIST, SET, SORTED_SET
-from resp_kv.commands.keys.rdb_versions import sealed
+from resp_kv.rdb import streams
 from resp_kv.rdb.content import ITEM_BYTES, Content, batched
+from resp_kv.rdb.hashes import EXPIRING, EXPIRING_VERSION
+from resp_kv.rdb.reader import written_length, written_string
 from resp_kv.rdb.stream_state import Group, PendingEntries, StreamState
+from resp_kv.rdb.streams import written_id
+from resp_kv.rdb.values import HASH, LIST, SET, SORTED_SET
+from resp_kv.rdb.versions import sealed
 
 OLDEST_VERSION, COUNTERS_VERSION, ACTIVITY_VERSION = 9, 10, 11         # Redis 5, 7.0 and 7.2
 NODE_BYTES = 64 << 10
@@ -77,28 +77,28 @@ def _expiring_hash(content: Content, count: int, earliest_ms: int) -> Encoded:
 
 def _stream(content: Content, state: StreamState, version: int) -> Encoded:
     def nodes() -> Iterator[list[Any]]:
-        return batched(content.items(), ITEM_BYTES["stream"], rdb_streams.ENTRIES_IN_A_NODE, NODE_BYTES)
+        return batched(content.items(), ITEM_BYTES["stream"], streams.ENTRIES_IN_A_NODE, NODE_BYTES)
 
     counters = state.counters if version >= COUNTERS_VERSION else None
     if counters is None:
-        kind, version = rdb_streams.PLAIN, OLDEST_VERSION
+        kind, version = streams.PLAIN, OLDEST_VERSION
     elif version < ACTIVITY_VERSION:
-        kind = rdb_streams.WITH_COUNTS
+        kind = streams.WITH_COUNTS
     else:
-        kind, version = rdb_streams.WITH_ACTIVITY, ACTIVITY_VERSION
+        kind, version = streams.WITH_ACTIVITY, ACTIVITY_VERSION
     node_count, length, first_id = 0, 0, LEAST
     for node in nodes():
         first_id = first_id if length else node[0][0]
         node_count += 1
         length += len(node)
-        if rdb_streams.has_disputed_size(node):
-            version = rdb_streams.NEW_BACK_LENGTH_VERSION
+        if streams.has_disputed_size(node):
+            version = streams.NEW_BACK_LENGTH_VERSION
 
     def pieces() -> Iterator[bytes]:
         yield written_length(node_count)
         for node in nodes():
-            yield written_length(rdb_streams.ID_BYTES) + node[0][0]
-            yield written_string(rdb_streams.written_node(node))
+            yield written_length(streams.ID_BYTES) + node[0][0]
+            yield written_string(streams.written_node(node))
         yield written_length(length) + written_id(state.last_id)
         if counters is not None:
             yield written_id(first_id) + written_id(counters.deleted_id)
@@ -112,8 +112,8 @@ def _stream(content: Content, state: StreamState, version: int) -> Encoded:
 
 def _group(kind: int, group: Group, pending: PendingEntries) -> Iterator[bytes]:
     yield written_string(group.name) + written_id(group.last_id)
-    if kind != rdb_streams.PLAIN:
-        yield written_length(group.entries_read & rdb_streams.UINT64)
+    if kind != streams.PLAIN:
+        yield written_length(group.entries_read & streams.UINT64)
     counts = pending.counts_by_consumer(group)
     yield written_length(sum(counts.values()))
     for id, _, delivered_ms, count in pending.of(group):
@@ -122,7 +122,7 @@ def _group(kind: int, group: Group, pending: PendingEntries) -> Iterator[bytes]:
     ids = pending.ids_by_consumer(group)
     for name, consumer in sorted(group.consumers.items()):
         yield written_string(name) + pack("<q", consumer.seen_ms)
-        if kind == rdb_streams.WITH_ACTIVITY:
+        if kind == streams.WITH_ACTIVITY:
             yield pack("<q", consumer.active_ms)
         yield written_length(counts.get(name, 0))
         yield from islice(ids, counts.get(name, 0))

@@ -9,11 +9,11 @@ The header names the oldest version that can hold all values, so it is known onl
 from struct import pack
 from typing import Protocol
 
-from resp_kv.commands.keys.rdb_reader import written_length
-from resp_kv.commands.keys.rdb_streams import NEW_BACK_LENGTH_VERSION
-from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, VERSION, version_of
 from resp_kv.rdb.content import Content
 from resp_kv.rdb.encoding import encoded
+from resp_kv.rdb.reader import written_length
+from resp_kv.rdb.streams import NEW_BACK_LENGTH_VERSION
+from resp_kv.rdb.versions import FOOTER_BYTES, VERSION, version_of
 
 MAGIC = b"REDIS"
 END, DATABASE, MILLISECONDS, LIBRARY = 255, 254, 252, 245
@@ -25,7 +25,7 @@ class Output(Protocol):
 
 class EntryWriter:
     """`version` is the oldest that can hold what was written, and at least the one that it was given.
-    `disputed_key` is the first stream for whose sake older servers must refuse the file (rdb_packed.py).
+    `disputed_key` is the first stream for whose sake older servers must refuse the file (packed.py).
 
     A `deadline_ms` is Unix time, or 0 for a key that does not expire."""
 

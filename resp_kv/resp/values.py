@@ -92,3 +92,8 @@ QUEUED = Simple("QUEUED")
 NULL_ARRAY = _Singleton("NULL_ARRAY")
 NO_REPLY = _Singleton("NO_REPLY")
 BLOCKED = _Singleton("BLOCKED")          # the client waits for its keys: node/waiting.py
+
+
+def counter(number):
+    """A count or a time as a reply can hold it: it stops at the ends of a signed 64-bit integer."""
+    return max(min(number, (1 << 63) - 1), -(1 << 63))

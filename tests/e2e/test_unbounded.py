@@ -8,7 +8,7 @@ from struct import pack
 import pytest
 import redis
 
-from resp_kv.commands.keys.rdb_reader import written_length
+from resp_kv.rdb.reader import written_length
 from tests.e2e.cluster import Cluster
 from tests.e2e.server import Node, eventually
 from tests.resp_kv.commands.keys.test_dump import sealed

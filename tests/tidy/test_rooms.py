@@ -20,8 +20,8 @@ FLOORS = {
     ),
     "resp_kv": (
         "errors pattern printable shadowing", "config", "resp", "documents messages scripting", "users",
-        "node",
-        "commands", "routing metrics rdb sentinel", "dispatch",
+        "node rdb",
+        "commands", "routing metrics sentinel", "dispatch",
         "shell autoscale", "cli",
     ),
 }

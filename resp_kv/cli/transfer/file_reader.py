@@ -5,7 +5,7 @@ from struct import error as StructError
 from struct import unpack
 from typing import IO, Any
 
-from resp_kv.commands.keys.rdb_reader import Reader
+from resp_kv.rdb.reader import Reader
 
 WINDOW_BYTES = 16 << 10
 SHORT_LENGTH_MAX = 63

@@ -10,7 +10,7 @@ characters behind it with which the server has marked the end of the transfer.
 Values are those of DUMP (commands/keys/dump.py), so a small one is only framed. A large collection is encoded
 and decoded item by item (rdb/encoding.py, contents/).
 
-commands/keys/rdb_versions.py lists the versions, and the sources for their formats.
+rdb/versions.py lists the versions, and the sources for their formats.
 """
 
 import contextlib
@@ -27,29 +27,29 @@ from struct import pack
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape
 from resp_kv.cli.transfer import other_files
-from resp_kv.cli.transfer.contents.decoding import decoded
 from resp_kv.cli.transfer.export_file import replacing
 from resp_kv.cli.transfer.file_reader import FileReader, FileText
 from resp_kv.cli.transfer.values import Value
-from resp_kv.commands.keys import rdb_versions
-from resp_kv.commands.keys.rdb_bytes import crc64
-from resp_kv.commands.keys.rdb_documents import MODULE
-from resp_kv.commands.keys.rdb_expansion import skip_value
-from resp_kv.commands.keys.rdb_hashes import (
+from resp_kv.commands.scripts.transport import CODE_BYTES_MAX
+from resp_kv.rdb import versions
+from resp_kv.rdb.content import Unreadable, spooled
+from resp_kv.rdb.crc_lzf import crc64
+from resp_kv.rdb.decoding import decoded
+from resp_kv.rdb.documents import MODULE
+from resp_kv.rdb.expansion import skip_value
+from resp_kv.rdb.hashes import (
     BY_TEMPLATE,
     EXPIRING_READERS,
     PACKED_BY_TEMPLATE,
     words_by_template,
 )
-from resp_kv.commands.keys.rdb_unsupported import module_name, skip_unsupported
-from resp_kv.commands.keys.rdb_values import HASH, STRING, strings
-from resp_kv.commands.keys.rdb_versions import (
+from resp_kv.rdb.unsupported import module_name, skip_unsupported
+from resp_kv.rdb.values import HASH, STRING, strings
+from resp_kv.rdb.versions import (
     VALKEY,
     read_type,
     sealed,
 )
-from resp_kv.commands.scripts.transport import CODE_BYTES_MAX
-from resp_kv.rdb.content import Unreadable, spooled
 from resp_kv.rdb.writer import DATABASE, END, LIBRARY, MILLISECONDS, EntryWriter, header_of
 
 HEADER, HEADER_BYTES = re.compile(rb"REDIS(\d{4})|VALKEY(\d{3})"), 9
@@ -244,7 +244,7 @@ class RdbFile:
                 reader.skip_string()
         elif kind == MODULE_DATA:
             self.modules.add(module_name(reader.count()))
-            rdb_versions.skip_module_fields(reader)
+            versions.skip_module_fields(reader)
         elif kind == SLOT_IMPORT:
             reader.skip_string()
             for _ in range(2 * reader.count()):
@@ -293,7 +293,7 @@ def version_in(path, start, advice):
     if header is None:
         raise other_files.no_snapshot(path, start)
     version = int(header[1] or header[2])
-    known = rdb_versions.REDIS_VERSIONS if header[1] else rdb_versions.VALKEY_VERSIONS
+    known = versions.REDIS_VERSIONS if header[1] else versions.VALKEY_VERSIONS
     if version not in known:
         raise Failure(f"{escape(path)} has version {version}, known are those up to {known[-1]}. {advice}")
     return version

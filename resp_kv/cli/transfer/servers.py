@@ -17,7 +17,7 @@ from redis.exceptions import AskError, NoPermissionError
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.transfer.tls import NodeConnection
 from resp_kv.cli.transfer.urls import database_in, shown
-from resp_kv.commands.keys.rdb_versions import REDIS_VERSIONS
+from resp_kv.rdb.versions import REDIS_VERSIONS
 
 Address = tuple[str, int]
 

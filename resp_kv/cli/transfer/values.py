@@ -5,16 +5,15 @@ from collections.abc import Callable
 from struct import error as StructError
 from typing import NamedTuple
 
-from resp_kv.cli.transfer.contents import decoding
 from resp_kv.cli.transfer.contents.comparing import is_same_content
-from resp_kv.commands.keys import rdb_values
-from resp_kv.commands.keys.rdb_documents import MODULE, document_in, written_document
-from resp_kv.commands.keys.rdb_unsupported import skip_unsupported
-from resp_kv.commands.keys.rdb_versions import sealed, value_in
 from resp_kv.documents.values import Budget
 from resp_kv.errors import CommandError
+from resp_kv.rdb import decoding, values
 from resp_kv.rdb.content import Changed, Content, Unreadable
+from resp_kv.rdb.documents import MODULE, document_in, written_document
 from resp_kv.rdb.encoding import OLDEST_VERSION
+from resp_kv.rdb.unsupported import skip_unsupported
+from resp_kv.rdb.versions import sealed, value_in
 
 DEADLINE_MS_MAX = (1 << 63) - 1
 
@@ -41,7 +40,7 @@ class Value(NamedTuple):
 
     @property
     def is_string(self) -> bool:
-        return self.payload is not None and self.payload[0] == rdb_values.STRING
+        return self.payload is not None and self.payload[0] == values.STRING
 
     def size(self) -> int:
         return len(self.key) + max(len(self.payload or b""), self.estimated_bytes)
@@ -54,7 +53,7 @@ class Value(NamedTuple):
         bare = self._replace(payload=None, estimated_bytes=self.size())
         try:
             kind, reader = value_in(payload)
-            if kind == rdb_values.STRING:
+            if kind == values.STRING:
                 return self._replace(payload=string_payload(reader.string(lambda size: None)))
             if name := skip_unsupported(reader, kind):
                 return bare._replace(unsupported=name)
@@ -85,7 +84,7 @@ class Value(NamedTuple):
 
 def string_payload(text: bytes) -> bytes:
     """Equal strings get equal payloads, which every server reads."""
-    return sealed(rdb_values.written(text), OLDEST_VERSION)
+    return sealed(values.written(text), OLDEST_VERSION)
 
 
 def document_payload(text: bytes) -> bytes:

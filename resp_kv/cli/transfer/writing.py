@@ -18,9 +18,9 @@ from resp_kv.cli.transfer.pipeline import Command, Pipeline
 from resp_kv.cli.transfer.servers import Server
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals
 from resp_kv.cli.transfer.values import Value
-from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, sealed
 from resp_kv.rdb.content import Content, Unreadable, batched, in_memory
 from resp_kv.rdb.encoding import OLDEST_VERSION, encoded
+from resp_kv.rdb.versions import FOOTER_BYTES, sealed
 
 # A server's work on a collection goes by its items, and a packed item may take only two bytes.
 UNCOUNTED_BYTES_MAX = 32 << 10             # of a payload that is passed on without counting its items
@@ -65,7 +65,7 @@ def prepare(value: Value, target: Server) -> Restore | Content | None:
     """Return what RESTORE can take, or the content to stage, or None if all its fields have expired.
 
     Packed collections are passed on only to resp-kv. Other servers may lack their encoding, or disagree with
-    their writer about its details (commands/keys/rdb_packed.py)."""
+    their writer about its details (rdb/packed.py)."""
     if value.payload is not None:
         if value.is_string and not target.is_resp_kv:
             value = value._replace(payload=sealed(value.payload[:-FOOTER_BYTES], OLDEST_VERSION))

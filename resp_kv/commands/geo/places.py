@@ -1,11 +1,11 @@
 """GEOADD and what can be asked of single places. Everything else is a command on sorted sets."""
 
 from cluster.collections.sorted_set import SortedSet
-from resp_kv.commands.doubles import double
 from resp_kv.commands.geo import cells
 from resp_kv.commands.sorted_sets.bodies import CH, NX, XX, add_members
 from resp_kv.commands.table import KEY, arg, family
 from resp_kv.errors import CommandError, SyntaxFault
+from resp_kv.resp.doubles import double
 from resp_kv.resp.values import NULL_ARRAY
 
 geo_command = family("geo", "@geo", since="3.2.0")

@@ -5,7 +5,6 @@ from operator import itemgetter
 
 from cluster.collections.sorted_set import SortedSet
 from resp_kv.commands import parsing
-from resp_kv.commands.doubles import double
 from resp_kv.commands.geo import cells
 from resp_kv.commands.geo.areas import order_around
 from resp_kv.commands.geo.places import (
@@ -20,6 +19,7 @@ from resp_kv.commands.geo.places import (
 from resp_kv.commands.sorted_sets.ranges import store
 from resp_kv.commands.table import KEY, arg
 from resp_kv.errors import CommandError, SyntaxFault
+from resp_kv.resp.doubles import double
 
 NO_SUCH_MEMBER = "ERR could not decode requested zset member"
 

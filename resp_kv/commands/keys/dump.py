@@ -1,8 +1,8 @@
 """DUMP and RESTORE: a value as bytes that real Redis servers read and write as well.
 
-rdb_versions.py has the frame and the versions, rdb_values.py the values. We write the format of Redis 7.2,
+rdb/versions.py has the frame and the versions, rdb/values.py the values. We write the format of Redis 7.2,
 which every current Redis and Valkey reads, and never pack; only a hash with field deadlines needs that of
-Redis 7.4, and a stream with a value of a disputed size (rdb_packed.py) that of Redis 8.8. We read what all
+Redis 7.4, and a stream with a value of a disputed size (rdb/packed.py) that of Redis 8.8. We read what all
 versions of both write.
 """
 
@@ -15,19 +15,20 @@ from cluster.collections.stream import Stream
 from resp_kv.commands import parsing
 from resp_kv.commands.hashes.field_options import DEADLINE_MS_MAX
 from resp_kv.commands.json.access import budget_of
-from resp_kv.commands.keys import rdb_values
-from resp_kv.commands.keys.rdb_documents import MODULE, document_in
-from resp_kv.commands.keys.rdb_expansion import Expansion, skip_value
-from resp_kv.commands.keys.rdb_hashes import EXPIRING_READERS, payload_of_fields
-from resp_kv.commands.keys.rdb_streams import NEW_BACK_LENGTH_VERSION, has_disputed_size
-from resp_kv.commands.keys.rdb_unsupported import skip_unsupported
-from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, check_footer, sealed, value_in
 from resp_kv.commands.legacy.version_gate import check_documents
 from resp_kv.commands.limits import check_pair
+from resp_kv.commands.streams.name_limit import check_copies
 from resp_kv.commands.strings.registers import SKETCH_BYTES, is_sketch
 from resp_kv.commands.table import KEY, arg, command
 from resp_kv.commands.whole_values import whole_value
 from resp_kv.errors import CommandError, SyntaxFault
+from resp_kv.rdb import values
+from resp_kv.rdb.documents import MODULE, document_in
+from resp_kv.rdb.expansion import Expansion, skip_value
+from resp_kv.rdb.hashes import EXPIRING_READERS, payload_of_fields
+from resp_kv.rdb.streams import NEW_BACK_LENGTH_VERSION, has_disputed_size
+from resp_kv.rdb.unsupported import skip_unsupported
+from resp_kv.rdb.versions import FOOTER_BYTES, check_footer, sealed, value_in
 from resp_kv.resp.values import OK
 
 payload_command = partial(command, group="generic", keys=(1, 1, 1), since="2.6.0",
@@ -41,8 +42,8 @@ def payload_of(value):
     if isinstance(value, ExpiringHash):
         return payload_of_fields([(field, text, value.deadline(field) or 0) for field, text in value.items()])
     if isinstance(value, Stream) and has_disputed_size(value.entries.slice(0, len(value))):
-        return sealed(rdb_values.written(value), NEW_BACK_LENGTH_VERSION)
-    return sealed(rdb_values.written(value))
+        return sealed(values.written(value), NEW_BACK_LENGTH_VERSION)
+    return sealed(values.written(value))
 
 
 def check_string(client, key, size):
@@ -54,12 +55,12 @@ def check_string(client, key, size):
 def _value_in(client, key, payload):
     """What a payload holds: bytes, a collection, or the list of a hash's fields with their deadlines.
     Raises PairTooLarge before a string is built."""
-    if payload[:1] == bytes([rdb_values.STRING]):
+    if payload[:1] == bytes([values.STRING]):
         check_string(client, key, len(payload) - FRAME_BYTES_MAX)
     check_footer(payload)
     try:
         kind, reader = value_in(payload)
-        if kind == rdb_values.STRING:
+        if kind == values.STRING:
             value = reader.string(lambda size: check_string(client, key, size))
             if not is_sketch(value):
                 check_pair(client, key, len(value))
@@ -89,7 +90,7 @@ def _collection_in(client, key, kind, reader):
         check_pair(client, key, size)
         entries.add(size)
 
-    return rdb_values.collection(kind, reader, client.keyspace.stamp, check_entry)
+    return values.collection(kind, reader, client.keyspace.stamp, check_entry, check_copies)
 
 
 def _checked_fields(fields):

@@ -13,7 +13,6 @@ from cluster.placement.databases import is_whole
 from cluster.placement.keys import KEY_BYTES_MAX, slot_of
 from cluster.storage.named_handle import field_of
 from resp_kv.commands import elements, parsing
-from resp_kv.commands.doubles import bound
 from resp_kv.commands.legacy.version_gate import refusal_of
 from resp_kv.commands.permission import reads_all_keys
 from resp_kv.commands.reply_limit import ReplyBudget
@@ -21,6 +20,7 @@ from resp_kv.commands.table import KEY, arg, family, row_of
 from resp_kv.commands.whole_values import whole_value
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.node.legacy import is_upgraded
+from resp_kv.resp.doubles import bound
 
 NOT_ON_A_CLUSTER = ("ERR {} option of SORT denied in Cluster mode when keys formed by the pattern may be in "
                     "different slots.")

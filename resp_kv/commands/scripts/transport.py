@@ -7,12 +7,12 @@ from functools import partial
 from struct import error as StructError
 
 from resp_kv.commands.help import wrong_subcommand
-from resp_kv.commands.keys.rdb_reader import Reader, written_string
-from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES, check_footer, sealed
 from resp_kv.commands.other_nodes import propagate
 from resp_kv.commands.scripts.functions import changing, functions_of, library_command
 from resp_kv.commands.table import arg
 from resp_kv.errors import CommandError
+from resp_kv.rdb.reader import Reader, written_string
+from resp_kv.rdb.versions import FOOTER_BYTES, check_footer, sealed
 from resp_kv.resp.values import OK
 
 LIBRARY = 0xF5

@@ -7,12 +7,12 @@ from cluster.collections.set import Set
 from cluster.collections.sorted_set import SortedSet
 from cluster.errors import WrongType
 from resp_kv.commands import elements, parsing
-from resp_kv.commands.doubles import double
 from resp_kv.commands.sets.algebra import CARDINALITY, count_common, in_none_of
 from resp_kv.commands.sorted_sets.ranges import WITHSCORES, store
 from resp_kv.commands.sorted_sets.sorted_sets import sorted_set_command
 from resp_kv.commands.table import KEYS, arg
 from resp_kv.errors import CommandError, SyntaxFault
+from resp_kv.resp.doubles import double
 
 
 def added(one, other):

@@ -18,8 +18,9 @@ from resp_kv.resp.numbers cimport parse_integer, write_number
 from resp_kv.resp.writer cimport ReplyBuffer
 
 from cluster.errors import WrongType
-from resp_kv.commands import doubles, elements
+from resp_kv.commands import elements
 from resp_kv.errors import CommandError, SyntaxFault
+from resp_kv.resp import doubles
 from resp_kv.resp.values import NULL_ARRAY
 
 cpdef enum:                        # options of ZADD

@@ -7,7 +7,7 @@ from resp_kv.commands.streams import bodies, ids
 from resp_kv.commands.streams.entries import stream_command
 from resp_kv.commands.table import arg, container, family
 from resp_kv.errors import CommandError
-from resp_kv.resp.values import OK
+from resp_kv.resp.values import OK, counter
 
 container("xgroup", group="stream", since="5.0.0", acl_categories=("@slow",),
           complexity="Depends on the subcommand", summary="Commands on groups of consumers.")
@@ -139,11 +139,6 @@ stream_command("xack", arity=-4, flags="write fast", complexity="O(log N) for ea
 
 
 # -- how far a group is -------------------------------------------------------------------------
-
-
-def counter(number):
-    """A count or a time as a reply can hold it: it stops at the ends of a signed 64-bit integer."""
-    return max(min(number, parsing.INT64_MAX), parsing.INT64_MIN)
 
 
 def lag(stream, group, is_replicated):

@@ -7,9 +7,10 @@ from resp_kv.commands import parsing
 from resp_kv.commands.help import help_command, wrong_subcommand
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import shown_entry
-from resp_kv.commands.streams.groups import counter, lag, text
+from resp_kv.commands.streams.groups import lag, text
 from resp_kv.commands.table import arg, container, family
 from resp_kv.errors import CommandError
+from resp_kv.resp.values import counter
 
 container("xinfo", group="stream", since="5.0.0", acl_categories=("@slow",),
           complexity="Depends on the subcommand", summary="Commands that look into streams.")

@@ -7,11 +7,11 @@ from resp_kv.commands import parsing
 from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.entries import read, shown_entry, stream_command
-from resp_kv.commands.streams.groups import counter, no_such_group, text
+from resp_kv.commands.streams.groups import no_such_group, text
 from resp_kv.commands.streams.name_limit import check_copies, has_long_name
 from resp_kv.commands.table import KEY, arg
 from resp_kv.errors import CommandError, SyntaxFault
-from resp_kv.resp.values import NULL_ARRAY
+from resp_kv.resp.values import NULL_ARRAY, counter
 
 LOOKED_AT_FOR_EACH = 10         # XAUTOCLAIM looks at so many entries for each that it may give
 AUTOCLAIM_COUNT = 100

@@ -9,11 +9,11 @@ from resp_kv.commands.reply_limit import ReplyBudget
 from resp_kv.commands.streams import ids
 from resp_kv.commands.streams.bodies import ReadOptions as ReadOptions
 from resp_kv.commands.streams.entries import shown_entry, stream_command
-from resp_kv.commands.streams.groups import counter, text
+from resp_kv.commands.streams.groups import text
 from resp_kv.commands.streams.name_limit import check_copies, has_long_name
 from resp_kv.commands.table import KEYS, arg
 from resp_kv.errors import CommandError
-from resp_kv.resp.values import NULL_ARRAY, MapOf
+from resp_kv.resp.values import NULL_ARRAY, MapOf, counter
 
 REPEATED_ENTRIES_MAX = 100_000
 TOO_MANY_REPEATS = (f"ERR streams that are named more than twice may give {REPEATED_ENTRIES_MAX} entries "

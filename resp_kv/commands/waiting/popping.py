@@ -7,13 +7,13 @@ import math
 from functools import lru_cache, partial
 
 from resp_kv.commands import elements
-from resp_kv.commands.doubles import double
 from resp_kv.commands.lists import moving
 from resp_kv.commands.lists.bodies import move_value, pop_values
 from resp_kv.commands.sorted_sets import popping
 from resp_kv.commands.sorted_sets.bodies import pop_members
 from resp_kv.commands.table import KEYS, arg, command
 from resp_kv.errors import CommandError
+from resp_kv.resp.doubles import double
 from resp_kv.resp.values import NULL_ARRAY
 
 TIMEOUT_MS_MAX = 1 << 62

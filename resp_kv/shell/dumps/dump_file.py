@@ -8,7 +8,7 @@ from functools import partial
 from struct import pack
 from typing import TypeVar
 
-from resp_kv.commands.keys.rdb_bytes import crc64
+from resp_kv.rdb.crc_lzf import crc64
 from resp_kv.rdb.writer import END, EntryWriter, header_of
 from resp_kv.resp.spool import Spool
 from resp_kv.shell.dumps.protocol import LEAST_VERSION

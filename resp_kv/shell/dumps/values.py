@@ -9,12 +9,12 @@ from struct import Struct
 from cluster.collections import stream as streams
 from cluster.collections.document import SUBKEY, Document
 from cluster.collections.expiring_hash import deadline_item_name, stored_deadline
-from resp_kv.commands.keys.rdb_documents import written_document
-from resp_kv.commands.keys.rdb_reader import written_length
-from resp_kv.commands.keys.rdb_values import STRING
 from resp_kv.rdb.content import Content
+from resp_kv.rdb.documents import written_document
 from resp_kv.rdb.encoding import OLDEST_VERSION
+from resp_kv.rdb.reader import written_length
 from resp_kv.rdb.stream_state import Consumer, Counters, Group, PendingEntries, StreamState
+from resp_kv.rdb.values import STRING
 from resp_kv.rdb.writer import EntryWriter
 from resp_kv.shell.dumps.records import StoredItems
 

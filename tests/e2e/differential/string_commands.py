@@ -7,7 +7,7 @@ wrong command is a right one with a word dropped, doubled, replaced or added, or
 import random
 import re
 
-from resp_kv.commands.keys.rdb_bytes import crc64
+from resp_kv.rdb.crc_lzf import crc64
 from tests.e2e.differential.byte_strings import like_an_encoding
 
 KEYS = [b"a", b"b", b"c", b"d", b"e", b"f", b"", b"\x00\xff\r\n$-1", b"{tag}x", b"{tag}y",

@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from resp_kv.commands.keys.rdb_reader import written_string
+from resp_kv.rdb.reader import written_string
 from tests.e2e.documents.stand_in import loading_options
 from tests.e2e.following.harness import Tool, real, three_nodes, url
 from tests.e2e.moving_in.sources import YEAR_2100_MS

@@ -7,7 +7,7 @@ import pytest
 import redis
 
 from resp_kv.cli.transfer import rdb_file
-from resp_kv.commands.keys.rdb_versions import value_in
+from resp_kv.rdb.versions import value_in
 from tests.e2e.conftest import tool
 from tests.e2e.moving_in.sources import program
 from tests.e2e.server import eventually, read_reply_line

@@ -3,7 +3,7 @@
 import pytest
 import redis
 
-from resp_kv.commands.keys.rdb_documents import written_document
+from resp_kv.rdb.documents import written_document
 from tests.e2e.cluster import FEW_PARTITIONS, Cluster
 from tests.e2e.conftest import PATIENT, tool
 from tests.e2e.dumps.fetching import dump, installed, loaded, parsed, run_cli

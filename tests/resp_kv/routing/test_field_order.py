@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pytest
 
-from resp_kv.commands.keys.rdb_hashes import payload_of_fields
+from resp_kv.rdb.hashes import payload_of_fields
 from tests.resp_kv.faulty import FaultyNodes
 from tests.resp_kv.replicated import nodes
 

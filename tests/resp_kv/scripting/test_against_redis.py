@@ -10,7 +10,7 @@ from struct import pack
 
 import pytest
 
-from resp_kv.commands.keys.rdb_bytes import crc64
+from resp_kv.rdb.crc_lzf import crc64
 from tests.e2e.two_servers import Link, redis_server
 
 pytestmark = pytest.mark.skipif(

@@ -4,7 +4,7 @@ from typing import Any
 
 from cluster.collections.stream import ID, UNKNOWN
 from resp_kv.cli.transfer.servers import fields
-from resp_kv.commands.keys.rdb_hashes import Field
+from resp_kv.rdb.hashes import Field
 from resp_kv.rdb.stream_state import (
     NOBODY,
     Consumer,

@@ -29,8 +29,8 @@ from resp_kv.cli.transfer.follow.target.scripts import EXPIRE_FIELD_IF
 from resp_kv.cli.transfer.follow.transactions import Plan, Planner, keys_in
 from resp_kv.cli.transfer.servers import local_ms
 from resp_kv.cli.transfer.values import Value
-from resp_kv.commands.keys.rdb_hashes import EXPIRING_READERS
-from resp_kv.commands.keys.rdb_versions import value_in
+from resp_kv.rdb.hashes import EXPIRING_READERS
+from resp_kv.rdb.versions import value_in
 
 SENTINEL_CHANNEL = b"__sentinel__:hello"
 # A long one of these is the same as several shorter ones.

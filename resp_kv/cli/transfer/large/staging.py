@@ -11,8 +11,8 @@ from resp_kv.cli.transfer.large.staging_streams import write_stream
 from resp_kv.cli.transfer.pipeline import Command, Pipeline
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals
 from resp_kv.commands.hashes.field_options import DEADLINE_MS_MAX
-from resp_kv.commands.keys.rdb_hashes import Field
 from resp_kv.rdb.content import Content
+from resp_kv.rdb.hashes import Field
 
 ATTEMPTS = 3
 

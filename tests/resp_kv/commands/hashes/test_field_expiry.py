@@ -5,8 +5,8 @@ import random
 import pytest
 
 from cluster.storage.residents import Residents
-from resp_kv.commands.keys.rdb_hashes import payload_of_fields
-from resp_kv.commands.keys.rdb_versions import sealed
+from resp_kv.rdb.hashes import payload_of_fields
+from resp_kv.rdb.versions import sealed
 from tests.resp_kv.commands.hashes.servers import OneNode, fill, numbered, pairs, scanned, server
 
 __all__ = ["server"]

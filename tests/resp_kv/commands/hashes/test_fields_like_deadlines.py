@@ -2,7 +2,7 @@
 
 import pytest
 
-from resp_kv.commands.keys.rdb_hashes import payload_of_fields
+from resp_kv.rdb.hashes import payload_of_fields
 from tests.resp_kv.commands.hashes.servers import OneNode, fill, numbered, pairs, scanned, server
 
 __all__ = ["server"]

@@ -4,9 +4,9 @@ import random
 
 import pytest
 
-from resp_kv.commands.keys.rdb_documents import TYPE_ID
-from resp_kv.commands.keys.rdb_unsupported import module_name
-from resp_kv.commands.keys.rdb_versions import sealed
+from resp_kv.rdb.documents import TYPE_ID
+from resp_kv.rdb.unsupported import module_name
+from resp_kv.rdb.versions import sealed
 from tests.resp_kv.commands.json.saved_forms import FORMS, TYPE, cbor, saved
 
 

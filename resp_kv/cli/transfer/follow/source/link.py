@@ -41,7 +41,7 @@ ACK_PERIOD_S, SAMPLE_PERIOD_S, RECONNECT_S = 1.0, 0.1, 0.2
 VISIT_PERIOD_S = 5               # a source that we must stay away from is asked for its stream so rarely
 HANG_UPS_MAX = 3
 SNAPSHOT_TRIES = 5               # each costs the source a fork
-VALKEY_RELEASE = b"9.2.0"        # the latest whose format we read (commands/keys/rdb_versions.py)
+VALKEY_RELEASE = b"9.2.0"        # the latest whose format we read (rdb/versions.py)
 TEMPORARY = (b"-LOADING", b"-NOMASTERLINK", b"-BUSY", b"-MASTERDOWN", b"-ERR max number of clients")
 
 

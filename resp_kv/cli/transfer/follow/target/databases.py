@@ -22,9 +22,9 @@ from resp_kv.cli.transfer.servers import fields
 from resp_kv.cli.transfer.totals import NAME_BYTES_SHOWN, Totals
 from resp_kv.cli.transfer.values import Value
 from resp_kv.cli.transfer.writing import Restore, prepare, write
-from resp_kv.commands.keys.rdb_reader import Reader
-from resp_kv.commands.keys.rdb_versions import FOOTER_BYTES
 from resp_kv.rdb.content import Content, Unreadable, batched
+from resp_kv.rdb.reader import Reader
+from resp_kv.rdb.versions import FOOTER_BYTES
 
 MARKERS_AT_ONCE = 256
 PULSE_ITEMS = 1000

@@ -35,8 +35,8 @@ from resp_kv.cli.transfer.follow.target.scripts import (
 from resp_kv.cli.transfer.follow.target.sizes import LARGE_BYTES, Sizes
 from resp_kv.cli.transfer.follow.target.splitting import Outcome, Refusal, send_all
 from resp_kv.cli.transfer.totals import NAME_BYTES_SHOWN
-from resp_kv.commands.keys.rdb_values import STRING
 from resp_kv.rdb.content import batched
+from resp_kv.rdb.values import STRING
 
 WORDS_MAX = 7000                 # of one command: Lua's stack takes 8,000 values
 COMMAND_BYTES_MAX = 4 << 20

@@ -11,8 +11,8 @@ All other integers are little-endian.
 from struct import error as StructError
 from struct import pack, unpack_from
 
-from resp_kv.commands import parsing
-from resp_kv.commands.keys.rdb_bytes import lzf_decompressed
+from resp_kv.rdb.crc_lzf import lzf_decompressed
+from resp_kv.resp.integers import integer_or_none
 
 INTEGERS = {0: ("<b", 1), 1: ("<h", 2), 2: ("<i", 4)}
 PACKED = 3
@@ -106,7 +106,7 @@ def written_length(count):
 def written_string(value):
     number = None
     if len(value) <= INTEGER_TEXT_BYTES_MAX:
-        number = parsing.integer_or_none(value)
+        number = integer_or_none(value)
     if number is not None:
         for code, (form, octets) in INTEGERS.items():
             if -(1 << 8 * octets - 1) <= number < 1 << 8 * octets - 1:

@@ -1,9 +1,9 @@
 """Values of every type as DUMP writes them and RESTORE reads them.
 
     0 string   1 list   2 set   4 hash   5 sorted set          what is written; 3 is an older sorted set
-    7                     JSON documents, see rdb_documents.py
-    15, 19, 21, 26, 27    streams, see rdb_streams.py
-    22 - 25, 29 - 32      newer hashes, see rdb_hashes.py
+    7                     JSON documents, see documents.py
+    15, 19, 21, 26, 27    streams, see streams.py
+    22 - 25, 29 - 32      newer hashes, see hashes.py
     9 - 14     lists, sets, sorted sets and hashes of Redis before 7.0, packed
     16 - 18, 20    the same since 7.0 and 7.2
 
@@ -20,10 +20,10 @@ from cluster.collections.hash import Hash
 from cluster.collections.list import List
 from cluster.collections.set import Set
 from cluster.collections.sorted_set import SortedSet
-from resp_kv.commands.doubles import double
-from resp_kv.commands.keys.rdb_documents import written_document
-from resp_kv.commands.keys.rdb_hashes import PACKED_WITH_NAMES, WITH_NAMES, words_with_names
-from resp_kv.commands.keys.rdb_packed import (
+from resp_kv.errors import NotAFloat
+from resp_kv.rdb.documents import written_document
+from resp_kv.rdb.hashes import PACKED_WITH_NAMES, WITH_NAMES, words_with_names
+from resp_kv.rdb.packed import (
     grouped,
     intset,
     listpack_entries,
@@ -31,9 +31,9 @@ from resp_kv.commands.keys.rdb_packed import (
     ziplist,
     zipmap,
 )
-from resp_kv.commands.keys.rdb_reader import written_length, written_string
-from resp_kv.commands.keys.rdb_streams import STREAMS, stream_in, written_stream
-from resp_kv.errors import NotAFloat
+from resp_kv.rdb.reader import written_length, written_string
+from resp_kv.rdb.streams import STREAMS, stream_in, written_stream
+from resp_kv.resp.doubles import double
 
 STRING, LIST, SET, HASH, SORTED_SET = 0, 1, 2, 4, 5
 PLAIN_NODE = 1                  # of a list whose values are too long to be packed
@@ -63,10 +63,10 @@ WRITERS = {
 }
 
 
-def collection(kind, reader, stamp, check=lambda size: None):
+def collection(kind, reader, stamp, check, check_copies):
     """The collection of type `kind` that a reader stands before. StructError for what is none, or empty."""
     if kind in STREAMS:
-        return stream_in(reader, kind, check)
+        return stream_in(reader, kind, check, check_copies)
     if kind not in READERS:
         raise StructError
     name, read = READERS[kind]

@@ -1,7 +1,7 @@
 """Types that resp-kv does not have. They are only named and skipped, so that the rest of a file can be read.
 
-    7    a module's type    id, tagged fields (rdb_versions.py). The id is a name of 9 x 6 bits, and 10 more.
-                            JSON documents are the one such type that we have (rdb_documents.py)
+    7    a module's type    id, tagged fields (versions.py). The id is a name of 9 x 6 bits, and 10 more.
+                            JSON documents are the one such type that we have (documents.py)
     28   array              count, 0 | 1 insert position, (index, tag, string | 8 bytes)*
     33   bitmap             length, string
     34   set with expiry    earliest deadline u64, listpack
@@ -14,9 +14,9 @@ from collections.abc import Callable
 from string import ascii_lowercase, ascii_uppercase, digits
 from struct import error as StructError
 
-from resp_kv.commands.keys.rdb_documents import MODULE, is_document
-from resp_kv.commands.keys.rdb_reader import Reader
-from resp_kv.commands.keys.rdb_versions import VALKEY, skip_module_fields
+from resp_kv.rdb.documents import MODULE, is_document
+from resp_kv.rdb.reader import Reader
+from resp_kv.rdb.versions import VALKEY, skip_module_fields
 
 NAME_LETTERS = ascii_uppercase + ascii_lowercase + digits + "-_"
 ARRAY_STRINGS, ARRAY_NUMBERS = (0, 3), (1, 2)

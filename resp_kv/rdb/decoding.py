@@ -1,6 +1,6 @@
 """The items of a value in RDB format, decoded only as they are asked for.
 
-The readers of the single types are those of RESTORE (commands/keys/rdb_values.py). A stream is read twice:
+The readers of the single types are those of RESTORE (values.py). A stream is read twice:
 its groups lie behind its entries, but they are needed first.
 """
 
@@ -10,10 +10,19 @@ from struct import error as StructError
 from typing import Any
 
 from cluster.collections.stream import ID, LEAST, UNKNOWN
-from resp_kv.commands.keys.rdb_hashes import EXPIRING_READERS
-from resp_kv.commands.keys.rdb_packed import grouped, listpack_entries
-from resp_kv.commands.keys.rdb_reader import PART_BYTES_MAX, Reader
-from resp_kv.commands.keys.rdb_streams import (
+from resp_kv.rdb.content import Content, Unreadable
+from resp_kv.rdb.hashes import EXPIRING_READERS
+from resp_kv.rdb.packed import grouped, listpack_entries
+from resp_kv.rdb.reader import PART_BYTES_MAX, Reader
+from resp_kv.rdb.stream_state import (
+    NOBODY,
+    Consumer,
+    Counters,
+    Group,
+    PendingEntries,
+    StreamState,
+)
+from resp_kv.rdb.streams import (
     ID_BYTES,
     NO_OWNER,
     PLAIN,
@@ -23,17 +32,8 @@ from resp_kv.commands.keys.rdb_streams import (
     entries_in,
     read_id,
 )
-from resp_kv.commands.keys.rdb_values import READERS
-from resp_kv.commands.streams.groups import counter
-from resp_kv.rdb.content import Content, Unreadable
-from resp_kv.rdb.stream_state import (
-    NOBODY,
-    Consumer,
-    Counters,
-    Group,
-    PendingEntries,
-    StreamState,
-)
+from resp_kv.rdb.values import READERS
+from resp_kv.resp.values import counter
 
 BAD_FORMAT = f"its value is damaged, or has a part that expands to more than {PART_BYTES_MAX >> 20} MB"
 

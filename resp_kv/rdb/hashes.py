@@ -18,9 +18,9 @@ from functools import partial
 from struct import error as StructError
 from struct import pack
 
-from resp_kv.commands.keys.rdb_packed import grouped, listpack, listpack_entries, text_of, texts
-from resp_kv.commands.keys.rdb_reader import Reader, written_length, written_string
-from resp_kv.commands.keys.rdb_versions import VALKEY, sealed
+from resp_kv.rdb.packed import grouped, listpack, listpack_entries, text_of, texts
+from resp_kv.rdb.reader import Reader, written_length, written_string
+from resp_kv.rdb.versions import VALKEY, sealed
 
 PLAIN, EXPIRING_RC, PACKED_EXPIRING_RC, EXPIRING, PACKED_EXPIRING = 4, 22, 23, 24, 25
 EXPIRING_VERSION = 12

@@ -20,19 +20,18 @@ from struct import error as StructError
 from struct import pack
 
 from cluster.collections.stream import ID, LEAST, UNKNOWN, Stream
-from resp_kv.commands.keys.rdb_packed import (
+from resp_kv.rdb.packed import (
     DISPUTED_STRING_BYTES,
     END,
     back_length,
     listpack,
     text_of,
 )
-from resp_kv.commands.keys.rdb_reader import written_length, written_string
-from resp_kv.commands.streams.groups import counter
-from resp_kv.commands.streams.name_limit import check_copies
+from resp_kv.rdb.reader import written_length, written_string
+from resp_kv.resp.values import counter
 
 STREAMS = PLAIN, WITH_COUNTS, WITH_ACTIVITY, WITH_PRODUCERS, WITH_RELEASED = 15, 19, 21, 26, 27
-NEW_BACK_LENGTH_VERSION = 14     # that of Redis 8.8, see rdb_packed.py
+NEW_BACK_LENGTH_VERSION = 14     # that of Redis 8.8, see packed.py
 NO_OWNER = b""
 ENTRIES_IN_A_NODE = 100
 DELETED, SAME_FIELDS = 1, 2
@@ -102,7 +101,7 @@ def written_group(group):
     return b"".join(parts)
 
 
-def stream_in(reader, kind, check):
+def stream_in(reader, kind, check, check_copies):
     """The Stream that a reader stands before. `check(size)` is asked before an entry is made: a node names
     its fields once, so a small one can stand for gigabytes."""
     stream = Stream()
@@ -124,7 +123,7 @@ def stream_in(reader, kind, check):
         deleted_id, added = read_id(reader), reader.count()
     stream.set_id(last_id, counter(max(added, length)), deleted_id)
     for _ in range(reader.count()):
-        read_group(reader, kind, stream)
+        read_group(reader, kind, stream, check_copies)
     if kind >= WITH_PRODUCERS:
         skip_producers(reader)
     return stream
@@ -172,7 +171,7 @@ def number(item):
     return item
 
 
-def read_group(reader, kind, stream):
+def read_group(reader, kind, stream, check_copies):
     name, last_id = reader.string(), read_id(reader)
     if name in stream.groups:
         raise StructError
@@ -194,15 +193,15 @@ def read_group(reader, kind, stream):
         consumer = stream.see_consumer(group, consumer_name, reader.number("<q", 8))
         consumer.active_ms = reader.number("<q", 8) if kind >= WITH_ACTIVITY else consumer.seen_ms
         stream.note_consumer(group, consumer)
-        read_held(reader, reader.count(), stream, group, consumer, pending)
+        read_held(reader, reader.count(), stream, group, consumer, pending, check_copies)
     if kind >= WITH_RELEASED and (released := reader.count()):
         nobody = group.consumers.get(NO_OWNER) or stream.see_consumer(group, NO_OWNER, 0)
-        read_held(reader, released, stream, group, nobody, pending)
+        read_held(reader, released, stream, group, nobody, pending, check_copies)
     if pending:
         raise StructError
 
 
-def read_held(reader, count, stream, group, consumer, pending):
+def read_held(reader, count, stream, group, consumer, pending, check_copies):
     """Give a consumer the `count` entries whose ids follow, and take them out of `pending`."""
     check_copies(consumer.name, 0, count)
     for _ in range(count):

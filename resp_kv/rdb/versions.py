@@ -21,9 +21,9 @@ For the later ones, key attributes and slot imports, what other readers such as 
 from struct import error as StructError
 from struct import pack, unpack_from
 
-from resp_kv.commands.keys.rdb_bytes import crc64
-from resp_kv.commands.keys.rdb_reader import Reader
 from resp_kv.errors import CommandError
+from resp_kv.rdb.crc_lzf import crc64
+from resp_kv.rdb.reader import Reader
 
 VERSION = 11                     # the last one that both Redis and Valkey read
 REDIS_VERSIONS, VALKEY_VERSIONS = range(18), range(80, 82)

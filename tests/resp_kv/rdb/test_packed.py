@@ -5,9 +5,9 @@ from struct import pack
 
 import pytest
 
-from resp_kv.commands.keys.rdb_packed import listpack
-from resp_kv.commands.keys.rdb_reader import written_string
-from resp_kv.commands.keys.rdb_versions import sealed, version_of
+from resp_kv.rdb.packed import listpack
+from resp_kv.rdb.reader import written_string
+from resp_kv.rdb.versions import sealed, version_of
 from tests.resp_kv.rig import Rig
 
 FORMS = [(16377, "7ffe"), (16378, "7fff"), (16378, "00ffff"), (16379, "018080"),

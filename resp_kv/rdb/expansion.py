@@ -4,21 +4,21 @@ LZF turns 3 bytes into 264, and a listpack turns 2 bytes into an element, so a p
 stand for many gigabytes. Every compressed string states its size, and every packed part the number of its
 elements. `skip_value` walks over a value and reads only these numbers; `Expansion` adds them up.
 
-The grammar of the values is in rdb_values.py, rdb_hashes.py and rdb_streams.py.
+The grammar of the values is in values.py, hashes.py and streams.py.
 """
 
 from collections.abc import Callable
 from struct import error as StructError
 from struct import unpack_from
 
-from resp_kv.commands.keys import rdb_hashes, rdb_streams
-from resp_kv.commands.keys.rdb_documents import MODULE
-from resp_kv.commands.keys.rdb_packed import count_at, listpack
-from resp_kv.commands.keys.rdb_reader import Reader
-from resp_kv.commands.keys.rdb_streams import ID_BYTES, PLAIN, STREAMS, WITH_ACTIVITY
-from resp_kv.commands.keys.rdb_values import HASH, LIST, PLAIN_NODE, SCORES, SET, SORTED_SET, STRING
-from resp_kv.commands.keys.rdb_versions import skip_module_fields
 from resp_kv.errors import CommandError
+from resp_kv.rdb import hashes, streams
+from resp_kv.rdb.documents import MODULE
+from resp_kv.rdb.packed import count_at, listpack
+from resp_kv.rdb.reader import Reader
+from resp_kv.rdb.streams import ID_BYTES, PLAIN, STREAMS, WITH_ACTIVITY
+from resp_kv.rdb.values import HASH, LIST, PLAIN_NODE, SCORES, SET, SORTED_SET, STRING
+from resp_kv.rdb.versions import skip_module_fields
 
 ELEMENT_BYTES = 64               # charged for each element of a compressed part, for its object in memory
 TIME_BYTES = SCORE_BYTES = 8
@@ -63,9 +63,9 @@ def skip_value(reader: Reader, kind: int, expansion: Expansion | None = None) ->
         skip_string(ONE_PART[kind])
     elif kind in STREAMS:
         _skip_stream(reader, kind, skip_string)
-    elif kind in rdb_hashes.EXPIRING_READERS:
+    elif kind in hashes.EXPIRING_READERS:
         _skip_expiring_hash(reader, kind, skip_string)
-    elif kind in (rdb_hashes.PACKED_WITH_NAMES, rdb_hashes.WITH_NAMES):
+    elif kind in (hashes.PACKED_WITH_NAMES, hashes.WITH_NAMES):
         _skip_hash_with_names(reader, kind, skip_string)
     elif kind in (LIST, SET, HASH):
         for _ in range(reader.count() * (2 if kind == HASH else 1)):
@@ -102,19 +102,19 @@ def _skip_stream(reader: Reader, kind: int, skip_string: Callable[[Counter | Non
             skip_string(None)
             reader.octets(TIME_BYTES * (2 if kind >= WITH_ACTIVITY else 1))
             reader.octets(ID_BYTES * reader.count())
-        if kind >= rdb_streams.WITH_RELEASED:
+        if kind >= streams.WITH_RELEASED:
             reader.octets(ID_BYTES * reader.count())
-    if kind >= rdb_streams.WITH_PRODUCERS:
-        rdb_streams.skip_producers(reader)
+    if kind >= streams.WITH_PRODUCERS:
+        streams.skip_producers(reader)
 
 
 def _skip_expiring_hash(reader: Reader, kind: int, skip_string: Callable[[Counter | None], None]) -> None:
-    if kind in (rdb_hashes.EXPIRING, rdb_hashes.PACKED_EXPIRING):
+    if kind in (hashes.EXPIRING, hashes.PACKED_EXPIRING):
         reader.octets(TIME_BYTES)
-    if kind in (rdb_hashes.PACKED_EXPIRING, rdb_hashes.PACKED_EXPIRING_RC):
+    if kind in (hashes.PACKED_EXPIRING, hashes.PACKED_EXPIRING_RC):
         skip_string(_listpack_elements)
         return
-    is_valkey = kind == rdb_hashes.VALKEY_EXPIRING
+    is_valkey = kind == hashes.VALKEY_EXPIRING
     for _ in range(reader.count()):
         if not is_valkey:
             reader.count()
@@ -125,7 +125,7 @@ def _skip_expiring_hash(reader: Reader, kind: int, skip_string: Callable[[Counte
 
 def _skip_hash_with_names(reader: Reader, kind: int, skip_string: Callable[[Counter | None], None]) -> None:
     """Packed names are unpacked in any case, since only they tell how many values follow."""
-    if reader.count() == rdb_hashes.PACKED_NAMES:
+    if reader.count() == hashes.PACKED_NAMES:
         start = reader.at
         skip_string(_listpack_elements)
         reader.at = start
@@ -133,7 +133,7 @@ def _skip_hash_with_names(reader: Reader, kind: int, skip_string: Callable[[Coun
     else:
         for _ in range(count := reader.count()):
             skip_string(None)
-    if kind == rdb_hashes.PACKED_WITH_NAMES:
+    if kind == hashes.PACKED_WITH_NAMES:
         skip_string(_listpack_elements)
     else:
         for _ in range(count):

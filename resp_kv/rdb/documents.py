@@ -17,17 +17,17 @@ from collections.abc import Callable
 from struct import error as StructError
 from typing import Any
 
-from resp_kv.commands.keys.rdb_reader import Reader, written_length, written_string
-from resp_kv.commands.keys.rdb_versions import (
+from resp_kv.documents.floats import FLOAT_STEPS, PRECISIONS, bfloat
+from resp_kv.documents.text import TOO_DEEP, VALUE_BYTES, canonical, printed
+from resp_kv.documents.values import DEPTH_MAX, Budget
+from resp_kv.errors import CommandError
+from resp_kv.rdb.reader import Reader, written_length, written_string
+from resp_kv.rdb.versions import (
     MODULE_END,
     MODULE_INTEGERS,
     MODULE_STRING,
     skip_module_fields,
 )
-from resp_kv.documents.floats import FLOAT_STEPS, PRECISIONS, bfloat
-from resp_kv.documents.text import TOO_DEEP, VALUE_BYTES, canonical, printed
-from resp_kv.documents.values import DEPTH_MAX, Budget
-from resp_kv.errors import CommandError
 
 MODULE, MODULE_DOUBLE = 7, 4
 TYPE_ID, ENCODING_BITS = 0x45E25238DF912C00, 10

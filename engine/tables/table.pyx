@@ -42,11 +42,6 @@ cdef class Table:
         file = disk.open(os.path.join(directory, table_name(number)))
         return open_table(cls(), file, number, cache)
 
-    @classmethod
-    def open_file(cls, File file, number, BlockCache cache):
-        """A table under any file name."""
-        return open_table(cls(), file, number, cache)
-
     cdef int lookup(self, const char* key, uint32_t key_bytes, uint64_t hash, Entry* out,
                     Loads loads) except -1:
         """ABSENT, FOUND (`out` borrows from the cache) or NEEDS_DISK (noted in `loads`).

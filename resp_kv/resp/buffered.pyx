@@ -15,7 +15,3 @@ cdef void note_buffered(Py_ssize_t change) noexcept:
 def limit_buffers(Py_ssize_t bytes_max):
     global buffered_bytes_max
     buffered_bytes_max = bytes_max
-
-
-def bytes_in_buffers():
-    return buffered_bytes

@@ -39,12 +39,12 @@ from cluster.versions.told import context_of
 from cluster.versions.state cimport live, merge, state_of_head, winner
 from cluster.versions.summary cimport may_have_summary
 from cluster.versions.version cimport Version, version_from
+from cluster.versions.value_types import TYPE_NAMES
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
 
 NO_SLOT_LISTING = "ERR a script that runs at the leader of its keys cannot ask a node for the keys of a slot"
-TYPES = {"h": "hash", "s": "set", "z": "zset", "l": "list", "x": "stream", "j": "ReJSON-RL"}
 
 
 cdef class Seen:
@@ -58,7 +58,7 @@ cdef class Seen:
 
     @property
     def type(self):
-        return "string" if self.head is None else TYPES[chr(self.head.tag)]
+        return "string" if self.head is None else TYPE_NAMES[self.head.tag]
 
 
 cdef Seen record_of(State state, items):

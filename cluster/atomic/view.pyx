@@ -50,9 +50,11 @@ from cluster.versions.state cimport (
     take_shown, unwritten, winner)
 from cluster.versions.successor cimport succeeds
 from cluster.versions.version cimport version_from
+from cluster.versions.value_types import TYPES
 from libc.stdint cimport uint8_t, uint32_t
 
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
+cdef bytes PACKED_TAGS = b"".join([each.tag for each in TYPES if each.stays_packed])
 LATELY_MS = 60_000
 cdef Py_ssize_t LONG_STRING_BYTES = 8 << 10, HELD_BYTES_MAX = 1 << 20
 cdef object FOR_STAMP = object()                       # in `wanted`: the key is only to be overwritten
@@ -648,7 +650,7 @@ cdef class View:
         cdef Py_ssize_t items_max = PACKED_ITEMS_MAX, bytes_max = PACKED_BYTES_MAX
         cdef bint is_full = len(items_in(head)) > items_max or (
             not 0 < head.bytes_bound <= bytes_max and packed_bytes(head) > bytes_max)
-        if is_full and head.tag != c"j" and exists(head, self.clock.now_ms):       # spreading is a birth
+        if is_full and head.tag not in PACKED_TAGS and exists(head, self.clock.now_ms):  # spreading is a birth
             self.large.spread(key, head)
         else:
             self.written[key] = state_of_head(head)

@@ -5,12 +5,13 @@ and a small change is logged as a patch. The item stays in the head whatever its
 """
 
 from cluster.collections.hash import Hash
+from cluster.versions.value_types import DOCUMENT
 
 SUBKEY = b""
 
 
 class Document(Hash):  # type: ignore[misc]  # a compiled class without a stub
-    name, tag = "ReJSON-RL", b"j"
+    name, tag = DOCUMENT.name, DOCUMENT.tag
 
     @classmethod
     def of(cls, text: bytes) -> "Document":

@@ -1,6 +1,7 @@
 """Hashes. Stored: field -> value."""
 
 from cluster.collections.fields cimport NAMES, PAIRS, VALUES
+from cluster.versions.value_types import HASH
 
 DEADLINE_MARKER = b"\xfe\x9b\x00deadline\xe3"       # with which the name of a stored deadline begins
 
@@ -9,7 +10,7 @@ cdef class Hash(Named):
     """`is_searched`: expiring_hash.pyx has found no field in it that looks like a stored deadline, and none
     with the marker has been set since. It lasts as long as this object: for a large hash, many commands."""
 
-    name, tag = "hash", b"h"
+    name, tag = HASH.name, HASH.tag
 
     cpdef bytes get(self, bytes field):
         """The value, None without one."""

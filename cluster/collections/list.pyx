@@ -9,6 +9,7 @@ shortest text that lies between its neighbours, and behind it a position as abov
 """
 
 from cluster.collections.tree cimport Item, Place, item_at, reach, step, step_back
+from cluster.versions.value_types import LIST
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 
 cdef enum:
@@ -57,7 +58,7 @@ def between(bytes low, bytes high):
 
 
 cdef class List(Collection):
-    name, tag = "list", b"l"
+    name, tag = LIST.name, LIST.tag
 
     def __cinit__(self):
         self.tree = Tree()

@@ -1,6 +1,7 @@
 """Sets. Stored: member -> nothing."""
 
 from cluster.collections.fields cimport NAMES
+from cluster.versions.value_types import SET
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
 cdef enum:
@@ -9,7 +10,7 @@ cdef enum:
 
 
 cdef class Set(Named):
-    name, tag = "set", b"s"
+    name, tag = SET.name, SET.tag
 
     cpdef bint add(self, bytes member) except -1:
         """Whether it is new."""

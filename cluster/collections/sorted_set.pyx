@@ -6,6 +6,7 @@ when a small one is first asked for its order: ZADD and ZSCORE do without.
 
 from cluster.collections.fields cimport FEW, PAIRS
 from cluster.collections.tree cimport Place, item_at, reach, step, step_back
+from cluster.versions.value_types import SORTED_SET
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.string cimport memcpy
 
@@ -43,7 +44,7 @@ cdef bytes as_stored(double score):
 
 
 cdef class SortedSet(Named):
-    name, tag = "zset", b"z"
+    name, tag = SORTED_SET.name, SORTED_SET.tag
 
     def take(self, items):
         cdef bytes member, text

@@ -24,6 +24,7 @@ from cluster.collections.collection cimport Collection
 from cluster.collections.ids cimport Ids, number_in
 from cluster.collections.receipts import Receipts
 from cluster.collections.tree cimport item_at
+from cluster.versions.value_types import STREAM
 from cpython.bytes cimport PyBytes_FromStringAndSize
 from libc.stdint cimport INT64_MAX, uint64_t
 from libc.string cimport memcpy
@@ -129,7 +130,7 @@ cdef class Group:
 
 
 cdef class Stream(Collection):
-    name, tag = "stream", b"x"
+    name, tag = STREAM.name, STREAM.tag
 
     def __init__(self):
         self.exists = False

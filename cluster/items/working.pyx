@@ -19,6 +19,9 @@ from cluster.versions.version cimport Version
 
 from cluster.collections.ids import Ids
 from cluster.storage.residents import KINDS
+from cluster.versions.value_types import TYPES
+
+cdef bytes NAMED_TAGS = b"".join([each.tag for each in TYPES if each.has_named_items])
 
 
 cdef class WorkingCopy(Watcher):
@@ -102,7 +105,7 @@ cdef class WorkingCopy(Watcher):
         cdef Place place = Place(NULL, 0)
         cdef list found = []
         cdef Fields fields
-        if self.tag == c"h" or self.tag == c"s" or self.tag == c"j":
+        if self.tag in NAMED_TAGS:
             fields = (<Named>value).fields
             return fields.items(PAIRS)
         self.tree.expect(self.tree.size)

@@ -42,12 +42,12 @@ from cluster.versions.packed cimport (
 from cluster.versions.sibling cimport Unwrapped
 from cluster.versions.state cimport unwrap
 from cluster.versions.summary cimport is_summarized
+from cluster.versions.value_types import TYPE_NAMES
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint32_t
 from libc.string cimport memcmp
 
 HEADS_BYTES = 1024             # what RENAME writes beside keys, at most
-TYPES = {b"h": "hash", b"s": "set", b"z": "zset", b"l": "list", b"x": "stream", b"j": "ReJSON-RL"}
 
 
 cdef class Record:
@@ -172,7 +172,7 @@ cdef class Keyspace(Database):
         cdef Row row
         if self.locate(key, &row) == ABSENT:
             return None
-        return TYPES[row.value[2:3]] if is_head(&row) else "string"
+        return TYPE_NAMES[<uint8_t>row.value[2]] if is_head(&row) else "string"
 
     def deadline(self, bytes key):
         """-2 absent, 0 no deadline, else the absolute deadline in ms."""
@@ -599,7 +599,7 @@ cdef Record string_record(const Row* row):
 
 cdef Record collection_record(const Row* head):
     cdef Record record = Record.__new__(Record)
-    record.type = TYPES[head.value[2:3]]
+    record.type = TYPE_NAMES[<uint8_t>head.value[2]]
     record.stored_head = PyBytes_FromStringAndSize(head.value, head.value_bytes)
     record.deadline_ms, record.annotation = deadline_of(head), head.annotation
     record.hlc, record.actor = head.hlc, head.actor

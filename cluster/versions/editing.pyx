@@ -23,10 +23,12 @@ from cluster.versions.opened cimport (
     open_head, take_item)
 from cluster.versions.packed cimport text_of
 from cluster.versions.summary cimport is_summarized
+from cluster.versions.value_types import TYPES
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize, PyBytes_GET_SIZE
 from libc.stdint cimport uint32_t
 from libc.string cimport memcpy, memmove
 
+cdef bytes PACKED_TAGS = b"".join([each.tag for each in TYPES if each.stays_packed])
 cdef enum:
     ITEMS_MAX = 256                # of a draft
     FIXED_BYTES = 20               # version, flags, tag, birth, and the tag of the part
@@ -246,7 +248,7 @@ cdef bint fits(const Draft* draft, const Edit* edit) noexcept:
     cdef Py_ssize_t held = 0, i
     for i in range(draft.size):
         held += size_of(draft.items[i].subkey) + size_of(draft.items[i].value)
-    return draft.head.tag == c"j" or (draft.size <= edit.items_max and held <= edit.bytes_max)
+    return (draft.size <= edit.items_max and held <= edit.bytes_max) or draft.head.tag in PACKED_TAGS
 
 
 # -- the new record ----------------------------------------------------------------------------------

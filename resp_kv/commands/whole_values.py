@@ -1,13 +1,8 @@
 """The value of a key whatever its type, for commands that look at all of it: DUMP, OBJECT, SORT."""
 
-from cluster.collections.document import Document
-from cluster.collections.hash import Hash
-from cluster.collections.list import List
-from cluster.collections.set import Set
-from cluster.collections.sorted_set import SortedSet
-from cluster.collections.stream import Stream
+from cluster.storage.residents import KINDS
 
-KINDS = {kind.name: kind for kind in (Document, Hash, List, Set, SortedSet, Stream)}
+KINDS_BY_NAME = {kind.name: kind for kind in KINDS.values()}
 
 
 def whole_value(client, key):
@@ -15,4 +10,6 @@ def whole_value(client, key):
     record = client.keyspace.record(key)
     if record is None:
         return None
-    return record.value if record.type == "string" else client.keyspace.collection(key, KINDS[record.type])
+    if record.type == "string":
+        return record.value
+    return client.keyspace.collection(key, KINDS_BY_NAME[record.type])

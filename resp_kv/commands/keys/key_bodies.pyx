@@ -19,6 +19,7 @@ from resp_kv.commands.call cimport DONE, MUST_WAIT, Call, compiled, count_lookup
 from resp_kv.resp.parser cimport Arg
 
 from cluster.versions.head import key_deadline_ms
+from cluster.versions.value_types import TYPES, UnknownType
 from resp_kv.commands.parsing import invalid_expire_time
 from resp_kv.errors import CommandError
 
@@ -28,8 +29,7 @@ cdef enum Condition:                       # bits
     GT = 4
     LT = 8
 
-cdef dict TYPE_REPLIES = {ord("h"): b"+hash\r\n", ord("s"): b"+set\r\n", ord("z"): b"+zset\r\n",
-                          ord("l"): b"+list\r\n", ord("x"): b"+stream\r\n", ord("j"): b"+ReJSON-RL\r\n"}
+cdef dict TYPE_REPLIES = {each.tag[0]: b"+%b\r\n" % each.name.encode() for each in TYPES}
 
 
 cdef int delete(Call call) except -1:
@@ -81,7 +81,9 @@ cdef int type_(Call call) except -1:
     if answer == PENDING:
         return MUST_WAIT
     if answer == FOUND:
-        reply = TYPE_REPLIES[row.value[2]] if is_head(&row) else b"+string\r\n"
+        reply = TYPE_REPLIES.get(row.value[2]) if is_head(&row) else b"+string\r\n"
+        if reply is None:
+            raise UnknownType(<unsigned char>row.value[2])
     call.reply.raw(reply, len(reply))
     return DONE
 

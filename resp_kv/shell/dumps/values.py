@@ -7,8 +7,9 @@ from functools import partial
 from struct import Struct
 
 from cluster.collections import stream as streams
-from cluster.collections.document import SUBKEY, Document
+from cluster.collections.document import SUBKEY
 from cluster.collections.expiring_hash import deadline_item_name, stored_deadline
+from cluster.versions.value_types import DOCUMENT, HASH, LIST, SET, SORTED_SET, STREAM, UnknownType
 from resp_kv.rdb.content import Content
 from resp_kv.rdb.documents import written_document
 from resp_kv.rdb.encoding import OLDEST_VERSION
@@ -31,30 +32,33 @@ def write_value(writer: EntryWriter, database: int, name: bytes, deadline_ms: in
         writer.begin_key(database, name, STRING, OLDEST_VERSION, deadline_ms)
         writer.output.write(written_length(len(value)))
         writer.output.write(value)
-    elif value.tag == Document.tag:
+    elif value.tag == DOCUMENT.tag:
         if (text := value.packed().get(SUBKEY)) is not None:
             written = written_document(text)
             writer.begin_key(database, name, written[0], OLDEST_VERSION, deadline_ms)
             writer.output.write(written[1:])
-    elif value.has_deadlines and value.tag == b"h":
+    elif value.has_deadlines and value.tag == HASH.tag:
         with closing(FieldDeadlines(value)) as deadlines:
-            content = Content("hash", deadlines.fields).without_expired_fields(now_ms)
+            content = Content(HASH.name, deadlines.fields).without_expired_fields(now_ms)
             writer.collection(database, name, content, deadline_ms)
     else:
         writer.collection(database, name, content_of(value), deadline_ms)
 
 
 def content_of(value: StoredItems) -> Content:
-    if value.tag == b"x":
+    if value.tag == STREAM.tag:
         return stream_of(value)
     pairs = pairs_of(value)
-    if value.tag == b"l":
-        return Content("list", lambda: (element for _, element in pairs()))
-    if value.tag == b"s":
-        return Content("set", lambda: (member for member, _ in pairs()))
-    if value.tag == b"z":
-        return Content("zset", lambda: ((member, *SCORE.unpack(score)) for member, score in pairs()))
-    return Content("hash", lambda: ((field, text, 0) for field, text in pairs()))
+    if value.tag == LIST.tag:
+        return Content(LIST.name, lambda: (element for _, element in pairs()))
+    if value.tag == SET.tag:
+        return Content(SET.name, lambda: (member for member, _ in pairs()))
+    if value.tag == SORTED_SET.tag:
+        return Content(SORTED_SET.name,
+                       lambda: ((member, *SCORE.unpack(score)) for member, score in pairs()))
+    if value.tag == HASH.tag:
+        return Content(HASH.name, lambda: ((field, text, 0) for field, text in pairs()))
+    raise UnknownType(value.tag[0])
 
 
 def pairs_of(value: StoredItems) -> Pairs:
@@ -62,7 +66,7 @@ def pairs_of(value: StoredItems) -> Pairs:
     if value.is_large:
         return partial(value.section, TREE)
     packed = value.packed().items()
-    return partial(sorted, packed) if value.tag == b"l" else lambda: packed
+    return partial(sorted, packed) if value.tag == LIST.tag else lambda: packed
 
 
 class FieldDeadlines:
@@ -104,7 +108,7 @@ def stream_of(value: StoredItems) -> Content:
         packed = sorted(value.packed().items())
         entries = partial(list, [(subkey[1:], text) for subkey, text in packed if subkey[:1] == ENTRY])
         loose = partial(list, [item for item in packed if item[0][:1] != ENTRY])
-    return Content("stream", lambda: ((id, streams.unpacked(text)) for id, text in entries()),
+    return Content(STREAM.name, lambda: ((id, streams.unpacked(text)) for id, text in entries()),
                    state_of(entries, loose))
 
 

@@ -21,8 +21,9 @@ from resp_kv.commands.row cimport Command
 from resp_kv.routing.execute.context cimport CommandContext
 
 from cluster.errors import NeedsDisk
+from cluster.versions.value_types import TYPES
 
-cdef dict TYPES = {ord("l"): "list", ord("z"): "zset", ord("x"): "stream"}       # by the tag of a head
+cdef dict AWAITED_TYPES = {each.tag[0]: each.name for each in TYPES if each.can_be_awaited}
 
 
 cdef Wakeups begin_run(Wakeups wakeups, node, View view):
@@ -118,7 +119,7 @@ def awaited_type(CommandContext context, bytes key):
         raise NeedsDisk
     if answer == ABSENT:
         return None
-    return TYPES.get(<unsigned char>row.value[2], "other") if is_head(&row) else "other"
+    return AWAITED_TYPES.get(<unsigned char>row.value[2], "other") if is_head(&row) else "other"
 
 
 def run_command(CommandContext context, Command row, list args):

@@ -1,7 +1,7 @@
 """The items of a value in RDB format, decoded only as they are asked for.
 
-The readers of the single types are those of RESTORE (values.py). A stream is read twice:
-its groups lie behind its entries, but they are needed first.
+RESTORE and the tools share the readers of all types. A stream is read twice: its groups lie behind its
+entries, but `import` needs them first.
 """
 
 import contextlib
@@ -47,7 +47,7 @@ def decoded(kind: int, open_reader: Callable[[], Reader]) -> Content:
 
     if kind in STREAMS:
         with _checked():
-            return Content("stream", items, _stream_state(kind, open_reader()))
+            return Content("stream", items, stream_state(kind, open_reader(), PendingEntries()))
     if kind not in READERS and kind not in EXPIRING_READERS:
         raise Unreadable(f"its value has the unknown type {kind}")
     return Content(READERS[kind][0] if kind in READERS else "hash", items)
@@ -63,7 +63,7 @@ def _checked() -> Iterator[None]:
 
 def _items(kind: int, reader: Reader) -> Any:
     if kind in STREAMS:
-        return _entries(reader)
+        return stream_entries(reader)
     if kind in EXPIRING_READERS:
         return EXPIRING_READERS[kind](reader)
     name, read = READERS[kind]
@@ -72,7 +72,8 @@ def _items(kind: int, reader: Reader) -> Any:
     return read(reader)
 
 
-def _entries(reader: Reader) -> Iterator[tuple[bytes, list[bytes]]]:
+def stream_entries(reader: Reader) -> Iterator[tuple[bytes, list[bytes]]]:
+    """Yield (id, words) for the stream that a reader stands before. Raises StructError."""
     last_id, length = LEAST, 0
     for _ in range(reader.count()):
         first = ID.unpack(reader.string())
@@ -86,7 +87,8 @@ def _entries(reader: Reader) -> Iterator[tuple[bytes, list[bytes]]]:
         raise StructError
 
 
-def _stream_state(kind: int, reader: Reader) -> StreamState:
+def stream_state(kind: int, reader: Reader, pending: PendingEntries) -> StreamState:
+    """Return the rest of the stream that a reader stands before, and fill `pending`. Raises StructError."""
     for _ in range(2 * reader.count()):
         reader.skip_string()
     length, last_id, counters = reader.count(), read_id(reader), None
@@ -94,7 +96,6 @@ def _stream_state(kind: int, reader: Reader) -> StreamState:
         read_id(reader)
         deleted_id = read_id(reader)
         counters = Counters(counter(max(reader.count(), length)), deleted_id)
-    pending = PendingEntries()
     groups = [_group(kind, reader, number, pending) for number in range(reader.count())]
     if len({group.name for group in groups}) < len(groups):
         raise StructError
@@ -108,7 +109,7 @@ def _group(kind: int, reader: Reader, number: int, pending: PendingEntries) -> G
         entries_read = UNKNOWN
     group = Group(number, name, last_id, entries_read, {})
     if unowned := reader.count():
-        pending.add(group, ((reader.octets(ID_BYTES), NO_OWNER, max(reader.number("<q", 8), 0),
+        pending.add(group, ((reader.octets(ID_BYTES), None, max(reader.number("<q", 8), 0),
                              counter(reader.count())) for _ in range(unowned)))
 
     def read_held(consumer: bytes) -> int:
@@ -120,6 +121,8 @@ def _group(kind: int, reader: Reader, number: int, pending: PendingEntries) -> G
     for _ in range(reader.count()):
         consumer, seen_ms = reader.string(), reader.number("<q", 8)
         active_ms = reader.number("<q", 8) if kind >= WITH_ACTIVITY else seen_ms
+        if consumer in group.consumers:
+            raise StructError
         group.consumers[consumer] = Consumer(seen_ms, active_ms)
         unowned -= read_held(consumer)
     if kind >= WITH_RELEASED and (released := read_held(NO_OWNER)):

@@ -1,10 +1,10 @@
-"""A collection in RDB format, piece by piece, in the oldest form that holds it.
+"""The encoder of DUMP, MIGRATE, SYNC, `export` and `import`. It writes the oldest form that holds a value.
 
 The format states the number of items before the items. So they are read twice, and must be the same both
 times. values.py, hashes.py and streams.py describe the format.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, islice
 from struct import pack
 from typing import Any, NamedTuple
@@ -16,17 +16,21 @@ from resp_kv.rdb.hashes import EXPIRING, EXPIRING_VERSION
 from resp_kv.rdb.reader import written_length, written_string
 from resp_kv.rdb.stream_state import Group, PendingEntries, StreamState
 from resp_kv.rdb.streams import written_id
-from resp_kv.rdb.values import HASH, LIST, SET, SORTED_SET
+from resp_kv.rdb.values import HASH, LIST, SET, SORTED_SET, STRING
 from resp_kv.rdb.versions import sealed
 
 OLDEST_VERSION, COUNTERS_VERSION, ACTIVITY_VERSION = 9, 10, 11         # Redis 5, 7.0 and 7.2
 NODE_BYTES = 64 << 10
+STRING_TYPE = bytes([STRING])
 
-FORMS: dict[str, tuple[int, Callable[[Any], bytes]]] = {
-    "list": (LIST, written_string),
-    "set": (SET, written_string),
-    "zset": (SORTED_SET, lambda item: written_string(item[0]) + pack("<d", item[1])),
-    "hash": (HASH, lambda item: written_string(item[0]) + written_string(item[1])),
+# The RDB type, the version that has it, what precedes the number of items, and the writer of an item.
+Form = tuple[int, int, bytes, Callable[[Any], bytes]]
+
+FORMS: dict[str, Form] = {
+    "list": (LIST, OLDEST_VERSION, b"", written_string),
+    "set": (SET, OLDEST_VERSION, b"", written_string),
+    "zset": (SORTED_SET, OLDEST_VERSION, b"", lambda item: written_string(item[0]) + pack("<d", item[1])),
+    "hash": (HASH, OLDEST_VERSION, b"", lambda item: written_string(item[0]) + written_string(item[1])),
 }
 
 
@@ -55,24 +59,31 @@ def encoded(content: Content, version: int) -> Encoded | None:
             earliest.append(min(deadlines))
     if not count:
         return None
-    if earliest:
-        return _expiring_hash(content, count, min(earliest))
-    kind, write = FORMS[content.type]
-    return Encoded(kind, OLDEST_VERSION, chain([written_length(count)], _pieces(content, write)))
+    kind, version, head, write = _expiring_hash(min(earliest)) if earliest else FORMS[content.type]
+    pieces = (b"".join(map(write, portion)) for portion in content.portions())
+    return Encoded(kind, version, chain([head + written_length(count)], pieces))
 
 
-def _pieces(content: Content, write: Callable[[Any], bytes]) -> Iterator[bytes]:
-    return (b"".join(map(write, portion)) for portion in content.portions())
+def payload_of_items(type: str, items: Sequence[Any], version: int) -> bytes:
+    """Return the payload of a list, set, sorted set or hash that is in memory, and so needs no portions.
+    It is labelled with `version`, or with the later one that its items need."""
+    deadlines = [field[2] for field in items if field[2]] if type == "hash" else None
+    kind, needed, head, write = _expiring_hash(min(deadlines)) if deadlines else FORMS[type]
+    body = b"%c%b%b%b" % (kind, head, written_length(len(items)), b"".join(map(write, items)))
+    return sealed(body, version if version > needed else needed)
 
 
-def _expiring_hash(content: Content, count: int, earliest_ms: int) -> Encoded:
+def payload_of_string(text: bytes, version: int) -> bytes:
+    return sealed(STRING_TYPE + written_string(text), version)
+
+
+def _expiring_hash(earliest_ms: int) -> Form:
     def write(field: tuple[bytes, bytes, int]) -> bytes:
         name, value, deadline_ms = field
         offset_ms = deadline_ms and deadline_ms - earliest_ms + 1
         return b"".join([written_length(offset_ms), written_string(name), written_string(value)])
 
-    head = pack("<q", earliest_ms) + written_length(count)
-    return Encoded(EXPIRING, EXPIRING_VERSION, chain([head], _pieces(content, write)))
+    return EXPIRING, EXPIRING_VERSION, pack("<q", earliest_ms), write
 
 
 def _stream(content: Content, state: StreamState, version: int) -> Encoded:
@@ -87,8 +98,10 @@ def _stream(content: Content, state: StreamState, version: int) -> Encoded:
     else:
         kind, version = streams.WITH_ACTIVITY, ACTIVITY_VERSION
     node_count, length, first_id = 0, 0, LEAST
+    first_nodes = []                       # a stream of one node is read only once
     for node in nodes():
-        first_id = first_id if length else node[0][0]
+        if not length:
+            first_id, first_nodes = node[0][0], [node]
         node_count += 1
         length += len(node)
         if streams.has_disputed_size(node):
@@ -96,7 +109,7 @@ def _stream(content: Content, state: StreamState, version: int) -> Encoded:
 
     def pieces() -> Iterator[bytes]:
         yield written_length(node_count)
-        for node in nodes():
+        for node in nodes() if node_count > 1 else first_nodes:
             yield written_length(streams.ID_BYTES) + node[0][0]
             yield written_string(streams.written_node(node))
         yield written_length(length) + written_id(state.last_id)

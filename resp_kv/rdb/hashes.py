@@ -13,16 +13,15 @@
 Deadlines are Unix times in milliseconds. All readers raise StructError for bytes that are none of this.
 """
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping
 from functools import partial
 from struct import error as StructError
-from struct import pack
 
 from resp_kv.rdb.packed import grouped, listpack, listpack_entries, text_of, texts
-from resp_kv.rdb.reader import Reader, written_length, written_string
-from resp_kv.rdb.versions import VALKEY, sealed
+from resp_kv.rdb.reader import Reader
+from resp_kv.rdb.versions import VALKEY
 
-PLAIN, EXPIRING_RC, PACKED_EXPIRING_RC, EXPIRING, PACKED_EXPIRING = 4, 22, 23, 24, 25
+EXPIRING_RC, PACKED_EXPIRING_RC, EXPIRING, PACKED_EXPIRING = 22, 23, 24, 25
 EXPIRING_VERSION = 12
 VALKEY_EXPIRING = VALKEY + 22
 PACKED_WITH_NAMES, PACKED_BY_TEMPLATE, WITH_NAMES, BY_TEMPLATE = 29, 30, 31, 32
@@ -30,18 +29,6 @@ PACKED_NAMES, PLAIN_NAMES = 0, 1
 
 Field = tuple[bytes, bytes, int]           # name, value, deadline or 0
 Templates = Mapping[int, list[bytes]]
-
-
-def payload_of_fields(fields: Sequence[Field]) -> bytes:
-    """Return the payload of a hash: that of Redis 7.4 if a field expires, else one that any Redis reads."""
-    pairs = [written_string(name) + written_string(value) for name, value, _ in fields]
-    earliest_ms = min([deadline_ms for _, _, deadline_ms in fields if deadline_ms], default=0)
-    if not earliest_ms:
-        return sealed(b"".join([bytes([PLAIN]), written_length(len(pairs)), *pairs]))
-    entries = [written_length(deadline_ms and deadline_ms - earliest_ms + 1) + pair
-               for (_, _, deadline_ms), pair in zip(fields, pairs, strict=True)]
-    return sealed(b"".join([pack("<Bq", EXPIRING, earliest_ms), written_length(len(entries)), *entries]),
-                  EXPIRING_VERSION)
 
 
 def _expiring(reader: Reader, *, has_earliest: bool) -> Iterator[Field]:

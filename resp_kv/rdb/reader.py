@@ -16,6 +16,7 @@ from resp_kv.resp.integers import integer_or_none
 
 INTEGERS = {0: ("<b", 1), 1: ("<h", 2), 2: ("<i", 4)}
 PACKED = 3
+SHORT_LENGTHS = [bytes([count]) for count in range(1 << 6)]
 INTEGER_TEXT_BYTES_MAX = 11     # Redis tries the integer forms up to this length
 PART_BYTES_MAX = 64 << 20       # of a part of a collection when it is unpacked
 LZF_RATIO_MAX = 88              # its longest copy makes 264 bytes of 3
@@ -95,7 +96,7 @@ def check_part(size):
 
 def written_length(count):
     if count < 1 << 6:
-        return pack(">B", count)
+        return SHORT_LENGTHS[count]
     if count < 1 << 14:
         return pack(">H", 0x4000 | count)
     if count < 1 << 32:
@@ -104,11 +105,9 @@ def written_length(count):
 
 
 def written_string(value):
-    number = None
-    if len(value) <= INTEGER_TEXT_BYTES_MAX:
-        number = integer_or_none(value)
-    if number is not None:
+    size = len(value)
+    if size <= INTEGER_TEXT_BYTES_MAX and (number := integer_or_none(value)) is not None:
         for code, (form, octets) in INTEGERS.items():
             if -(1 << 8 * octets - 1) <= number < 1 << 8 * octets - 1:
                 return bytes([0xc0 | code]) + pack(form, number)
-    return written_length(len(value)) + value
+    return (SHORT_LENGTHS[size] if size < 1 << 6 else written_length(size)) + value

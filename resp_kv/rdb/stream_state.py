@@ -1,19 +1,20 @@
 """What a stream has besides its entries: counters, groups, consumers and pending entries.
 
-A group may have millions of pending entries, and they are needed in several orders. So they are kept in a
-temporary SQLite database, which moves to disk when it outgrows its cache.
+A group may have millions of pending entries, and they are needed in several orders. So beyond a few they
+are kept in a temporary SQLite database, which moves to disk when it outgrows its cache.
 """
 
 import sqlite3
 import weakref
 from collections.abc import Iterable, Iterator
-from functools import cached_property
+from operator import itemgetter
 from typing import Any, NamedTuple
 
 SMALL_RECORDS = 2000
 SMALL_NAME_BYTES = 256 << 10
 
 Pending = tuple[bytes, bytes, int, int]    # id, consumer, time of the last delivery, number of deliveries
+Unassigned = tuple[bytes, None, int, int]  # the format names the consumer later
 
 
 class Counters(NamedTuple):
@@ -41,47 +42,88 @@ class Group(NamedTuple):
 
 
 class PendingEntries:
-    """Those of all groups of one stream. The database is created only when there is one."""
+    """Those of all groups of one stream. They are `held` in memory, by group and id, while they are few.
+    Then they all move to the `database`, if they `may_spill`."""
 
-    def __init__(self) -> None:
-        self.count = 0
+    def __init__(self, *, may_spill: bool = True) -> None:
+        self.may_spill = may_spill
+        self.count = self.name_bytes = 0
+        self.held: dict[int, dict[bytes, Any]] = {}
+        self.database: sqlite3.Connection | None = None
 
-    @cached_property
-    def database(self) -> sqlite3.Connection:
-        database = sqlite3.connect("")
-        weakref.finalize(self, database.close)
-        database.execute("CREATE TABLE pending (number INT, id BLOB, consumer BLOB, delivered_ms INT, "
-                         "count INT, PRIMARY KEY (number, id)) WITHOUT ROWID")
-        return database
-
-    def add(self, group: Group, entries: Iterable[Pending]) -> None:
-        insert = f"INSERT OR IGNORE INTO pending VALUES ({group.number}, ?, ?, ?, ?)"
-        self.count += self.database.executemany(insert, entries).rowcount
+    def add(self, group: Group, entries: Iterable[Pending | Unassigned]) -> None:
+        """An id that the group has already is ignored."""
+        rest = iter(entries)
+        if self.database is None:
+            self._hold(self.held.setdefault(group.number, {}), rest)
+        if self.database is not None:
+            self.count += _insert(self.database, group.number, rest)
 
     def assign(self, group: Group, consumer: bytes, ids: Iterable[bytes]) -> int:
-        """Give these entries to a consumer. Returns how many of them were pending."""
-        update = f"UPDATE pending SET consumer = ? WHERE number = {group.number} AND id = ?"
-        return self.database.executemany(update, ((consumer, id) for id in ids)).rowcount
+        """Give these entries to a consumer. Returns how many of them were pending, and unassigned."""
+        if self.database is not None:
+            update = "UPDATE pending SET consumer = ? WHERE number = ? AND id = ? AND consumer IS NULL"
+            return self.database.executemany(update, ((consumer, group.number, id) for id in ids)).rowcount
+        held, count = self.held.get(group.number, {}), 0
+        for id in ids:
+            if (entry := held.get(id)) and entry[1] is None:
+                held[id] = id, consumer, entry[2], entry[3]
+                count += 1
+        return count
 
     def of(self, group: Group) -> Iterator[Pending]:
         """Yield them in the order of their ids."""
-        return self.select(f"id, consumer, delivered_ms, count FROM pending WHERE number = {group.number} "
-                           "ORDER BY id")
+        if self.database is None:
+            return iter(sorted(self.held.get(group.number, {}).values()))
+        query = "SELECT id, consumer, delivered_ms, count FROM pending WHERE number = ? ORDER BY id"
+        return self.database.execute(query, [group.number])
 
     def ids_by_consumer(self, group: Group) -> Iterator[bytes]:
-        query = f"id FROM pending WHERE number = {group.number} ORDER BY consumer, id"
-        return (id for [id] in self.select(query))
+        if self.database is None:
+            return map(itemgetter(0), sorted(self.of(group), key=itemgetter(1)))
+        query = "SELECT id FROM pending WHERE number = ? ORDER BY consumer, id"
+        return map(itemgetter(0), self.database.execute(query, [group.number]))
 
     def counts_by_consumer(self, group: Group) -> dict[bytes, int]:
-        return dict(self.select(
-            f"consumer, count(*) FROM pending WHERE number = {group.number} GROUP BY consumer"))
+        if self.database is not None:
+            query = "SELECT consumer, count(*) FROM pending WHERE number = ? GROUP BY consumer"
+            return dict(self.database.execute(query, [group.number]))
+        counts: dict[bytes, int] = {}
+        for _, consumer, _, _ in self.held.get(group.number, {}).values():
+            counts[consumer] = counts.get(consumer, 0) + 1
+        return counts
 
     def ids(self) -> Iterator[bytes]:
         """Yield each id that is pending in any group once, in order."""
-        return (id for [id] in self.select("DISTINCT id FROM pending ORDER BY id"))
+        if self.database is None:
+            return iter(sorted({id for held in self.held.values() for id in held}))
+        return map(itemgetter(0), self.database.execute("SELECT DISTINCT id FROM pending ORDER BY id"))
 
-    def select(self, query: str) -> Iterator[Any]:
-        return self.database.execute(f"SELECT {query}") if self.count else iter(())
+    def _hold(self, held: dict[bytes, Any], entries: Iterator[Pending | Unassigned]) -> None:
+        """Take entries until there are none left, or too many for memory."""
+        for entry in entries:
+            if entry[0] not in held:
+                held[entry[0]] = entry
+                self.count += 1
+            if self.may_spill:
+                self.name_bytes += len(entry[1] or b"")
+                if self.count > SMALL_RECORDS or self.name_bytes > SMALL_NAME_BYTES:
+                    self._spill()
+                    return
+
+    def _spill(self) -> None:
+        self.database = sqlite3.connect("")
+        weakref.finalize(self, self.database.close)
+        self.database.execute("CREATE TABLE pending (number INT, id BLOB, consumer BLOB, delivered_ms INT, "
+                              "count INT, PRIMARY KEY (number, id)) WITHOUT ROWID")
+        for number, held in self.held.items():
+            _insert(self.database, number, held.values())
+        self.held.clear()
+
+
+def _insert(database: sqlite3.Connection, number: int, entries: Iterable[Pending | Unassigned]) -> int:
+    insert = f"INSERT OR IGNORE INTO pending VALUES ({number}, ?, ?, ?, ?)"
+    return database.executemany(insert, entries).rowcount
 
 
 class StreamState(NamedTuple):

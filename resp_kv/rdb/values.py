@@ -1,4 +1,4 @@
-"""Values of every type as DUMP writes them and RESTORE reads them.
+"""The types of the RDB format, and the readers of lists, sets, sorted sets and hashes.
 
     0 string   1 list   2 set   4 hash   5 sorted set          what is written; 3 is an older sorted set
     7                     JSON documents, see documents.py
@@ -7,21 +7,18 @@
     9 - 14     lists, sets, sorted sets and hashes of Redis before 7.0, packed
     16 - 18, 20    the same since 7.0 and 7.2
 
-A collection is written with its elements one by one, which every Redis reads. READERS give the elements
+encoding.py writes the elements of a collection one by one, which every Redis reads. READERS give them
 one by one, so that `import` needs no memory for a whole collection.
 """
 
 from functools import partial
 from struct import error as StructError
-from struct import pack
 
-from cluster.collections.document import Document
 from cluster.collections.hash import Hash
 from cluster.collections.list import List
 from cluster.collections.set import Set
 from cluster.collections.sorted_set import SortedSet
 from resp_kv.errors import NotAFloat
-from resp_kv.rdb.documents import written_document
 from resp_kv.rdb.hashes import PACKED_WITH_NAMES, WITH_NAMES, words_with_names
 from resp_kv.rdb.packed import (
     grouped,
@@ -31,8 +28,6 @@ from resp_kv.rdb.packed import (
     ziplist,
     zipmap,
 )
-from resp_kv.rdb.reader import written_length, written_string
-from resp_kv.rdb.streams import STREAMS, stream_in, written_stream
 from resp_kv.resp.doubles import double
 
 STRING, LIST, SET, HASH, SORTED_SET = 0, 1, 2, 4, 5
@@ -40,33 +35,8 @@ PLAIN_NODE = 1                  # of a list whose values are too long to be pack
 SCORES = {253: "nan", 254: "inf", 255: "-inf"}
 
 
-def written(value):
-    """The type's byte and the value; `value` is bytes or a collection."""
-    if isinstance(value, bytes):
-        return bytes([STRING]) + written_string(value)
-    return WRITERS[value.name](value)
-
-
-def strings(kind, values, count):
-    return bytes([kind]) + written_length(count) + b"".join(map(written_string, values))
-
-
-WRITERS = {
-    "list": lambda list_: strings(LIST, list_.slice(0, len(list_)), len(list_)),
-    "set": lambda set_: strings(SET, set_.members(), len(set_)),
-    "hash": lambda hash_: strings(
-        HASH, [word for pair in hash_.items() for word in pair], len(hash_)),
-    "zset": lambda zset: bytes([SORTED_SET]) + written_length(len(zset)) + b"".join([
-        written_string(member) + pack("<d", score) for member, score in zset.slice(0, len(zset))]),
-    "stream": written_stream,
-    Document.name: lambda document: written_document(document.text),
-}
-
-
-def collection(kind, reader, stamp, check, check_copies):
+def collection(kind, reader, stamp):
     """The collection of type `kind` that a reader stands before. StructError for what is none, or empty."""
-    if kind in STREAMS:
-        return stream_in(reader, kind, check, check_copies)
     if kind not in READERS:
         raise StructError
     name, read = READERS[kind]

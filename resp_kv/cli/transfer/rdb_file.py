@@ -36,6 +36,7 @@ from resp_kv.rdb.content import Unreadable, spooled
 from resp_kv.rdb.crc_lzf import crc64
 from resp_kv.rdb.decoding import decoded
 from resp_kv.rdb.documents import MODULE
+from resp_kv.rdb.encoding import payload_of_items
 from resp_kv.rdb.expansion import skip_value
 from resp_kv.rdb.hashes import (
     BY_TEMPLATE,
@@ -43,8 +44,9 @@ from resp_kv.rdb.hashes import (
     PACKED_BY_TEMPLATE,
     words_by_template,
 )
+from resp_kv.rdb.packed import grouped
 from resp_kv.rdb.unsupported import module_name, skip_unsupported
-from resp_kv.rdb.values import HASH, STRING, strings
+from resp_kv.rdb.values import STRING
 from resp_kv.rdb.versions import (
     VALKEY,
     read_type,
@@ -199,7 +201,8 @@ class RdbFile:
             return Value(name, None, deadline_ms, unsupported=type_name)
         if kind in (BY_TEMPLATE, PACKED_BY_TEMPLATE):
             words = words_by_template(reader, kind, self.templates)
-            payload = sealed(strings(HASH, words, len(words) // 2), self.version) if with_payload else None
+            fields = [(field, text, 0) for field, text in grouped(words, 2)]
+            payload = payload_of_items("hash", fields, self.version) if with_payload else None
             return Value(name, payload, deadline_ms)
         size = self.pass_value(kind)
         if not with_payload:

@@ -11,7 +11,7 @@ from resp_kv.errors import CommandError
 from resp_kv.rdb import decoding, values
 from resp_kv.rdb.content import Changed, Content, Unreadable
 from resp_kv.rdb.documents import MODULE, document_in, written_document
-from resp_kv.rdb.encoding import OLDEST_VERSION
+from resp_kv.rdb.encoding import OLDEST_VERSION, payload_of_string
 from resp_kv.rdb.unsupported import skip_unsupported
 from resp_kv.rdb.versions import sealed, value_in
 
@@ -84,7 +84,7 @@ class Value(NamedTuple):
 
 def string_payload(text: bytes) -> bytes:
     """Equal strings get equal payloads, which every server reads."""
-    return sealed(values.written(text), OLDEST_VERSION)
+    return payload_of_string(text, OLDEST_VERSION)
 
 
 def document_payload(text: bytes) -> bytes:

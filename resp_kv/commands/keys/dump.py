@@ -1,9 +1,9 @@
 """DUMP and RESTORE: a value as bytes that real Redis servers read and write as well.
 
-rdb/versions.py has the frame and the versions, rdb/values.py the values. We write the format of Redis 7.2,
-which every current Redis and Valkey reads, and never pack; only a hash with field deadlines needs that of
-Redis 7.4, and a stream with a value of a disputed size (rdb/packed.py) that of Redis 8.8. We read what all
-versions of both write.
+resp_kv/rdb has the codec. We write the format of Redis 7.0, which every current Redis and Valkey reads, and
+never pack. It lacks the times at which consumers were last active. Only a hash with field deadlines needs the
+format of Redis 7.4, and a stream with a value of a disputed size (rdb/packed.py) that of Redis 8.8. We read
+what all versions of both write.
 """
 
 from functools import partial
@@ -11,22 +11,23 @@ from struct import error as StructError
 
 from cluster.collections.document import Document
 from cluster.collections.expiring_hash import ExpiringHash, replace_with_deadlines
-from cluster.collections.stream import Stream
+from cluster.versions.value_types import HASH, LIST, SET, SORTED_SET
 from resp_kv.commands import parsing
 from resp_kv.commands.hashes.field_options import DEADLINE_MS_MAX
 from resp_kv.commands.json.access import budget_of
+from resp_kv.commands.keys.stream_values import content_of, stream_in
 from resp_kv.commands.legacy.version_gate import check_documents
 from resp_kv.commands.limits import check_pair
-from resp_kv.commands.streams.name_limit import check_copies
 from resp_kv.commands.strings.registers import SKETCH_BYTES, is_sketch
 from resp_kv.commands.table import KEY, arg, command
 from resp_kv.commands.whole_values import whole_value
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.rdb import values
-from resp_kv.rdb.documents import MODULE, document_in
+from resp_kv.rdb.documents import MODULE, document_in, written_document
+from resp_kv.rdb.encoding import COUNTERS_VERSION, encoded, payload_of_items, payload_of_string
 from resp_kv.rdb.expansion import Expansion, skip_value
-from resp_kv.rdb.hashes import EXPIRING_READERS, payload_of_fields
-from resp_kv.rdb.streams import NEW_BACK_LENGTH_VERSION, has_disputed_size
+from resp_kv.rdb.hashes import EXPIRING_READERS
+from resp_kv.rdb.streams import STREAMS
 from resp_kv.rdb.unsupported import skip_unsupported
 from resp_kv.rdb.versions import FOOTER_BYTES, check_footer, sealed, value_in
 from resp_kv.resp.values import OK
@@ -36,14 +37,27 @@ payload_command = partial(command, group="generic", keys=(1, 1, 1), since="2.6.0
 
 FRAME_BYTES_MAX = 1 + 9 + FOOTER_BYTES      # what a payload is longer than an unpacked string
 BAD_FORMAT = "ERR Bad data format"
+DUMP_VERSION = COUNTERS_VERSION
+
+ITEMS = {                                   # as rdb/content.py describes them
+    LIST.name: lambda list_: list_.slice(0, len(list_)),
+    SET.name: lambda set_: set_.members(),
+    SORTED_SET.name: lambda zset: zset.slice(0, len(zset)),
+    HASH.name: lambda hash_: [(field, text, 0) for field, text in hash_.items()],
+}
 
 
 def payload_of(value):
+    if isinstance(value, bytes):
+        return payload_of_string(value, DUMP_VERSION)
     if isinstance(value, ExpiringHash):
-        return payload_of_fields([(field, text, value.deadline(field) or 0) for field, text in value.items()])
-    if isinstance(value, Stream) and has_disputed_size(value.entries.slice(0, len(value))):
-        return sealed(values.written(value), NEW_BACK_LENGTH_VERSION)
-    return sealed(values.written(value))
+        fields = [(field, text, value.deadline(field) or 0) for field, text in value.items()]
+        return payload_of_items(HASH.name, fields, DUMP_VERSION)
+    if items_of := ITEMS.get(value.name):
+        return payload_of_items(value.name, items_of(value), DUMP_VERSION)
+    if isinstance(value, Document):
+        return sealed(written_document(value.text), DUMP_VERSION)
+    return encoded(content_of(value), DUMP_VERSION).payload()
 
 
 def check_string(client, key, size):
@@ -83,6 +97,8 @@ def _collection_in(client, key, kind, reader):
     reader.at = start
     if kind in EXPIRING_READERS:
         return _checked_fields(list(EXPIRING_READERS[kind](reader)))
+    if kind not in STREAMS:
+        return values.collection(kind, reader, client.keyspace.stamp)
     entries = Expansion(bytes_max)
     entries.add(-len(reader.text))
 
@@ -90,7 +106,7 @@ def _collection_in(client, key, kind, reader):
         check_pair(client, key, size)
         entries.add(size)
 
-    return values.collection(kind, reader, client.keyspace.stamp, check_entry, check_copies)
+    return stream_in(reader, kind, check_entry)
 
 
 def _checked_fields(fields):

@@ -42,7 +42,7 @@ def test_a_wrong_back_length_or_count_is_refused(text):
         listpack(text)
 
 
-@pytest.mark.parametrize(("size", "version"), [(16377, 11), (16378, 14), (16379, 11), (2097146, 14)])
+@pytest.mark.parametrize(("size", "version"), [(16377, 10), (16378, 14), (16379, 10), (2097146, 14)])
 def test_only_a_stream_that_would_crash_an_old_server_gets_a_version_that_it_refuses(rig, size, version):
     rig.run("XADD", "k", "1-1", "a", b"x" * size, "b", "z")
     payload = rig.run("DUMP", "k")

@@ -5,8 +5,8 @@ from contextlib import closing
 
 import pytest
 
-from resp_kv.rdb.hashes import payload_of_fields
 from tests.resp_kv.faulty import FaultyNodes
+from tests.resp_kv.payloads import payload_of_fields
 from tests.resp_kv.replicated import nodes
 
 __all__ = ["nodes"]

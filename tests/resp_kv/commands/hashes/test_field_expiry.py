@@ -5,9 +5,9 @@ import random
 import pytest
 
 from cluster.storage.residents import Residents
-from resp_kv.rdb.hashes import payload_of_fields
 from resp_kv.rdb.versions import sealed
 from tests.resp_kv.commands.hashes.servers import OneNode, fill, numbered, pairs, scanned, server
+from tests.resp_kv.payloads import payload_of_fields
 
 __all__ = ["server"]
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from resp_kv.rdb.hashes import payload_of_fields
 from tests.resp_kv.commands.hashes.servers import OneNode, fill, numbered, pairs, scanned, server
+from tests.resp_kv.payloads import payload_of_fields
 
 __all__ = ["server"]
 

@@ -12,7 +12,7 @@ WRONG = "ERR DUMP payload version or checksum are wrong"
 BAD = "ERR Bad data format"
 
 
-def sealed(body, version=11):
+def sealed(body, version=10):
     text = body + version.to_bytes(2, "little")
     return text + crc64(text).to_bytes(8, "little")
 

@@ -9,9 +9,6 @@
 "Not found" is never an error here; it is None.
 """
 
-STANDALONE_ADVICE = ("Applications made for one Redis need the standalone mode: start a new cluster with "
-                     "cluster-standalone yes (resp-kv local --standalone), and fill it with resp-kv import")
-
 
 class CommandError(Exception):
     """`text` is the whole error line without '-' and line end, e.g. 'ERR syntax error'."""

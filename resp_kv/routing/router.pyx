@@ -27,14 +27,16 @@ from resp_kv.routing.pipeline.pipeline cimport PendingReply, Pipeline, check_slo
 from resp_kv.routing.route cimport PLAIN_READ, kind_of_job
 from resp_kv.routing.transactions cimport start_transaction
 
-from cluster.placement.databases import is_whole, shown, whole_in
+from cluster.placement.databases import is_whole, whole_in
 from cluster.placement.keys import slot_of
 from cluster.quorum.levels import BadLevel
+from resp_kv.advice import cross_slot_remedies
 from resp_kv.commands.connections.transactions import WATCH_REFUSED
 from resp_kv.commands.legacy.version_gate import check_command
 from resp_kv.commands.scattering import check_before_scattering
 from resp_kv.commands.scripts.scripts import scripts_of
-from resp_kv.errors import STANDALONE_ADVICE, CommandError
+from resp_kv.commands.table import row_of
+from resp_kv.errors import CommandError
 from resp_kv.resp.values import BLOCKED
 from resp_kv.routing.across_slots import ScatteredCommand
 from resp_kv.routing.causal_write import CausalWrite
@@ -217,13 +219,12 @@ class Router:
 
     def cross_slot(self, client):
         """The error, in Redis's words. A client that may not know of slots is also told what to do."""
-        self.advise("a client was answered CROSSSLOT")
         whole = self.whole_databases()
         if client.db in whole or self.scans.is_cluster_client(client):
             return CommandError(CROSS_SLOT)
-        other = f", or use a whole database, such as redis://HOST:PORT/{whole[0]}" if whole else ""
-        return CommandError(f"{CROSS_SLOT}: database {client.db} is spread over the nodes. "
-                            f"{STANDALONE_ADVICE}. Otherwise give the keys one {{tag}}{other}")
+        self.advise("a client was answered CROSSSLOT")
+        remedies = cross_slot_remedies(first_selectable(client, whole))
+        return CommandError(f"{CROSS_SLOT}: database {client.db} is spread over the nodes. {remedies}")
 
     def whole_databases(self):
         return whole_in([keyspace.database for keyspace in self.node.keyspaces])
@@ -231,9 +232,8 @@ class Router:
     def advise(self, what):
         if what not in self.advised:
             self.advised.add(what)
-            log.warning("%s: the keys of its database are spread over the nodes. %s. Some also work in the "
-                        "databases '%s' (cluster-whole-databases): redis://HOST:PORT/1",
-                        what, STANDALONE_ADVICE, shown(self.whole_databases()))
+            log.warning("%s: the keys of its database are spread over the nodes. %s",
+                        what, cross_slot_remedies(min(self.whole_databases(), default=None)))
 
     # -- commands on whole databases and on all nodes -----------------------------------------
 
@@ -304,6 +304,15 @@ cdef list stored_keys(router, client, Command row, list args):
         return named_by(router.node.keyspaces, client.db, row, args)
     except ValueError:
         raise CommandError(KEY_TOO_LONG) from None
+
+
+cdef object first_selectable(client, tuple databases):
+    """Return the first of these databases that the client's user may select, or None."""
+    for database in databases:
+        words = [b"select", b"%d" % database]
+        if not client.restricted or client.user.denial(row_of(words), words) is None:
+            return database
+    return None
 
 
 cdef int check_channels(Pipeline pipeline, Command row, list args) except -1:

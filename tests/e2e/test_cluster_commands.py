@@ -83,11 +83,13 @@ def test_only_one_slot_is_atomic(cluster, here, words):
         b"-CROSSSLOT Keys in request don't hash to the same slot: database 0 is spread")
 
 
-def test_the_error_and_the_doctor_name_the_standalone_mode(cluster):
-    assert b"cluster-standalone yes" in link_to(cluster, 1).ask(b"RENAME", b"a", b"b")
+def test_the_error_and_the_doctor_name_a_whole_database_first(cluster):
+    error = link_to(cluster, 1).ask(b"RENAME", b"a", b"b").decode()
     printed = CliRunner().invoke(app, ["doctor", "--json", "--at", f"127.0.0.1:{cluster[0].port}"]).stdout
     (advice,) = [line for line in json.loads(printed)["recommendations"] if "CROSSSLOT" in line]
-    assert f":{cluster[1].port}" in advice and "cluster-standalone yes" in advice
+    assert f":{cluster[1].port}" in advice
+    for text in error, advice:
+        assert text.index("PORT/1,") < text.index("{tag}") < text.index("cluster-standalone yes")
 
 
 @pytest.mark.parametrize("here", NODES)

@@ -1,5 +1,6 @@
 """`resp-kv local` with real nodes: one command makes a cluster, which outlives a node."""
 
+import re
 import signal
 
 import pytest
@@ -28,6 +29,24 @@ def test_every_node_serves_every_key(cluster):
         assert cluster.client(1 + position % 3).set(key, key)
     for number in cluster.numbers:
         assert values(cluster, number, keys) == [key.encode() for key in keys]
+
+
+def test_the_greeting_names_a_whole_database_first(cluster):
+    greeting, url = cluster.runs[0].before, f"redis://{cluster.address(1)}/1"
+    assert greeting.index(url) < greeting.index("{tag}") < greeting.index("--standalone")
+    with redis.Redis.from_url(url) as client:
+        assert client.msetnx({"a": 1, "b": 2})
+
+
+@pytest.mark.parametrize(("setting", "named"), [
+    ("cluster-whole-databases 5-7", ["5"]), ("databases 1", []),
+    ("user default on nopass ~* +@all -select", [])])
+def test_the_greeting_and_the_error_name_only_a_database_that_works(tmp_path, setting, named):
+    with LocalCluster(tmp_path / "cluster", "--nodes", "1", "--set", setting, nodes=1) as cluster:
+        with pytest.raises(redis.ResponseError) as refused:
+            cluster.client(1).rename("a", "b")
+        for text in cluster.runs[0].before, str(refused.value):
+            assert re.findall(r"redis://\S+/(\d+)", text) == named and "{tag}" in text
 
 
 def test_all_agree_about_the_slots(cluster):

@@ -310,18 +310,24 @@ def _check_settings(lines):
         raise Failure(error) from None
 
 
-def _check_whole(folder):
-    """Raise Failure if the folder holds a cluster with a spread database, which cannot become whole."""
+def spread_databases(folder: Path) -> list[int]:
+    """Return the spread databases of the folder's cluster, if it has been founded. A later --set does not
+    change them."""
     for path in sorted(folder.glob(f"node-*/{DOCUMENT_FILE}")):
         try:
             numbers = from_json(path.read_bytes()).databases
         except (OSError, DocumentError):
             continue                       # its node reports that
-        spread = [logical for logical, number in enumerate(numbers) if not is_whole(number)]
-        if spread:
-            raise Failure(f"{folder} holds a cluster whose database {spread[0]} is spread over the nodes, so "
-                          "it cannot be standalone. Start a new one with another --dir and --port, and copy "
-                          "the data with resp-kv import")
+        return [logical for logical, number in enumerate(numbers) if not is_whole(number)]
+    return []
+
+
+def _check_whole(folder):
+    """Raise Failure if the folder holds a cluster with a spread database, which cannot become whole."""
+    if spread := spread_databases(folder):
+        raise Failure(f"{folder} holds a cluster whose database {spread[0]} is spread over the nodes, so "
+                      "it cannot be standalone. Start a new one with another --dir and --port, and copy "
+                      "the data with resp-kv import")
 
 
 def _check_copies(copies, places):

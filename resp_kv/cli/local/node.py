@@ -173,6 +173,14 @@ class NodeProcess:
 
     # -- asking it ----------------------------------------------------------------------------
 
+    def can_select(self, database: int) -> bool:
+        """Return whether the node has this database, and lets the default user select it."""
+        password = self.layout.value_of("requirepass")
+        try:
+            return ask(self.place.port, "SELECT", str(database), password=password) == "OK"
+        except OSError:
+            return False
+
     def lacks(self) -> str | None:
         """What keeps it from being ready, or None. Raises Failure if it is too old to tell."""
         try:

@@ -11,19 +11,19 @@ import time
 from pathlib import Path
 
 from cluster.shipping.shipping import slowing_rate
+from resp_kv.advice import cross_slot_remedies
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
 from resp_kv.cli.running.advice import NO_NODE
 from resp_kv.cli.running.damage import advice_about_damage
 from resp_kv.cli.running.imports import stopped_imports
-from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases
+from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases, whole_databases
 from resp_kv.cli.running.placement import of_placement
 from resp_kv.cli.running.status import ASK_S, ATTENTION, complaints, look
 from resp_kv.cli.running.upgrade import next_step
 from resp_kv.cli.running.users import of_users
 from resp_kv.config import addresses
-from resp_kv.errors import STANDALONE_ADVICE
 
 APART_MS = 100
 SWAPPINESS_MAX = 10
@@ -47,7 +47,7 @@ def doctor(at, password, as_json):
         findings += of_nodes(nodes, bool(password or os.environ.get("REDISCLI_AUTH")), sight.adviser)
         findings += of_seeds(nodes, sight.members)
         recommendations += for_cluster_clients(nodes)
-        recommendations += for_keys_across_slots(nodes)
+        recommendations += for_keys_across_slots(nodes, sight.adviser)
         recommendations += for_transfers(nodes)
         recommendations += [advice for told in sight.told.items() for advice in advice_about_damage(*told)]
         recommendations += filter(None, [next_step(sight.told, sight.adviser)])
@@ -148,11 +148,12 @@ def for_cluster_clients(nodes):
                "it a node has to guess who is a cluster client (docs/cluster-clients.md)")
 
 
-def for_keys_across_slots(nodes):
+def for_keys_across_slots(nodes, adviser):
     refusing = [node["address"] for node in nodes
                 if node["has_crossed_slots"] and node["settings"].get("cluster-standalone") == "no"]
-    if refusing:
-        yield f"check the clients of {', '.join(refusing)}, which have got CROSSSLOT. {STANDALONE_ADVICE}"
+    if refusing and adviser.topology:
+        remedies = cross_slot_remedies(min(whole_databases(adviser), default=None))
+        yield f"check the clients of {', '.join(refusing)}, which have got CROSSSLOT. {remedies}"
 
 
 def for_transfers(nodes):

@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 from cluster.quorum.levels import LOCAL_QUORUM, code_of, is_majority
 from resp_kv.cli.asking import Connection
-from resp_kv.cli.running.advice import ASK_S
+from resp_kv.cli.running.advice import ASK_S, Adviser
 from resp_kv.cli.running.status import Sight
 from resp_kv.config.choices import UserChoices
 
@@ -35,17 +35,20 @@ class Layout(NamedTuple):
 def of_whole_databases(sight: Sight, nodes: Nodes) -> tuple[list[str], list[str]]:
     """Return findings and recommendations. Raises Failure."""
     adviser = sight.adviser
-    if not adviser.topology:
+    if not adviser.topology or not whole_databases(adviser):
         return [], []
-    with Connection(adviser.at, adviser.password, ASK_S) as node:
-        if not any(row["whole"] == "yes" for row in node.ask("KV.LEADERS")):
-            return [], []
     replication = adviser.topology["replication"]
     wanted = sum(replication.values()) if isinstance(replication, dict) else replication
     return of_settings(nodes, Layout(
         len(sight.members), min(wanted, len(sight.members)),
         len({member["dc"] for member in sight.members.values()}),
         any("cluster_standalone" in info for info in sight.told.values())))
+
+
+def whole_databases(adviser: Adviser) -> list[int]:
+    """Return the numbers of a cluster's whole databases. Raises Failure."""
+    with Connection(adviser.at, adviser.password, ASK_S) as node:
+        return [row["database"] for row in node.ask("KV.LEADERS") if row["whole"] == "yes"]
 
 
 def of_settings(nodes: Nodes, layout: Layout) -> tuple[list[str], list[str]]:

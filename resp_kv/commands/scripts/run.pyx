@@ -43,8 +43,8 @@ cdef enum:
 
 KILLED = b"ERR Error running script: Script killed by user with SCRIPT KILL."
 READ_ONLY = "ERR Write commands are not allowed from read-only scripts."
-OTHER_SLOT = ("ERR Script attempted to access a key outside the slot of its KEYS: give them one {tag}, or "
-              "use a database that keeps its keys together (directive cluster-whole-databases)")
+OTHER_SLOT = ("ERR Script attempted to access a key outside the slot of its KEYS: use a whole database, by "
+              "default 1 to 15 (directive cluster-whole-databases), or give the keys one {tag}")
 ENDED = "ERR the script has ended"
 INTERNAL_ERROR = failure.refusal("ERR internal error in a script's command, see the log of its coordinator")
 cdef CommandIndex index = None         # from the first script on

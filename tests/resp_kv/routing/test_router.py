@@ -11,7 +11,7 @@ from cluster.placement.keys import stored_key
 from cluster.requests.pending import VERDICT_MS_MAX
 from resp_kv.commands.messages import report
 from resp_kv.commands.table import COMMANDS
-from resp_kv.errors import STANDALONE_ADVICE, CommandError
+from resp_kv.errors import CommandError
 from resp_kv.resp.encoding import elements_of, encoded_commands, encoded_reply
 from resp_kv.routing.execute.decoding import decoded_job
 from resp_kv.routing.execute.watching import dot_of, dot_words
@@ -70,7 +70,8 @@ def test_commands_over_several_slots(nodes):
 def test_only_one_slot_is_atomic(nodes, words):
     assert str(nodes.clients[0].run(*words.split())) == (
         "CROSSSLOT Keys in request don't hash to the same slot: database 0 is spread over the nodes. "
-        f"{STANDALONE_ADVICE}. Otherwise give the keys one {{tag}}")
+        "Give the keys one {tag}, or start a new cluster with cluster-standalone yes "
+        "(resp-kv local --standalone)")
 
 
 def test_a_part_that_fails_fails_the_whole(nodes):

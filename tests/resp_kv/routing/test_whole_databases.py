@@ -3,6 +3,7 @@
 Databases 1 to 7 are whole. Node 1 runs the commands of database 1, node 2 those of 2, node 0 those of 3.
 """
 
+import re
 
 import pytest
 
@@ -211,10 +212,11 @@ def test_one_database_is_flushed(nodes):
         b"0", None, b"2"]
 
 
-def test_a_transaction_stays_in_one_of_them(nodes):
+def test_a_transaction_stays_in_one_of_them(nodes, caplog):
     client = nodes.clients[0]
     refused = client.pipeline("MULTI", "SET a 1", "SELECT 2", "SET a 1", "EXEC")[-1]
     assert str(refused) == "CROSSSLOT Keys in request don't hash to the same slot"
+    assert "spread over the nodes" not in caplog.text
     assert client.pipeline("MULTI", "SELECT 2", "SET a 1", "SET b 2", "EXEC", "MGET a b")[-2:] == [
         [b"OK", b"OK", b"OK"], [b"1", b"2"]]
 
@@ -223,9 +225,18 @@ def test_crossslot_tells_a_plain_client_of_them(nodes):
     client = nodes.new_client(0)
     for commands in ["MULTI", "DEL a", "DEL b", "EXEC"], ["EVAL return 2 a b"], ["BRPOPLPUSH a b 0"]:
         error, _, advice = str(client.pipeline(*commands)[-1]).partition(": ")
-        assert error == "CROSSSLOT Keys in request don't hash to the same slot" and advice.endswith("PORT/1")
+        assert error == "CROSSSLOT Keys in request don't hash to the same slot"
+        assert advice.index("PORT/1,") < advice.index("{tag}") < advice.index("cluster-standalone yes")
     client.connection.pipeline.redirection.knows_map = True
     assert str(client.run("RENAME", "a", "b")) == error
+
+
+@pytest.mark.parametrize(("rules", "named"), [("-keys", ["1"]), ("-select", []), ("-select +select|3", ["3"])])
+def test_crossslot_names_only_a_database_that_the_user_may_select(nodes, rules, named):
+    client = nodes.new_client(0)
+    assert client.pipeline(f"ACL SETUSER shop on nopass ~* +@all {rules}", "AUTH shop any") == [b"OK"] * 2
+    error = str(client.run("RENAME", "a", "b"))
+    assert re.findall(r"PORT/(\d+)", error) == named and "{tag}" in error
 
 
 def test_the_node_that_runs_them_is_lost(nodes):

@@ -6,7 +6,7 @@
         client.update("cart:42", lambda items: (items or set()) | {"milk"})
 
 Built on redis-py and on nothing else of this project, so that it can be used where no server is
-installed. docs/client.md has the whole story.
+installed. docs/versions.md has the whole story.
 
     codec       values <-> bytes             requests      the algorithms, as steps without any I/O
     resolvers   siblings -> one value        connections   redis-py, without its silent retries

@@ -284,7 +284,8 @@ encodings("stream-node-max-bytes", Memory(), "4096", _NODE.format("bytes"), muta
 diagnostics = _group("Diagnostics")
 diagnostics("notify-keyspace-events", EventClasses(), "",
             "Events of keys that are published: K to __keyspace@DB__:KEY, E to __keyevent@DB__:EVENT, and of "
-            "which classes, A for all but n and m; see docs/messages.md. It makes all commands slower.",
+            "which classes, A for all but n and m; see docs/internals/messages.md. It makes all "
+            "commands slower.",
             mutable=True)
 diagnostics("tracking-table-max-keys", OrAuto(Integer(0, LONG_MAX)), "auto",
             "Keys that `CLIENT TRACKING` remembers; older ones are reported as changed. 0: no bound. auto: "
@@ -432,7 +433,7 @@ copies("sloppy-whole-databases", YesNo(), "no",
        "than copies, both sides of a network split then serve, and such a database is no longer one Redis.",
        mutable=True, ours=True)
 copies("lease-reads", YesNo(), "yes",
-       "Let the leader or coordinator of a key answer its reads alone: docs/spread-databases.md.",
+       "Let the leader or coordinator of a key answer its reads alone: docs/internals/leaders.md.",
        mutable=True, ours=True)
 copies("leader-affinity-rate", Integer(0, INT_MAX), "1000",
        "Commands a second that need a leader, from which on a node that gets nine tenths of all commands "

@@ -61,7 +61,7 @@ def levels(client):
 
 def example(language, port):
     page = (ROOT / "docs/levels.md").read_text()
-    return re.search(rf"```{language}\n(.*?)```", page, re.DOTALL)[1].replace("6379", str(port))
+    return re.search(rf"```{language}\n(.*?)```", page, re.DOTALL)[1].replace("7001", str(port))
 
 
 def test_a_connection_beats_its_user_and_that_the_node(three, admin):

@@ -1,4 +1,4 @@
-"""resp_kv.client, blocking and with asyncio, does what docs/client.md says.
+"""resp_kv.client, blocking and with asyncio, does what docs/versions.md says.
 
 Most tests run on a single node, and in a spread and a whole database of three nodes. The servers are shared
 and never emptied: in a cluster a flushed key is a deleted version, so each test takes a key of its own.
@@ -36,7 +36,7 @@ from tests.e2e.conftest import PATIENT
 from tests.e2e.python_clients import KINDS, adding, address_of, client_factory
 from tests.e2e.server import eventually
 
-DOCUMENT = Path(__file__).parents[2] / "docs" / "client.md"
+DOCUMENT = Path(__file__).parents[2] / "docs" / "versions.md"
 EXAMPLES = re.findall(r"```python\n(.*?)```", DOCUMENT.read_text(), re.DOTALL)
 HOUR_S = 3600
 
@@ -429,7 +429,7 @@ def test_moved_is_followed_and_is_no_retry(make_client, store, configure, key):
 @pytest.mark.parametrize("example", EXAMPLES, ids=["cart", "asyncio", "contexts"])
 def test_examples_of_the_document(store, example):
     example = re.sub(r"127\.0\.0\.1:700([1-3])", lambda found: store.addresses[int(found[1]) - 1], example)
-    exec(compile(example, "client.md", "exec"), {})
+    exec(compile(example, "versions.md", "exec"), {})
 
 
 # -- nodes that fail: these come last, because the cluster takes a while to recover ------------------

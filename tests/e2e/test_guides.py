@@ -21,10 +21,11 @@ import redis
 from cluster.placement.cluster_version import NEWEST
 from resp_kv import __version__
 from resp_kv.cli.backups.points import written
+from tests.e2e import test_developer_guides
 from tests.e2e.cluster import Cluster, accepted
 from tests.e2e.following.harness import real
 from tests.e2e.guide import Guide, lines_of
-from tests.e2e.local_cluster import END_S, UP, until
+from tests.e2e.local_cluster import END_S, UP
 from tests.e2e.production import Production, complaints
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_backup import pass_time, run
@@ -74,37 +75,9 @@ def at(node):
 
 
 def test_no_page_is_left_out():
+    tests = {*globals(), *dir(test_developer_guides)}
     assert [page.name for page in (ROOT / "docs").glob("*.md")
-            if lines_of(page) and f"test_{page.stem.replace('-', '_')}" not in globals()] == []
-
-
-def test_scripts(guide):
-    guide.run_the_rest()
-
-
-def test_levels(guide, node):
-    try:
-        assert guide.run_the_rest().split()[:4] == ["READ", "ONE", "WRITE", "ALL"]
-    finally:
-        node.client().config_set("user-consistency", "")
-        node.client().acl_deluser("reports")
-
-
-def test_field_expiry(guide, node):
-    guide.run_the_rest()
-    assert node.client().hlen("session:7") == 2
-
-
-def test_json(guide):
-    assert f"prints `{guide.run_the_rest().strip()}`" in (ROOT / "docs/json.md").read_text()
-
-
-def test_messages(guide, configure):
-    configure("notify-keyspace-events", "")
-    listener = guide.start("subscribe news", "news")
-    guide.start("psubscribe", "__key*")
-    guide.run_the_rest()
-    until(listener, "hello")
+            if lines_of(page) and f"test_{page.stem.replace('-', '_')}" not in tests] == []
 
 
 def test_backup(guide, node, configure):
@@ -118,24 +91,6 @@ def test_backup(guide, node, configure):
     client.set("a", "wrong")
     guide.run_the_rest()
     assert client.get("a") == b"right"
-
-
-def test_quick_start(guide, three):
-    guide.names |= {str(7001 + number): node.port for number, node in enumerate(three.nodes)}
-    guide.names["$(cat data/local/node-3/pid)"] = three[2].process.pid
-    guide.run("SET")
-    assert guide.run("GET") == "hello\n"
-    guide.run("where")
-    guide.run("kill")
-    three.wait_for_loss(2)
-    assert f"! {at(three[2])} " in guide.run_the_rest()
-
-
-@pytest.mark.long
-def test_applications(guide):
-    guide.start("local", UP, "--port", str(port := free_port(3)))
-    with redis.Redis(port=port) as client:
-        assert client.pipeline().incr("a").incr("b").execute() == [1, 1]
 
 
 @pytest.mark.long

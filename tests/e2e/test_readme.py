@@ -33,18 +33,14 @@ def later(command, expected, printed):
     return printed if left_s - 300 < printed_s <= left_s else expected
 
 
-@pytest.mark.parametrize("page", ["README.md", "docs/quick-start.md"])
+@pytest.mark.parametrize("page", ["README.md", "docs/start.md"])
 def test_the_session(page, redis_cli, node):
     with node.client() as client:
         client.flushall()
-        policy = client.config_get("appendfsync")["appendfsync"]
-        try:
-            for command, expected in session(page):
-                done = subprocess.run([redis_cli, "-p", str(node.port), "--no-raw"],
-                                      input=command, capture_output=True, text=True, timeout=120)
-                assert (command, done.stdout) == (command, later(command, expected, done.stdout))
-        finally:
-            client.config_set("appendfsync", policy)
+    for command, expected in session(page):
+        done = subprocess.run([redis_cli, "-p", str(node.port), "--no-raw"],
+                              input=command, capture_output=True, text=True, timeout=120)
+        assert (command, done.stdout) == (command, later(command, expected, done.stdout))
 
 
 @pytest.mark.slow

@@ -145,7 +145,7 @@ def for_cluster_clients(nodes):
         "cluster-enabled", "cluster-standalone", "cluster-client-port")] == ["yes", "no", "0"]]
     if guessing:
         yield (f"set cluster-client-port on {', '.join(guessing)}, and let cluster clients reach it. Without "
-               "it a node has to guess who is a cluster client (docs/cluster-clients.md)")
+               "it a node has to guess who is a cluster client (docs/clients.md)")
 
 
 def for_keys_across_slots(nodes, adviser):

@@ -1,4 +1,4 @@
-"""The examples in docs/applications.md run as they stand, against `make serve` and `make cluster`."""
+"""The examples in docs/clients.md run as they stand, against `make serve` and `make cluster`."""
 
 import os
 import re
@@ -14,7 +14,7 @@ from tests.e2e.test_node_clients import FOLDER, node_js  # noqa: F401 (a fixture
 from tests.e2e.two_servers import free_port
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs/applications.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/clients.md").read_text(encoding="utf-8").partition("\n## Other frameworks")[2]
 BLOCKS = [(section.partition("\n")[0], code) for section in PAGE.split("\n### ")
           for code in re.findall(r"```python\n(.*?)```", section, re.DOTALL)]
 [BULLMQ] = re.findall(r"```js\n(.*?)```", PAGE, re.DOTALL)

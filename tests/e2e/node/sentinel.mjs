@@ -1,4 +1,4 @@
-// Client programs for tests/e2e/sentinel/rig.py, with the settings of docs/failover.md: node sentinel.mjs NAME
+// Client programs for tests/e2e/sentinel/rig.py, with the settings of docs/clients.md: node sentinel.mjs NAME
 
 import { setTimeout as sleep } from "node:timers/promises";
 

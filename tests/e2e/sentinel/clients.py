@@ -1,4 +1,4 @@
-"""Client programs in Python (see rig.py), with the settings of docs/failover.md: clients.py NAME"""
+"""Client programs in Python (see rig.py), with the settings of docs/clients.md: clients.py NAME"""
 
 import itertools
 import json

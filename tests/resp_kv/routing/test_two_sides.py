@@ -27,6 +27,8 @@ def cut(nodes):
 
 
 @pytest.mark.parametrize("before, here, there, read, shown", [
+    ("SET k a", "SET k b", "SET k c", "GET k", b"c"),
+    ("SET k 100", "INCRBY k 10", "INCRBY k 5", "GET k", b"115"),
     ("HSET k a 1", "DEL k", "HSET k b 2", "HGETALL k", [b"b", b"2"]),
     ("SADD k a", "SREM k a", "SADD k b", "SMEMBERS k", [b"b"]),
     ("ZADD k 1 a", "ZINCRBY k 2 a", "ZINCRBY k 4 a", "ZSCORE k a", b"7"),

@@ -231,7 +231,8 @@ def test_crossslot_tells_a_plain_client_of_them(nodes):
     assert str(client.run("RENAME", "a", "b")) == error
 
 
-@pytest.mark.parametrize(("rules", "named"), [("-keys", ["1"]), ("-select", []), ("-select +select|3", ["3"])])
+@pytest.mark.parametrize(("rules", "named"), [
+    ("-keys", ["1"]), ("-select", []), ("-select +select|3", ["3"])])
 def test_crossslot_names_only_a_database_that_the_user_may_select(nodes, rules, named):
     client = nodes.new_client(0)
     assert client.pipeline(f"ACL SETUSER shop on nopass ~* +@all {rules}", "AUTH shop any") == [b"OK"] * 2

@@ -1,4 +1,4 @@
-"""What becomes of field deadlines when both sides of a split have written a hash: docs/field-expiry.md."""
+"""Field deadlines after both sides of a split have written a hash: docs/internals/merging.md."""
 
 import random
 

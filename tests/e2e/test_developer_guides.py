@@ -1,0 +1,159 @@
+"""The pages for application developers, followed on the cluster that `make cluster` starts.
+
+Each test runs all command lines of the page that it is named after. The programs on these pages are run by
+applications/test_page.py, test_chosen_levels.py and test_client_helper.py, except Celery's, which runs here.
+"""
+
+import contextlib
+import os
+import re
+import shlex
+import signal
+import subprocess
+import sys
+from pathlib import Path
+from unittest.mock import patch
+
+import pytest
+import redis
+
+from resp_kv.config import config
+from tests.e2e.certificates import needs_openssl
+from tests.e2e.cluster import accepted
+from tests.e2e.guide import Guide
+from tests.e2e.local_cluster import END_S, LocalCluster, until
+from tests.e2e.production import Production
+from tests.e2e.server import ROOT, eventually
+from tests.e2e.two_servers import free_port
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.fixture(scope="module")
+def local(tmp_path_factory):
+    options = "--sentinel", "--set", f"sentinel-port {free_port(3)}", "--set", "cluster-partitions 16"
+    with LocalCluster(tmp_path_factory.mktemp("guides") / "local", *options) as cluster:
+        yield cluster
+
+
+@pytest.fixture
+def guide(request, redis_cli, local, tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    guide = Guide(ROOT / "docs" / f"{request.node.originalname.removeprefix('test_')}.md", local.port)
+    guide.names["data/local"] = local.folder
+    for number in local.numbers:
+        guide.names[str(7000 + number)] = local.port_of(number)
+        guide.names[str(27000 + number)] = local.client(number).config_get("sentinel-port")["sentinel-port"]
+    with patch.dict(os.environ):
+        yield guide
+    assert guide.left + guide.scripts_left == []
+
+
+def found(guide, pattern):
+    """Return the first group of a pattern in the page, with the addresses of this cluster."""
+    return guide.localized(re.search(pattern, guide.page.read_text())[1])
+
+
+@contextlib.contextmanager
+def killed(guide, local, number):
+    """Run the page's `kill` on this node, and start the node again afterwards."""
+    guide.names[re.search(r"node-\d", guide.page.read_text())[0]] = f"node-{number}"
+    guide.run("kill")
+    try:
+        yield
+    finally:
+        local.wait_for_loss(number)
+        local.mend()
+
+
+def test_versions(guide, local):
+    guide.run("cart milk")
+    guide.run("cart eggs")
+    assert guide.run("KV.GET").split()[1:] == ["eggs", "milk"]
+    guide.run("milk,eggs")
+    assert local.client(2).execute_command("KV.GET", "cart")[1] == [b"milk,eggs"]
+
+
+def test_compatibility(guide, local):
+    assert guide.run("COMMAND INFO").startswith("hexpire\n")
+    assert f"prints `{guide.run_the_rest().strip()}`" in guide.page.read_text()
+    assert local.client(2).httl("session:7", "token")[0] > 0
+
+
+def test_levels(guide, local):
+    assert guide.run("KV.CONSISTENCY").split()[:4] == ["READ", "QUORUM", "WRITE", "QUORUM"]
+    guide.run_script("SETUSER")
+    assert guide.run("--user reports").split()[:4] == ["READ", "ONE", "WRITE", "ALL"]
+    guide.run("KV.SET")
+    assert guide.run("KV.GET").split()[1:] == ["42"]
+    guide.run("read-consistency")
+
+    Path("node.conf").write_text(found(guide, r"(?m)((?:^    user.*\n)+)"))
+    assert str(config.read(["node.conf"]).get("user-consistency")["reports"]) == "READ ONE WRITE ALL"
+
+    with redis.Redis.from_url(found(guide, r"`(redis://reports.*?)`")) as reports:
+        assert reports.set("report", "1")
+        with killed(guide, local, 3):
+            local.wait_for_loss(3)
+            assert reports.get("report") == b"1"
+            with pytest.raises(redis.ResponseError, match=r"NOQUORUM .*write level ALL.*nothing was done"):
+                reports.set("report", "2")
+            assert local.client(1, db=1).set("report", "3")
+
+
+def test_start(guide, local):
+    guide.run("SET greeting hello")
+    assert guide.run("GET") == "hello\n"
+    assert local.address(2) in guide.run("where")
+    with killed(guide, local, 3):
+        assert guide.run("still here") == "OK\n"
+        local.wait_for_loss(3)
+        assert f"! {local.address(3)} " in guide.run("status")
+    assert eventually(lambda: accepted(lambda: local.client(3).get("greeting"))) == b"still here"
+    assert guide.run("-n 1") == guide.run("{user:1}") == "1\n"
+    with pytest.raises(redis.ResponseError, match="same slot"):
+        local.client(1).msetnx({"name": "ann", "town": "bern"})
+
+
+def test_clients(guide, local):
+    """Celery runs a task, and another one when the node that the Sentinels have named is dead."""
+    assert guide.run("redis-cli -c") == "OK\n"
+    with celery_worker(guide, found(guide, r"(?s)# shop.py\n(.*?)```")):
+        assert send_task(guide) == "3\n"
+        with redis.Redis(port=guide.names["27001"]) as sentinel:
+            _, port = sentinel.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+        with killed(guide, local, int(port) - local.port + 1):
+            assert send_task(guide) == "3\n"
+
+
+@needs_openssl
+def test_celery_on_the_production_cluster(tmp_path, monkeypatch):
+    monkeypatch.chdir(tmp_path)
+    guide = Guide(ROOT / "docs/clients.md", 0)
+    with patch.dict(os.environ), Production(guide, "--cluster-partitions", "16") as cluster:
+        cluster.start(1, 2, 3)
+        cluster.wait_until_healthy()
+        port = cluster.client().config_get("sentinel-port")["sentinel-port"]
+        guide.names |= dict.fromkeys(("26379", "27001", "27002", "27003"), port)
+        program = "".join(re.findall(r"(?s)(# shop.py.*?)```", guide.page.read_text()))
+        with celery_worker(guide, guide.localized(program)):
+            assert send_task(guide) == "3\n"
+
+
+@contextlib.contextmanager
+def celery_worker(guide, program):
+    Path("shop.py").write_text(program)
+    command = [sys.executable, "-m", *shlex.split(found(guide, r"    (celery .*)")), "--concurrency", "1"]
+    with subprocess.Popen(command, text=True, stdout=subprocess.PIPE, stderr=subprocess.STDOUT,
+                          start_new_session=True) as worker:
+        try:
+            until(worker, " ready.")
+            yield
+        finally:
+            os.killpg(worker.pid, signal.SIGKILL)
+            print(worker.stdout.read())
+
+
+def send_task(guide):
+    words = shlex.split(found(guide, r"    python3 (.*)"))
+    return subprocess.check_output([sys.executable, *words], text=True, timeout=END_S)

@@ -361,7 +361,7 @@ cluster("cluster-redirect", Enum("auto", "yes", "no"), "auto",
         "node serves the key itself while its master is down or disagrees.", mutable=True, ours=True)
 cluster("cluster-scan", Enum("auto", "all", "share"), "auto",
         "What SCAN, KEYS, DBSIZE and RANDOMKEY cover in a database that is spread over the nodes. all: the "
-        "whole cluster, as plain clients expect. share: this node's slots, as cluster clients expect. auto: "
+        "entire cluster, as plain clients expect. share: this node's slots, as cluster clients expect. auto: "
         "share on cluster-client-port, otherwise all; without that port, share if a program on the client's "
         "host has read the map of slots with the same library. A connection that has read the map itself "
         "always gets the share. PUBSUB counts subscribers by the same rule.", mutable=True, ours=True)

@@ -10,8 +10,8 @@ from resp_kv.cli.backups.scratch import running
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import progress, tell
 from resp_kv.cli.transfer.batches import for_each_batch, scan
-from resp_kv.cli.transfer.dumps import read_dumps
 from resp_kv.cli.transfer.libraries import load_libraries, read_libraries
+from resp_kv.cli.transfer.own_values import read_own_values
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.servers import Server
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals, reporting_aborts
@@ -82,7 +82,7 @@ class Merge:
                 advance(len(batch))
 
             for address, keys in parts:
-                for_each_batch(Pipeline(source, number, address), keys, read_dumps, copy)
+                for_each_batch(Pipeline(source, number, address), keys, read_own_values, copy)
 
     def copy_batch(self, batch, into):
         outcome, reason = Outcome.EXPIRED, ""

@@ -15,9 +15,9 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape, progress, say
 from resp_kv.cli.transfer import rdb_file
 from resp_kv.cli.transfer.batches import for_each_batch, scan
-from resp_kv.cli.transfer.dumps import read_dumps
 from resp_kv.cli.transfer.interrupts import Interrupted, interruptible
 from resp_kv.cli.transfer.libraries import read_libraries
+from resp_kv.cli.transfer.own_values import read_own_values
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.servers import Server
 from resp_kv.rdb.content import Unreadable
@@ -49,7 +49,7 @@ def export_all(source, writer, match):
         writer.library(code)
     for database in source.databases():
         for address, client in source.shards(database):
-            for_each_batch(Pipeline(source, database, address), scan(client, match), read_dumps,
+            for_each_batch(Pipeline(source, database, address), scan(client, match), read_own_values,
                            partial(export_batch, writer, database))
 
 

@@ -147,8 +147,11 @@ def where(
 
 @app.command()
 def hints(at: topology.At = topology.HERE, password: topology.Password = "", as_json: Json = False) -> None:
-    """Show the hints: writes that wait for a node that was down."""
-    repairs.hints(at, password, as_json)
+    """Show the hints: writes that wait for a node that was down.
+
+    Exit code 2: a node that is up could not be asked.
+    """
+    raise typer.Exit(repairs.hints(at, password, as_json))
 
 
 @app.command()
@@ -162,7 +165,7 @@ def repair(
 ) -> None:
     """Compare all replicas now, and repair the differences.
 
-    Exit code 0: all are the same; 2: some could not be compared.
+    Exit code 0: all are the same; 2: some could not be compared, or a node does not answer.
     """
     if accept_loss:
         raise typer.Exit(repairs.accept_loss(at, password, as_json))

@@ -4,26 +4,42 @@ No client library: the command line comes without one. It speaks RESP3, in which
 
 With RESP_KV_CACERT in the environment, a file of authorities, it speaks TLS; RESP_KV_CERT and RESP_KV_KEY are
 its own certificate, for nodes that want one. RESP_KV_USER is the user to log in as.
+
+Tools name a member by the address that it announces. Over TLS, each reply to KV.TOPOLOGY STATUS is noted in
+TLS_PORTS, and later connections to a member go to its TLS port.
 """
 
 import contextlib
 import os
 import socket
-import ssl
 from collections.abc import Callable
 from typing import Any
 
+from resp_kv.cli.connecting import environment
+from resp_kv.cli.connecting.causes import PROBE_S, Rejected, Remedies, network_cause, tls_cause
+from resp_kv.cli.connecting.tls_ports import INFO, TlsPorts, split_address
 from resp_kv.cli.failure import Failure
 
 TIMEOUT_S = 30.0
-PORT_MAX = 65_535
+CONNECT_S_MAX = 10.0
+TLS_PORTS = TlsPorts()
+REMEDIES = Remedies(tls="set RESP_KV_CACERT", plain="unset RESP_KV_CACERT",
+                    certificate="set RESP_KV_CERT and RESP_KV_KEY")
 ATOMS: dict[bytes, Callable[[bytes], Any]] = {
     b"+": os.fsdecode, b":": int, b",": float, b"(": int, b"#": b"t".__eq__, b"_": lambda line: None,
 }
 
 
-class HungUp(Failure):
-    """The other side has ended the connection, or speaks something else."""
+class NoAnswer(Failure):
+    """The other side is unreachable or silent, has ended the connection, or speaks something else."""
+
+
+class LoginRefused(Rejected):
+    """The password is wrong or missing."""
+
+
+class MissingRight(Rejected):
+    """The user may not run a command."""
 
 
 class Unsupported(Failure):
@@ -54,53 +70,73 @@ def not_ours(address):
     return Unsupported(f"{address} is a Redis, not resp-kv: name a node with --at HOST:PORT")
 
 
-def is_refused_login(failure):
-    return str(failure).startswith("WRONGPASS") or " needs a password: " in str(failure)
-
-
-def secured(sock):
-    """With TLS, if the environment says so. Names are not looked at, as between nodes."""
-    authorities, certificate = os.environ.get("RESP_KV_CACERT"), os.environ.get("RESP_KV_CERT")
-    if not authorities:
-        return sock
-    try:
-        context = ssl.create_default_context(cafile=authorities)
-        if certificate:
-            context.load_cert_chain(certificate, os.environ.get("RESP_KV_KEY"))
-    except OSError as error:
-        sock.close()
-        raise Failure(f"cannot read RESP_KV_CACERT, RESP_KV_CERT or RESP_KV_KEY: {error}") from None
-    context.check_hostname = False
-    # From Python 3.13 on this is set, and refuses authorities that the nodes and redis-cli accept.
-    context.verify_flags &= ~ssl.VERIFY_X509_STRICT
-    return context.wrap_socket(sock)
-
-
 class Connection:
-    """To host:port. Raises Failure in a sentence when nobody answers, or for an error reply."""
+    """To host:port. Raises Failure in a sentence when nobody answers, or for an error reply.
 
-    def __init__(self, address, password="", timeout_s=TIMEOUT_S):
-        host, _, port = address.rpartition(":")
-        if "/" in address or not port.isdecimal() or int(port) > PORT_MAX:
-            raise Failure("write the address as HOST:PORT, such as 127.0.0.1:6379")
-        self.address = address
+    With a `password` of None it does not log in, whatever the environment says. `dialled` is the address that
+    leads to this node as the value of --at."""
+
+    def __init__(self, address, password="", timeout_s=TIMEOUT_S, *, is_exact=False):
+        host, port = split_address(address)
+        self.address = self.dialled = address
+        self.user = environment.user() or "default"
+        files = environment.tls_files()
+        self.tls = files if files.authorities else None
+        context = self.tls and self.tls.context()
+        connect_s = min(timeout_s, CONNECT_S_MAX)
+
+        def info_at(port: int) -> str:
+            with Connection(f"{host}:{port}", password, connect_s, is_exact=True) as node:
+                return node.describe()
+
         try:
-            self.sock = secured(socket.create_connection(
-                (host.strip("[]") or "127.0.0.1", int(port)), timeout_s))
-        except ConnectionRefusedError:
-            raise Failure(f"cannot connect to {address}: connection refused. Start the node, or name "
-                          "another one with --at HOST:PORT") from None
+            if self.tls and not is_exact:
+                port = TLS_PORTS.find((host, port), info_at, connect_s)
+                self.dialled = f"{address.rpartition(':')[0]}:{port}"
+            self.sock = socket.create_connection((host, port), connect_s)
         except (OSError, ValueError) as error:
-            raise Failure(f"cannot connect to {address}: {error}") from None
-        self.stream = self.sock.makefile("rwb")
-        password = password or os.environ.get("REDISCLI_AUTH", "")
-        user = os.environ.get("RESP_KV_USER") or "default"
+            raise self.unreachable(error) from None
         try:
-            self.ask("HELLO", "3", *(("AUTH", user, password) if password else ()))
-        except HungUp as failure:
-            advice = ("If it wants a certificate of its clients, set RESP_KV_CERT and RESP_KV_KEY"
-                      if isinstance(self.sock, ssl.SSLSocket) else "If it speaks TLS, set RESP_KV_CACERT")
-            raise Failure(f"{failure}. {advice}") from None
+            if context:
+                self.sock = context.wrap_socket(self.sock)
+            self.sock.settimeout(timeout_s)
+            self.stream = self.sock.makefile("rwb")
+            self.log_in(password)
+        except (OSError, NoAnswer) as error:
+            reason = error.__cause__ or error
+            if cause := tls_cause(reason, (host, port), self.tls, REMEDIES, min(timeout_s, PROBE_S)):
+                raise Rejected(f"cannot connect to {self.name}: {cause}") from None
+            raise NoAnswer(f"{self.name} does not answer: {network_cause(reason)}") from None
+
+    @property
+    def name(self) -> str:
+        return self.address if self.dialled == self.address else f"{self.address} (TLS at {self.dialled})"
+
+    def unreachable(self, error: Exception) -> NoAnswer:
+        advice = ""
+        if isinstance(error, ConnectionRefusedError):
+            advice = ". Check that the node runs, and listens there"
+        elif isinstance(error, TimeoutError):
+            advice = ". Check its machine, and the firewall"
+        return NoAnswer(f"cannot connect to {self.name}: {network_cause(error)}{advice}")
+
+    def log_in(self, password: str | None) -> None:
+        if password == "":
+            password = environment.password()
+        try:
+            self.ask("HELLO", "3", *(("AUTH", self.user, password) if password else ()))
+        except Failure as failure:
+            self.__exit__()
+            if type(failure) is Failure:           # such as protected mode, or too many clients
+                raise Rejected(f"{self.address} refuses this client: {failure}") from None
+            raise
+
+    def describe(self) -> str:
+        """Return the sections of INFO that have the node's id and ports, or "" without the right."""
+        try:
+            return self.ask(*INFO)
+        except MissingRight:
+            return ""
 
     def __enter__(self):
         return self
@@ -108,7 +144,7 @@ class Connection:
     def __exit__(self, *_):
         with contextlib.suppress(OSError):
             self.stream.close()
-            self.sock.close()
+        self.sock.close()
 
     def ask(self, *words, raw=False):
         """The reply as Python values; `raw`: bytes where it would be text."""
@@ -117,15 +153,17 @@ class Connection:
             self.stream.write(b"*%d\r\n" % len(encoded) + b"".join(
                 [b"$%d\r\n%s\r\n" % (len(word), word) for word in encoded]))
             self.stream.flush()
-            return self.reply(raw)
+            reply = self.reply(raw)
         except UnknownCommand:
             # Every resp-kv has HELLO and INFO.
             if words[0] in ("HELLO", "INFO") or "resp_kv_version:" not in self.ask("INFO", "server"):
                 raise not_ours(self.address) from None
             raise too_old(self.address, f"has no {words[0]}") from None
         except (OSError, EOFError, ValueError) as error:
-            kind = Failure if isinstance(error, TimeoutError) else HungUp
-            raise kind(f"{self.address} does not answer: {error}") from None
+            raise NoAnswer(f"{self.address} does not answer: {network_cause(error)}") from error
+        if self.tls and words == ("KV.TOPOLOGY", "STATUS") and not raw:
+            TLS_PORTS.learn(reply["members"], split_address(self.dialled)[1], self.describe)
+        return reply
 
     def reply(self, raw=False):
         line = self.stream.readline(65_536)
@@ -133,10 +171,7 @@ class Connection:
             raise EOFError("the connection ended")
         kind, text = line[:1], line[1:-2]
         if kind == b"-":
-            if text.startswith(b"NOAUTH"):
-                raise Failure(f"{self.address} needs a password: set REDISCLI_AUTH, or give --password")
-            failure = UnknownCommand if text.startswith(b"ERR unknown command") else Failure
-            raise failure(text.decode("utf-8", "backslashreplace").removeprefix("ERR "))
+            raise self.failure_for(text.decode("utf-8", "backslashreplace"))
         if kind in ATOMS:
             return ATOMS[kind](text)
         count = int(text)
@@ -148,6 +183,18 @@ class Connection:
         if kind in (b"*", b"~"):
             return [self.reply(raw) for _ in range(count)]
         raise ValueError(f"a reply that begins with {kind!r}")
+
+    def failure_for(self, error: str) -> Failure:
+        if error.startswith("NOAUTH"):
+            return LoginRefused(f"{self.address} needs a password: set REDISCLI_AUTH, or give --password")
+        if error.startswith("WRONGPASS"):
+            return LoginRefused(f"{self.address} refuses the login: wrong password for user {self.user} "
+                                f"({error.rstrip('.')})")
+        if error.startswith("NOPERM"):
+            return MissingRight(f"a right is missing at {self.address} ({error}): grant it, or name another "
+                                "user in RESP_KV_USER")
+        kind = UnknownCommand if error.startswith("ERR unknown command") else Failure
+        return kind(error.removeprefix("ERR "))
 
     def bulk(self, count):
         text = self.stream.read(count + 2)

@@ -24,7 +24,7 @@ from typing import Annotated, Any
 import typer
 
 from resp_kv.cli import departure
-from resp_kv.cli.asking import Connection
+from resp_kv.cli.asking import Connection, LoginRefused, MissingRight
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
 
@@ -97,9 +97,11 @@ def wanted(name: str) -> int:
 
 
 def topology_at(at: str, password: str) -> Any:
-    """Return None if the node does not answer."""
+    """Return None if the node does not answer. Raises Failure if it refuses this user."""
     try:
         with Connection(at, password) as node:
             return node.ask("KV.TOPOLOGY", "STATUS")
+    except (LoginRefused, MissingRight):
+        raise
     except Failure:
         return None

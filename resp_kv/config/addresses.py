@@ -4,6 +4,8 @@
 """
 
 import ipaddress
+from collections.abc import Callable
+from typing import Any
 
 ANY_IPV4, ANY_IPV6 = "0.0.0.0", "::"
 BUS_PORT_OFFSET = 10_000
@@ -19,6 +21,13 @@ def plain_address(word):
 def client_port(get):
     """The port that others are told; with `get` of a Config."""
     return get("port") or get("tls-port")
+
+
+def announced_tls_port(get: Callable[[str], Any]) -> int:
+    """Return the port at which tools reach the node with TLS, or 0. Behind a NAT, the announced port is the
+    only one that is known to lead here."""
+    announced = get("cluster-announce-port")
+    return get("tls-port") and (get("tls-port") if announced in (0, get("port")) else announced)
 
 
 def cluster_client_port(get):

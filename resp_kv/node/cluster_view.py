@@ -38,6 +38,7 @@ class NodeLine(NamedTuple):
     ranges: tuple
     is_connected: bool = True          # requests can be sent there now
     cluster_client_port: int = 0
+    tls_port: int = 0                  # 0: it has none, or has not told it
 
 
 class ClusterView:
@@ -110,6 +111,7 @@ class LiveView(ClusterView):
         self.cluster_node, self.upgrade = cluster_node, cluster_node.upgrade
         self.waiting = frozenset()         # members that are masters only where no other replica can be
         self.unannounced = frozenset()     # members that have returned, and that MOVED does not name yet
+        self.tls_ports = {}                # by node id
         self.refresh()
 
     @property
@@ -180,7 +182,7 @@ class LiveView(ClusterView):
                 member.rack, member.weight, GONE if standings[index].state == GONE else row.state,
                 index == self.membership.index,
                 tuple(self.ranges[index]), self.coordinator.roster.is_alive(index),
-                place.cluster_client_port))
+                place.cluster_client_port, self.tls_ports.get(member.node_id, 0)))
         return lines
 
     def behind(self):

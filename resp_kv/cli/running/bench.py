@@ -12,10 +12,10 @@ import time
 from array import array
 from typing import NamedTuple
 
-from resp_kv.cli.asking import Connection, Unsupported
-from resp_kv.cli.failure import Failure
+from resp_kv.cli.asking import Connection, MissingRight, Unsupported
+from resp_kv.cli.failure import Failure, complain
 from resp_kv.cli.output import say
-from resp_kv.cli.running.status import NoSight, look
+from resp_kv.cli.running.status import look
 
 PREFIX = "resp-kv-bench:"
 KEPT_S = 3600                      # the keys go by themselves
@@ -104,11 +104,15 @@ class Outcome:
 
 
 def bench(at, password, load, as_json):
-    """Raises Failure where nobody answers at the beginning."""
+    """Raises Failure where nobody answers at the beginning, or no command succeeds."""
     try:
-        addresses = list(look(at, password).members)
-    except (NoSight, Unsupported):         # it takes GET and SET all the same
+        sight = look(at, password)
+    except (MissingRight, Unsupported):    # it takes GET and SET all the same
         addresses = [at]
+    else:
+        addresses = list(sight.members) if sight.told else [at]
+        for sentence in sight.left_out("reached"):
+            complain(sentence, as_json)
     clients = [Client(load, addresses, password, turn) for turn in range(load.clients)]
     poll, by_fd = select.poll(), {}
     outcome, began, busy = Outcome(), time.monotonic(), time.process_time()
@@ -130,6 +134,8 @@ def bench(at, password, load, as_json):
             client.leave()
     report(outcome, seconds, max(client.silence for client in clients),
            (time.process_time() - busy) / seconds, as_json)
+    if not outcome.done:
+        raise Failure(f"no command has succeeded: {next(iter(outcome.errors), 'no node answered in time')}")
 
 
 def go_on(client, outcome, now, poll, by_fd):

@@ -1,12 +1,13 @@
 """`resp-kv cluster recover`: a topology document that no majority has decided, for one stopped node."""
 
-import contextlib
 import json
 from pathlib import Path
 
 from cluster.placement.document import DOCUMENT_FILE, Document, from_json
 from cluster.topology.changes import Refused, recovered
-from resp_kv.cli.asking import Connection
+from resp_kv.cli.asking import Connection, NoAnswer, Unsupported
+from resp_kv.cli.connecting.causes import Rejected
+from resp_kv.cli.connecting.tls_ports import INFO, NODE_ID, field
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.data_folders import unused
 from resp_kv.cli.output import tell
@@ -55,10 +56,18 @@ def check_dead(directory: Path, document: Document, number: int, password: str) 
 
 
 def id_at(address: str, password: str) -> str | None:
-    """Return the id of the node at an address, or None if none says. The address may have a new owner."""
-    with contextlib.suppress(Failure), Connection(address, password, ASK_S) as node:
-        return next((str(row["id"]) for row in node.ask("KV.NODES") if row["myself"] == "yes"), None)
-    return None
+    """Return the id of the node at an address, or None if there is none. The address may have a new owner.
+
+    Raises Failure if a server answers there, but does not say who it is."""
+    try:
+        with Connection(address, password, ASK_S) as node:
+            found = field(NODE_ID, node.ask(*INFO))
+    except (NoAnswer, Unsupported):
+        return None
+    except Rejected as failure:
+        raise Failure(f"{address} is running, unless another server has its address now: {failure}. Nothing "
+                      "was changed") from None
+    return found or None
 
 
 def address_of(document: Document, number: int) -> str:

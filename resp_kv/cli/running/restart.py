@@ -6,7 +6,8 @@ same command line: so whatever version is installed by then.
 
 import time
 
-from resp_kv.cli.asking import Connection, Unsupported, is_refused_login
+from resp_kv.cli.asking import Connection, LoginRefused, MissingRight, NoAnswer, Unsupported
+from resp_kv.cli.connecting.causes import Rejected
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import progress, tell
 from resp_kv.cli.running.status import Sight, info_of, look
@@ -22,7 +23,12 @@ REFUSED_S_MAX = 3.0            # a refusal that lasts is no accident of the star
 
 def restart(at, password, as_json=False):
     """Raises Failure, and leaves the others alone, when a node does not come back."""
-    nodes = list(look(at, password).members)
+    sight = look(at, password)
+    for failure in sight.failures.values():
+        if isinstance(failure, Rejected):
+            raise Failure(f"{failure}. No node was restarted")
+    wait_until_well(at, password, as_json)
+    nodes = list(sight.members)
     for number, address in enumerate(nodes, 1):
         others = [other for other in nodes if other != address] or [address]
         wait_until_well(others[0], password, as_json)
@@ -78,8 +84,8 @@ def wait_until_well(at, password, as_json):
 def hindrance(sight: Sight) -> str:
     copying = [address for address, info in sight.told.items()
                if int(info.get("repair_partitions_refilling", 0))]
-    if sight.away:
-        return f"{sight.away[0]} does not answer"
+    if sight.failures:
+        return str(next(iter(sight.failures.values())))
     if copying:
         return f"{copying[0]} is copying data from the others"
     if sight.hints:
@@ -93,22 +99,25 @@ def restart_one(address, password):
         before = info_of(node, "server")
         try:
             node.ask("KV.RESTART")
-        except Unsupported:
+        except (Unsupported, Rejected):
             raise
+        except NoAnswer:
+            pass                           # the end of the connection is the answer
         except Failure as failure:
-            if "does not answer" not in str(failure):        # the end of the connection is the answer
-                raise Failure(f"{address}: {failure}") from None
+            raise Failure(f"{address}: {failure}") from None
+    cause = "it has not stopped"
     end = time.monotonic() + BACK_S_MAX
     while time.monotonic() < end:
         time.sleep(LOOK_S)
         try:
             with Connection(address, password) as node:
                 after = info_of(node, "server")
+        except (LoginRefused, MissingRight):
+            raise Failure(f"{address} is back, but no longer accepts this login. The other nodes were "
+                          "not restarted") from None
         except Failure as failure:
-            if is_refused_login(failure):
-                raise Failure(f"{address} is back, but no longer accepts this login. The other nodes were "
-                              "not restarted") from None
+            cause = str(failure)
             continue
         if after["run_id"] != before["run_id"]:
             return after["resp_kv_version"]
-    raise Failure(f"{address} does not come back: look at its log. The other nodes were left alone")
+    raise Failure(f"{address} does not come back ({cause}): look at its log. The other nodes were left alone")

@@ -6,7 +6,7 @@ from typing import Any
 
 from resp_kv.cli.output import progress, say
 from resp_kv.cli.running.damage import complaints_about_damage
-from resp_kv.cli.running.repair import ask_all
+from resp_kv.cli.running.repair import ask_all, reached_nodes
 from resp_kv.cli.running.status import ATTENTION, is_member, look, size
 
 LOOK_S = 0.2
@@ -18,13 +18,13 @@ Rows = list[dict[str, Any]]
 def scrub(at: str, password: str, as_json: bool) -> int:
     """Return the exit code. Raises Failure."""
     sight = look(at, password)
-    nodes = list(sight.told)
+    nodes = reached_nodes(sight)
     before = ask_all(nodes, password, "KV.SCRUB", "START")
     after = watch(nodes, password, before)
     if len(sight.members) > 1 and is_member(sight.told[nodes[0]]):
         after = await_mending(nodes, password)
     found = total(after, "damage_found") - total(before, "damage_found")
-    problems = [f"{address} does not answer, and was not checked" for address in sight.away]
+    problems = sight.left_out("checked")
     problems += [sentence for address, info in look(at, password).told.items()
                  for sentence in complaints_about_damage(address, info)]
     if as_json:

@@ -6,10 +6,12 @@ what to do. Exit code 0: nothing does; 2: something; 1: nobody answers.
 
 import json
 import time
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
+from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from resp_kv.cli.asking import Connection, Fields, Unsupported, not_ours
+from resp_kv.cli.asking import Connection, Fields, NoAnswer, Unsupported, not_ours
+from resp_kv.cli.connecting.causes import Rejected
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say
 from resp_kv.cli.running.advice import NO_NODE, Adviser
@@ -26,16 +28,12 @@ DISK_FULL = 0.9
 COLUMNS = ("node", "dc", "state", "up", "commands/s", "clients", "memory", "disk", "version")
 
 
-class NoSight(Failure):
-    """The server answers, but does not tell how its cluster is."""
-
-
 class Sight(NamedTuple):
     """`members`: {address: row of KV.TOPOLOGY STATUS, {} for a node without others}; `told`: {address: INFO
     of those who answer}; `serves`: whether CLUSTER INFO says ok; `moving`: partitions; `hints`: [(address of
     who keeps them, row of KV.HINTS), ...]; `single_copy`: partitions that wait for their second copy;
     `unformed`: why the node is no member yet; `problems`: sentences of the node about the topology; `adviser`
-    words commands for the node that was asked."""
+    words commands for the node that was asked; `failures`: why a member has not told its INFO or hints."""
 
     members: dict[str, dict[str, Any]]
     told: dict[str, dict[str, str]]
@@ -46,11 +44,17 @@ class Sight(NamedTuple):
     unformed: str = ""
     problems: Sequence[str] = ()
     adviser: Adviser = NO_NODE
+    failures: Mapping[str, Failure] = MappingProxyType({})
+    has_halted: bool = False               # the node that was asked
 
     @property
     def away(self) -> list[str]:
         """Those who do not answer."""
         return [address for address in self.members if address not in self.told]
+
+    def left_out(self, verb: str) -> list[str]:
+        """Return a sentence with the cause for each member that does not answer."""
+        return [f"{address} was not {verb}: {self.failures[address]}" for address in self.away]
 
     @property
     def transfers(self) -> list[Transfer]:
@@ -84,7 +88,7 @@ def status(at, password, as_json, watch):
 # -- asking ---------------------------------------------------------------------------------------
 
 def look(at, password, sections=SECTIONS):
-    """A Sight, with these sections of INFO. Raises Failure when `at` does not answer, NoSight, or
+    """A Sight, with these sections of INFO. Raises Failure when `at` does not answer, MissingRight, or
     Unsupported."""
     with Connection(at, password, ASK_S) as node:
         own = info_of(node, *sections)
@@ -96,27 +100,28 @@ def look(at, password, sections=SECTIONS):
             "cluster_state:ok" in node.ask("CLUSTER", "INFO"))
         try:
             topology = node.ask("KV.TOPOLOGY", "STATUS")
-        except Unsupported:
+        except (Unsupported, Rejected, NoAnswer):
             raise
         except Failure as failure:
-            if str(failure).startswith("NOPERM"):
-                raise NoSight(f"{failure}: allow it, or name another user in RESP_KV_USER") from None
             return Sight({at: {}}, {at: own}, False, unformed=str(failure), adviser=Adviser(at, password))
     members = {member["address"]: member for member in sorted(topology["members"], key=by_address)}
     told, hints = {}, []
-    for address in [address for address, member in members.items() if not member.get("disk-fault")]:
+    failures = {address: Failure(about_disk(address, member["disk-fault"]))
+                for address, member in members.items() if member.get("disk-fault")}
+    for address in [address for address in members if address not in failures]:
         try:
             with Connection(address, password, ASK_S) as node:
                 told[address] = info_of(node, *sections)
                 hints += [(address, row) for row in node.ask("KV.HINTS") if row["count"]]
-        except Failure:
-            continue
+        except Failure as failure:
+            failures[address] = failure
     adviser = Adviser(at, password, topology)
     problems = [*adviser.for_missing_copies(), *topology.get("misplaced", [])]
     if not any(member.get("refusal") for member in members.values()):
         problems += topology.get("refused", [])
     return Sight(members, told, serves, topology["moving"] + topology["waiting"], hints,
-                 topology.get("single-copy", 0), problems=problems, adviser=adviser)
+                 topology.get("single-copy", 0), problems=problems, adviser=adviser, failures=failures,
+                 has_halted=bool(own.get("broken_invariant")))
 
 
 def is_member(info):
@@ -144,7 +149,8 @@ def complaints(sight):
         yield "not every key can be read and written: too few replicas are reachable"
     for address, member in sight.members.items():
         yield from complaints_about_member(sight, address, member)
-    if not any(sight.members[address].get("state", "up") != "up" for address in sight.told):
+    rejecting = [address for address, failure in sight.failures.items() if isinstance(failure, Rejected)]
+    if all(sight.members[address].get("state", "up") == "up" for address in (*sight.told, *rejecting)):
         yield from sight.adviser.for_lost_majority()       # never in a split that this machine can see across
     yield from sight.problems
     if sight.single_copy:
@@ -164,7 +170,7 @@ def complaints_about_member(sight, address, member):
     if invariant := sight.told.get(address, {}).get("broken_invariant"):
         yield (f"{address} has halted after a broken invariant ({invariant}): keep its log for a bug report, "
                "and restart it")
-    elif sight.told.get(sight.adviser.at, {}).get("broken_invariant") and address in sight.told:
+    elif sight.has_halted and address in sight.told:
         return                             # the node that was asked takes all others for down
     elif member.get("disk-fault"):
         yield about_disk(address, member["disk-fault"])
@@ -175,11 +181,13 @@ def complaints_about_member(sight, address, member):
     elif member.get("state") == "down" and address in sight.told:
         yield (f"{address} answers clients, but is down for the other nodes: check its log, its "
                "cluster-announce-ip, and the firewall of its bus port")
+    elif member.get("state") == "down" and isinstance(sight.failures.get(address), Rejected):
+        yield f"{address} is down for the other nodes, but its port answers: {sight.failures[address]}"
     elif member.get("state") == "down":
         why = f" ({member['refusal']})" if member.get("refusal") else ""
         yield f"{address} is down{why}. Start it again. {sight.adviser.for_dead(address)}".rstrip()
-    elif address not in sight.told:
-        yield f"{address} does not answer from here: look at its log, and at the firewall"
+    elif address in sight.failures:
+        yield str(sight.failures[address])
     elif member.get("state") == "unreachable":
         yield (f"{address} answers clients, but {sight.adviser.at} cannot reach it: check the network "
                "between them, and the firewall of its bus port")
@@ -225,6 +233,8 @@ def row_of(sight, address):
             "clients": int(info["connected_clients"]), "memory_bytes": int(info["used_memory_rss"]),
             "disk_bytes": int(info["table_bytes"]) + int(info["log_bytes"]),
             "version": info["resp_kv_version"]}
+    if address in sight.failures:
+        row["error"] = str(sight.failures[address])
     return row
 
 

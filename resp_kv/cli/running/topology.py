@@ -17,7 +17,7 @@ from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import above, console, escape, print_table, say
 from resp_kv.cli.running import restart as restarts
 from resp_kv.cli.running import upgrade as upgrades
-from resp_kv.cli.running.advice import Adviser
+from resp_kv.cli.running.advice import ASK_S, Adviser
 from resp_kv.cli.running.status import size
 from resp_kv.cli.running.transfers import ask_for_transfers
 from resp_kv.config.kinds import Copies
@@ -141,7 +141,7 @@ def _change(at, password, plan, as_json, watch, name, *words):
             epoch = node.ask("KV.TOPOLOGY", "STATUS")["epoch"] if watch else 0
         except Failure as failure:
             raise Failure(Adviser(at, password).reworded(str(failure))) from None
-        staying = at if plan or (as_json and not watch) else _staying(node, name, planned)
+        staying = at if plan or (as_json and not watch) else _staying(node, name, planned, password)
     if as_json:
         print(json.dumps(planned), flush=True)
     else:
@@ -164,7 +164,7 @@ def _follow(at, password, as_json, epoch):
             _say_what_moves(Adviser(at, password, _watch(node, shown, at, password)))
 
 
-def _staying(node, name, planned):
+def _staying(node, name, planned, password):
     """Return the address of a node that can be watched until the end: one that leaves stops before."""
     if name != "LEAVE":
         return node.address
@@ -174,7 +174,8 @@ def _staying(node, name, planned):
     with contextlib.suppress(Failure):
         for member in node.ask("KV.TOPOLOGY", "STATUS")["members"]:
             if member["address"] in staying and member["state"] == "up":
-                return member["address"]
+                with contextlib.suppress(Failure), Connection(member["address"], password, ASK_S) as other:
+                    return other.dialled
     return min(staying, default=node.address)
 
 

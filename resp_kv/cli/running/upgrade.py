@@ -37,6 +37,9 @@ def next_step(infos: Infos, adviser: Adviser) -> str:
                 f"{adviser.command('cluster restart')}")
     if max(numbers(infos, "cluster_version_promised").values()) > version:
         return f"raising the cluster version to {newest} was interrupted. Finish it: {raising}"
+    members = [member["address"] for member in adviser.topology.get("members", ())]
+    if silent := [address for address in members if address not in infos]:
+        return f"an upgrade is under way, and the release of {', '.join(silent)} is not known"
     return (f"the nodes know cluster version {newest}, and you can still go back to the release before. To "
             f"turn on the new features, for good: {raising}")
 

@@ -2,7 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 
-from resp_kv.cli.asking import Connection, is_refused_login
+from resp_kv.cli.asking import Connection, LoginRefused
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.running.status import ASK_S
 from resp_kv.printable import printable
@@ -21,7 +21,7 @@ def of_users(addresses: Iterable[str], password: str, is_standalone: bool) -> It
             with Connection(address, password, ASK_S) as node:
                 groups.setdefault(frozenset(node.ask("ACL", "LIST", raw=True)), []).append(address)
         except Failure as failure:
-            if is_refused_login(failure):
+            if isinstance(failure, LoginRefused):
                 yield f"users differ: {address} refuses the login that another node accepts. {remedy}"
     if len(groups) > 1:
         lines = frozenset.union(*groups) - frozenset.intersection(*groups)

@@ -1,7 +1,6 @@
 """A Redis or resp-kv server that a URL names, with the other nodes of its cluster."""
 
 import inspect
-import os
 import re
 import ssl
 import time
@@ -14,8 +13,9 @@ from redis import Connection, ConnectionPool, Redis, RedisError, ResponseError, 
 from redis.connection import parse_url
 from redis.exceptions import AskError, NoPermissionError
 
+from resp_kv.cli.connecting import environment
+from resp_kv.cli.connecting.by_url import TLS_OPTIONS, Members, cause_of, choose_login
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.transfer.tls import NodeConnection
 from resp_kv.cli.transfer.urls import database_in, shown
 from resp_kv.rdb.versions import REDIS_VERSIONS
 
@@ -26,9 +26,6 @@ CLOCK_TOLERANCE_MS = 1000
 RDB_VERSIONS = (((7, 4), 12), ((7, 2), 11), ((7, 0), 10), ((), 9))     # by the first release that reads each
 # RESP2, because Redis before 6.0 speaks nothing else.
 DEFAULTS = {"socket_timeout": 60, "protocol": 2}
-TLS_FILES = {"ssl_ca_certs": "RESP_KV_CACERT", "ssl_certfile": "RESP_KV_CERT", "ssl_keyfile": "RESP_KV_KEY"}
-NEEDS_CERTIFICATE = (". If it wants a certificate of its clients, as it does by default, add "
-                     "ssl_certfile=FILE&ssl_keyfile=FILE to the URL, or set RESP_KV_CERT and RESP_KV_KEY")
 
 
 class Server:
@@ -36,27 +33,25 @@ class Server:
 
     The constructor raises Failure unless the server answers. Methods raise RedisError."""
 
-    def __init__(self, url: str) -> None:
+    def __init__(self, url: str, *, is_source: bool = False) -> None:
         self.database, self.name = database_in(url), shown(url)
+        self.options: dict[str, Any] = {}
         try:
             options = tls_checks(url) | parse_url(url)  # type: ignore[no-untyped-call]
-            self.options: dict[str, Any] = DEFAULTS | tls_files(url) | options | {"decode_responses": False}
+            self.options = DEFAULTS | tls_files(url) | options | {"decode_responses": False}
+            self.options |= choose_login(self.options, is_source=is_source)
+            self.members = Members(self.options)
             self.client = self.client_of(self.database or 0)
             self.client.ping()
+            if is_tls(url) and self.is_resp_kv:
+                self.members.learn_tls_ports()
         except (RedisError, OSError, ValueError, TypeError) as error:
-            lacks_certificate = is_tls(url) and "ssl_certfile" not in url + " ".join(tls_files(url))
-            advice = NEEDS_CERTIFICATE if lacks_certificate else ""
-            raise Failure(f"cannot reach {self.name}: {str(error).rstrip('.')}{advice}") from None
+            raise Failure(f"cannot reach {self.name}: {cause_of(error, self.options)}") from None
 
     def pool_of(self, database: int, address: Address | None = None, **more: Any) -> ConnectionPool:
         """Return connections to this server, or with the same login to the node at `address`."""
-        options: dict[str, Any] = self.options | more | {"db": database}
-        if address is not None:
-            if options.pop("path", None):
-                del options["connection_class"]
-            if options.get("connection_class") is SSLConnection:
-                options |= {"connection_class": NodeConnection, "url_host": options.get("host", "localhost")}
-            options |= {"host": address[0] or options.get("host", "localhost"), "port": address[1]}
+        options = self.options if address is None else self.members.options_for(address)
+        options = options | more | {"db": database}
         return ConnectionPool(**options)
 
     def client_of(self, database: int, address: Address | None = None, **more: Any) -> Any:
@@ -170,7 +165,7 @@ class Server:
 
 def source_server(url: str, database: int | None) -> Server:
     """Return the server of a URL, for the `database` of --db if that is given."""
-    source = Server(url)
+    source = Server(url, is_source=True)
     if database is not None:
         if source.database not in (None, database):
             raise Failure(f"--db {database} contradicts {source.name}")
@@ -184,8 +179,8 @@ def is_tls(url: str) -> bool:
 
 def tls_files(url: str) -> dict[str, str]:
     """Return the certificates that the environment names, as for the commands that take --at."""
-    return {option: os.environ[name] for option, name in TLS_FILES.items()
-            if is_tls(url) and os.environ.get(name)}
+    return {option: file for option, file in zip(TLS_OPTIONS, environment.tls_files())
+            if is_tls(url) and file}
 
 
 def tls_checks(url: str) -> dict[str, Any]:

@@ -125,6 +125,6 @@ def nodes(client, args):
         "connected": "yes" if line.is_connected else "no",
         "heartbeat": row.heartbeat, "age-ms": row.age_ms, "generation": row.generation,
         "suspected-by": list(row.suspected_by), "clock-ms": time_of(row.max_hlc),
-        "epoch": row.epoch,
+        "epoch": row.epoch, "tls-port": line.tls_port,
     } for line, row in zip(cluster.lines(), cluster.membership.members_table(), strict=True)
       if line.state != GONE]

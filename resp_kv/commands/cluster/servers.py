@@ -44,5 +44,6 @@ def address_of(line):
 
 
 def addresses_of(line):
-    """Return the addresses that name a node: that of KV.NODES, and that of CLUSTER NODES."""
-    return [address_of(line._replace(port=port)) for port in (line.port, line.cluster_client_port) if port]
+    """Return the addresses that name a node: that of KV.NODES, that of CLUSTER NODES, and that for TLS."""
+    ports = line.port, line.cluster_client_port, line.tls_port
+    return [address_of(line._replace(port=port)) for port in ports if port]

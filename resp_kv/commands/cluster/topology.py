@@ -227,6 +227,7 @@ def status(client):
             "partitions": held[number], "target": wanted[number],
             "server": document.members[number].holder.server, "rack": line.rack,
             "refusal": refusals.get(number, ""), "disk-fault": cluster.disk_hang(number),
+            "tls-port": line.tls_port,
         } for number, line in enumerate(shown) if line.state != GONE],
         "moves": [move(shown, partition, where) for partition, where in moving[:SHOWN_MAX]],
         "in-the-way": obstacles(document, shown, moving, waiting),

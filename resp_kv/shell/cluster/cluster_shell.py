@@ -32,7 +32,7 @@ from cluster.topology.voter import FILE as VOTES_FILE
 from resp_kv.commands.connections import transactions
 from resp_kv.commands.routes import ROUTES, Route
 from resp_kv.commands.scripts.shelf import shelf_of
-from resp_kv.config.addresses import bus_port, is_optional, plain_address
+from resp_kv.config.addresses import announced_tls_port, bus_port, is_optional, plain_address
 from resp_kv.errors import CommandError
 from resp_kv.node.cluster_view import LiveView
 from resp_kv.routing.blocking.waiters import BlockedClients
@@ -138,6 +138,7 @@ class ClusterShell(Events):
         self.relay.masters = self.router.redirects.masters
         self.caching = Caching(self.relay, self.node.observers, self.coordinator)
         self.calls = PeerCalls(self.node, self.relay, self.coordinator.roster.is_alive)
+        self.calls.tls_port = announced_tls_port(config.get)
         self.users = self.node.shared_users = SharedUsers(self) if config.get("cluster-standalone") else None
         ExpiryVotes(self.relay, self.node.observers, self.coordinator)
         self.coordinator.remote.executor = self.router
@@ -328,6 +329,8 @@ class ClusterShell(Events):
             self.server.engine.schedule.make_filter = self.make_filter
             self.use_databases(document.databases)
             self.node.cluster = LiveView(self.cluster_node, self.shared, self.peers)
+            self.calls.tls_ports[self.node.node_id] = self.calls.tls_port
+            self.node.cluster.tls_ports = self.calls.tls_ports
             self.readiness = Readiness(self.cluster_node)
             self.relay.returns = Returns(self.node)
             self.router.masters_changed()

@@ -10,6 +10,7 @@ call; number 0 wants no answer. The body of a call is one RESP command, that of 
     REDIRECT id                 :1 if that client exists. The caller will send invalidations for it
     INVALIDATE id key ...       pass an invalidation to that client; without keys, of all keys
     GONE id                     the answer to INVALIDATE if the client has left
+    TLS-PORT node-id port       where the caller speaks TLS with clients. Releases before 0.5.0 ignore it
 
 The caller waits for TIMEOUT_MS. A member that has let that pass is still called, but not waited for until it
 answers again, so a frozen node delays commands once.
@@ -63,6 +64,8 @@ class PeerCalls:
         self.listeners: dict[int, set[int]] = {}       # member -> clients here that it sends invalidations to
         self.unsent: set[int] = set()                  # clients elsewhere that have missed an invalidation
         self.barriers: list[Any] = []                  # that wait for the end of this batch of commands
+        self.tls_ports: dict[str, int] = {}            # by node id, that of this node included
+        self.tls_port = 0
         relay.calls, self.tracking.forward = self, self.invalidate
 
     # -- the caller ---------------------------------------------------------------------------
@@ -166,6 +169,8 @@ class PeerCalls:
                     self.notify(member, [b"GONE", word])
             case [b"GONE", word]:
                 self.tracking.redirect_gone(int(word))
+            case [b"TLS-PORT", node_id, port] if 0 < int(port) < 1 << 16:
+                self.tls_ports[node_id.decode()] = int(port)
             case [b"USERS", *words] if self.node.shared_users is not None:
                 answer(self.node.shared_users.receive(member, words))
             case [_, _, *_] if (command := row_of(args)) is not None and self.may_run(command, args):
@@ -188,6 +193,12 @@ class PeerCalls:
             answer(error)
         else:
             self.node.host.call_later(0, partial(self.step, steps, answer))
+
+    # -- TLS ports, for the tools -------------------------------------------------------------
+
+    def tell_tls_port(self, member: int) -> None:
+        if self.tls_port:
+            self.notify(member, [b"TLS-PORT", self.node.node_id.encode(), b"%d" % self.tls_port])
 
     # -- tracking with REDIRECT to a client of another node -----------------------------------
 

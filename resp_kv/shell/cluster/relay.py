@@ -130,6 +130,8 @@ class Relay:
             self.masters.tell(member)
         if self.returns is not None:
             self.returns.tell(member)
+        if self.calls is not None:
+            self.calls.tell_tls_port(member)
 
     def inform(self, member, kinds):
         """Tell it what all nodes have to know, if it wants to hear of that."""

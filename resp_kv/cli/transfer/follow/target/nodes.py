@@ -133,7 +133,7 @@ def may_pass(error: RedisError) -> bool:
 
 
 def other_nodes(server: Server) -> list[Address]:
-    """Return none if the target's user may not ask. TLS is taken to be on the ports that nodes announce."""
+    """Return none if the target's user may not ask."""
     with suppress(ResponseError):
         rows = map(fields, server.client.execute_command("KV.NODES"))
         places = [row[b"address"].decode().rpartition(":") for row in rows if row[b"myself"] != b"yes"]

@@ -11,7 +11,7 @@ from typing import Any
 
 from redis import SSLConnection
 
-NAME_MISMATCHES = (62, 64)       # OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH
+from resp_kv.cli.connecting.causes import NAME_MISMATCHES
 
 
 class NodeConnection(SSLConnection):

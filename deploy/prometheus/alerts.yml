@@ -101,3 +101,9 @@ groups:
     annotations:
       summary: "{{ $labels.instance }} has kept writes for {{ $labels.address }} for two hours"
       description: "After hint-window they are dropped, and comparing all copies takes longer."
+  - alert: RespKvCertificateExpires
+    expr: resp_kv_tls_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+    labels: {severity: warning}
+    annotations:
+      summary: "A certificate in the {{ $labels.directive }} of {{ $labels.instance }} has less than 14 days left"
+      description: "New TLS connections fail once it has expired. Renew it, and send the node SIGHUP."

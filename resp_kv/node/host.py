@@ -187,6 +187,10 @@ class Host:
         """(free for us, all) bytes of the file system that holds the data."""
         return (0, 0)
 
+    def certificate_expiries(self) -> dict[str, int]:
+        """Return, by directive, the Unix time at which the first certificate in use from its file expires."""
+        return {}
+
     def clients_allowed(self):
         """What the limit of open files leaves of maxclients, or None."""
 

@@ -77,6 +77,10 @@ class ServerHost(Host):
 
     # -- clients ------------------------------------------------------------------------------
 
+    def certificate_expiries(self) -> dict[str, int]:
+        latest_first = sorted(self.server.tls.certificates, key=lambda one: one.not_after, reverse=True)
+        return {one.directive: int(one.not_after.timestamp()) for one in latest_first}
+
     def clients_allowed(self):
         return self.server.clients_max
 

@@ -63,3 +63,19 @@ tests:
     - {labels: '{alertname="RespKvTooFewCopies"}', value: 1}
     - {labels: '{alertname="RespKvWaitsForReplica"}', value: 1}
     - {labels: '{alertname="RespKvWritesRefused"}', value: 1}
+
+- name: a certificate has 14 days and five minutes left, and is renewed after ten minutes
+  interval: 1m
+  input_series:
+  - series: 'resp_kv_tls_certificate_expiry_timestamp_seconds{instance="a", directive="tls-cert-file"}'
+    values: 1209900x10 9000000x10
+  alert_rule_test:
+  - {alertname: RespKvCertificateExpires, eval_time: 4m, exp_alerts: []}
+  - alertname: RespKvCertificateExpires
+    eval_time: 6m
+    exp_alerts:
+    - exp_labels: {severity: warning, instance: a, directive: tls-cert-file}
+      exp_annotations:
+        summary: A certificate in the tls-cert-file of a has less than 14 days left
+        description: "New TLS connections fail once it has expired. Renew it, and send the node SIGHUP."
+  - {alertname: RespKvCertificateExpires, eval_time: 12m, exp_alerts: []}

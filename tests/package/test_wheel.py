@@ -10,7 +10,8 @@ from pathlib import Path
 import pytest
 
 ROOT = Path(__file__).parents[2]
-SOURCES = ("LICENSE", "README.md", "pyproject.toml", "setup.py", "cluster", "conf", "engine", "resp_kv")
+# Those of a container image, whose build would fail without one that the wheel needs.
+SOURCES = [line[1:] for line in (ROOT / ".dockerignore").read_text().splitlines() if line.startswith("!")]
 BUILT = shutil.ignore_patterns("*.c", "*.so", "*.pyc")
 BUILD = "from setuptools import build_meta; build_meta.build_wheel('dist')"
 
@@ -30,5 +31,6 @@ def test_three_packages_and_the_sample_files(tmp_path):
     assert {name.partition("/")[0] for name in names if not name.startswith("resp_kv-")} == {
         "cluster", "engine", "resp_kv"}
     for wanted in ("resp_kv/config/loader.py", "scripting/sandbox.lua", "page/console.js",
-                   "share/resp-kv/resp-kv.conf", "share/resp-kv/sample-three-nodes/node-1.conf"):
+                   "share/resp-kv/resp-kv.conf", "share/resp-kv/sample-three-nodes/node-1.conf",
+                   "share/resp-kv/resp-kv.service"):
         assert any(name.endswith(wanted) for name in names), wanted

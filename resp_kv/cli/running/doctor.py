@@ -6,7 +6,6 @@ that are apart, nodes with unlike settings, a port that is open to everybody. Ex
 """
 
 import json
-import os
 import time
 from pathlib import Path
 
@@ -15,8 +14,10 @@ from resp_kv.advice import cross_slot_remedies
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import say
+from resp_kv.cli.running import access
 from resp_kv.cli.running.advice import NO_NODE
 from resp_kv.cli.running.damage import advice_about_damage
+from resp_kv.cli.running.equivalence import meaning_of_setting
 from resp_kv.cli.running.imports import stopped_imports
 from resp_kv.cli.running.one_redis import SETTINGS, of_whole_databases, whole_databases
 from resp_kv.cli.running.placement import of_placement
@@ -27,7 +28,6 @@ from resp_kv.config import addresses
 
 APART_MS = 100
 SWAPPINESS_MAX = 10
-ABOUT_ACCESS = ("bind", "protected-mode", "cluster-enabled", "cluster-secret", "cluster-old-secret")
 SAME_EVERYWHERE = ("read-consistency", "write-consistency", "sloppy-quorum", "hint-window", "siblings-max",
                    "max-pair-bytes", "appendfsync", "cluster-node-timeout", "max-clock-drift", "databases",
                    "read-request-timeout", "write-request-timeout", "cluster-scan", "cluster-standalone",
@@ -36,23 +36,30 @@ SAME_EVERYWHERE = ("read-consistency", "write-consistency", "sloppy-quorum", "hi
 
 def doctor(at, password, as_json):
     """The exit code."""
-    findings = list(of_this_machine(Path("/")))
-    answering, recommendations = 0, []
+    findings, nodes = [], []
+    recommendations = list(of_this_machine(Path("/")))     # no faults, since perhaps no node runs here
     try:
         sight = look(at, password)
         findings += complaints(sight)
         findings += stopped_imports(at, password) if sight.serves else ()
-        nodes = [about(address, info, password) for address, info in sight.told.items()]
-        answering = len(nodes)
-        findings += of_nodes(nodes, bool(password or os.environ.get("REDISCLI_AUTH")), sight.adviser)
+        for address, info in sight.told.items():
+            try:
+                nodes.append(about(address, info, password))
+            except Failure as failure:
+                findings.append(f"{address} was not checked: {failure}")
+        findings += of_nodes(nodes, sight.adviser)
+        exposed, advised = access.of_access(nodes)
+        findings += exposed
+        recommendations += advised
         findings += of_seeds(nodes, sight.members)
         recommendations += for_cluster_clients(nodes)
         recommendations += for_keys_across_slots(nodes, sight.adviser)
         recommendations += for_transfers(nodes)
         recommendations += [advice for told in sight.told.items() for advice in advice_about_damage(*told)]
         recommendations += filter(None, [next_step(sight.told, sight.adviser)])
-        findings += of_users(sight.members, password, all(
-            "cluster_standalone" in info for info in sight.told.values()))
+        differing, unchecked = of_users(sight, password)
+        findings += differing
+        recommendations += unchecked
         misplaced, advised = of_placement(sight, [node["settings"] for node in nodes])
         findings += misplaced
         recommendations += advised
@@ -61,6 +68,7 @@ def doctor(at, password, as_json):
         recommendations += advised
     except Failure as failure:
         findings.append(str(failure))
+    answering = len(nodes)
     if as_json:
         print(json.dumps({"healthy": not findings, "nodes": answering, "findings": findings,
                           "recommendations": recommendations}))
@@ -77,14 +85,14 @@ def doctor(at, password, as_json):
 # -- this machine ---------------------------------------------------------------------------------
 
 def of_this_machine(root):
-    """Findings from the files of Linux below `root`; none where there are no such files."""
+    """Recommendations from the files of Linux below `root`; none where there are no such files."""
     kernel = root / "proc/sys/vm"
     if number_in(kernel / "overcommit_memory") == 2:
-        yield ("vm.overcommit_memory is 2, so a node may crash while memory is still free. "
+        yield ("vm.overcommit_memory is 2, so a node on this machine may crash while memory is still free. "
                "Run: sysctl vm.overcommit_memory=0")
     swappiness = number_in(kernel / "swappiness")
     if has_swap(root) and swappiness is not None and swappiness > SWAPPINESS_MAX:
-        yield (f"vm.swappiness is {swappiness}, so a node may be swapped out and become slow. "
+        yield (f"vm.swappiness is {swappiness}, so a node on this machine may be swapped out. "
                "Run: sysctl vm.swappiness=1")
 
 
@@ -108,23 +116,26 @@ def about(address, info, password):
     """What matters of one node, beside its INFO. Raises Failure."""
     with Connection(address, password, ASK_S) as node:
         settings = node.ask("CONFIG", "GET", "maxclients", "cluster-seeds", "cluster-client-port",
-                            "repair-rate-limit", *ABOUT_ACCESS, *SAME_EVERYWHERE, *SETTINGS)
+                            "repair-rate-limit", *access.SETTINGS, *SAME_EVERYWHERE, *SETTINGS)
         has_crossed_slots = "errorstat_CROSSSLOT" in node.ask("INFO", "errorstats")
         asked_ms = time.time() * 1000
         seconds, micros = node.ask("TIME")
         half_ms = (time.time() * 1000 - asked_ms) / 2
+        facts = access.access_to(node, info)
     return {"address": address, "settings": settings, "version": info["resp_kv_version"],
             "memory_warnings": info.get("memory_warnings", ""), "has_crossed_slots": has_crossed_slots,
             "clients_max": int(info["maxclients"]), "half_ms": half_ms,
-            "ahead_ms": int(seconds) * 1000 + int(micros) / 1000 - asked_ms - half_ms}
+            "ahead_ms": int(seconds) * 1000 + int(micros) / 1000 - asked_ms - half_ms, **facts}
 
 
-def of_nodes(nodes, has_password, adviser=NO_NODE):
+def of_nodes(nodes, adviser=NO_NODE):
     for node in nodes:
-        yield from of_one(node, has_password)
+        yield from of_one(node)
     yield from of_clocks(nodes)
     for name in SAME_EVERYWHERE:
-        yield from unlike(name, {node["address"]: node["settings"].get(name, "") for node in nodes},
+        # A node of an older release may lack a directive, and cannot be given it.
+        found = {node["address"]: node["settings"][name] for node in nodes if name in node["settings"]}
+        yield from unlike(name, found,
                           f"in the configuration files, then {adviser.command('cluster restart')}")
     yield from unlike("version", {node["address"]: node["version"] for node in nodes},
                       "update the older ones")
@@ -164,28 +175,13 @@ def for_transfers(nodes):
             yield f"on {node['address']}, {sentence}"
 
 
-def of_one(node, has_password):
+def of_one(node):
     address, wanted = node["address"], int(node["settings"]["maxclients"])
     if node["clients_max"] < wanted:
         yield (f"{address} lets in {node['clients_max']} clients instead of {wanted}, because of its "
                "open file limit: raise ulimit -n, or LimitNOFILE in the systemd unit")
     for warning in filter(None, node.get("memory_warnings", "").split("; ")):
         yield f"{address}: {warning} (docs/production.md#memory)"
-    if not has_password and (not is_loopback(address) or is_exposed(node["settings"])):
-        yield (f"{address} accepts remote clients without a password: set requirepass, "
-               "or users (docs/security.md)")
-    if node["settings"].get("cluster-enabled") == "yes" and not node["settings"].get("cluster-secret"):
-        yield (f"{address} has no cluster-secret, so any process on its machine can join the cluster: "
-               "give all nodes the same one, from `openssl rand -hex 32`")
-    if node["settings"].get("cluster-old-secret"):
-        yield (f"{address} still lets in whoever has the old cluster secret: once all nodes have the new "
-               "one, remove cluster-old-secret and restart them")
-
-
-def is_exposed(settings):
-    """Whether other machines are let in, wherever the doctor asks from."""
-    return settings.get("protected-mode") == "no" and not all(
-        addresses.is_loopback(host.removeprefix("-")) for host in settings["bind"].split())
 
 
 def of_clocks(nodes):
@@ -202,10 +198,6 @@ def of_clocks(nodes):
 
 def unlike(name, found, remedy):
     """`found`: {address: value}"""
-    if len(set(found.values())) > 1:
+    if len({meaning_of_setting(name, value) for value in found.values()}) > 1:
         each = ", ".join(f"{value or 'none'} on {address}" for address, value in found.items())
         yield f"{name} differs: {each}. Make it the same: {remedy}"
-
-
-def is_loopback(address):
-    return addresses.is_loopback(address.rpartition(":")[0].strip("[]"))

@@ -1,20 +1,21 @@
 """What `resp-kv doctor` finds against the promise that a whole database is one Redis that loses nothing.
 
 A standalone cluster exists for that promise, so a low level is a finding there. Elsewhere it may be meant for
-the spread databases, and is only mentioned.
+the spread databases, and is only mentioned. So is what the manual advises: a low read level for one user, and
+LOCAL_QUORUM in several data centres.
 """
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, NamedTuple
 
-from cluster.quorum.levels import LOCAL_QUORUM, code_of, is_majority
+from cluster.quorum.levels import ALL, LOCAL_QUORUM, QUORUM, code_of, is_majority
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.running.advice import ASK_S, Adviser
 from resp_kv.cli.running.status import Sight
-from resp_kv.config.choices import UserChoices
+from resp_kv.config.choices import Choices, UserChoices
 
 DIRECTIVE = "sloppy-whole-databases"
-SETTINGS = (DIRECTIVE, "sentinel-read-port")       # beside those that all nodes should have in common
+SETTINGS = (DIRECTIVE,)                            # beside those that all nodes should have in common
 BROKEN = "a whole database is not one Redis that loses nothing"
 SPLIT = "both sides of a network split can serve it"
 
@@ -28,8 +29,12 @@ class Layout(NamedTuple):
     is_standalone: bool
 
     def is_enough(self, level: int) -> bool:
-        """Return whether a level needs a majority of all copies."""
-        return bool(is_majority(level, self.copies) or (level == LOCAL_QUORUM and self.data_centres == 1))
+        """Return whether a level needs a majority of all copies, or of those in its data centre."""
+        return bool(is_majority(level, self.copies) or level == LOCAL_QUORUM)
+
+    def sees(self, read: int, write: int) -> bool:
+        """Return whether a read level is high enough beside a write level."""
+        return self.is_enough(read) or write == ALL or self.copies <= write < QUORUM
 
 
 def of_whole_databases(sight: Sight, nodes: Nodes) -> tuple[list[str], list[str]]:
@@ -53,6 +58,7 @@ def whole_databases(adviser: Adviser) -> list[int]:
 
 def of_settings(nodes: Nodes, layout: Layout) -> tuple[list[str], list[str]]:
     findings, remarks = list(of_fallbacks(nodes, layout)), list(of_limits(nodes, layout))
+    remarks += of_readers(nodes, layout)
     weakened = [*of_levels(nodes, layout), *of_users(nodes, layout)]
     if layout.copies == 1 < layout.members:
         weakened.append(f"replication-factor is 1, so {BROKEN}: it is lost with its node. Raise the number "
@@ -73,32 +79,58 @@ def of_fallbacks(nodes: Nodes, layout: Layout) -> Iterator[str]:
 
 def of_levels(nodes: Nodes, layout: Layout) -> Iterator[str]:
     for name in "read-consistency", "write-consistency":
-        for level, where in places_by_value(nodes, name).items():
-            if not layout.is_enough(code_of(level, writing=True)):
-                yield (f"{name} is {level} on {where}, which needs no majority of all copies, so {BROKEN}. "
-                       "Set it to QUORUM, and choose lower levels for single users or connections")
+        for text, where in places_by_value(nodes, name).items():
+            level = code_of(text, writing=True)
+            is_covered = name == "read-consistency" and all(
+                layout.sees(level, write) for write in write_levels(nodes))
+            if not (layout.is_enough(level) or is_covered):
+                yield (f"{name} is {text} on {where}, which needs no majority of all copies, so {BROKEN}. "
+                       "Set it to QUORUM, and choose lower levels for single connections")
 
 
 def of_users(nodes: Nodes, layout: Layout) -> Iterator[str]:
-    for text, where in places_by_value(nodes, "user-consistency").items():
-        for user, choices in UserChoices().parse_text(text, None).items():
-            if choices.sloppy or not all(map(layout.is_enough, filter(None, (choices.read, choices.write)))):
-                yield (f"user-consistency gives {user} {choices} on {where}, so for that user, and for keys "
-                       f"that it writes, {BROKEN}")
+    for (user, choices), where in places_by_choices(nodes).items():
+        has_fallbacks = layout.members > layout.copies and any(
+            node["settings"].get("sloppy-quorum") == "yes" for node in where)
+        if (choices.sloppy and has_fallbacks) or (choices.write and not layout.is_enough(choices.write)):
+            yield (f"user-consistency gives {user} {choices} on {listed(where)}, so for that user, and for "
+                   f"keys that it writes, {BROKEN}")
+
+
+def of_readers(nodes: Nodes, layout: Layout) -> Iterator[str]:
+    for (user, choices), where in places_by_choices(nodes).items():
+        writes = [choices.write] if choices.write else write_levels(nodes)
+        if choices.read and not all(layout.sees(choices.read, write) for write in writes):
+            yield (f"user-consistency gives {user} {choices} on {listed(where)}, so its reads may miss an "
+                   "acknowledged write")
 
 
 def of_limits(nodes: Nodes, layout: Layout) -> Iterator[str]:
     """Yield what an operator is unlikely to have chosen by mistake."""
     if layout.data_centres > 1:
         yield (f"node-dc names {layout.data_centres} data centres. A whole database with copies in several "
-               "is one Redis only at level SERIAL, since plain GET and SET go around its leader")
+               "is one Redis only at level SERIAL, since plain GET and SET go around its leader. At "
+               "LOCAL_QUORUM, each data centre works alone, and their writes merge")
     if where := places_by_value(nodes, "appendfsync").get("no"):
         yield (f"appendfsync is no on {where}, so a whole database can lose more than its last second when "
                "most nodes lose power at once")
-    if readers := [node["address"] for node in nodes
-                   if node["settings"].get("sentinel-read-port", "0") != "0"]:
-        yield (f"sentinel-read-port is set on {', '.join(readers)}. Its clients may read old values, as from "
-               "a Redis replica")
+
+
+def write_levels(nodes: Nodes) -> list[int]:
+    return [code_of(text, writing=True) for text in places_by_value(nodes, "write-consistency")]
+
+
+def places_by_choices(nodes: Nodes) -> dict[tuple[str, Choices], list[Mapping[str, Any]]]:
+    """Return {(user, its levels): the nodes that have these}."""
+    places: dict[tuple[str, Choices], list[Mapping[str, Any]]] = {}
+    for node in nodes:
+        for pair in UserChoices().parse_text(node["settings"].get("user-consistency", ""), None).items():
+            places.setdefault(pair, []).append(node)
+    return places
+
+
+def listed(nodes: Nodes) -> str:
+    return ", ".join(node["address"] for node in nodes)
 
 
 def places_by_value(nodes: Nodes, name: str) -> dict[str, str]:

@@ -374,7 +374,15 @@ def resp_kv(node):
             ("disk_free_bytes", free), ("disk_total_bytes", total),
             ("max_pair_bytes", node.config.get("max-pair-bytes")),
             ("appendfsync", node.config.get("appendfsync")),
-            ("ended_imports", " ".join(shelf_of(node).ended_imports()))]
+            ("ended_imports", " ".join(shelf_of(node).ended_imports())), *first_expiry(node)]
+
+
+def first_expiry(node):
+    """Of the certificates that the node has loaded; nothing without TLS."""
+    if expiries := node.host.certificate_expiries():
+        directive = min(expiries, key=expiries.get)
+        yield "tls_certificate_expiry", expiries[directive]
+        yield "tls_certificate_directive", directive
 
 
 def at_rest(names):

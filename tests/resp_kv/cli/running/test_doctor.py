@@ -2,13 +2,9 @@
 
 import pytest
 
-from resp_kv.cli.running.doctor import (
-    SAME_EVERYWHERE,
-    for_cluster_clients,
-    is_loopback,
-    of_nodes,
-    of_this_machine,
-)
+from resp_kv.cli.running.access import of_access
+from resp_kv.cli.running.doctor import SAME_EVERYWHERE, for_cluster_clients, of_nodes, of_this_machine
+from resp_kv.cli.running.equivalence import meaning_of_user
 
 SWAPS = "Filename Type Size Used Priority\n"
 
@@ -51,25 +47,46 @@ def test_another_system_has_no_such_files(tmp_path):
     assert list(of_this_machine(tmp_path)) == []
 
 
-@pytest.mark.parametrize("nodes, has_password, words", [
-    ([node(), node("127.0.0.1:6380", 80)], False, None),
-    ([node(), node("127.0.0.1:6380", 400)], False, "127.0.0.1:6379 and 127.0.0.1:6380 are 400 ms apart"),
-    ([node(), node("127.0.0.1:6380", 400, half_ms=350)], False, None),
-    ([node(), node("127.0.0.1:6380", appendfsync="no")], False,
+@pytest.mark.parametrize("nodes, words", [
+    ([node(), node("127.0.0.1:6380", 80)], None),
+    ([node(), node("127.0.0.1:6380", 400)], "127.0.0.1:6379 and 127.0.0.1:6380 are 400 ms apart"),
+    ([node(), node("127.0.0.1:6380", 400, half_ms=350)], None),
+    ([node(), node("127.0.0.1:6380", appendfsync="no")],
      "appendfsync differs: same on 127.0.0.1:6379, no on 127.0.0.1:6380"),
-    ([node(), node("127.0.0.1:6380", version="2")], False, "version differs"),
-    ([node(clients_max=900)], False, "lets in 900 clients instead of 10000"),
-    ([node("10.0.0.1:6379")], False, "without a password"),
-    ([node("10.0.0.1:6379")], True, None),
-    ([node(bind="* -::*", protected_mode="no")], False, "without a password"),
-    ([node(bind="127.0.0.1 -::1", protected_mode="no")], False, None),
-    ([node(cluster_enabled="yes", cluster_secret="")], True, "no cluster-secret"),
+    ([node(), node("127.0.0.1:6380", version="2")], "version differs"),
+    ([node(clients_max=900)], "lets in 900 clients instead of 10000"),
+    ([node(read_consistency="TWO"), node("b:1", read_consistency="2")], None),
+    ([node(sentinel_master="a 1 b"), node("b:1", sentinel_master="b a 1")], None),
+    ([node(sentinel_master="a 1 b"), node("b:1", sentinel_master="b 1 a")], "sentinel-master differs"),
+    ([node(), node("b:1") | {"settings": {"maxclients": "10000"}}], None),
 ])
-def test_nodes(nodes, has_password, words):
-    found = list(of_nodes(nodes, has_password))
+def test_nodes(nodes, words):
+    found = list(of_nodes(nodes))
     assert [words in finding for finding in found] == ([] if words is None else [True])
 
 
-def test_loopback():
-    assert is_loopback("[::1]:6379") and is_loopback("localhost:1") and is_loopback("127.9.9.9:1")
-    assert not is_loopback("db.example.org:6379") and not is_loopback("10.0.0.1:6379")
+@pytest.mark.parametrize("is_open, is_remote, settings, words", [
+    (True, True, {}, "without a password"),
+    (False, True, {}, None),
+    (True, False, {"bind": "* -::*"}, "without a password"),
+    (True, False, {}, None),
+    (True, True, {"port": "0"}, None),
+    (True, True, {"port": "0", "tls-auth-clients": "optional"}, "without a password"),
+    (False, False, {"cluster-enabled": "yes"}, "no cluster-secret"),
+    (True, False, {"cluster-enabled": "yes"}, None),
+])
+def test_who_gets_in(is_open, is_remote, settings, words):
+    usual = {"bind": "127.0.0.1 -::1", "protected-mode": "no", "port": "6379", "tls-auth-clients": "yes"}
+    facts = {"is_open": is_open, "is_remote": is_remote, "expiry_s": None}
+    found, _ = of_access([node(**usual | settings) | facts])
+    assert [words in finding for finding in found] == ([] if words is None else [True])
+
+
+@pytest.mark.parametrize("one, other, are_equal", [
+    (b"on #1 #2 ~a ~b -@all +get +set", b"on #2 #1 ~b ~a -@all +set +get", True),
+    (b"on -@all (~a +get) (~b +set)", b"on -@all (~b +set) (~a +get)", True),
+    (b"on -@all (~a +get) (~b +set)", b"on -@all (~b +get) (~a +set)", False),
+    (b"on -@all +@read -get", b"on -@all -get +@read", False),
+])
+def test_the_order_of_rules_counts_where_it_changes_the_rights(one, other, are_equal):
+    assert (meaning_of_user(one) == meaning_of_user(other)) == are_equal

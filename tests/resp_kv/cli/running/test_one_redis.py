@@ -19,6 +19,7 @@ def told(changes, layout=FIVE, version="0.4.0"):
 @pytest.mark.parametrize("changes", [
     {}, {"read-consistency": "TWO", "write-consistency": "ALL"}, {"write-consistency": "LOCAL_QUORUM"},
     {"read-consistency": "SERIAL"}, {"user-consistency": "app WRITE ALL SLOPPY no TIMEOUT 50"},
+    {"user-consistency": "reports READ ONE WRITE ALL"}, {"sentinel-read-port": "6380"},
     {DIRECTIVE: "yes", "sloppy-quorum": "no"}, {DIRECTIVE: None, "sloppy-quorum": "no"}])
 def test_settings_that_keep_the_promise(changes):
     assert told(changes) == ([], [])
@@ -26,7 +27,7 @@ def test_settings_that_keep_the_promise(changes):
 
 @pytest.mark.parametrize("name, value", [
     (DIRECTIVE, "yes"), ("read-consistency", "ONE"), ("read-consistency", "LOCAL_ONE"),
-    ("write-consistency", "ANY"), ("write-consistency", "1"), ("user-consistency", "app READ ONE"),
+    ("write-consistency", "ANY"), ("write-consistency", "1"), ("user-consistency", "app WRITE ONE"),
     ("user-consistency", "sound READ ALL app SLOPPY yes")])
 def test_a_setting_is_named_with_its_node(name, value):
     [finding], recommendations = told({name: value})
@@ -49,12 +50,22 @@ def test_a_low_level_beside_spread_databases_is_only_mentioned():
     assert not findings and remark.startswith("read-consistency is ONE")
 
 
-def test_a_local_level_is_too_little_in_two_data_centres():
-    [finding], [remark] = told({"write-consistency": "LOCAL_QUORUM"}, FIVE._replace(data_centres=2))
-    assert finding.startswith("write-consistency is LOCAL_QUORUM") and remark.startswith("node-dc")
+def test_the_levels_that_the_manual_advises_for_two_data_centres_are_only_mentioned():
+    findings, [remark] = told({"write-consistency": "LOCAL_QUORUM"}, FIVE._replace(data_centres=2))
+    assert not findings and remark.startswith("node-dc") and "LOCAL_QUORUM" in remark
 
 
-@pytest.mark.parametrize("name, value", [("appendfsync", "no"), ("sentinel-read-port", "6380")])
+def test_one_replica_is_enough_to_read_only_if_every_node_writes_to_all():
+    levels = {"read-consistency": "ONE", "write-consistency": "ALL"}
+    assert of_settings([{"address": "a:1", "settings": SHIPPED | levels}], FIVE) == ([], [])
+    assert told(levels)[0][0].startswith("read-consistency is ONE")
+
+
+def test_a_sloppy_user_is_harmless_without_fallbacks():
+    assert told({"user-consistency": "app SLOPPY yes"}, FIVE._replace(members=3)) == ([], [])
+
+
+@pytest.mark.parametrize("name, value", [("appendfsync", "no"), ("user-consistency", "app READ ONE")])
 def test_a_deliberate_limit_is_mentioned(name, value):
     findings, [remark] = told({name: value})
     assert not findings and remark.startswith(name)

@@ -117,6 +117,8 @@ def labelled(name, rows):
 def clients(node):
     yield single("clients", len(node.clients))
     yield single("clients_blocked", sum(client.blocked for client in node.clients.values()))
+    yield labelled("tls_certificate_expiry_timestamp_seconds",
+                   {(name,): expiry_s for name, expiry_s in node.host.certificate_expiries().items()})
     for field, name in STATS:
         yield single(name, getattr(node.stats, field))
     # Shown as 0 from the start: rate() misses the first error of a series that begins with it.

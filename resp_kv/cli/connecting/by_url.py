@@ -6,6 +6,7 @@ from typing import Any
 
 from redis import AuthenticationError, ConnectionPool, RedisError, ResponseError, SSLConnection
 from redis import ConnectionError as RedisConnectionError
+from redis import TimeoutError as RedisTimeoutError
 from redis.exceptions import NoPermissionError
 
 from resp_kv.cli.connecting import environment
@@ -59,6 +60,8 @@ def cause_of(error: Exception, options: Options) -> str:
     if isinstance(error, ResponseError) or not isinstance(error, RedisError | OSError) or "path" in options:
         return text
     reason = error.__context__ if isinstance(error.__context__, OSError) else error
+    if isinstance(error, RedisTimeoutError):
+        reason = TimeoutError()
     files = TlsFiles(*map(options.get, TLS_OPTIONS)) if uses_tls(options) else None
     if files and isinstance(reason, FileNotFoundError):
         return f"cannot read one of {', '.join(filter(None, files))}: {reason.strerror}"

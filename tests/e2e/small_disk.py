@@ -8,9 +8,9 @@ import subprocess
 import pytest
 
 XFS_MEGABYTES_MIN = 300
-PACKAGES = {"ext4": "e2fsprogs", "xfs": "xfsprogs"}
+PACKAGES = {"ext4": "e2fsprogs", "xfs": "xfsprogs", "btrfs": "btrfs-progs"}
 # As on a large disk: blocks of 4 KB, and 5% of them for root alone.
-FORMAT_OPTIONS = {"ext4": ("-b", "4096", "-m", "5", "-J", "size=4"), "xfs": ()}
+FORMAT_OPTIONS = {"ext4": ("-b", "4096", "-m", "5", "-J", "size=4"), "xfs": (), "btrfs": ()}
 
 
 @contextlib.contextmanager

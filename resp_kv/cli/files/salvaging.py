@@ -11,14 +11,14 @@ from cluster.topology.upgrade import FILE as PROMISE_FILE
 from engine.rescue.salvage import Loss
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.identity import Identity, IdentityError
-from resp_kv.shell.storage.own_files import SALVAGED, SMALL_FILES, UNSYNCED_FILE
+from resp_kv.shell.storage.own_files import SALVAGED, SMALL_FILES, SUPERBLOCK_FILE, UNSYNCED_FILE
 from resp_kv.shell.users.saved import FILE as USERS_FILE
 
 
 def copy_small_files(source: Path, target: Path) -> list[Loss]:
     """Return a Loss for each file that is there and cannot be used. Raises OSError if writing fails."""
     lost = []
-    for name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, UNSYNCED_FILE):
+    for name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, UNSYNCED_FILE, SUPERBLOCK_FILE):
         try:
             content = (source / name).read_bytes()
         except FileNotFoundError:

@@ -1,13 +1,16 @@
 """A file that tells a member's next start whether it is suspect (cluster/repair/suspect.py).
 
-What a killed process has written stays with the kernel, so it is lost only together with the boot, or by a
-failed fsync.
+What a killed process has written stays with the kernel, so it is lost only together with the boot, with the
+file system's superblock, or by a failed fsync.
 
     no file            all that was acknowledged is synced: after a clean stop, or with `appendfsync always`
     this boot's id     some of it may be in the kernel's hands only
     anything else      the start is suspect. A failed fsync empties the file, which needs no fsync itself
 
-After a suspect start the file stays as it is until the store has synced the state that follows from it.
+A file system that has shut down lets nobody empty the file. So a second file names the superblock that holds
+the unsynced writes (shell/superblock.py), and a start under another superblock is suspect as well.
+
+After a suspect start both files stay as they are until the store has synced the state that follows from it.
 """
 
 import asyncio
@@ -18,7 +21,8 @@ import secrets
 from typing import Any
 
 from resp_kv.shell.durable_file import read_file, replace_file
-from resp_kv.shell.storage.own_files import SALVAGED, UNSYNCED_FILE
+from resp_kv.shell.storage.own_files import SALVAGED, SUPERBLOCK_FILE, UNSYNCED_FILE
+from resp_kv.shell.superblock import superblock_id
 
 log = logging.getLogger("resp_kv.cluster")
 
@@ -51,16 +55,28 @@ class UnsyncedFile:
     def __init__(self, server: Any) -> None:
         self.server, self.engine, self.config = server, server.engine, server.config
         self.path, self.boot_id = os.path.join(server.directory, UNSYNCED_FILE), boot_id()
-        found = read_file(self.path)
-        self.is_suspect = found not in (None, self.boot_id)
+        self.superblock_path = os.path.join(server.directory, SUPERBLOCK_FILE)
+        self.superblock_id = superblock_id(server.directory)
+        cause = self.cause_of_suspicion()
+        self.is_suspect = bool(cause)
         self.unsynced_position = 0         # up to there the log may have been acknowledged without a sync
         if self.is_suspect:
             log.warning("%s, so this node may have lost its latest writes. It counts for no read or vote "
-                        "until it has caught up with the other replicas",
-                        CAUSES.get(found, "the machine went down while this node ran"))
+                        "until it has caught up with the other replicas", cause)
         self.update()
         self.config.subscribe("appendfsync", lambda _: self.follow_policy())
         server.background.on_failed_fsync = self.note_failure
+
+    def cause_of_suspicion(self) -> str:
+        """Return why this start is suspect, or "" if it is not."""
+        found = read_file(self.path)
+        if found is None:
+            return ""
+        if found != self.boot_id:
+            return CAUSES.get(found, "the machine went down while this node ran")
+        if self.superblock_id and read_file(self.superblock_path) not in (None, self.superblock_id):
+            return "its file system was mounted again after an unclean stop"
+        return ""
 
     async def follow_start(self, start: Any) -> None:
         """`start` is the node's SuspectStart."""
@@ -95,9 +111,17 @@ class UnsyncedFile:
             self.remove()
             return
         try:
+            self.note_superblock()
             replace_file(self.path, self.boot_id)
         except OSError:                    # as on a full disk. A clean stop still removes the file
             make_next_start_suspect(self.server.directory)
+
+    def note_superblock(self) -> None:
+        if self.superblock_id:
+            replace_file(self.superblock_path, self.superblock_id)
+        else:
+            with contextlib.suppress(FileNotFoundError):
+                os.unlink(self.superblock_path)
 
     def note_failure(self) -> None:
         self.is_suspect = True
@@ -108,3 +132,4 @@ class UnsyncedFile:
         if not self.is_suspect:
             with contextlib.suppress(OSError):
                 os.unlink(self.path)
+                os.unlink(self.superblock_path)

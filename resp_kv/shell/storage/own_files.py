@@ -27,6 +27,7 @@ CONFLICT_FILE = "second-cluster"       # see shell/cluster/callers.py
 HOLDINGS_FILE = "kv-holdings"          # see shell/cluster/holdings.py
 UNSYNCED_FILE = "kv-unsynced"          # see shell/cluster/unsynced.py
 SALVAGED = b"salvaged\n"               # its content in a member's folder that was salvaged with losses
+SUPERBLOCK_FILE = "kv-superblock"      # see shell/cluster/unsynced.py
 SENT_AWAY = "sent-away"                # a tool has asked the node to leave; see cli/departure.py
 SMALL_FILES = (IDENTITY_FILE, DOCUMENT_FILE, VOTES_FILE, LIBRARY_FILE)
 CHECKPOINT, BACKUP = "checkpoint", "kv-backup.tmp"
@@ -43,7 +44,7 @@ def is_own(path: Path) -> bool:
     if number_of(name.removesuffix(".cut")):
         return name.endswith((".sst", ".cut")) or has_own_header(Disk(), str(path))
     return name in (*SMALL_FILES, USERS_FILE, PROMISE_FILE, CONFLICT_FILE, RESERVE_FILE, SUMMARIES_FILE,
-                    HOLDINGS_FILE, SCRUB_FILE, UNSYNCED_FILE, CURRENT, LOCK)
+                    HOLDINGS_FILE, SCRUB_FILE, UNSYNCED_FILE, SUPERBLOCK_FILE, CURRENT, LOCK)
 
 
 def remove_own(path: Path) -> None:

@@ -1,6 +1,7 @@
 """The options of `resp-kv backup` and `restore`. What does the work is loaded only when it is needed."""
 
 import os
+import sys
 from pathlib import Path
 from typing import Annotated
 
@@ -10,6 +11,7 @@ from resp_kv.cli.backups.target import Target
 from resp_kv.cli.destinations import check_folder
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.local.layout import PORT
+from resp_kv.cli.output import say
 from resp_kv.cli.running.topology import HERE, At, Json, Password
 from resp_kv.cli.signals import cleaning_up_on_signals
 
@@ -21,12 +23,33 @@ def backup(
     every: Annotated[str, typer.Option("--every", metavar="TIME", help="Repeat, such as every 6h.")] = "",
     shown: Annotated[bool, typer.Option("--list", help="List the existing backups.")] = False,
     as_json: Json = False,
+    verify: Annotated[bool, typer.Option(
+        "--verify", help="Restore the existing backups in scratch space, and read everything.")] = False,
+    name: Annotated[str, typer.Option(show_default="all", help="With --verify: this backup alone.")] = "",
+    scratch: Annotated[Path | None, typer.Option(
+        show_default="$TMPDIR", help="With --verify: a folder with room for one backup.")] = None,
 ) -> None:
-    """Take an incremental backup of all nodes at one point in time."""
+    """Take an incremental backup of all nodes at one point in time.
+
+    Nodes may be down, as long as each partition has a majority of complete replicas.
+    """
     from resp_kv.cli.backups import points, taking
 
+    if verify and (shown or keep or every):
+        raise Failure("--verify checks the existing backups: run it without --list, --keep and --every")
+    if (name or scratch) and not verify:
+        raise Failure("--name and --scratch need --verify")
     if shown:
         points.show(target, as_json)
+    elif verify:
+        from resp_kv.cli.backups import verifying
+
+        if scratch:
+            check_folder(scratch)
+        if at != HERE:
+            say("resp-kv: warning: --verify takes no new backup, so --at has no effect", file=sys.stderr)
+        with cleaning_up_on_signals(as_json):
+            verifying.verify(target, name, scratch, as_json)
     else:
         if ":" not in target:
             check_folder(os.path.expanduser(target))       # as fsspec does

@@ -6,6 +6,7 @@ They arrive as new writes. So they replace keys of the same name, and win over t
 import os
 from typing import NamedTuple
 
+from resp_kv.cli.backups.manifest import facts_about, warning_about
 from resp_kv.cli.backups.scratch import running
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import progress, tell
@@ -36,8 +37,9 @@ def restore_into(target, point, url, selection, *, folder, port, as_json):
         facts = totals.facts()
         summary = {"name": point.name, "keys": facts.pop("copied"),
                    "not_restored": facts["refused"] + facts["unconfirmed"]}
-        tell(as_json, summary | facts | {"complete": complete},
-             f"{summary['keys']} keys of {point.name} are in {merge.server.name}{totals.details()}")
+        tell(as_json, summary | facts | {"complete": complete} | facts_about(point.absent),
+             f"{summary['keys']} keys of {point.name} are in {merge.server.name}{totals.details()}"
+             f"{warning_about(point.absent)}")
 
     with reporting_aborts(totals, report, as_json), running(target, point, folder, port) as backup_url:
         merge.copy_from(Server(backup_url))

@@ -3,10 +3,13 @@
 import contextlib
 import json
 
+from cluster.placement.document import DOCUMENT_BYTES_MAX, DOCUMENT_FILE, DocumentError, from_json
 from engine.files.file_names import log_number_of
-from resp_kv.cli.asking import Connection
+from resp_kv.cli.asking import Connection, Rejected
+from resp_kv.cli.backups.manifest import entry_of
 from resp_kv.cli.backups.target import PIECE_BYTES, Stored
 from resp_kv.cli.failure import Failure
+from resp_kv.cli.running.status import info_of
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 
 FLUSH_S_MAX = 3600.0
@@ -17,8 +20,9 @@ class NodeCopy:
 
     def __init__(self, address, password, member):
         self.address, self.password = address, password
-        self.facts = {"address": address, "dc": member.get("dc", ""),
-                      "weight": f"{float(member.get('weight', 1)):g}"}
+        self.facts = entry_of(address, member) | {"incomplete": []}
+        self.is_member = bool(member)
+        self.document = None               # of a member, from the cut on
         self.moment_ms, self.files = 0, []
 
     def connected(self):
@@ -27,6 +31,7 @@ class NodeCopy:
     def start(self):
         """Returns a timestamp that none in its tables is later than."""
         with self.connected() as node:
+            self.note_incomplete(node)
             started = node.ask("KV.BACKUP", "START", 0)
         self.moment_ms = started["moment-ms"]
         if "hlc" not in started:
@@ -37,12 +42,32 @@ class NodeCopy:
         with self.connected() as node:
             cut = node.ask("KV.BACKUP", "CUT", self.moment_ms, hlc)
             own = json.loads(node.ask("KV.BACKUP", "READ", self.moment_ms, IDENTITY_FILE, 0, PIECE_BYTES))
+            if self.is_member:
+                self.read_document(node)
+            self.note_incomplete(node)
         self.facts |= {"node_id": own["node_id"], "disk": own.get("history", own["disk"]),
                        "databases": own["databases"], "swaps": own.get("swaps", 0),
                        "first_segment": cut["first-segment"], "sequence": cut["sequence"]}
         for file in cut["files"]:
             place = f"{own['node_id'][:12]}-{file['name']}-{file['changed-ns']:x}-{file['bytes']:x}"
             self.files.append(Stored(file["name"], file["bytes"], place, ""))
+
+    def read_document(self, node):
+        text = node.ask("KV.BACKUP", "READ", self.moment_ms, DOCUMENT_FILE, 0, DOCUMENT_BYTES_MAX, raw=True)
+        try:
+            self.document = from_json(text)
+        except DocumentError as error:
+            raise Failure(f"cannot back up {self.address}: {error}") from None
+
+    def note_incomplete(self, node):
+        """Record the partitions that the node is refilling now. All count if the user may not ask which."""
+        if not int(info_of(node, "cluster").get("repair_partitions_refilling", 0)):
+            return
+        try:
+            found = [row["partition"] for row in node.ask("KV.PARTITIONS") if row["state"] == "refilling"]
+        except Rejected:
+            found = range(node.ask("KV.RING")["partitions"])
+        self.facts["incomplete"] = sorted({*self.facts["incomplete"], *found})
 
     def leave_out_old_log(self, nodes_before):
         """Log is of use only behind tables: its own, or those of the backup before."""

@@ -7,36 +7,63 @@
 periods.py says when that is possible.
 """
 
+from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from resp_kv.cli.backups.periods import hindrance, with_documents
+from resp_kv.cli.backups.manifest import Backup, Node, absent_from, addresses_of, members_of
+from resp_kv.cli.backups.periods import Period, period_between, with_documents
 from resp_kv.cli.backups.target import Target, bytes_of, same_source
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import tell
+from resp_kv.cli.output import escape, tell
 from resp_kv.cli.running.status import size
 
 
 class Point(NamedTuple):
-    """The tables of the backup `tables`, and the log of the backup `log` up to `hlc`."""
+    """The tables of the backup `tables`, and the log of the backup `log` up to `hlc`. The `absent`
+    members are restored empty."""
 
     name: str
     tables: dict[str, Any]
     log: dict[str, Any]
     hlc: int
+    absent: tuple[Node, ...] = ()
 
 
 def show(url, as_json):
     """All backups, a line each."""
-    backups, rows, lines = with_documents(Target(url)), [], []
+    target = Target(url)
+    rows = [row_of(backup, period) for backup, period in periods_of(target, with_documents(target))]
+    tell(as_json, rows, "\n".join(map(line_of, rows)) or f"there is no backup in {url}")
+
+
+def periods_of(target: Target, backups: list[Backup]) -> Iterator[tuple[Backup, Period | None]]:
+    """Yield each backup with the period that it ends, or with None if it is the first of its cluster."""
+    sizes = target.listed("files")
     for number, backup in enumerate(backups):
-        before, nodes = previous(backups[:number], backup), backup["nodes"]
-        since = written(before["moment_ms"]) if before and not hindrance(before, backup) else None
-        rows.append({"name": backup["name"], "nodes": [node["address"] for node in nodes],
-                     "bytes": bytes_of(nodes), "any_time_since": since})
-        lines.append(f"{backup['name']}  {nodes[0]['address']}  {len(nodes)} nodes  {size(bytes_of(nodes))}"
-                     + (f"  any time since {since}" if since else ""))
-    tell(as_json, rows, "\n".join(lines) or f"there is no backup in {url}")
+        before = previous(backups[:number], backup)
+        yield backup, before and period_between(target, sizes, before, backup)
+
+
+def row_of(backup: Backup, period: Period | None) -> dict[str, Any]:
+    covered = period if period and not period.hindrance else None
+    return {"name": backup["name"], "nodes": addresses_of(backup["nodes"]),
+            "bytes": bytes_of(backup["nodes"]),
+            "any_time_since": written(covered.before["moment_ms"]) if covered else None,
+            "missing": addresses_of(absent_from(backup)),
+            "missing_in_period": addresses_of(covered.absent) if covered else [],
+            "not_covered": period.hindrance if period and not covered else None}
+
+
+def line_of(row: dict[str, Any]) -> str:
+    def without(addresses: list[str]) -> str:
+        return f" (without {', '.join(addresses)})" if addresses else ""
+
+    cells = [row["name"], row["nodes"][0], f"{len(row['nodes'])} nodes{without(row['missing'])}",
+             size(row["bytes"])]
+    if row["any_time_since"]:
+        cells.append(f"any time since {row['any_time_since']}{without(row['missing_in_period'])}")
+    return escape("  ".join(cells))
 
 
 def choose(target, name, time):
@@ -46,34 +73,43 @@ def choose(target, name, time):
     if not target.names():
         raise Failure(f"there is no backup in {target.url}")
     if time:
-        return at_time(with_documents(target), parsed_ms(time))
+        return at_time(target, parsed_ms(time))
     return point_of(target.read(name or target.names()[-1]))
 
 
 def point_of(backup):
-    return Point(backup["name"], backup, backup, backup.get("hlc", 0))
+    return Point(backup["name"], backup, backup, backup.get("hlc", 0), tuple(absent_from(backup)))
 
 
-def at_time(backups, time_ms):
+def point_in(period: Period, name: str, hlc: int) -> Point:
+    return Point(name, period.before, period.after, hlc, period.absent)
+
+
+def at_time(target, time_ms):
+    backups = with_documents(target)
     earlier = [backup for backup in backups if backup["moment_ms"] < time_ms]
-    after = next((backup for backup in backups if backup["moment_ms"] >= time_ms), None)
-    if after is None:
+    later = [backup for backup in backups if backup["moment_ms"] >= time_ms]
+    if not later:
         raise Failure(f"{written(time_ms)} is after the last backup, {backups[-1]['name']}. Run resp-kv "
                       "backup now: it fetches the log since then")
-    if after["moment_ms"] == time_ms:
-        return point_of(after)
-    before = previous(earlier, after)
-    if before is None:
-        raise Failure(f"{written(time_ms)} is before the first backup, {after['name']}")
-    if why := hindrance(before, after):
-        raise Failure(f"{written(time_ms)} cannot be restored: {why}. The backup before it is "
+    if later[0]["moment_ms"] == time_ms:
+        return point_of(later[0])
+    after = next((backup for backup in later if previous(earlier, backup)), None)      # not a copy's first
+    if after is None:
+        raise Failure(f"{written(time_ms)} is before the first backup, {later[0]['name']}")
+    before, sizes = previous(earlier, after), target.listed("files")
+    period = period_between(target, sizes, before, after)
+    if period.hindrance:                   # only the replay can tell whether the time lies before a gap
+        period = period_between(target, sizes, before, after, despite_gaps=True)
+    if period.hindrance:
+        raise Failure(f"{written(time_ms)} cannot be restored: {period.hindrance}. The backup before it is "
                       f"--name {before['name']}")
-    return Point(written(time_ms), before, after, time_ms << 16 | 0xFFFF)
+    return point_in(period, written(time_ms), time_ms << 16 | 0xFFFF)
 
 
 def previous(earlier, backup):
     """The last of these that is of the same cluster, or None."""
-    found = same_source(earlier, [node["node_id"] for node in backup["nodes"]], backup.get("cluster_id"))
+    found = same_source(earlier, [node["node_id"] for node in members_of(backup)], backup.get("cluster_id"))
     return found[-1] if found else None
 
 

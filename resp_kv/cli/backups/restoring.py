@@ -4,30 +4,30 @@ All nodes into one folder, as `resp-kv local` has them: the cluster as it was, o
 into its own data folder, for a cluster that is put back in its place.
 """
 
-import hashlib
 import secrets
 import tempfile
 from dataclasses import replace
 from pathlib import Path
 
+from cluster.errors import StoreError
 from cluster.placement.databases import is_whole
 from cluster.placement.document import DOCUMENT_FILE, from_json
-from cluster.topology.voter import FILE as VOTES_FILE
 from engine.errors import EngineError
-from engine.files.file_names import log_number_of
 from engine.rescue.roll_forward import roll_forward
-from resp_kv.cli.backups.target import PIECE_BYTES
+from resp_kv.cli.backups.absent import make_empty_member, move_to_cluster, shut_out_old_folders
+from resp_kv.cli.backups.manifest import addresses_of, facts_about, file_of, newest, warning_about
+from resp_kv.cli.backups.periods import files_for
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.staging import staged
 from resp_kv.cli.local.layout import Layout, Place, write
 from resp_kv.cli.local.node import ADDRESS
 from resp_kv.cli.output import progress, shell_word, tell
-from resp_kv.shell.identity import FILE as IDENTITY_FILE
+from resp_kv.cli.running.status import by_address
 from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.storage.keeping_disk import segments_in
 
-# From the later backup: a generation or a ballot must not be used twice, and see periods.py.
-LATEST = (IDENTITY_FILE, VOTES_FILE, DOCUMENT_FILE)
+IN_PLACE = ("\nRestore every member with the same --name or --time, also a missing one: it starts empty, and "
+            "is refilled from the others. The restored cluster refuses all old data folders.")
 
 
 def restore(target, point, folder: Path, address, port, as_json):
@@ -39,23 +39,25 @@ def restore(target, point, folder: Path, address, port, as_json):
             fetch_node(target, point, node, stage)
             if not is_cluster:
                 give_new_id(stage)
+            elif point.absent:
+                shut_out_old_folders(stage, point.hlc)
         else:
             fetch_cluster(target, point, stage, port)
     command = f"resp-kv {'serve' if alone else 'local'} --dir {shell_word(folder)}"
     mode = ", which has cluster-standalone yes" if point.log.get("standalone") else ""
     besides = f" ... (with the configuration of {address}{mode})" if alone and is_cluster else ""
-    tell(as_json, {"name": point.name, "folder": str(folder)},
-         f"{point.name} is in {folder}; start it with:\n  {command}{besides}")
+    warning = warning_about(point.absent) + (IN_PLACE if alone and point.absent else "")
+    tell(as_json, {"name": point.name, "folder": str(folder)} | facts_about(point.absent),
+         f"{point.name} is in {folder}; start it with:\n  {command}{besides}{warning}")
 
 
 def fetch_cluster(target, point, folder, port):
     """All nodes into folder/node-N, with ports from `port` on; their Layout. Raises Failure."""
-    nodes = point.tables["nodes"]
+    nodes = members_at(point)
     folders = [folder / f"node-{number}" for number in range(1, len(nodes) + 1)]
     for node, own in zip(nodes, folders, strict=True):
         fetch_node(target, point, node, own)
-    latest = [with_id(point.log, node["node_id"]) for node in nodes]
-    places = [Place(port + i, node["dc"], node["weight"]) for i, node in enumerate(latest)]
+    places = [Place(port + i, node["dc"], node["weight"]) for i, node in enumerate(nodes)]
     layout = Layout(tuple(places), tuple(point.log["settings"]), was_standalone(point.log, folders[0]))
     try:
         write(folder, layout)
@@ -78,15 +80,19 @@ def was_standalone(backup, folder):
         member.cluster_client_port for member in document.members)
 
 
+def members_at(point):
+    """Return all members with their latest addresses, in the order of those."""
+    return sorted([*point.log["nodes"], *point.absent], key=by_address)
+
+
 def node_at(point, address):
-    """Return the node with this address or id, or the first for "". Its latest address counts first."""
+    """Return the member with this address or id, or the first for "". Its latest address counts first."""
     if not address:
         return point.tables["nodes"][0]
-    for node in point.log["nodes"] + point.tables["nodes"]:
+    for node in members_at(point) + point.tables["nodes"]:
         if address in (node["address"], node["node_id"]):
-            return with_id(point.tables, node["node_id"])
-    others = ", ".join([node["address"] for node in point.log["nodes"]])
-    raise Failure(f"the backup has no node {address}, only {others}")
+            return node
+    raise Failure(f"the backup has no node {address}, only {', '.join(addresses_of(members_at(point)))}")
 
 
 def with_id(backup, node_id):
@@ -115,52 +121,37 @@ def give_places(folders, node_ids, places):
                                    server=names[member.node_id], rack=names[member.node_id],
                                    cluster_client_port=0)
                    for member in document.members]
-        document = replace(document, members=tuple(members), cluster_id=cluster_id)
-        (folder / DOCUMENT_FILE).write_bytes(document.json)
-        (folder / VOTES_FILE).unlink(missing_ok=True)          # about documents of the other one
+        move_to_cluster(folder, replace(document, members=tuple(members), cluster_id=cluster_id))
 
 
 def fetch_node(target, point, node, folder):
     """The data folder of one node, as it was at that point. Raises Failure."""
-    later = with_id(point.log, node["node_id"])
-    files = [file for file in node["files"] if not file.is_log and file.name not in LATEST]
-    files += [file for file in later["files"] if file.name in LATEST]
-    log = log_behind(node, later)
     try:
         folder.mkdir(parents=True, exist_ok=True, mode=0o700)
-        with tempfile.TemporaryDirectory(dir=folder) as beside:
-            with progress(f"fetching {node['address']}", sum([file.bytes for file in files + log])) as step:
-                for file in files + log:
-                    target.fetch(file, Path(beside if file.is_log else folder, file.name), step)
-            if log:
-                check_history(node, Path(beside))
-                with progress(f"replaying the log of {node['address']}"):
-                    roll_forward(folder, segments_in(Path(beside)), point.hlc, later["sequence"])
-    except OSError as error:
+        if node in point.absent:
+            make_empty_member(folder, document_of(target, point), node["node_id"], point.hlc)
+        else:
+            fetch_files(target, point, node["node_id"], folder)
+    except (OSError, StoreError) as error:
         raise Failure(f"cannot write {folder}: {error}") from None
     except EngineError as error:
         raise Failure(f"cannot restore {node['address']} to {point.name}: {error}. Choose an earlier time, "
                       "or a backup by --name") from None
 
 
-def log_behind(node, later):
-    """The segments in a node's later backup that follow the tables of this one."""
-    return [file for file in later["files"]
-            if file.is_log and log_number_of(file.name) >= node["first_segment"]]
+def fetch_files(target, point, node_id, folder):
+    node, later = with_id(point.tables, node_id), with_id(point.log, node_id)
+    files = files_for(node, later)
+    with tempfile.TemporaryDirectory(dir=folder) as beside:
+        with progress(f"fetching {node['address']}", sum([file.bytes for file in files])) as step:
+            for file in files:
+                target.fetch(file, Path(beside if file.is_log else folder, file.name), step)
+        if log := segments_in(Path(beside)):
+            with progress(f"replaying the log of {node['address']}"):
+                roll_forward(folder, log, point.hlc, later["sequence"])
 
 
-def check_history(node, folder):
-    """Raises EngineError unless the log in the folder continues that of the node's backup. After a restore
-    in between, the same numbers may name other writes."""
-    for file in log_behind(node, node):
-        path = folder / file.name
-        if not path.exists() or sum_of_start(path, file.bytes) != file.sum:
-            raise EngineError("its log does not continue the backup before")
-
-
-def sum_of_start(path, count):
-    digest = hashlib.sha256()
-    with open(path, "rb") as file:
-        for offset in range(0, count, PIECE_BYTES):
-            digest.update(file.read(min(PIECE_BYTES, count - offset)))
-    return digest.hexdigest()
+def document_of(target, point):
+    """Return the newest topology document that the nodes of this point have."""
+    files = [file_of(node, DOCUMENT_FILE) for node in point.log["nodes"]]
+    return newest(from_json(b"".join(target.checked_pieces(file))) for file in files)

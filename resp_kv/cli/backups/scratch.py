@@ -18,7 +18,7 @@ from pathlib import Path
 
 from redis import Redis, RedisError
 
-from resp_kv.cli.backups.restoring import fetch_cluster
+from resp_kv.cli.backups.restoring import fetch_cluster, members_at
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.files.leftovers import is_abandoned, try_lock
 from resp_kv.cli.local.layout import BUS_OFFSET
@@ -32,24 +32,28 @@ PORTS = range(8200, 9000)              # their bus ports lie below those of outg
 SETTINGS = ("read-request-timeout 60000", "write-request-timeout 60000")
 SMALL_BUDGETS = ("memtable-bytes 64mb", "block-cache-bytes 32mb")      # where no limit sizes them
 PREFIX, MARK = "resp-kv-restore-", "resp-kv-restore.lock"
+UNEQUAL = (b"waiting", b"comparing", b"unverified", b"refilling")
 LOOK_S = 0.1
 STUCK_S = 600.0
 
 
 @contextlib.contextmanager
-def running(target, point, folder, port):
+def running(target, point, folder, port, check=lambda folder: None):
     """Gives the URL of a node. Afterwards processes and files are gone. Raises Failure.
 
-    `folder`: where the files may lie, None for the system's choice; `port`: the first, None for any."""
+    `folder`: where the files may lie, None for the system's choice; `port`: the first, None for any.
+    `check` is called with the folder of each node before any of them starts."""
     with contextlib.ExitStack() as afterwards:
         home = Path(afterwards.enter_context(temporary(folder)))
-        layout = fetch_cluster(target, point, home, port or free_ports(len(point.tables["nodes"])))
+        layout = fetch_cluster(target, point, home, port or free_ports(len(members_at(point))))
         password = secrets.token_hex(16)
         budgets = () if SystemLimits().read().source else SMALL_BUDGETS
         layout = replace(layout, settings=(*layout.settings, *SETTINGS, *budgets, f"requirepass {password}"),
                          standalone=False)         # its keys are read as those of any cluster
         kind = NodeProcess if point.tables["cluster"] else LoneNode
         nodes = [kind(number, layout, home / f"node-{number}") for number in range(1, len(layout.places) + 1)]
+        for node in nodes:
+            check(node.folder)
         for node in nodes:                 # or another server would be taken for it
             if reason := why_unavailable(node.place.port):
                 raise Failure(f"cannot use port {node.place.port} ({reason}): choose another --port")
@@ -89,7 +93,7 @@ def moves_left(node):
 
 def comparisons_left(node):
     repair = fields(ask(node, "KV.REPAIR"))
-    left = sum([repair[b"partitions_" + state] for state in (b"waiting", b"comparing", b"unverified")])
+    left = sum([repair[b"partitions_" + state] for state in UNEQUAL])
     return f"has {left} partitions to compare" if left else None
 
 

@@ -4,7 +4,7 @@
         -> files that the target lacks are copied -> the backup's .json is written -> old ones go
 
 Whatever was acknowledged before the command began is in it. A restore leaves out all that was stamped after
-the cut.
+the cut. Nodes that are down are left out, as far as manifest.py allows.
 """
 
 import contextlib
@@ -12,26 +12,29 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from datetime import UTC, datetime
 
-from resp_kv.cli.asking import Connection
 from resp_kv.cli.backups.claim import Claim
+from resp_kv.cli.backups.manifest import absent_from, facts_about, newest, shortfall
 from resp_kv.cli.backups.node_copy import NodeCopy
+from resp_kv.cli.backups.survey import survey
 from resp_kv.cli.backups.target import Target, bytes_of, same_source
 from resp_kv.cli.failure import Failure, complain
 from resp_kv.cli.output import progress, tell
-from resp_kv.cli.running.status import is_member, look, size
+from resp_kv.cli.running.status import size
 
-DIRECTIVES = ("databases", "max-pair-bytes")       # without which the data cannot be served
-DAMAGED, DAMAGED_TRIES = " is damaged at byte ", 4
+DAMAGED, TRIES = " is damaged at byte ", 4
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
 
 
 def backup(url, at, password, keep, every, as_json):
     """Once, or again and again. Raises Failure; a failure in between is told, and the next one tried."""
     target, pause_s = Target(url), seconds(every) if every else 0
+    others = []                            # that the next backup asks, should this node be down by then
     while True:
         began = time.monotonic()
         try:
-            done = take_despite_damage(target, at, password, keep)
+            found = survey_at_any([at, *others], password)
+            others = [address for address in found.reachable if address != at]
+            done = take_despite_faults(target, found, password, keep)
             report(done | {"seconds": time.monotonic() - began}, as_json)
         except Failure as failure:
             if not pause_s:
@@ -52,29 +55,44 @@ def seconds(text):
 
 def report(done, as_json):
     older = f"; {done['forgotten']} older backups removed" if done["forgotten"] else ""
+    warning = f"\n{done['warning']}" if done["warning"] else ""
     tell(as_json, done, f"{done['name']}: {done['nodes']} nodes, {size(done['bytes'])}, "
-                        f"{size(done['copied_bytes'])} of it new, in {done['seconds']:.1f} s{older}")
+                        f"{size(done['copied_bytes'])} of it new, in {done['seconds']:.1f} s{older}{warning}")
 
 
-def take_despite_damage(target, at, password, keep):
-    """A node that finds damage in a file of the backup mends it before it begins the next one."""
-    for _ in range(DAMAGED_TRIES - 1):
+def survey_at_any(addresses, password):
+    """Return the Survey of the first of these nodes that gives one. Raises the Failure of the first."""
+    failures = []
+    for address in addresses:
         try:
-            return take(target, at, password, keep)
+            return survey(address, password)
         except Failure as failure:
-            if DAMAGED not in str(failure):
+            failures.append(failure)
+    raise failures[0]
+
+
+def take_despite_faults(target, found, password, keep):
+    """Begin again without a node that has died meanwhile. And a node that finds damage in a file of the
+    backup mends it before it begins the next one."""
+    for _ in range(TRIES - 1):
+        try:
+            return take(target, found, password, keep)
+        except Failure as failure:
+            before, found = found, survey_at_any(found.reachable, password)
+            if DAMAGED not in str(failure) and found.reachable == before.reachable:
                 raise
-    return take(target, at, password, keep)
+    return take(target, found, password, keep)
 
 
-def take(target, at, password, keep):
+def take(target, found, password, keep):
     """One backup, after which `keep` of this cluster are left (0: all); what is to be told about it."""
-    members, facts = survey(at, password)
-    copies = [NodeCopy(address, password, member) for address, member in members.items()]
+    facts = found.facts
+    copies = [NodeCopy(address, password, found.members[address]) for address in found.reachable]
     with Claim(target) as claim, side_by_side(copies) as each:
         with progress("flushing memtables"):
             hlc = max(each(NodeCopy.start))
         each(lambda copy: copy.cut(hlc))
+        absent = absent_members(found, copies)
         backups = target.backups()
         earlier = same_source(backups, [copy.facts["node_id"] for copy in copies], facts["cluster_id"])
         for copy in copies:
@@ -86,27 +104,31 @@ def take(target, at, password, keep):
             with progress("copying", new_bytes) as advance:
                 nodes = each(lambda copy: copy.store(target, known, advance))
             claim.renew()
-            target.write(name, facts | {"moment_ms": hlc >> 16, "hlc": hlc, "nodes": nodes})
-        gone = [*(backup["name"] for backup in earlier), name][:-keep]
+            taken = facts | {"moment_ms": hlc >> 16, "hlc": hlc, "nodes": nodes, "absent": absent}
+            target.write(name, taken)
+        gone = surplus([*earlier, taken | {"name": name}], keep)
         if keep:
             target.forget(gone)
     return {"name": name, "nodes": len(nodes), "bytes": bytes_of(nodes), "copied_bytes": new_bytes,
-            "forgotten": len(gone)}
+            "forgotten": len(gone)} | facts_about(absent)
 
 
-def survey(at, password):
-    """The members by address, and what a backup says of them all."""
-    sight = look(at, password)
-    if sight.away:
-        raise Failure(f"{sight.away[0]} does not answer, and a backup needs all nodes: start it again, "
-                      "or take it out of the cluster")
-    is_cluster = is_member(sight.told[next(iter(sight.members))])
-    is_standalone = any("cluster_standalone" in info for info in sight.told.values())
-    with Connection(at, password) as node:
-        cluster_id = node.ask("KV.RING")["cluster"] if is_cluster else None
-        settings = [f"{name} {node.ask('CONFIG', 'GET', name)[name]}" for name in DIRECTIVES]
-    return sight.members, {"cluster": is_cluster, "cluster_id": cluster_id, "settings": settings,
-                           "standalone": is_standalone}
+def absent_members(found, copies):
+    """Return the members that these copies lack. Raises Failure unless a restore can do without them."""
+    if not found.facts["cluster"]:
+        return []
+    document = newest(copy.document for copy in copies)
+    absent = found.absent(document, [copy.facts["node_id"] for copy in copies])
+    if why := shortfall(document, [copy.facts for copy in copies], absent):
+        raise Failure(f"{why}. A backup would miss acknowledged writes: start the missing nodes, or take "
+                      "them out of the cluster")
+    return absent
+
+
+def surplus(backups, keep):
+    """Return the names of all but the last `keep` backups (0: none), and never of the last complete one."""
+    complete = [backup for backup in backups if not absent_from(backup)]
+    return [backup["name"] for backup in backups[:-keep] if backup not in complete[-1:]]
 
 
 @contextlib.contextmanager

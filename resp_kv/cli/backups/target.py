@@ -18,12 +18,15 @@ import json
 import os
 import re
 import secrets
+from collections.abc import Iterator
 from typing import Any, NamedTuple
 
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import shell_word
 
 FORMAT = 2                     # 1 had tables alone: no log, and no hlc
+PARTIAL_FORMAT = 3             # of a backup that lacks members, which earlier releases would restore wrongly
+LINEAGE_DIGITS = 20
 PIECE_BYTES = 1 << 20
 RUNNING = "running"
 BACKUP_NAME = re.compile(r"(\d[\dT.-]*Z)\.json")
@@ -59,10 +62,15 @@ def same_source(backups, node_ids, cluster_id=None):
     found, node_ids = [], set(node_ids)
     for backup in reversed(backups):
         theirs = {node["node_id"] for node in backup["nodes"]}
-        if theirs & node_ids and backup.get("cluster_id") == cluster_id:
+        if theirs & node_ids and lineage_of(backup.get("cluster_id")) == lineage_of(cluster_id):
             found.append(backup)
             node_ids |= theirs
     return found[::-1]
+
+
+def lineage_of(cluster_id: str | None) -> str:
+    """Return the end of a cluster's id, which stays when the cluster is restored in place (absent.py)."""
+    return (cluster_id or "")[-LINEAGE_DIGITS:]
 
 
 class Target:
@@ -128,8 +136,8 @@ class Target:
                           f"{', '.join(self.names()) or 'none'}")
         try:
             backup = json.loads(text)
-            if backup["format"] > FORMAT:
-                raise Failure(f"{name} has format {backup['format']}, this resp-kv reads {FORMAT}")
+            if backup["format"] > PARTIAL_FORMAT:
+                raise Failure(f"{name} has format {backup['format']}, this resp-kv reads {PARTIAL_FORMAT}")
             for node in backup["nodes"]:
                 node["files"] = [Stored(**file) for file in node["files"]]
                 if any("/" in file.name + file.place for file in node["files"]):
@@ -140,7 +148,8 @@ class Target:
 
     def write(self, name, backup):
         nodes = [node | {"files": [file._asdict() for file in node["files"]]} for node in backup["nodes"]]
-        text = json.dumps({"format": FORMAT} | backup | {"nodes": nodes}, indent=1).encode()
+        number = PARTIAL_FORMAT if backup.get("absent") else FORMAT
+        text = json.dumps({"format": number} | backup | {"nodes": nodes}, indent=1).encode()
         self.keep("files", name, [text])
         with self.failures():
             self.sync("files")
@@ -223,19 +232,31 @@ class Target:
 
     def fetch(self, file: Stored, path, advance):
         """Into a new file, with every byte as it was written. OSError where `path` cannot be written."""
-        digest = hashlib.sha256()
         with open(path, "xb") as copy:
-            for piece in self.pieces(file):
-                digest.update(piece)
+            for piece in self.checked_pieces(file):
                 copy.write(piece)
                 advance(len(piece))
             copy.flush()
             os.fsync(copy.fileno())
+
+    def checked_pieces(self, file: Stored) -> Iterator[bytes]:
+        """Yield the content of a file, and then raise Failure if its checksum is wrong."""
+        digest = hashlib.sha256()
+        for piece in self.pieces(file, file.bytes + 1):        # a file that has grown is damaged, too
+            digest.update(piece)
+            yield piece
         if digest.hexdigest() != file.sum:
             raise Failure(f"{self.path('files', file.place)} is damaged: its checksum is wrong. "
                           f"Restore another one, from: resp-kv backup {shell_word(self.url)} --list")
 
-    def pieces(self, file):
+    def pieces(self, file: Stored, count: int) -> Iterator[bytes]:
+        """Yield the first `count` bytes of a file, or all that it has."""
         with self.failures(), self.files.open(self.path("files", file.place), "rb") as source:
-            while piece := source.read(PIECE_BYTES):
+            while piece := source.read(min(count, PIECE_BYTES)):
+                count -= len(piece)
                 yield piece
+
+    def start_of(self, file: Stored, count: int) -> bytes:
+        """Return a few bytes. Unlike `pieces`, it lets no object store read ahead."""
+        with self.failures():
+            return self.files.cat_file(self.path("files", file.place), start=0, end=count)

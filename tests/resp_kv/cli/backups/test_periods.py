@@ -6,8 +6,9 @@ import pytest
 
 from cluster.placement.assignment import FILLING, at_rest
 from cluster.placement.document import Member, found
-from resp_kv.cli.backups.periods import hindrance, with_documents
-from resp_kv.cli.backups.target import Stored, Target
+from resp_kv.cli.backups.periods import period_between, with_documents
+from resp_kv.cli.backups.target import Target
+from tests.resp_kv.cli.backups.manifests import store
 
 FIRST = found([Member(f"{number}" * 40, "127.0.0.1", 7000 + number, 17000 + number) for number in range(4)],
               1, 3, distinct_servers=False, cluster_version=2)
@@ -26,14 +27,9 @@ def with_assignment(where):
 
 def hindrance_of(tmp_path, later, holdings):
     target = Target(f"memory://{tmp_path}")
-    for name, document, held in zip(("1Z", "2Z"), (FIRST.json, later), holdings, strict=True):
-        contents = {"cluster.json": document, "000001.log": b""} | ({"kv-holdings": held} if held else {})
-        files = [Stored(file, len(content), name + file, target.keep("files", name + file, [content]))
-                 for file, content in contents.items()]
-        target.write(name, {"hlc": 1, "nodes": [
-            {"node_id": "n", "address": "a:1", "disk": "d", "databases": [], "first_segment": 1,
-             "files": files}]})
-    return hindrance(*with_documents(target))
+    for moment_ms, document, held in zip((10, 20), (FIRST.json, later), holdings, strict=True):
+        store(target, moment_ms, {"files": {"cluster.json": document, "kv-holdings": held}})
+    return period_between(target, target.listed("files"), *with_documents(target)).hindrance
 
 
 @pytest.mark.parametrize("later", [

@@ -108,6 +108,7 @@ def test_production(guide, produce):
     assert complaints(guide.run("status")) == []
     printed = guide.run("doctor")
     assert complaints(printed) == [] and "and 3 nodes" in printed
+    assert "nothing to fix" in printed or printed.startswith("!"), "only this machine may have a fault"
 
     application = {}
     exec(guide.localized(re.search(r"(?s)```python\n(.*?)```", guide.page.read_text())[1]), application)
@@ -169,8 +170,7 @@ def test_migrate(guide, produce, make_node, tmp_path):
     port = free_port()
     with (real(tmp_path / "old", password="PASSWORD") as old,
           redis.Redis(port=port, password="PASSWORD") as new):
-        guide.names |= {"6380": port, "old-host:6379": at(old), "/var/lib/redis": "old",
-                        "/var/lib/resp-kv": "new"}
+        guide.names |= {"6380": port, "old-host:6379": at(old), "/var/lib/redis": "old"}
         guide.run("config")
         guide.start("serve", READY)
         guide.run_script("export")

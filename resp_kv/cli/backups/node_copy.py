@@ -5,7 +5,7 @@ import json
 
 from cluster.placement.document import DOCUMENT_BYTES_MAX, DOCUMENT_FILE, DocumentError, from_json
 from engine.files.file_names import log_number_of
-from resp_kv.cli.asking import Connection, Rejected
+from resp_kv.cli.asking import Connection, MissingRight
 from resp_kv.cli.backups.manifest import entry_of
 from resp_kv.cli.backups.target import PIECE_BYTES, Stored
 from resp_kv.cli.failure import Failure
@@ -65,8 +65,8 @@ class NodeCopy:
             return
         try:
             found = [row["partition"] for row in node.ask("KV.PARTITIONS") if row["state"] == "refilling"]
-        except Rejected:
-            found = range(node.ask("KV.RING")["partitions"])
+        except MissingRight:
+            found = list(range(node.ask("KV.RING")["partitions"]))
         self.facts["incomplete"] = sorted({*self.facts["incomplete"], *found})
 
     def leave_out_old_log(self, nodes_before):

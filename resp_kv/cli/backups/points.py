@@ -11,7 +11,14 @@ from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any, NamedTuple
 
-from resp_kv.cli.backups.manifest import Backup, Node, absent_from, addresses_of, members_of
+from resp_kv.cli.backups.manifest import (
+    Backup,
+    Node,
+    absent_from,
+    addresses_of,
+    as_absent,
+    members_of,
+)
 from resp_kv.cli.backups.periods import Period, period_between, with_documents
 from resp_kv.cli.backups.target import Target, bytes_of, same_source
 from resp_kv.cli.failure import Failure
@@ -78,7 +85,8 @@ def choose(target, name, time):
 
 
 def point_of(backup):
-    return Point(backup["name"], backup, backup, backup.get("hlc", 0), tuple(absent_from(backup)))
+    absent = [as_absent(node, f"{node['address']} is not in this backup") for node in absent_from(backup)]
+    return Point(backup["name"], backup, backup, backup.get("hlc", 0), tuple(absent))
 
 
 def point_in(period: Period, name: str, hlc: int) -> Point:

@@ -3,8 +3,9 @@
 from typing import Any, NamedTuple
 
 from cluster.placement.document import Document
-from resp_kv.cli.asking import Connection, Rejected
+from resp_kv.cli.asking import Connection
 from resp_kv.cli.backups.manifest import Node, as_absent, entry_of
+from resp_kv.cli.connecting.causes import Rejected
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.running.status import is_member, look
 
@@ -41,9 +42,9 @@ def survey(at: str, password: str) -> Survey:
     sight = look(at, password)
     if sight.unformed:
         raise Failure(f"{at} is no member yet ({sight.unformed}): name another node with --at")
-    for failure in sight.failures.values():
-        if isinstance(failure, Rejected):
-            raise failure
+    for address in sight.away:
+        if isinstance(sight.failures[address], Rejected):
+            raise sight.failures[address]
     reasons = {address: str(sight.failures[address]) for address in sight.away}
     is_cluster = any(sight.members.values())
     with Connection(at, password) as node:

@@ -4,6 +4,8 @@ The format states the number of items before the items. So they are read twice, 
 times. values.py, hashes.py and streams.py describe the format.
 """
 
+from __future__ import annotations
+
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain, islice
 from struct import pack
@@ -14,8 +16,8 @@ from resp_kv.rdb import streams
 from resp_kv.rdb.content import ITEM_BYTES, Content, batched
 from resp_kv.rdb.hashes import EXPIRING, EXPIRING_VERSION
 from resp_kv.rdb.reader import written_length, written_string
+from resp_kv.rdb.stream_nodes import has_disputed_size, written_id, written_node
 from resp_kv.rdb.stream_state import Group, PendingEntries, StreamState
-from resp_kv.rdb.streams import written_id
 from resp_kv.rdb.values import HASH, LIST, SET, SORTED_SET, STRING
 from resp_kv.rdb.versions import sealed
 
@@ -87,9 +89,6 @@ def _expiring_hash(earliest_ms: int) -> Form:
 
 
 def _stream(content: Content, state: StreamState, version: int) -> Encoded:
-    def nodes() -> Iterator[list[Any]]:
-        return batched(content.items(), ITEM_BYTES["stream"], streams.ENTRIES_IN_A_NODE, NODE_BYTES)
-
     counters = state.counters if version >= COUNTERS_VERSION else None
     if counters is None:
         kind, version = streams.PLAIN, OLDEST_VERSION
@@ -99,19 +98,19 @@ def _stream(content: Content, state: StreamState, version: int) -> Encoded:
         kind, version = streams.WITH_ACTIVITY, ACTIVITY_VERSION
     node_count, length, first_id = 0, 0, LEAST
     first_nodes = []                       # a stream of one node is read only once
-    for node in nodes():
+    for node in _nodes(content):
         if not length:
             first_id, first_nodes = node[0][0], [node]
         node_count += 1
         length += len(node)
-        if streams.has_disputed_size(node):
+        if has_disputed_size(node):
             version = streams.NEW_BACK_LENGTH_VERSION
 
     def pieces() -> Iterator[bytes]:
         yield written_length(node_count)
-        for node in nodes() if node_count > 1 else first_nodes:
+        for node in _nodes(content) if node_count > 1 else first_nodes:
             yield written_length(streams.ID_BYTES) + node[0][0]
-            yield written_string(streams.written_node(node))
+            yield written_string(written_node(node))
         yield written_length(length) + written_id(state.last_id)
         if counters is not None:
             yield written_id(first_id) + written_id(counters.deleted_id)
@@ -121,6 +120,10 @@ def _stream(content: Content, state: StreamState, version: int) -> Encoded:
             yield from _group(kind, group, state.pending)
 
     return Encoded(kind, version, pieces())
+
+
+def _nodes(content: Content) -> Iterator[list[Any]]:
+    return batched(content.items(), ITEM_BYTES["stream"], streams.ENTRIES_IN_A_NODE, NODE_BYTES)
 
 
 def _group(kind: int, group: Group, pending: PendingEntries) -> Iterator[bytes]:

@@ -12,6 +12,7 @@ from typing import Any, NamedTuple
 
 SMALL_RECORDS = 2000
 SMALL_NAME_BYTES = 256 << 10
+ID_OF, BY_CONSUMER = itemgetter(0), itemgetter(1, 0)
 
 Pending = tuple[bytes, bytes, int, int]    # id, consumer, time of the last delivery, number of deliveries
 Unassigned = tuple[bytes, None, int, int]  # the format names the consumer later
@@ -80,9 +81,9 @@ class PendingEntries:
 
     def ids_by_consumer(self, group: Group) -> Iterator[bytes]:
         if self.database is None:
-            return map(itemgetter(0), sorted(self.of(group), key=itemgetter(1)))
+            return map(ID_OF, sorted(self.held.get(group.number, {}).values(), key=BY_CONSUMER))
         query = "SELECT id FROM pending WHERE number = ? ORDER BY consumer, id"
-        return map(itemgetter(0), self.database.execute(query, [group.number]))
+        return map(ID_OF, self.database.execute(query, [group.number]))
 
     def counts_by_consumer(self, group: Group) -> dict[bytes, int]:
         if self.database is not None:
@@ -97,7 +98,7 @@ class PendingEntries:
         """Yield each id that is pending in any group once, in order."""
         if self.database is None:
             return iter(sorted({id for held in self.held.values() for id in held}))
-        return map(itemgetter(0), self.database.execute("SELECT DISTINCT id FROM pending ORDER BY id"))
+        return map(ID_OF, self.database.execute("SELECT DISTINCT id FROM pending ORDER BY id"))
 
     def _hold(self, held: dict[bytes, Any], entries: Iterator[Pending | Unassigned]) -> None:
         """Take entries until there are none left, or too many for memory."""

@@ -15,21 +15,16 @@ also how Redis's XPENDING shows it.
 An entry with flag 2 has the fields of the node's first one, and names none; one with flag 1 was deleted.
 Counters are unsigned here and signed in replies, so those that a reply could not hold are lowered on reading.
 
-This module has the nodes and ids. encoding.py writes a whole stream, and decoding.py reads one.
+This module reads nodes and ids for decoding.py, and stream_nodes.pyx writes them for encoding.py.
 """
 
 from collections import deque
 from struct import error as StructError
-from struct import pack
 
 from cluster.collections.stream import ID
 from resp_kv.rdb.packed import (
-    DISPUTED_STRING_BYTES,
-    END,
-    back_length,
     text_of,
 )
-from resp_kv.rdb.reader import written_length
 
 STREAMS = PLAIN, WITH_COUNTS, WITH_ACTIVITY, WITH_PRODUCERS, WITH_RELEASED = 15, 19, 21, 26, 27
 NEW_BACK_LENGTH_VERSION = 14     # that of Redis 8.8, see packed.py
@@ -38,43 +33,6 @@ ENTRIES_IN_A_NODE = 100
 DELETED, SAME_FIELDS = 1, 2
 ID_BYTES = 16
 UINT64 = (1 << 64) - 1
-SMALL_ITEMS = [bytes([number]) + back_length(1) for number in range(128)]
-
-
-def written_id(id):
-    milliseconds, count = ID.unpack(id)
-    return written_length(milliseconds) + written_length(count)
-
-
-def written_node(entries):
-    first_ms, first_count = ID.unpack(entries[0][0])
-    items = [len(entries), 0, 0, 0]                    # no common fields
-    for id, words in entries:
-        milliseconds, count = ID.unpack(id)
-        items += [0, milliseconds - first_ms, count - first_count, len(words) // 2, *words, len(words) + 4]
-    return written_listpack(items)
-
-
-def written_listpack(items):
-    body = b"".join(map(written_item, items))
-    return pack("<IH", len(body) + 7, min(len(items), 0xffff)) + body + bytes([END])
-
-
-def written_item(item):
-    if isinstance(item, bytes):
-        size = len(item)
-        text = (bytes([0x80 | size]) if size < 64 else pack(">H", 0xe000 | size) if size < 4096
-                else b"\xf0" + pack("<I", size)) + item
-    elif 0 <= item < 128:
-        return SMALL_ITEMS[item]
-    else:
-        text = b"\xf4" + pack("<Q", item & UINT64)         # differences of ids wrap round, as in Redis
-    return text + back_length(len(text))
-
-
-def has_disputed_size(entries):
-    """Whether a field or value of these (id, words) is packed differently by old and new servers."""
-    return not DISPUTED_STRING_BYTES.isdisjoint([len(word) for _, words in entries for word in words])
 
 
 def skip_producers(reader):

@@ -14,7 +14,7 @@ from resp_kv.cli.transfer.exporting import export
 from resp_kv.cli.transfer.loading import import_file
 from resp_kv.rdb.crc_lzf import crc64
 from resp_kv.rdb.reader import written_string
-from resp_kv.rdb.streams import written_listpack
+from resp_kv.rdb.stream_nodes import written_listpack
 from tests.e2e.moving_in.sources import UNSUPPORTED, observed
 from tests.e2e.server import ROOT
 

@@ -246,7 +246,7 @@ def test_a_stream_value_of_a_disputed_size(server, node, tmp_path, capsys):
 
 
 def test_a_copy_that_was_decoded_wrongly_is_not_called_the_same(node, tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr("resp_kv.rdb.streams.written_item", written_wrongly)
+    monkeypatch.setattr("resp_kv.rdb.stream_nodes.written_item", written_wrongly)
     with real(None, tmp_path) as client:
         client.xadd("stream", {"a": "z"}, "1-1")
         assert not imported(url(client), url(node), capsys)["equal"]

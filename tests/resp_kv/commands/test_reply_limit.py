@@ -4,7 +4,8 @@ import pytest
 
 from cluster.collections.stream import ID
 from resp_kv.rdb.reader import written_length, written_string
-from resp_kv.rdb.streams import SAME_FIELDS, written_listpack
+from resp_kv.rdb.stream_nodes import written_listpack
+from resp_kv.rdb.streams import SAME_FIELDS
 from tests.resp_kv.commands.keys.test_dump import BAD, sealed
 from tests.resp_kv.rig import Rig
 

@@ -4,7 +4,7 @@ import pytest
 
 from resp_kv.cli.transfer.values import Value
 from resp_kv.rdb.reader import written_string
-from resp_kv.rdb.streams import written_listpack
+from resp_kv.rdb.stream_nodes import written_listpack
 from resp_kv.rdb.versions import sealed
 from tests.resp_kv.payloads import payload_of_fields
 from tests.resp_kv.replicated import nodes

@@ -3,7 +3,12 @@
 import pytest
 
 from resp_kv.cli.running.access import of_access
-from resp_kv.cli.running.doctor import SAME_EVERYWHERE, for_cluster_clients, of_nodes, of_this_machine
+from resp_kv.cli.running.doctor import (
+    SAME_EVERYWHERE,
+    for_cluster_clients,
+    of_nodes,
+    of_this_machine,
+)
 from resp_kv.cli.running.equivalence import meaning_of_user
 
 SWAPS = "Filename Type Size Used Priority\n"

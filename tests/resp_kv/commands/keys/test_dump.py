@@ -6,7 +6,8 @@ import pytest
 from cluster.collections.stream import ID
 from resp_kv.rdb.crc_lzf import crc64, lzf_decompressed
 from resp_kv.rdb.reader import written_length, written_string
-from resp_kv.rdb.streams import SAME_FIELDS, written_listpack, written_node
+from resp_kv.rdb.stream_nodes import written_listpack, written_node
+from resp_kv.rdb.streams import SAME_FIELDS
 
 WRONG = "ERR DUMP payload version or checksum are wrong"
 BAD = "ERR Bad data format"

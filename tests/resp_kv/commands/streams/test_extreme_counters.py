@@ -6,7 +6,7 @@ import pytest
 
 from cluster.collections.stream import ID
 from resp_kv.rdb.reader import written_length, written_string
-from resp_kv.rdb.streams import written_node
+from resp_kv.rdb.stream_nodes import written_node
 from tests.resp_kv.commands.keys.test_dump import sealed
 
 INT64_MAX, UINT64_MAX = 2**63 - 1, 2**64 - 1

@@ -10,7 +10,6 @@ import re
 import shutil
 import ssl
 import sys
-import time
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from unittest.mock import patch
@@ -109,6 +108,8 @@ def test_production(guide, produce):
     printed = guide.run("doctor")
     assert complaints(printed) == [] and "and 3 nodes" in printed
     assert "nothing to fix" in printed or printed.startswith("!"), "only this machine may have a fault"
+    # With `nopass`, protected mode would refuse the clients of other machines, which this test lacks.
+    assert "nopass" not in " ".join(cluster.client().acl_list())
 
     application = {}
     exec(guide.localized(re.search(r"(?s)```python\n(.*?)```", guide.page.read_text())[1]), application)
@@ -171,14 +172,12 @@ def test_migrate(guide, produce, make_node, tmp_path):
     with (real(tmp_path / "old", password="PASSWORD") as old,
           redis.Redis(port=port, password="PASSWORD") as new):
         guide.names |= {"6380": port, "old-host:6379": at(old), "/var/lib/redis": "old"}
+        old.set("followed", "1", ex=3600)
+        old.save()
         guide.run("config")
         guide.start("serve", READY)
         guide.run_script("export")
         guide.start("--follow", "safe to switch")
-        old.set("followed", "1", ex=3600)
-        old.save()
-        eventually(lambda: new.exists("followed"))
-        time.sleep(0.2)                                    # a switch is refused just after a write
         assert "switched" in guide.run("--switch") and 0 < new.ttl("followed") <= 3600
         guide.started[-1].wait(END_S)
         import_twice(guide, old, new)

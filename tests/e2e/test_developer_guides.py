@@ -19,7 +19,7 @@ import redis
 
 from resp_kv.config import config
 from tests.e2e.certificates import needs_openssl
-from tests.e2e.cluster import accepted
+from tests.e2e.cluster import accepted, texts
 from tests.e2e.guide import Guide
 from tests.e2e.local_cluster import END_S, LocalCluster, until
 from tests.e2e.production import Production
@@ -107,8 +107,9 @@ def test_start(guide, local):
     assert local.address(2) in guide.run("where")
     with killed(guide, local, 3):
         assert guide.run("still here") == "OK\n"
-        local.wait_for_loss(3)
-        assert f"! {local.address(3)} " in guide.run("status")
+        client = local.client(1)
+        eventually(lambda: "down" in [texts(row)["state"] for row in client.execute_command("KV.NODES")])
+        assert f"! {local.address(3)} is down" in guide.run("status")
     assert eventually(lambda: accepted(lambda: local.client(3).get("greeting"))) == b"still here"
     assert guide.run("-n 1") == guide.run("{user:1}") == "1\n"
     with pytest.raises(redis.ResponseError, match="same slot"):

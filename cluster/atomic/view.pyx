@@ -650,7 +650,8 @@ cdef class View:
         cdef Py_ssize_t items_max = PACKED_ITEMS_MAX, bytes_max = PACKED_BYTES_MAX
         cdef bint is_full = len(items_in(head)) > items_max or (
             not 0 < head.bytes_bound <= bytes_max and packed_bytes(head) > bytes_max)
-        if is_full and head.tag not in PACKED_TAGS and exists(head, self.clock.now_ms):  # spreading is a birth
+        # Spreading is a birth.
+        if is_full and head.tag not in PACKED_TAGS and exists(head, self.clock.now_ms):
             self.large.spread(key, head)
         else:
             self.written[key] = state_of_head(head)

@@ -1,7 +1,7 @@
 """The header of a frame, with the names that its fields have in each kind of frame.
 
 All have the layout of `Header` (wire.pxd). `take_header` fills one from a frame; to send one, clear it and
-give it to `make_frame`. The tables of docs/wire-format.md go by the names of `Header`.
+give it to `make_frame`. The tables of docs/internals/wire-format.md go by the names of `Header`.
 """
 
 from cluster.bus.wire cimport HEADER_BYTES, Frame

@@ -7,7 +7,7 @@
 
 One shape for all kinds: a frame is split by looking at four lengths, without making an object, and
 is still readable with redis-cli's protocol tools. What each field means in which kind is in
-docs/wire-format.md; the kinds and flags are numbered in wire.pxd. A frame is one immutable bytes
+docs/internals/wire-format.md; the kinds and flags are numbered in wire.pxd. A frame is one immutable bytes
 object, so the same one goes to all replicas.
 
 Anything that is not exactly this raises BadFrame: then the connection closes. So does a frame that is

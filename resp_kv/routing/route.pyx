@@ -1,4 +1,4 @@
-"""Where a command with keys runs. ARCHITECTURE.md has the table, and test_route_table.py checks it.
+"""Where a command with keys runs. test_route_table.py checks the table in docs/internals/requests.md.
 
 `choose_route` decides for each attempt of a job, and again at the node that receives it:
 

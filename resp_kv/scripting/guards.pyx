@@ -1,4 +1,4 @@
-"""Guards around the faults of Lua 5.1.5 that Redis has fixed in its own copy. docs/threat-model.md has them.
+"""Guards around the faults of Lua 5.1.5 that Redis has fixed in its copy: see docs/internals/threat-model.md.
 
 We use Lua as others have built it, so each guard keeps a script from reaching the faulty code:
 

@@ -264,7 +264,7 @@ cdef class Job:
             replies = run_within_limit(context, self.queued, lambda row, args: context.call(row, args))
         return [OK if reply is NO_REPLY else reply for reply in replies]
 
-    # -- on the wire: see docs/wire-format.md, and executor.pyx for the way back --------------
+    # -- on the wire: see docs/internals/wire-format.md, and executor.pyx for the way back ----
 
     cpdef int flags(self) except -1:
         """Return the flags of its frame."""

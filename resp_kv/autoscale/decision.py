@@ -94,7 +94,8 @@ def _decide(policy, past, sight, dc, now_s):
     else:
         wanted, why = nodes, ""
     if wanted == nodes:
-        return _stays(dc, nodes, why or f"load is {_shown(past.seen[dc][-1][1], loads)}")
+        unseen = f"; {', '.join(sight.down)} is down" if sight.down else ""
+        return _stays(dc, nodes, (why or f"load is {_shown(past.seen[dc][-1][1], loads)}") + unseen)
     step = f"from {nodes} to {wanted} nodes: {why}"
     hindrance = _hindrance(policy, past, sight, dc, now_s, wanted > nodes, "disk" in why)
     if hindrance:

@@ -74,7 +74,7 @@ class Connection:
     """To host:port. Raises Failure in a sentence when nobody answers, or for an error reply.
 
     With a `password` of None it does not log in, whatever the environment says. `dialled` is the address that
-    leads to this node as the value of --at."""
+    leads to this node as the value of --at. With `is_exact`, the address is not looked up in TLS_PORTS."""
 
     def __init__(self, address, password="", timeout_s=TIMEOUT_S, *, is_exact=False):
         host, port = split_address(address)

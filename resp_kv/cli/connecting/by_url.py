@@ -12,7 +12,7 @@ from redis.exceptions import NoPermissionError
 from resp_kv.cli.connecting import environment
 from resp_kv.cli.connecting.causes import Address, Remedies, network_cause, tls_cause
 from resp_kv.cli.connecting.environment import TlsFiles
-from resp_kv.cli.connecting.node_connection import NodeConnection
+from resp_kv.cli.connecting.node_connection import NodeConnection, SharedContext
 from resp_kv.cli.connecting.tls_ports import INFO, TlsPorts
 from resp_kv.cli.failure import Failure
 
@@ -72,7 +72,10 @@ class Members:
     """The nodes of the cluster that a URL leads to."""
 
     def __init__(self, options: Options) -> None:
-        self.options = options
+        self.options = dict(options)       # for the URL's own node
+        if uses_tls(options):
+            self.options |= {"connection_class": NodeConnection, "url_host": address_in(options)[0],
+                             "shared": SharedContext()}
         self.tls_ports = TlsPorts()
         self.seen: set[Address] = set()
 
@@ -91,10 +94,8 @@ class Members:
         if options.pop("path", None):
             del options["connection_class"]
         options |= {"host": address[0] or url_host, "port": address[1]}
-        if uses_tls(options):
-            options |= {"connection_class": NodeConnection, "url_host": url_host}
-            if self.tls_ports.ids:
-                options["port"] = self.tls_port_of(options)
+        if self.tls_ports.ids:
+            options["port"] = self.tls_port_of(options)
         return options
 
     def tls_port_of(self, options: Options) -> int:

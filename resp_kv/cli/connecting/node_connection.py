@@ -7,18 +7,31 @@ address.
 
 import ipaddress
 import ssl
+import time
+from dataclasses import dataclass
 from typing import Any
 
 from redis import SSLConnection
 
 from resp_kv.cli.connecting.causes import NAME_MISMATCHES
 
+CONTEXT_S = 60.0                 # after that the files are read again, since they may have been renewed
+
+
+@dataclass
+class SharedContext:
+    """redis-py reads all of the system's authorities for each connection, unless one context serves all."""
+
+    context: ssl.SSLContext | None = None
+    until_s: float = 0.0
+
 
 class NodeConnection(SSLConnection):
     """A connection to `host`, whose certificate may be for that or for `url_host`."""
 
-    def __init__(self, *, url_host: str, **options: Any) -> None:
+    def __init__(self, *, url_host: str, shared: SharedContext, **options: Any) -> None:
         super().__init__(**options)
+        self.shared = shared
         # The first name is also sent as SNI, by which a proxy may choose the node.
         names = [url_host, self.host] if is_ip_address(self.host) else [self.host, url_host]
         self.names = list(dict.fromkeys(names))
@@ -34,11 +47,17 @@ class NodeConnection(SSLConnection):
 
     def _wrap_socket_with_ssl(self, sock: Any) -> Any:
         """redis-py has no option for the expected name: it always takes `host`."""
+        if self.shared.context and time.monotonic() < self.shared.until_s:
+            return self.shared.context.wrap_socket(sock, server_hostname=self.names[0])
         host, self.host = self.host, self.names[0]
         try:
-            return super()._wrap_socket_with_ssl(sock)  # type: ignore[no-untyped-call]
+            secured = super()._wrap_socket_with_ssl(sock)  # type: ignore[no-untyped-call]
         finally:
             self.host = host
+        if not (self.ssl_validate_ocsp or self.ssl_validate_ocsp_stapled):     # checked outside the context
+            self.shared.context = secured.context
+            self.shared.until_s = time.monotonic() + CONTEXT_S
+        return secured
 
 
 def is_ip_address(host: str) -> bool:

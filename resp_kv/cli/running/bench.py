@@ -134,7 +134,7 @@ def bench(at, password, load, as_json):
             client.leave()
     report(outcome, seconds, max(client.silence for client in clients),
            (time.process_time() - busy) / seconds, as_json)
-    if not outcome.done:
+    if not outcome.done and (outcome.errors or outcome.lost or load.seconds >= SILENT_S):
         raise Failure(f"no command has succeeded: {next(iter(outcome.errors), 'no node answered in time')}")
 
 

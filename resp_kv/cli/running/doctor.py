@@ -47,6 +47,10 @@ def doctor(at, password, as_json):
                 nodes.append(about(address, info, password))
             except Failure as failure:
                 findings.append(f"{address} was not checked: {failure}")
+        if is_one_server(nodes, sight.members):
+            findings = [each for each in findings if each not in sight.adviser.for_missing_copies()]
+            recommendations.append("these nodes are the processes of one server, so each key has one copy, "
+                                   "as on a single node. Add machines to survive the loss of this one")
         findings += of_nodes(nodes, sight.adviser)
         exposed, advised = access.of_access(nodes)
         findings += exposed
@@ -116,7 +120,7 @@ def about(address, info, password):
     """What matters of one node, beside its INFO. Raises Failure."""
     with Connection(address, password, ASK_S) as node:
         settings = node.ask("CONFIG", "GET", "maxclients", "cluster-seeds", "cluster-client-port",
-                            "repair-rate-limit", *access.SETTINGS, *SAME_EVERYWHERE, *SETTINGS)
+                            "shared-port", "repair-rate-limit", *access.SETTINGS, *SAME_EVERYWHERE, *SETTINGS)
         has_crossed_slots = "errorstat_CROSSSLOT" in node.ask("INFO", "errorstats")
         asked_ms = time.time() * 1000
         seconds, micros = node.ask("TIME")
@@ -139,6 +143,13 @@ def of_nodes(nodes, adviser=NO_NODE):
                           f"in the configuration files, then {adviser.command('cluster restart')}")
     yield from unlike("version", {node["address"]: node["version"] for node in nodes},
                       "update the older ones")
+
+
+def is_one_server(nodes, members):
+    """Return whether the cluster consists of the `processes` of one `resp-kv serve`."""
+    machines = {member.get("server") for member in members.values()}
+    return bool(nodes) and len(machines) == 1 and all(
+        node["settings"].get("shared-port", "0") != "0" for node in nodes)
 
 
 def of_seeds(nodes, members):

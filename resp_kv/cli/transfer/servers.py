@@ -50,7 +50,7 @@ class Server:
 
     def pool_of(self, database: int, address: Address | None = None, **more: Any) -> ConnectionPool:
         """Return connections to this server, or with the same login to the node at `address`."""
-        options = self.options if address is None else self.members.options_for(address)
+        options = self.members.options if address is None else self.members.options_for(address)
         options = options | more | {"db": database}
         return ConnectionPool(**options)
 

@@ -1,0 +1,181 @@
+"""Each row of table.py over each kind of port, with the least rights, when rejected, and with a node down."""
+
+import re
+import shutil
+import tempfile
+from contextlib import ExitStack, suppress
+from pathlib import Path
+from types import SimpleNamespace
+from unittest.mock import patch
+
+import pytest
+import redis
+import typer
+from typer.testing import CliRunner
+
+from resp_kv.cli import pod
+from resp_kv.cli.app import app
+from resp_kv.cli.failure import Failure
+from resp_kv.cli.local import layout
+from tests.e2e.certificates import needs_openssl
+from tests.e2e.destructive.test_subcommands import subcommands
+from tests.e2e.forking import PROGRAM, ForkedProcess
+from tests.e2e.server import Node, eventually
+from tests.e2e.tools.site import USER_OF, Site, run
+from tests.e2e.tools.table import KEYS, ROWS, WITHOUT_CONNECTION
+from tests.e2e.two_servers import free_port, redis_server
+
+pytestmark = [needs_openssl, pytest.mark.timeout(900)]
+
+
+@pytest.fixture(scope="module")
+def inputs(tmp_path_factory):
+    """A folder with an export, a backup and a policy, and the URL of a Redis if one is installed."""
+    folder = tmp_path_factory.mktemp("inputs")
+    with Node(tmp_path_factory.mktemp("origin")) as node:
+        client = node.client()
+        client.mset({f"key:{number}": number for number in range(KEYS - 2)})
+        client.set("key:expiring", 1, ex=86_400)
+        client.hset("key:hash", mapping=dict.fromkeys(range(300), "x"))
+        client.function_load("#!lua name=shop\nredis.register_function('price', function() return 1 end)")
+        assert run("export", folder / "dump.rdb", "--from", f"redis://127.0.0.1:{node.port}")[0] == 0
+        assert run("backup", folder / "backups", "--at", f"127.0.0.1:{node.port}")[0] == 0
+    (folder / "policy.toml").write_text("every-seconds = 0.2\n")
+    layout.write(folder, layout.settle(folder, layout.Wish(3, free_port(3))))
+    with ExitStack() as stack:
+        url = None
+        if shutil.which("redis-server"):
+            url = f"redis://127.0.0.1:{stack.enter_context(redis_server(tmp_path_factory.mktemp('redis')))}"
+            with redis.Redis.from_url(url) as source:
+                source.config_set("repl-diskless-sync-delay", 0)
+                source.set("followed", 1)
+        yield SimpleNamespace(folder=folder, redis=url)
+
+
+@pytest.fixture(scope="module")
+def both(tmp_path_factory):
+    with Site(tmp_path_factory.mktemp("both"), "both") as site:
+        yield site
+
+
+def test_every_subcommand_has_a_row_and_a_user_in_the_manual():
+    names = {name.partition(" --")[0] for name in ROWS}
+    assert sorted(dict(subcommands(typer.main.get_command(app)))) == sorted([*names, *WITHOUT_CONNECTION])
+    assert all(map(user_for, ROWS))
+
+
+def test_only_a_plain_port(tmp_path, inputs):
+    with Site(tmp_path, "plain") as site:
+        check_well(site, inputs, tls=False)
+
+
+def test_only_tls_on_a_standalone_cluster_with_the_least_rights(tmp_path, inputs):
+    with Site(tmp_path, "tls", "--cluster-standalone", "yes") as site:
+        check_well(site, inputs, tls=True, least=True)
+
+
+def test_the_plain_port_of_two(both, inputs):
+    check_well(both, inputs, tls=False)
+
+
+def test_the_tls_port_of_two_with_the_least_rights(both, inputs):
+    check_well(both, inputs, tls=True, least=True)
+
+
+@pytest.mark.parametrize("login, cause", [
+    ({"password": "mistyped"}, "wrong password for user default"), ({"user": "nobody"}, "no permissions to")])
+def test_a_rejection_names_its_cause(both, inputs, login, cause):
+    with both.entered(tls=False, **login):
+        report([mismatch(both, inputs, name, row.rejected, cause) for name, row in ROWS.items()])
+
+
+def test_one_member_that_rejects_the_login_is_no_success(both, inputs):
+    client = both[2].client()
+    client.execute_command("ACL SETUSER operator off")
+    codes = dict.fromkeys(["status", "doctor", "hints", "repair", "repair --accept-loss", "scrub"], 2)
+    try:
+        with both.entered(tls=True, user="operator"):
+            report([mismatch(both, inputs, name, code, "{last} refuses the login")
+                    for name, code in (codes | {"cluster restart": 1}).items()])
+    finally:
+        client.execute_command("ACL SETUSER operator on")
+
+
+def test_a_node_is_down_and_then_the_members_change(tmp_path, inputs):
+    def change(*words):
+        code, said = run("cluster", *words, "--at", site.at())
+        assert code == 0, said
+        return said
+
+    with Site(tmp_path, "both", "--cluster-node-timeout", "4000") as site:
+        wait_until_healthy(site, tls=True)
+        site.kill_for_good(2)
+        with site.entered(tls=True):
+            report([mismatch(site, inputs, name, *(row.down or row.well)) for name, row in ROWS.items()])
+        with site.entered(tls=True, user=user_for("cluster")):
+            site.nodes.append(site.newcomer("new"))
+            site.start(3)
+            assert "in place" in change("replace", site[2].address, site.at(3), "--watch")
+            site.kill_for_good(3)
+            assert "in place" in change("remove", site[3].address, "--force", "--watch")
+            assert f"cluster status --watch --at {site.at(1)}" in change("leave", "--force")
+
+
+def check_well(site, inputs, *, tls, least=False):
+    wait_until_healthy(site, tls)
+    mismatches = []
+    for name, row in ROWS.items():
+        with site.entered(tls=tls, user=user_for(name) if least else ""):
+            mismatches.append(mismatch(site, inputs, name, *row.well))
+    report(mismatches)
+
+
+def wait_until_healthy(site, tls):
+    with site.entered(tls=tls):
+        eventually(lambda: run("status", "--at", site.at())[0] == 0)
+
+
+def user_for(name):
+    return USER_OF.get(name) or USER_OF[name.split()[0]]
+
+
+def report(mismatches):
+    if any(mismatches):
+        pytest.fail("\n".join(filter(None, mismatches)), pytrace=False)
+
+
+def mismatch(site, inputs, name, code, pattern):
+    """Run a row, and return "" if it ends as expected."""
+    if "{redis}" in ROWS[name].words and not inputs.redis:
+        return ""
+    folder = Path(tempfile.mkdtemp(dir=site.folder))
+    (folder / "stopped").mkdir()
+    shutil.copy(site[0].data / "cluster.json", folder / "stopped")
+    places = {"at": site.at(), "url": f"redis{'s' * site.uses_tls}://{site.at()}", "first": site[0].address,
+              "last": site[2].address, "new": folder / "new", "stopped": folder / "stopped",
+              "inputs": inputs.folder, "redis": inputs.redis}
+    words = [word.format(**places) for word in f"{name} {ROWS[name].words}".split()]
+    wanted = re.compile(pattern.format(**places), re.DOTALL)
+    if code is None:
+        ended, said = run_until(wanted, words, folder / "output")
+    else:
+        ended, said = run_in_surplus_pod(words) if name == "pod stop" else run(*words)
+    return "" if ended == code and wanted.search(said) else f"{name}: exit code {ended}\n{said}"
+
+
+def run_until(wanted, words, output):
+    output.touch()
+    process = ForkedProcess([*PROGRAM, *words], output, output)
+    try:
+        with suppress(AssertionError):
+            eventually(lambda: process.poll() is not None or wanted.search(output.read_text()))
+        return process.poll(), output.read_text()
+    finally:
+        process.kill()
+
+
+def run_in_surplus_pod(words):
+    with patch("socket.gethostname", lambda: "kv-2"), patch.object(pod, "wanted", lambda _: 2):
+        done = CliRunner().invoke(app, words)
+    assert isinstance(done.exception, Failure | None), done.exception
+    return done.exit_code, f"{done.output}{done.exception or ''}"

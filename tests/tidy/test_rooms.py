@@ -19,7 +19,7 @@ FLOORS = {
         "rescue short_ranges staging batch disk record snapshot",
     ),
     "resp_kv": (
-        "errors pattern printable shadowing", "config", "resp", "documents messages scripting", "users",
+        "advice errors pattern printable shadowing", "config", "resp", "documents messages scripting", "users",
         "node rdb",
         "commands", "routing metrics sentinel", "dispatch",
         "shell autoscale", "cli",

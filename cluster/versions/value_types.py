@@ -30,7 +30,8 @@ TYPES = (
 
 class UnknownType(StoreError):
     def __init__(self, tag: int) -> None:
-        super().__init__(f"ERR a stored value has the type 0x{tag:02x}, which this version does not know")
+        text = f"ERR a stored value has the type 0x{tag:02x}, which this version does not know"
+        StoreError.__init__(self, text)
 
 
 class TypeNames(dict[int, str]):

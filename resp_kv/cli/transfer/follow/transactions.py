@@ -186,5 +186,6 @@ def keys_in(entry: Entry) -> list[bytes]:
 def crosses_slots(entry: Entry, database: int, *, is_alone: bool) -> Unfit:
     what = described(entry.words) if is_alone else f"a transaction or script with {described(entry.words)}"
     return Unfit(f"the source has run {what}, which crosses slots, and database {database} of the target is "
-                 "spread over the nodes. The application needs standalone mode: found the cluster with "
-                 "`cluster-standalone yes`. Or follow into a whole database, such as --to redis://HOST:PORT/1")
+                 "spread over the nodes. Follow into a whole database, such as --to redis://HOST:PORT/1. An "
+                 "application that cannot choose a database needs standalone mode: found the cluster with "
+                 "`cluster-standalone yes`")

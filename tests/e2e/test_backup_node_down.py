@@ -10,6 +10,7 @@ import pytest
 from cluster.placement.document import from_json
 from resp_kv.cli.backups.node_copy import NodeCopy
 from resp_kv.cli.backups.points import written
+from tests.e2e.bad_disk import BadDisk
 from tests.e2e.cluster import Cluster, accepted
 from tests.e2e.local_cluster import LocalCluster
 from tests.e2e.power_cut import reboot
@@ -105,6 +106,34 @@ def test_a_node_dies_during_the_backup_and_is_refilled_in_a_copy(tmp_path, monke
         client.execute_command("KV.CONSISTENCY", "READ", "ALL")
         assert client.mget(KEYS) == [b"value"] * len(KEYS)
         assert copy.client(1, db=1).incr("rounds") == 2
+
+
+def test_a_bad_disk_and_then_a_silent_node_take_no_period_away(cluster, node, tmp_path, monkeypatch):
+    backups, disk, read = tmp_path / "backups", BadDisk(cluster[2].data), NodeCopy.read
+    assert cluster[2].stop() == 0
+    cluster[2].start(env=disk.environment)
+    cluster.wait_for("ok")
+    run("backup", backups, *at(cluster))
+    write_all(cluster, "first")
+    disk.fail("write", suffix=".sst")
+    assert f"missing: {address(cluster[2])} has a bad disk" in run("backup", backups, *at(cluster))
+    cluster.kill(2)
+    cluster.start(2)
+    then = write_all(cluster, "wanted")
+    write_all(cluster, "last")
+    monkeypatch.setattr("resp_kv.cli.backups.node_copy.SILENCE_S", 5)
+    monkeypatch.setattr("resp_kv.cli.backups.taking.PROBE_EVERY_S", 0.5)
+
+    def read_from_frozen(copy, *args):
+        if copy.address == address(cluster[1]):
+            cluster.freeze(1)
+        return read(copy, *args)
+
+    monkeypatch.setattr(NodeCopy, "read", read_from_frozen)
+    assert f"missing: {address(cluster[1])}" in run("backup", backups, *at(cluster))
+    assert listed(backups)[2]["any_time_since"]
+    run("restore", backups, "--time", then, "--to", f"redis://{address(node)}")
+    assert_holds(node.client, b"wanted", 2)
 
 
 def test_no_backup_without_a_majority_of_complete_replicas(cluster, tmp_path):

@@ -29,6 +29,16 @@ def members_of(backup: Backup) -> list[Node]:
     return [*backup["nodes"], *absent_from(backup)]
 
 
+def up_to_complete(backups: Iterable[Backup]) -> list[Backup]:
+    """Return the first of these backups, up to and including the first that lacks no member."""
+    found = []
+    for backup in backups:
+        found.append(backup)
+        if not absent_from(backup):
+            break
+    return found
+
+
 def entry_of(address: str, member: dict[str, Any]) -> Node:
     """Return where a member is, as a backup records it."""
     return {"address": address, "dc": member.get("dc", ""), "weight": f"{float(member.get('weight', 1)):g}"}

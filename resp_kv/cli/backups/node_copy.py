@@ -2,10 +2,11 @@
 
 import contextlib
 import json
+import socket
 
 from cluster.placement.document import DOCUMENT_BYTES_MAX, DOCUMENT_FILE, DocumentError, from_json
 from engine.files.file_names import log_number_of
-from resp_kv.cli.asking import Connection, MissingRight
+from resp_kv.cli.asking import Connection, MissingRight, NoAnswer
 from resp_kv.cli.backups.manifest import entry_of
 from resp_kv.cli.backups.target import PIECE_BYTES, Stored
 from resp_kv.cli.failure import Failure
@@ -13,10 +14,11 @@ from resp_kv.cli.running.status import info_of
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 
 FLUSH_S_MAX = 3600.0
+SILENCE_S = 30.0
 
 
 class NodeCopy:
-    """`facts` become the node's part of the backup. All methods but `end` raise Failure."""
+    """`facts` become the node's part of the backup. All methods but `probe` and `end` raise Failure."""
 
     def __init__(self, address, password, member):
         self.address, self.password = address, password
@@ -24,9 +26,28 @@ class NodeCopy:
         self.is_member = bool(member)
         self.document = None               # of a member, from the cut on
         self.moment_ms, self.files = 0, []
+        self.sock = None                   # of the latest request
 
     def connected(self):
-        return Connection(self.address, self.password, FLUSH_S_MAX)
+        node = Connection(self.address, self.password, SILENCE_S)
+        node.sock.settimeout(FLUSH_S_MAX)
+        self.sock = node.sock
+        return node
+
+    def probe(self, *words):
+        """Connect anew, and send this command if there is one. If the node does not answer, as after a power
+        cut, end the request that another thread waits for."""
+        try:
+            with Connection(self.address, self.password, SILENCE_S) as node:
+                if words:
+                    node.ask(*words)
+        except NoAnswer:
+            self.moment_ms = 0
+            if self.sock is not None:
+                with contextlib.suppress(OSError):
+                    self.sock.shutdown(socket.SHUT_RDWR)
+        except Failure:                    # it runs, although it may have too many clients
+            pass
 
     def start(self):
         """Returns a timestamp that none in its tables is later than."""
@@ -70,7 +91,7 @@ class NodeCopy:
         self.facts["incomplete"] = sorted({*self.facts["incomplete"], *found})
 
     def leave_out_old_log(self, nodes_before):
-        """Log is of use only behind tables: its own, or those of the backup before."""
+        """Log is of use only behind tables: its own, or those of the backups before."""
         there = {log_number_of(file.name) for file in self.files if file.is_log}
         first = min([node["first_segment"] for node in (self.facts, *nodes_before)
                      if node.get("disk") == self.facts["disk"] and node["first_segment"] in there], default=0)
@@ -96,6 +117,5 @@ class NodeCopy:
     def end(self):
         """Let the node drop its copy. One that does not hear of it does so by itself, later."""
         if self.moment_ms:
-            with contextlib.suppress(Failure), Connection(self.address, self.password) as node:
-                node.ask("KV.BACKUP", "END", self.moment_ms)
+            self.probe("KV.BACKUP", "END", self.moment_ms)
             self.moment_ms = 0

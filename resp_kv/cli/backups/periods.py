@@ -13,11 +13,12 @@ Nothing else in a document matters: addresses, weights, racks, voters and the cl
 
 A member is left out if one of the backups lacks it, or if its log does not lead from one to the other. Each
 partition then needs a majority among the others (manifest.py). `restore --time`, `backup --list` and
-`backup --verify` all go by `period_between`.
+`backup --verify` all go by `period_ending_with`.
 """
 
 from collections.abc import Mapping
 from functools import cache
+from itertools import product
 from typing import NamedTuple
 
 from cluster.placement.document import DOCUMENT_FILE, Document, DocumentError, from_json
@@ -32,8 +33,9 @@ from resp_kv.cli.backups.manifest import (
     members_of,
     newest,
     shortfall,
+    up_to_complete,
 )
-from resp_kv.cli.backups.target import Stored, Target
+from resp_kv.cli.backups.target import Stored, Target, same_source
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.storage.own_files import HOLDINGS_FILE
 
@@ -43,13 +45,14 @@ TOPOLOGY_CHANGED = "the cluster's members or partitions changed between the two 
 
 
 class Period(NamedTuple):
-    """`hindrance` says why the time between two backups cannot be restored, or is "". `before` and `after`
-    have only the nodes whose log is replayed, and `absent` has the other members."""
+    """`hindrance` says why the time between two backups cannot be restored, or is "". That time begins at
+    `since_ms`. `before` and `after` have only the nodes whose log is replayed, and `absent` the others."""
 
     before: Backup
     after: Backup
     hindrance: str = ""
     absent: tuple[Node, ...] = ()
+    since_ms: int = 0
 
 
 def with_documents(target: Target) -> list[Backup]:
@@ -69,6 +72,34 @@ def with_documents(target: Target) -> list[Backup]:
             file = file_of(node, DOCUMENT_FILE)
             node["document"] = file and document_at(places.setdefault(file.sum, file.place))
     return backups
+
+
+def predecessors(earlier: list[Backup], backup: Backup) -> list[Backup]:
+    """Return those of the earlier backups that are of the same cluster."""
+    node_ids = [node["node_id"] for node in members_of(backup)]
+    return list(same_source(earlier, node_ids, backup.get("cluster_id")))
+
+
+def period_ending_with(target: Target, sizes: Mapping[str, int], backups: list[Backup], number: int,
+                       *, despite_gaps: bool = False) -> Period | None:
+    """Judge the time before `backups[number]`; None if that is the first of its cluster. Raises Failure.
+
+    Two backups in a row may lack different members. Then the complete ones around them may do instead."""
+    backup = backups[number]
+    befores = up_to_complete(reversed(predecessors(backups[:number], backup)))
+    if not befores:
+        return None
+    afters = up_to_complete(later for later in backups[number:] if predecessors([backup], later))
+    periods = (period_between(target, sizes, before, after, despite_gaps=despite_gaps)
+               for after, before in product(ends_of(afters), ends_of(befores)))
+    chosen = next(periods)
+    if chosen.hindrance:
+        chosen = next((period for period in periods if not period.hindrance), chosen)
+    return chosen._replace(since_ms=befores[0]["moment_ms"])
+
+
+def ends_of(backups: list[Backup]) -> list[Backup]:
+    return backups if len(backups) == 1 else [backups[0], backups[-1]]
 
 
 def period_between(target: Target, sizes: Mapping[str, int], before: Backup, after: Backup,

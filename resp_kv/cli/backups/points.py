@@ -9,6 +9,7 @@ periods.py says when that is possible.
 
 from collections.abc import Iterator
 from datetime import UTC, datetime
+from functools import partial
 from typing import Any, NamedTuple
 
 from resp_kv.cli.backups.manifest import (
@@ -17,10 +18,9 @@ from resp_kv.cli.backups.manifest import (
     absent_from,
     addresses_of,
     as_absent,
-    members_of,
 )
-from resp_kv.cli.backups.periods import Period, period_between, with_documents
-from resp_kv.cli.backups.target import Target, bytes_of, same_source
+from resp_kv.cli.backups.periods import Period, period_ending_with, predecessors, with_documents
+from resp_kv.cli.backups.target import Target, bytes_of
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import escape, tell
 from resp_kv.cli.running.status import size
@@ -48,15 +48,14 @@ def periods_of(target: Target, backups: list[Backup]) -> Iterator[tuple[Backup, 
     """Yield each backup with the period that it ends, or with None if it is the first of its cluster."""
     sizes = target.listed("files")
     for number, backup in enumerate(backups):
-        before = previous(backups[:number], backup)
-        yield backup, before and period_between(target, sizes, before, backup)
+        yield backup, period_ending_with(target, sizes, backups, number)
 
 
 def row_of(backup: Backup, period: Period | None) -> dict[str, Any]:
     covered = period if period and not period.hindrance else None
     return {"name": backup["name"], "nodes": addresses_of(backup["nodes"]),
             "bytes": bytes_of(backup["nodes"]),
-            "any_time_since": written(covered.before["moment_ms"]) if covered else None,
+            "any_time_since": written(covered.since_ms) if covered else None,
             "missing": addresses_of(absent_from(backup)),
             "missing_in_period": addresses_of(covered.absent) if covered else [],
             "not_covered": period.hindrance if period and not covered else None}
@@ -102,23 +101,18 @@ def at_time(target, time_ms):
                       "backup now: it fetches the log since then")
     if later[0]["moment_ms"] == time_ms:
         return point_of(later[0])
-    after = next((backup for backup in later if previous(earlier, backup)), None)      # not a copy's first
+    after = next((backup for backup in later if predecessors(earlier, backup)), None)  # not a copy's first
     if after is None:
         raise Failure(f"{written(time_ms)} is before the first backup, {later[0]['name']}")
-    before, sizes = previous(earlier, after), target.listed("files")
-    period = period_between(target, sizes, before, after)
+    judge = partial(period_ending_with, target, target.listed("files"), backups, backups.index(after))
+    period = judge()
+    assert period is not None
     if period.hindrance:                   # only the replay can tell whether the time lies before a gap
-        period = period_between(target, sizes, before, after, despite_gaps=True)
+        period = judge(despite_gaps=True) or period
     if period.hindrance:
         raise Failure(f"{written(time_ms)} cannot be restored: {period.hindrance}. The backup before it is "
-                      f"--name {before['name']}")
+                      f"--name {period.before['name']}")
     return point_in(period, written(time_ms), time_ms << 16 | 0xFFFF)
-
-
-def previous(earlier, backup):
-    """The last of these that is of the same cluster, or None."""
-    found = same_source(earlier, [node["node_id"] for node in members_of(backup)], backup.get("cluster_id"))
-    return found[-1] if found else None
 
 
 def parsed_ms(text):

@@ -27,7 +27,7 @@ from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.storage.keeping_disk import segments_in
 
 IN_PLACE = ("\nRestore every member with the same --name or --time, also a missing one: it starts empty, and "
-            "is refilled from the others. The restored cluster refuses all old data folders.")
+            "is refilled from the others. The restored cluster refuses the data folders of the original one.")
 
 
 def restore(target, point, folder: Path, address, port, as_json):

@@ -3,26 +3,30 @@
 from typing import Any, NamedTuple
 
 from cluster.placement.document import Document
-from resp_kv.cli.asking import Connection
+from resp_kv.cli.asking import Connection, LoginRefused, MissingRight
 from resp_kv.cli.backups.manifest import Node, as_absent, entry_of
-from resp_kv.cli.connecting.causes import Rejected
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.running.status import is_member, look
+from resp_kv.cli.running.status import about_disk, is_member, look
 
 DIRECTIVES = ("databases", "max-pair-bytes")       # without which the data cannot be served
 
 
 class Survey(NamedTuple):
     """`members` has the row of KV.TOPOLOGY STATUS for each address, and `reasons` says why some of them
-    cannot be copied. `facts` go into the backup."""
+    cannot be copied. `bad_disks` has the same for those that answer, but may fail. `facts` go into the
+    backup."""
 
     members: dict[str, dict[str, Any]]
     reasons: dict[str, str]
+    bad_disks: dict[str, str]
     facts: dict[str, Any]
 
     @property
     def reachable(self) -> list[str]:
         return [address for address in self.members if address not in self.reasons]
+
+    def without_bad_disks(self) -> "Survey":
+        return self._replace(reasons=self.bad_disks | self.reasons)
 
     def absent(self, document: Document, copied: list[str]) -> list[Node]:
         """Return the members of a document, which may be newer than the survey, but for these ids."""
@@ -43,7 +47,7 @@ def survey(at: str, password: str) -> Survey:
     if sight.unformed:
         raise Failure(f"{at} is no member yet ({sight.unformed}): name another node with --at")
     for address in sight.away:
-        if isinstance(sight.failures[address], Rejected):
+        if isinstance(sight.failures[address], LoginRefused | MissingRight):
             raise sight.failures[address]
     reasons = {address: str(sight.failures[address]) for address in sight.away}
     is_cluster = any(sight.members.values())
@@ -56,8 +60,10 @@ def survey(at: str, password: str) -> Survey:
     if reasons.keys() == sight.members.keys():
         raise Failure("no member can be copied: " + "; ".join(reasons.values()))
     is_standalone = any("cluster_standalone" in info for info in sight.told.values())
-    return Survey(sight.members, reasons, {"cluster": is_cluster, "cluster_id": cluster_id,
-                                           "settings": settings, "standalone": is_standalone})
+    bad_disks = {address: about_disk(address, fault) for address, info in sight.told.items()
+                 if (fault := info.get("disk_fault") or info.get("step_error"))}
+    return Survey(sight.members, reasons, bad_disks, {"cluster": is_cluster, "cluster_id": cluster_id,
+                                                      "settings": settings, "standalone": is_standalone})
 
 
 def cluster_id_at(address: str, password: str) -> str:

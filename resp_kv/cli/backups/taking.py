@@ -9,11 +9,12 @@ the cut. Nodes that are down are left out, as far as manifest.py allows.
 
 import contextlib
 import time
-from concurrent.futures import ThreadPoolExecutor
+from concurrent.futures import FIRST_EXCEPTION, ThreadPoolExecutor, wait
 from datetime import UTC, datetime
 
+from resp_kv.cli.asking import NoAnswer
 from resp_kv.cli.backups.claim import Claim
-from resp_kv.cli.backups.manifest import absent_from, facts_about, newest, shortfall
+from resp_kv.cli.backups.manifest import absent_from, facts_about, newest, shortfall, up_to_complete
 from resp_kv.cli.backups.node_copy import NodeCopy
 from resp_kv.cli.backups.survey import survey
 from resp_kv.cli.backups.target import Target, bytes_of, same_source
@@ -22,6 +23,7 @@ from resp_kv.cli.output import progress, tell
 from resp_kv.cli.running.status import size
 
 DAMAGED, TRIES = " is damaged at byte ", 4
+PROBE_EVERY_S = 5.0
 UNITS = {"s": 1, "m": 60, "h": 3600, "d": 86_400}
 
 
@@ -68,19 +70,23 @@ def survey_at_any(addresses, password):
             return survey(address, password)
         except Failure as failure:
             failures.append(failure)
+    if isinstance(failures[0], NoAnswer):
+        raise Failure(f"{failures[0]}. If that node is down, name another member with --at")
     raise failures[0]
 
 
 def take_despite_faults(target, found, password, keep):
-    """Begin again without a node that has died meanwhile. And a node that finds damage in a file of the
-    backup mends it before it begins the next one."""
+    """Begin again without a node that has died meanwhile, or whose disk is bad. And a node that finds
+    damage in a file of the backup mends it before it begins the next one."""
     for _ in range(TRIES - 1):
         try:
             return take(target, found, password, keep)
         except Failure as failure:
             before, found = found, survey_at_any(found.reachable, password)
-            if DAMAGED not in str(failure) and found.reachable == before.reachable:
-                raise
+            if DAMAGED not in str(failure) and not isinstance(failure, NoAnswer):
+                found = found.without_bad_disks()
+                if not found.reachable or found.reachable == before.reachable:
+                    raise
     return take(target, found, password, keep)
 
 
@@ -95,8 +101,9 @@ def take(target, found, password, keep):
         absent = absent_members(found, copies)
         backups = target.backups()
         earlier = same_source(backups, [copy.facts["node_id"] for copy in copies], facts["cluster_id"])
+        nodes_before = [node for backup in up_to_complete(reversed(earlier)) for node in backup["nodes"]]
         for copy in copies:
-            copy.leave_out_old_log(earlier[-1]["nodes"] if earlier else [])
+            copy.leave_out_old_log(nodes_before)
         known = known_files(target, backups)       # of all: a file that any backup needs is never rewritten
         new = [file for copy in copies for file in copy.files if file.place not in known]
         name, new_bytes = free_name(target, hlc >> 16), sum([file.bytes for file in new])
@@ -136,13 +143,24 @@ def side_by_side(copies):
     """Gives `each(work)`, which runs `work(copy)` for all at once. Afterwards every copy is ended."""
     pool = ThreadPoolExecutor(len(copies))
     try:
-        yield lambda work: list(pool.map(work, copies))
+        yield lambda work: results_of({pool.submit(work, copy): copy for copy in copies})
     finally:
         for copy in copies:                # after a failure, this stops the threads that still read
             copy.end()
         pool.shutdown()
         for copy in copies:                # and these were still starting
             copy.end()
+
+
+def results_of(work):
+    """Wait for {future: its copy}. A request may take long, so nodes are asked whether they still run."""
+    while True:
+        done, pending = wait(work, PROBE_EVERY_S, FIRST_EXCEPTION)
+        results = [future.result() for future in work if future in done]
+        if not pending:
+            return results
+        for future in pending:
+            work[future].probe()
 
 
 def known_files(target, backups):

@@ -246,8 +246,9 @@ class Target:
             digest.update(piece)
             yield piece
         if digest.hexdigest() != file.sum:
-            raise Failure(f"{self.path('files', file.place)} is damaged: its checksum is wrong. "
-                          f"Restore another one, from: resp-kv backup {shell_word(self.url)} --list")
+            raise Failure(f"{self.path('files', file.place)} is damaged: its checksum is wrong. Move it "
+                          "away, or new backups may rely on it too. Then see what else can be restored: "
+                          f"resp-kv backup {shell_word(self.url)} --list")
 
     def pieces(self, file: Stored, count: int) -> Iterator[bytes]:
         """Yield the first `count` bytes of a file, or all that it has."""

@@ -8,6 +8,7 @@ It needs no running cluster and changes nothing in the target. A failure does no
 that the operator learns which backups are good.
 """
 
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
@@ -60,8 +61,11 @@ def points_to_check(target: Target, name: str) -> Iterator[Point]:
     for backup, period in periods_of(target, with_documents(target)):
         if name not in ("", backup["name"]):
             continue
-        if period is not None and not period.hindrance:
-            span = f"{written(period.before['moment_ms'])} to {written(backup['moment_ms'])}"
+        if period is not None and period.hindrance:
+            say(f"resp-kv: note: the period before {backup['name']} is not covered: "
+                f"{escape(period.hindrance)}", file=sys.stderr)
+        elif period is not None:
+            span = f"{written(period.since_ms)} to {written(backup['moment_ms'])}"
             yield point_in(period, span, backup["hlc"])
         yield point_of(backup)
 

@@ -106,6 +106,16 @@ def test_a_period_needs_each_majority_in_both_backups(target, last_row, first, s
         assert last_row()["missing_in_period"] == missing
 
 
+@pytest.mark.parametrize(("history", "time_ms", "pair"), [
+    ("+++ ++- +-+", 25, ("10Z", "30Z")), ("++- +-+ +++", 15, ("10Z", "30Z")),
+    ("+++ ++- ++-", 25, ("20Z", "30Z"))])
+def test_complete_backups_stand_in_for_two_that_lack_different_members(target, history, time_ms, pair):
+    for number, states in enumerate(history.split(), 1):
+        store_cluster(target, 10 * number, states)
+    point = at_time(target, time_ms)
+    assert (point.tables["name"], point.log["name"]) == pair
+
+
 @pytest.mark.parametrize(("kinds", "keep", "gone"), [
     ("ccpp", 1, [0, 2]), ("cppc", 1, [0, 1, 2]), ("ccp", 2, [0]), ("ppp", 1, [0, 1]), ("cpc", 0, [])])
 def test_the_last_complete_backup_is_kept(kinds, keep, gone):

@@ -58,8 +58,8 @@ def parse(arguments):
     return parser.parse_args(arguments)
 
 
-def tree(folder, revision):
-    """The folder of a built clone of this revision."""
+def tree(folder, revision, environment=None):
+    """The folder of a built clone of this revision. `environment` is that of the build."""
     name = git(REPOSITORY, "rev-parse", "--short=12", f"{revision}^{{commit}}")
     path = folder / name
     if not (path / BUILT).exists():
@@ -68,10 +68,17 @@ def tree(folder, revision):
         path.mkdir(parents=True)
         git(folder, "clone", "-q", "--no-checkout", str(REPOSITORY), str(path))
         git(path, "checkout", "-q", name)
-        subprocess.run([sys.executable, "setup.py", "-q", "build_ext", "--inplace",
-                        "--parallel", str(os.cpu_count())], cwd=path, check=True)
+        subprocess.run([python_inside(path), "setup.py", "-q", "build_ext", "--inplace",
+                        "--parallel", str(os.cpu_count())], cwd=path, env=environment, check=True)
         (path / BUILT).touch()
     return path
+
+
+def python_inside(path):
+    """This interpreter, by a link in a clone. The compiler is told where the virtual environment is, so
+    ccache finds the objects of `make build` only if that has the same place in the clone."""
+    (path / ".venv").symlink_to(sys.prefix)
+    return path.resolve() / ".venv" / "bin" / f"python3.{sys.version_info.minor}"
 
 
 def git(folder, *words):

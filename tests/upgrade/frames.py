@@ -13,11 +13,12 @@ from cluster.topology import upgrade
 from resp_kv.messages import channels
 from resp_kv.resp.encoding import decoded_commands, encoded_commands
 from resp_kv.sentinel import status
-from resp_kv.shell.cluster import caching
+from resp_kv.shell.cluster import caching, returns
 from resp_kv.shell.expiry import votes as expiry
 
 NODE_IDS = [f"{number:040x}" for number in range(8)]
 EVERYTHING = (b"", b"\xff" * 3)
+PATCHED = b"\x03"                  # what the body of entries with patches begins with
 
 
 def shape_of(frame):
@@ -27,6 +28,8 @@ def shape_of(frame):
         return f"{kind} {body[:1].decode()}".strip()
     if kind == "s" and body.startswith(status.READ_PORT_MARK):
         return "s read port"
+    if kind == "a" and body.startswith(PATCHED):
+        return "a patched"
     if kind in "MN":
         return f"{kind} step {body[0]} status {body[1]}"
     return f"{kind} status {header['status']} flags {header['flags']}"
@@ -86,6 +89,8 @@ def of_answer(header, body):
 
 
 def of_entries(header, body):
+    if body.startswith(PATCHED):           # only a follower that has the bases can read it: test_upgrade.py
+        return body, body
     found = entries.split_entries(body)
     return [(head, entries.tail_versions(records)) for head, records in found], entries.join_entries(found)
 
@@ -108,6 +113,10 @@ def of_commands(header, body):
 def of_message(header, body):
     if header["flags"] == channels.CACHED_KIND and body:
         return (changes := list(caching.decode(body))), b"".join(caching.encode(changes))
+    if header["flags"] in (channels.BUNDLE_KIND, channels.COPY_KIND):
+        return of_commands(header, body)
+    if header["flags"] == channels.RETURNS_KIND:
+        return list(returns.ENTRY.iter_unpack(body)), body
     return list(expiry.decode(body)) if header["flags"] == channels.EXPIRED_KIND else body, body
 
 

@@ -9,6 +9,8 @@ from collections import Counter
 
 import redis
 
+from tests.e2e.released.patches import TEXT
+
 PAUSE_S = 0.05
 ACCOUNTS = [f"{{bank}}:{number}" for number in range(8)]
 TRANSFER = """redis.call('DECRBY', KEYS[1], ARGV[1]); redis.call('INCRBY', KEYS[2], ARGV[1])
@@ -114,13 +116,45 @@ class PlainWrites(Load):
                 assert found == [None, self.value(number)], (self.name, number)
 
 
+class LongText(Load):
+    """Small changes of a long value, which are sent and logged as patches from cluster version 3 on."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.client.set(self.name, TEXT)
+
+    def step(self, number):
+        self.client.append(self.name, f" {number}")
+
+    def check(self, client):
+        text, *numbers = client.get(self.name).split()
+        assert text == TEXT
+        self.check_once(numbers)
+
+
+class LongDocument(Load):
+    """Small changes of a long JSON document, which needs cluster version 3."""
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.client.json().set(self.name, "$", [TEXT])
+
+    def step(self, number):
+        self.client.json().arrappend(self.name, "$", number)
+
+    def check(self, client):
+        text, *numbers = client.json().get(self.name)
+        assert text == TEXT
+        self.check_once(numbers)
+
+
 class Loads(list):
     """Each kind of load at each node, in each of the databases. They run inside a `with` block."""
 
-    def __init__(self, nodes, databases):
+    def __init__(self, nodes, databases, long_value=LongText):
         self.away = set()
         super().__init__(kind(node, database, self.away) for node in nodes for database in databases
-                         for kind in (Bank, Producer, Worker, PlainWrites))
+                         for kind in (Bank, Producer, Worker, PlainWrites, long_value))
 
     def __enter__(self):
         for load in self:

@@ -9,6 +9,7 @@ import contextlib
 import json
 import shutil
 import socket
+import subprocess
 import tempfile
 import threading
 import time
@@ -74,6 +75,16 @@ class Relay(threading.Thread):
         return text
 
 
+def pop_and_raise_the_version(cluster):
+    """Pops have frames of their own below cluster version 3."""
+    clients = cluster.clients()
+    for client in clients:
+        client.rpush("list", "element")
+        client.blpop("list", 1)
+    version = clients[0].execute_command("KV.TOPOLOGY", "UPGRADE")
+    eventually(lambda: {client.info()["cluster_version"] for client in clients} == {version})
+
+
 def use_everything(cluster):
     clients = cluster.clients(protocol=3)
     for client in clients:
@@ -96,9 +107,15 @@ def use_everything(cluster):
         for other in clients:
             other.get(f"all:{number // 2}")
     clients[0].hset("large", mapping=dict.fromkeys(range(300), "value"))
-    for words in ("PUBLISH channel hello", "CLIENT LIST", "WAIT 1 100", "DBSIZE", "KV.TOPOLOGY UPGRADE",
-                  "SCRIPT LOAD return", "KV.REPAIR"):
+    for words in ("PUBLISH channel hello", "CLIENT LIST", "WAIT 1 100", "DBSIZE", "SCRIPT LOAD return",
+                  "KV.REPAIR"):
         clients[0].execute_command(*words.split())
+    for node in cluster.nodes:
+        node.link().ask(b"SUBSCRIBE", b"channel")
+    for client in clients:
+        client.eval("redis.call('INCR', KEYS[1]); redis.call('PUBLISH', 'channel', 'hello')", 1, "counter")
+    subprocess.run(["redis-cli", "-p", str(cluster[0].port), "--rdb", cluster.folder / "dump.rdb"],
+                   check=True, capture_output=True)
     cluster[0].client(db=2).flushdb()
     cluster[0].client().flushdb()
     cluster[0].client().hset("large", mapping=dict.fromkeys(range(300), "value"))
@@ -141,7 +158,7 @@ def record():
     seen, greetings = {frames.shape_of(frame): frame for frame in UNPROVOKED}, []
     with tempfile.TemporaryDirectory() as folder:
         cluster = InstalledCluster(Path(folder), "--cluster-partitions", "4", "--sloppy-quorum", "yes",
-                                   "--leader-affinity-rate", "0", nodes=4)
+                                   "--leader-affinity-rate", "0", "--cluster-version", "2", nodes=4)
         relays = [Relay(node.port + 10_000, seen, greetings) for node in cluster.nodes]
         seeds = " ".join(f"127.0.0.1:{relay.port}" for relay in relays)
         for node, relay in zip(cluster.nodes, relays, strict=True):
@@ -149,6 +166,7 @@ def record():
             node.options = (*node.options[:-1], seeds, "--cluster-announce-bus-port", str(relay.port),
                             "--sentinel-port", str(free_port()), "--sentinel-read-port", str(free_port()))
         with cluster:
+            pop_and_raise_the_version(cluster)
             race_on_one_key(cluster)
             use_everything(cluster)
             let_nodes_fail(cluster)

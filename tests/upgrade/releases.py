@@ -1,12 +1,14 @@
-"""The release before this one, built from the repository's history, and nodes that can run either.
+"""Earlier releases, built from the repository's history, and nodes that can run them or today's code.
 
-`python -m tests.upgrade.releases` builds it, so that tests which run side by side find it ready.
+`python -m tests.upgrade.releases` builds them, so that tests which run side by side find them ready.
 """
 
 import fcntl
+import os
 import subprocess
 import sys
 from functools import cache
+from pathlib import Path
 
 import pytest
 
@@ -16,35 +18,50 @@ from tests.e2e.cluster import Cluster, accepted, reached_by
 from tests.e2e.released.release import RELEASES, VERSIONS
 from tests.e2e.server import ROOT
 
-COMMIT_BEFORE = RELEASES[-1]
-BEFORE = VERSIONS[COMMIT_BEFORE]
+COMMITS = {version: commit for commit, version in VERSIONS.items()}
+BEFORE = VERSIONS[RELEASES[-1]]
+# The tests of what waits for cluster version 3 need the last release that cannot read it.
+BEFORE_VERSION_3 = "0.3.0"
 FOLDER = ROOT / "build" / "releases"
+UNOPTIMIZED = Path(__file__).with_name("unoptimized")
 
 
-def is_in_history():
-    found = subprocess.run(["git", "cat-file", "-e", COMMIT_BEFORE], cwd=ROOT, capture_output=True)
+def is_in_history(release):
+    found = subprocess.run(["git", "cat-file", "-e", COMMITS[release]], cwd=ROOT, capture_output=True)
     return found.returncode == 0
 
 
 @cache
-def release_before():
-    """Return the folder of the release before. The first call compiles it."""
-    if not is_in_history():
-        pytest.skip(f"release {BEFORE} is built from commit {COMMIT_BEFORE}: git fetch --unshallow")
+def checkout_of(release):
+    """Return the folder of a release. The first call compiles it."""
+    if not is_in_history(release):
+        pytest.skip(f"release {release} is built from commit {COMMITS[release]}: git fetch --unshallow")
     FOLDER.mkdir(parents=True, exist_ok=True)
-    with open(FOLDER / "lock", "w") as lock:
+    with open(FOLDER / f"{release}.lock", "w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)   # several workers of a test run may ask at once
-        return tree(FOLDER, COMMIT_BEFORE)
+        return tree(FOLDER, COMMITS[release], build_environment(release))
+
+
+def build_environment(release):
+    """With today's flags, the release before finds its unchanged modules in the caches of today's build. An
+    older one has to compile them all, and optimizing them would take longer than its tests do."""
+    if release == BEFORE:
+        return os.environ
+    return os.environ | {"CC": f'"{UNOPTIMIZED}" {os.environ.get("CC", "cc")}'}
 
 
 class InstalledCluster(Cluster):
-    """Each node runs whatever is installed for it when it starts, at first the release before."""
+    """Each node runs whatever is installed for it when it starts, at first `release`."""
+
+    def __init__(self, folder, *options, release=BEFORE, **named):
+        self.release = release
+        super().__init__(folder, *options, **named)
 
     def make_node(self, place, number, options):
         node = super().make_node(place, number, options)
         node.name, node.address = f"node {number}", f"{node.host}:{node.port}"
         node.program = place / "program"
-        node.program.symlink_to(release_before())
+        node.program.symlink_to(checkout_of(self.release))
         node.command = lambda: ["env", f"PYTHONPATH={node.program}", sys.executable, "-P", "-m", "resp_kv",
                                 "serve", "--port", str(node.port), "--dir", str(node.data), *node.options]
         return node
@@ -69,5 +86,6 @@ class InstalledCluster(Cluster):
         restart.wait_until_well(self[asked].address, "", as_json=False)
 
 
-if __name__ == "__main__" and is_in_history():
-    release_before()
+if __name__ == "__main__":
+    for each in filter(is_in_history, (BEFORE, BEFORE_VERSION_3)):
+        checkout_of(each)

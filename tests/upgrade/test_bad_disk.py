@@ -1,4 +1,4 @@
-"""A node with a bad disk hands its work to members of the release before, which know nothing of disks."""
+"""A node with a bad disk hands its work to members of release 0.3.0, which know nothing of disks."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.counters import UNHARMED
 from tests.e2e.sentinel.rig import DATABASE, leader_of
 from tests.e2e.server import ROOT, eventually
-from tests.upgrade.releases import InstalledCluster
+from tests.upgrade.releases import BEFORE_VERSION_3, InstalledCluster
 
 pytestmark = pytest.mark.long
 
@@ -17,8 +17,9 @@ class MixedCluster(OnBadDisks, InstalledCluster):
     pass
 
 
-def test_clients_of_the_release_before_notice_only_a_pause(tmp_path):
-    with MixedCluster(tmp_path, *FEW_PARTITIONS, *cold_load.SMALL_CACHES) as cluster:
+def test_clients_of_the_older_release_notice_only_a_pause(tmp_path):
+    with MixedCluster(tmp_path, *FEW_PARTITIONS, *cold_load.SMALL_CACHES,
+                      release=BEFORE_VERSION_3) as cluster:
         cold_load.fill(cluster, (0, DATABASE))
         number = leader_of(cluster)
         victim = cluster[number]

@@ -1,4 +1,4 @@
-"""Nodes of two releases confirm and undo each other's pops in a spread database."""
+"""Nodes of 0.3.0 and of today confirm and undo each other's pops in a spread database."""
 
 import time
 from itertools import count
@@ -9,7 +9,7 @@ from cluster.placement.cluster_version import NEWEST
 from resp_kv.cli.running.upgrade import upgrade
 from tests.e2e.cluster import FEW_PARTITIONS, texts
 from tests.e2e.server import ROOT, eventually
-from tests.upgrade.releases import InstalledCluster
+from tests.upgrade.releases import BEFORE_VERSION_3, InstalledCluster
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 ORIGIN, COORDINATOR, THIRD = range(3)
@@ -29,7 +29,7 @@ def key_at(node):
     (ORIGIN,), (COORDINATOR,), pytest.param((THIRD,), marks=pytest.mark.long), (ORIGIN, COORDINATOR, THIRD)],
     ids=["origin", "coordinator", "third", "all"])
 def test_only_the_element_whose_client_has_lost_its_node_comes_back(tmp_path, upgraded):
-    with InstalledCluster(tmp_path, *FEW_PARTITIONS, *PATIENT) as cluster:
+    with InstalledCluster(tmp_path, *FEW_PARTITIONS, *PATIENT, release=BEFORE_VERSION_3) as cluster:
         for number in upgraded:
             assert cluster[number].stop() == 0
             cluster.install(number, ROOT)

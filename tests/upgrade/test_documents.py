@@ -1,4 +1,4 @@
-"""The release before has no JSON documents, so a cluster takes them only after its upgrade."""
+"""Release 0.3.0 has no JSON documents, so a cluster takes them only after its upgrade."""
 
 import pytest
 from redis import ResponseError
@@ -6,14 +6,14 @@ from redis import ResponseError
 from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.server import ROOT, eventually
-from tests.upgrade.releases import InstalledCluster, release_before
+from tests.upgrade.releases import BEFORE_VERSION_3, InstalledCluster, checkout_of
 from tests.upgrade.test_patches import InstalledNode
 
 pytestmark = pytest.mark.long
 
 
 def test_a_cluster_takes_documents_after_its_upgrade(tmp_path):
-    with InstalledCluster(tmp_path, *FEW_PARTITIONS) as cluster:
+    with InstalledCluster(tmp_path, *FEW_PARTITIONS, release=BEFORE_VERSION_3) as cluster:
         for number in range(3):
             cluster.install(number, ROOT)
             cluster.restart(number)
@@ -33,6 +33,6 @@ def test_a_single_node_goes_back_once_its_documents_are_deleted(tmp_path):
         client.json().set("d", "$", {"pad": "x" * 50_000})
         assert client.delete(*client.scan_iter(_type="ReJSON-RL")) == 1
         assert node.stop() == 0
-        node.program = release_before()
+        node.program = checkout_of(BEFORE_VERSION_3)
         node.start()
         assert node.client().keys() == [b"text"] and node.client().set("d", 1)

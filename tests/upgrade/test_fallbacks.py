@@ -8,16 +8,16 @@ from resp_kv.cli.running.doctor import doctor
 from tests.e2e.cluster import FEW_PARTITIONS
 from tests.e2e.server import ROOT
 from tests.e2e.test_whole_split import placed
-from tests.upgrade.releases import BEFORE, InstalledCluster
+from tests.upgrade.releases import BEFORE_VERSION_3, InstalledCluster
 
-pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800),
-              pytest.mark.skipif(BEFORE != "0.3.0", reason="later releases count no fallbacks either")]
+pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 WRITES = b"INCR id", b"BLPOP jobs 1", b"APPEND log x", b"SET k v", b"MSET k v j v", b"DEL k"
 
 
 @pytest.mark.parametrize("upgraded", ["the replica", "the node of the client"])
 def test_one_replica_and_a_fallback_take_no_write(tmp_path, capsys, upgraded):
-    with InstalledCluster(tmp_path, "--cluster-standalone", "yes", *FEW_PARTITIONS, nodes=4) as cluster:
+    with InstalledCluster(tmp_path, "--cluster-standalone", "yes", *FEW_PARTITIONS, nodes=4,
+                          release=BEFORE_VERSION_3) as cluster:
         (*lost, replica), [other] = placed(cluster)
         new, old = (replica, other) if upgraded == "the replica" else (other, replica)
         assert new.stop() == 0

@@ -1,4 +1,4 @@
-"""The release before cannot read patches in the log. It must get none, or refuse the folder and leave it."""
+"""Release 0.3.0 cannot read patches in the log. It must get none, or refuse the folder and leave it."""
 
 import random
 import sys
@@ -7,8 +7,9 @@ import pytest
 
 from tests.e2e import forking
 from tests.e2e.cluster import FEW_PARTITIONS
+from tests.e2e.released.patches import format_of
 from tests.e2e.server import ROOT, Node, eventually
-from tests.upgrade.releases import InstalledCluster, release_before
+from tests.upgrade.releases import BEFORE_VERSION_3, InstalledCluster, checkout_of
 
 pytestmark = pytest.mark.long
 
@@ -33,7 +34,7 @@ def append(node, value):
 
 
 def has_patches(node):
-    return any(path.read_bytes()[8:12] == b"\2\0\0\0" for path in node.data.glob("*.log"))
+    return any(format_of(path) == 2 for path in node.data.glob("*.log"))
 
 
 def test_a_single_node_goes_back_after_a_stop_but_not_after_a_crash(tmp_path):
@@ -43,7 +44,7 @@ def test_a_single_node_goes_back_after_a_stop_but_not_after_a_crash(tmp_path):
         node.kill()
         assert has_patches(node)
 
-        node.program = release_before()
+        node.program = checkout_of(BEFORE_VERSION_3)
         node.start(wait=False)
         assert node.process.wait(30) == 1 and "format 2" in node.log
 
@@ -52,13 +53,13 @@ def test_a_single_node_goes_back_after_a_stop_but_not_after_a_crash(tmp_path):
         value = append(node, value)
         assert node.stop() == 0 and not has_patches(node)
 
-        node.program = release_before()
+        node.program = checkout_of(BEFORE_VERSION_3)
         node.start()
         assert node.client().get("text") == value
 
 
 def test_members_write_patches_only_after_the_cluster_upgrade(tmp_path):
-    with InstalledCluster(tmp_path, *FEW_PARTITIONS) as cluster:
+    with InstalledCluster(tmp_path, *FEW_PARTITIONS, release=BEFORE_VERSION_3) as cluster:
         for number in range(3):
             cluster.install(number, ROOT)
             cluster.restart(number)
@@ -67,7 +68,7 @@ def test_members_write_patches_only_after_the_cluster_upgrade(tmp_path):
         assert not any(map(has_patches, cluster.nodes))
 
         cluster.kill(0)
-        cluster.install(0, release_before())
+        cluster.install(0, checkout_of(BEFORE_VERSION_3))
         cluster.start(0)
         cluster.install(0, ROOT)
         cluster.restart(0)

@@ -1,4 +1,4 @@
-"""`make test-upgrade`: three nodes of the real release before are upgraded one by one under load."""
+"""`make test-upgrade`: three nodes of a real earlier release are upgraded one by one under load."""
 
 import contextlib
 import json
@@ -7,12 +7,13 @@ import shutil
 import pytest
 import redis
 
-from cluster.placement.cluster_version import NEWEST
+from cluster.placement.cluster_version import JSON_DOCUMENTS, NEWEST, PATCHES
 from resp_kv import __version__
 from tests.e2e import forking
 from tests.e2e.server import ROOT, eventually
-from tests.upgrade.loads import Loads
-from tests.upgrade.releases import BEFORE, InstalledCluster, release_before
+from tests.upgrade.loads import Loads, LongDocument, LongText
+from tests.upgrade.releases import BEFORE, BEFORE_VERSION_3, InstalledCluster, checkout_of
+from tests.upgrade.test_patches import has_patches
 
 pytestmark = [pytest.mark.slow, pytest.mark.timeout(1800)]
 LARGE = {b"field %d" % number: b"\xff%d" % number for number in range(5000)}
@@ -23,6 +24,7 @@ class Upgrade:
 
     def __init__(self, cluster, loads):
         self.cluster, self.loads = cluster, loads
+        self.old = cluster.release
 
     @contextlib.contextmanager
     def away(self, number, what):
@@ -55,7 +57,7 @@ class Upgrade:
             self.cluster.wait_until_well()
 
     def install(self, number, version):
-        self.cluster.install(number, release_before() if version == BEFORE else ROOT)
+        self.cluster.install(number, ROOT if version == __version__ else checkout_of(version))
 
     def tool(self, *words):
         return forking.run(*words, "--at", self.cluster[0].address)
@@ -66,21 +68,25 @@ class Upgrade:
         return json.loads(done.stdout)
 
 
-@pytest.mark.parametrize(("options", "databases", "cluster_version"), [
-    pytest.param((), (0, 1), 2, id="spread and whole"),
-    pytest.param(("--cluster-standalone", "yes"), (0,), 2, id="standalone"),
-    pytest.param(("--cluster-version", "1"), (0, 1), 1, id="never raised")])
-def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, options, databases, cluster_version):
-    """A cluster of 0.3.0 that has never run `cluster upgrade` is still at the version of 0.2.0."""
+@pytest.mark.parametrize(("release", "options", "databases", "cluster_version"), [
+    pytest.param(BEFORE, (), (0, 1), 3, id="spread and whole"),
+    pytest.param(BEFORE, ("--cluster-standalone", "yes"), (0,), 3, id="standalone"),
+    pytest.param(BEFORE, ("--cluster-version", "1"), (0, 1), 1, id="never raised"),
+    pytest.param(BEFORE_VERSION_3, (), (0, 1), 2, id="a release is skipped")])
+def test_upgrade_go_back_upgrade_again_and_raise_the_version(tmp_path, release, options, databases,
+                                                             cluster_version):
+    """A cluster that has never run `cluster upgrade` is still at the version of 0.2.0."""
     with InstalledCluster(tmp_path, "--cluster-partitions", "32", "--cluster-unknown-outcome", "disconnect",
-                          *options) as cluster:
+                          *options, release=release) as cluster:
         for database in databases:
             cluster[0].client(db=database).hset("large", mapping=LARGE)
-        with Loads(cluster.nodes, databases) as loads:
+        long_value = LongDocument if cluster_version >= JSON_DOCUMENTS else LongText
+        with Loads(cluster.nodes, databases, long_value) as loads:
             upgrade = Upgrade(cluster, loads)
             loads.go_on()
             upgrade_and_go_back(upgrade, cluster_version)
             upgrade_with_faults(upgrade)
+            assert any(map(has_patches, cluster.nodes)) == (cluster_version >= PATCHES)
             raise_the_version(upgrade)
         assert loads.errors() == []
         for node in cluster.nodes:
@@ -96,21 +102,21 @@ def upgrade_and_go_back(upgrade, cluster_version):
         upgrade.restart(number, __version__)
         shown = upgrade.status()
         assert shown["cluster_version"] == cluster_version
-        assert [node["version"] for node in shown["nodes"]].count(BEFORE) == 2 - number
+        assert [node["version"] for node in shown["nodes"]].count(upgrade.old) == 2 - number
         if number < 2:
             assert upgrade.cluster[2].address in shown["next_step"]
             assert "needs a newer release on" in upgrade.tool("cluster", "upgrade").stderr
     assert "cluster upgrade" in shown["next_step"]
-    upgrade.restart(2, BEFORE)
-    upgrade.kill(1, BEFORE)
-    upgrade.restart(0, BEFORE)
+    upgrade.restart(2, upgrade.old)
+    upgrade.kill(1, upgrade.old)
+    upgrade.restart(0, upgrade.old)
 
 
 def upgrade_with_faults(upgrade):
     """Nodes of each release refill one of the other."""
     upgrade.kill(0, __version__, loses_disk=True)
     upgrade.restart(1, __version__)
-    upgrade.kill(2, BEFORE, loses_disk=True)
+    upgrade.kill(2, upgrade.old, loses_disk=True)
     upgrade.restart(2, __version__)
 
 
@@ -122,7 +128,7 @@ def raise_the_version(upgrade):
     upgrade.loads.go_on()
     assert upgrade.status()["next_step"] is None
 
-    upgrade.install(1, BEFORE)
+    upgrade.install(1, upgrade.old)
     with pytest.raises(redis.ResponseError, match=f"keeps running.*needs cluster version {NEWEST}"):
         cluster[1].client().execute_command("KV.RESTART")
     upgrade.install(1, __version__)

@@ -6,7 +6,7 @@ UNORDERED = {"SMEMBERS": sorted, "HGETALL": pairs}
 READS = {
     "none": [["GET"]], "string": [["GET"]], "hash": [["HGETALL"], ["HLEN"]], "set": [["SMEMBERS"], ["SCARD"]],
     "list": [["LRANGE", 0, -1], ["LLEN"]], "zset": [["ZRANGE", 0, -1, "WITHSCORES"], ["ZCARD"]],
-    "stream": [["XRANGE", "-", "+"], ["XLEN"]],
+    "stream": [["XRANGE", "-", "+"], ["XLEN"]], "ReJSON-RL": [["JSON.GET"]],
 }
 
 

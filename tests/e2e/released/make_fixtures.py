@@ -2,12 +2,13 @@
 
     python -m tests.e2e.released.make_fixtures COMMIT CHECKOUT
 
-CHECKOUT is a folder with that commit, of 0.2.0 or later, built by `make build`. Each fixture is an archive of
+CHECKOUT is a folder with that commit, of 0.4.0 or later, built by `make build`. Each fixture is an archive of
 
     node0/data, ...   data folders after kill -9: tables, and newer writes that are only in the log
     backups           two backups from before those writes. The second has the log since the first
     expected.json     read commands with the release's replies: at the end, at the time of the last backup,
                       and at a point in time between the two backups
+    flushed           `backups` and `expected.json` of other nodes, around a first patch and a FLUSHALL
 
 In the cluster, the last node is killed before the newer writes, so the other two keep hints for it.
 The very last transactions are only in their leader's commit log, since its follower is frozen. What the
@@ -28,6 +29,7 @@ from pathlib import Path
 
 from resp_kv.cli.backups.points import written
 from tests.e2e.released import contents
+from tests.e2e.released.patches import TEXT, change_long_values, write_long_values
 from tests.e2e.released.release import (
     RECORDED,
     STANDALONE,
@@ -44,6 +46,7 @@ from tests.e2e.two_servers import encoded
 DATABASES = (0, 1, 2, 15)
 FLUSHED = 3
 FAR_MS = 7_258_118_400_000           # an expiry time in the year 2200
+CENTURY_S = 100 * 365 * 86_400
 SIZES = {"small": 5, "large": 300}   # large collections are stored as several records
 RENAMED = {0: ("hash", "list"), 1: ("set", "zset", "stream")}      # database: types
 RENAMED_ITEMS = 2010                 # a cluster moves the items of a shorter collection, and leaves no claim
@@ -88,6 +91,8 @@ def write_first(write):
             write("GEOADD", "places", 13.361389, 38.115556, "Palermo", 15.087269, 37.502669, "Catania")
             write_field_deadlines(write)
             write_renamed(write)
+            write_long_values(write)
+            write("PEXPIREAT", "document:object", FAR_MS)
     ask(write.link, "FLUSHDB")
     write("SET", "after the flush", "stays")
     ask(write.link, "FUNCTION", "LOAD", LIBRARY)
@@ -187,6 +192,7 @@ def write_tail(write):
                 write("HPEXPIREAT", f"fields:{size}", FAR_MS + 5, "FIELDS", 2, "field 2", "field 4")
             for kind in RENAMED[database]:
                 add_items(write, f"{{{kind}}}:renamed", kind, [RENAMED_ITEMS])
+            change_long_values(write, "in the log")
 
 
 def leave_unfinished(cluster, write):
@@ -281,6 +287,22 @@ def write_archived(write, text, turn):
                 write("RPUSH", f"{size}:list", text)
                 write("SREM", f"{size}:set", f"member {3 + turn}")
                 write("HPEXPIREAT", f"fields:{size}", FAR_MS + 6 + turn, "FIELDS", 1, "field 0")
+            change_long_values(write, text)
+
+
+def back_up_around_a_flush(program, folder, node):
+    """Take two backups of new nodes. Between them, the first patch rewrites the header of a segment whose
+    start is in the first backup. Record the replies just before the FLUSHALL that follows."""
+    back_up = partial(program.tool, "backup", folder / "backups", "--at", f"127.0.0.1:{node.port}")
+    write = Writer(node)
+    write("SET", "early", "in the first backup")
+    back_up()
+    write("SET", "patched:text", TEXT[:2048])
+    write("EXPIRE", "patched:text", CENTURY_S)
+    point = {"replies": contents.record(write.link, write.keys, []), "time": quiet_time(write)}
+    ask(write.link, "FLUSHALL")
+    back_up()
+    (folder / "expected.json").write_text(json.dumps({"point": point}))
 
 
 def quiet_time(write):
@@ -292,6 +314,8 @@ def quiet_time(write):
 
 
 def one_node(program, folder):
+    with tempfile.TemporaryDirectory() as scratch, ReleaseNode(program, scratch, *KEEP_LOG) as node:
+        back_up_around_a_flush(program, folder / "flushed", node)
     (folder / "node0").mkdir()
     with ReleaseNode(program, folder / "node0", *KEEP_LOG) as node:
         write = Writer(node)
@@ -303,6 +327,9 @@ def one_node(program, folder):
 
 
 def three_nodes(program, folder, options=()):
+    with (tempfile.TemporaryDirectory() as scratch,
+          ReleaseCluster(program, Path(scratch), *KEEP_LOG, *options) as cluster):
+        back_up_around_a_flush(program, folder / "flushed", cluster[0])
     with ReleaseCluster(program, folder, *KEEP_LOG, *options) as cluster:
         write = Writer(cluster[0])
         ask(write.link, "KV.CONSISTENCY", "WRITE", "ALL")

@@ -7,8 +7,10 @@ import pytest
 
 from cluster.placement.cluster_version import NEWEST
 from engine import Engine
+from resp_kv.cli.backups.target import Target
 from tests.e2e.cluster import SMALL
 from tests.e2e.released.contents import differences, live_keys
+from tests.e2e.released.patches import DOCUMENTS, PATCHED_KEYS, format_of, has_patch_of
 from tests.e2e.released.release import (
     RECORDED,
     RELEASES,
@@ -25,9 +27,12 @@ from tests.e2e.two_servers import free_port
 TODAY = Program()
 WITH_BACKUPS = RELEASES[1:]
 WITH_ARCHIVED_LOGS = RELEASES[3:]
-CLUSTER_VERSIONS = {"ae7cf418": 1, "b671f77f": 2}
+WITH_PATCHES = RELEASES[5:]
+CLUSTER_VERSIONS = {"ae7cf418": 1, "b671f77f": 2, "c2faaff0": 3}
 CLUSTERS = [*((release, "three-nodes") for release in RELEASES),
             *((release, "three-standalone") for release in RELEASES[2:])]
+PATCHED = [(release, name) for release in WITH_PATCHES
+           for name in ("one-node", "three-nodes", "three-standalone")]
 LOG_SLOTS = b"\x40\x06"      # what the stored keys of commit log entries begin with
 OPTIONS = (*SMALL, "--hint-window", str(2**31 - 1))        # the hints of a fixture are years old
 
@@ -182,15 +187,45 @@ def test_a_cluster_keeps_its_version_until_that_is_raised_in_one_step(release, n
         assert_takes_writes(cluster[2])
 
 
+def segments_in(backups):
+    """Return for each backup in a folder its log files, as {(node, name): path}."""
+    return [{(node["node_id"], file.name): backups / "files" / file.place
+             for node in backup["nodes"] for file in node["files"] if file.name.endswith(".log")}
+            for backup in Target(str(backups)).backups()]
+
+
+@pytest.mark.parametrize(("release", "name"), PATCHED)
+def test_a_fixture_has_documents_and_its_logs_have_patches(release, name, tmp_path):
+    replies = unpack(release, name, tmp_path)["end"]
+    assert {command[1] for command, _ in replies if command[0] == "JSON.GET"} == set(DOCUMENTS)
+    for key in PATCHED_KEYS:
+        assert has_patch_of(key, [max(tmp_path.glob("node0/data/*.log"))]), key
+        assert has_patch_of(key, segments_in(tmp_path / "backups")[-1].values()), key
+
+
+@pytest.mark.parametrize(("release", "name"), PATCHED)
+def test_a_first_patch_has_changed_a_header_between_the_backups_around_the_flush(release, name, tmp_path):
+    """Release 0.4.0 therefore took the second log for another history, and refused the time between them."""
+    unpack(release, name, tmp_path)
+    first, second = segments_in(tmp_path / "flushed/backups")
+    changed = [second[each] for each in first if (format_of(first[each]), format_of(second[each])) == (1, 2)]
+    assert has_patch_of("patched:text", changed)
+
+
 def restore(folder, expected, moment, *options):
-    """Restore the last "backup", or the "point" in time before it. Return the replies of that moment."""
+    """Restore the last "backup", the "point" in time before it, or the point before the "flush" from the
+    other pair of backups. Return the replies of that moment."""
+    if moment == "flush":
+        folder /= "flushed"
+        return restore(folder, json.loads((folder / "expected.json").read_text()), "point", *options)
     when = ("--time", expected["point"]["time"]) if moment == "point" else ()
     TODAY.tool("restore", folder / "backups", *options, *when)
     return expected["point"]["replies"] if moment == "point" else expected["backup"]
 
 
 def moments_of(release):
-    return ["backup"] * (release in WITH_BACKUPS) + ["point"] * (release in WITH_ARCHIVED_LOGS)
+    recorded = {"backup": WITH_BACKUPS, "point": WITH_ARCHIVED_LOGS, "flush": WITH_PATCHES}
+    return [moment for moment, releases in recorded.items() if release in releases]
 
 
 @pytest.mark.parametrize(("release", "moment"), [

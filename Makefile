@@ -18,11 +18,14 @@ BIN := .venv/bin
 SIDE_BY_SIDE := -n $(WORKERS) --dist loadgroup --no-loadscope-reorder
 # Thousands of small nodes in one process: their large tables shall come from the system, which has them zeroed.
 # .ci/install unpacks promtool into build/tools.
-TESTING := MALLOC_MMAP_THRESHOLD_=4000000 PATH="$$PATH:$(CURDIR)/build/tools/usr/bin"
+# Some tests run make, and must not inherit the options and variables of this one.
+TESTING := env -u MAKEFLAGS -u ARGS MALLOC_MMAP_THRESHOLD_=4000000 PATH="$$PATH:$(CURDIR)/build/tools/usr/bin"
 PYTEST := $(TESTING) $(BIN)/pytest
 # Each of these keeps two cores busy with nodes at their default time-outs, so nothing else may use those.
-UNDER_LOAD := tests/e2e/failover/test_scenarios.py tests/upgrade/test_upgrade.py
+FAILOVER := tests/e2e/failover/test_scenarios.py
+UPGRADE := tests/upgrade/test_upgrade.py
 ON_TWO_CORES_EACH := -n $(shell echo $$((($$(nproc) + 1) / 2)))
+LINTERS := ruff types cython-lint cython-style
 SOURCES := $(shell find resp_kv engine cluster -name '*.pyx' -o -name '*.pxd' -o -name '*.h')
 # Compiled modules whose source is gone: Python would import them in place of what has come instead.
 LEFT_OVER := $(shell find resp_kv engine cluster -name '*.so' | while read -r file; do \
@@ -44,8 +47,8 @@ INSTALL := RESP_KV_MODULES=no $(BIN)/python -m pip install -q --disable-pip-vers
 ifeq ($(MAKELEVEL),0)
 .NOTPARALLEL:                  # what can go side by side does so by itself
 endif
-.PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy types format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
-	bench-follow bench-json bench-levels bench-memory bench-scale bench-sustained bench-transfer differential cluster-clients check clean distclean $(LEFT_OVER)
+.PHONY: help build serve cluster test test-ci test-release test-cost test-fast test-e2e test-failover test-faults test-lowest test-upgrade sim property-long crash-long lint lint-deploy $(LINTERS) test-bytecode format docs bench bench-summary bench-cluster bench-engine bench-failure demo-autoscale soak fuzz wheels \
+	bench-follow bench-json bench-levels bench-memory bench-scale bench-sustained bench-transfer differential cluster-clients ci-old-releases ci-this-release check clean distclean $(LEFT_OVER)
 ifneq ($(FLAGS_NOW),$(shell cat $(FLAGS) 2> /dev/null))
 .PHONY: $(FLAGS)
 endif
@@ -61,13 +64,26 @@ serve: $(RUNNABLE)  ## run one node; PORT=6379 DIR=./data ARGS="--appendfsync al
 cluster: $(RUNNABLE)  ## run a cluster of NODES=3 with Sentinels on this machine; ARGS=--standalone, see resp-kv local --help
 	@exec $(BIN)/resp-kv local --nodes $(NODES) --port $(CLUSTER_PORT) --dir "$(CLUSTER_DIR)" --sentinel $(ARGS)
 
-test: $(READY) lint  ## linters and the quick tests, in 5 to 10 minutes on two cores; WORKERS=4 at a time
+test: $(READY)  ## linters and the quick tests, in the time of a first build; WORKERS=4 at a time
+	@$(MAKE) --no-print-directory --output-sync -j 2 $(LINTERS) test-bytecode
 	$(PYTEST) $(SIDE_BY_SIDE) --level quick tests
 
+# In a new clone, each worker would compile all tests and libraries for itself. The run that follows shows errors.
+test-bytecode:
+	@$(PYTEST) --collect-only --level quick tests > /dev/null || true
+
 test-ci: $(READY)  ## what CI runs after make test: the slow tests, the failover scenarios and the upgrade
-	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests $(addprefix --ignore ,$(UNDER_LOAD))
-	$(BIN)/python -m tests.upgrade.releases
-	$(PYTEST) $(ON_TWO_CORES_EACH) --level ci $(UNDER_LOAD)
+	@$(MAKE) --no-print-directory -j 2 ci-old-releases ci-this-release
+	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests/upgrade --ignore $(UPGRADE)
+	$(PYTEST) $(ON_TWO_CORES_EACH) --level ci $(UPGRADE)
+
+# They are compiled in the time that the tests of this release leave idle.
+ci-old-releases:
+	nice -n 19 $(BIN)/python -m tests.upgrade.releases > /dev/null
+
+ci-this-release:
+	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests --ignore $(FAILOVER) --ignore tests/upgrade
+	$(PYTEST) $(ON_TWO_CORES_EACH) --level ci $(FAILOVER)
 
 test-release: $(READY)  ## the long tests and SEEDS=5000 new seeds, in hours; goes on where it was interrupted
 	@$(TESTING) $(BIN)/python -m tests.release $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(ARGS)
@@ -91,7 +107,7 @@ test-failover: $(READY)  ## three nodes at their defaults, while a leader is cut
 test-faults: $(READY)  ## the same nodes under commands of all kinds, with cut links, failing followers and faults in a row
 	$(BIN)/pytest -vv $(ON_TWO_CORES_EACH) -m long tests/e2e/failover/test_faults.py $(ARGS)
 
-test-upgrade: $(READY)  ## builds the release before from the history, and upgrades three nodes of it under load
+test-upgrade: $(READY)  ## builds earlier releases from the history, and upgrades three nodes of them under load
 	$(BIN)/pytest -s tests/upgrade/test_upgrade.py $(ARGS)
 
 # The libraries come first on the path, so that the compiled modules and the test tools of .venv are reused.
@@ -123,8 +139,7 @@ crash-long: $(READY)  ## power failures at every operation of 20 runs, all kinds
 		$(BIN)/pytest --timeout 86400 tests/engine/test_crash_points.py tests/engine/test_bit_flips.py
 
 lint: $(INSTALLED)  ## ruff, cython-lint and mypy
-	$(BIN)/ruff check .
-	@$(MAKE) --no-print-directory --output-sync -j 2 types cython-lint-engine cython-lint-cluster cython-lint-resp_kv
+	@$(MAKE) --no-print-directory --output-sync -j 2 $(LINTERS)
 
 lint-deploy: $(READY)  ## check the files under deploy/; installs its linters, and needs npx and promtool
 	@$(BIN)/python -m pip install -q --disable-pip-version-check check-jsonschema kubernetes-validate
@@ -133,11 +148,19 @@ lint-deploy: $(READY)  ## check the files under deploy/; installs its linters, a
 	npx --yes dockerfile-utils@0.16.3 lint deploy/docker/Dockerfile
 	$(BIN)/pytest tests/tidy/test_deploy.py
 
+ruff:
+	$(BIN)/ruff check .
+
 types:
 	$(BIN)/mypy
 
-cython-lint-%:
-	PATH=$(BIN):$$PATH cython-lint $*
+cython-lint:
+	$(BIN)/cython-lint --no-pycodestyle engine cluster resp_kv
+
+# cython-lint would start pycodestyle once for each file. These are the rules that it leaves out for Cython.
+cython-style:
+	$(BIN)/pycodestyle --filename '*.pyx,*.pxd' --max-line-length 110 engine cluster resp_kv \
+		--ignore E121,E123,E126,E133,E203,E211,E225,E226,E227,E241,E242,E251,E271,E272,E275,E4,E704,E9,W5
 
 format: $(INSTALLED)  ## sort imports and repair what ruff can repair
 	$(BIN)/ruff check --fix .

@@ -59,6 +59,7 @@ def pytest_addoption(parser):
 
 
 def pytest_configure(config):
+    config.pluginmanager.register(levels.Sampling())
     if config.option.level:
         config.option.markexpr = "" if config.option.markexpr == "not long" else config.option.markexpr
 

@@ -5,6 +5,9 @@
     release   `make test-release`: all that is marked `long`
 
 `pytest --level quick` chooses one. Without that option, pytest runs the first two.
+
+`make test` shall take no longer than a first build, so breadth belongs to CI. A test that computes for
+seconds is marked `slow`, and where each case is costly (SAMPLED), so are all but the first case of a test.
 """
 
 from pathlib import Path
@@ -12,6 +15,15 @@ from pathlib import Path
 TESTS = Path(__file__).parent
 LEVELS = ("quick", "ci", "release")
 REAL_PROCESSES = "e2e/"
+
+# How the paths begin where each case of a test has a cluster, a random history or large values of its own.
+SAMPLED = (
+    "fuzz/", "model/", "property/", "sim/",
+    "cluster/commits/", "cluster/paging/", "cluster/repair/", "cluster/shipping/",
+    "engine/test_large_",
+    "resp_kv/commands/hashes/test_field_expiry", "resp_kv/commands/json/test_limits.py",
+    "resp_kv/commands/test_", "resp_kv/levels/", "resp_kv/messages/", "resp_kv/node/test_atomicity.py",
+    "resp_kv/routing/", "resp_kv/scripting/test_interning.py", "resp_kv/shell/cluster/test_returns.py")
 
 # Each part of the product is tested at least once with real processes and real clients in the quick level.
 # An entry is a file of tests/e2e, a function, or one case of a function. None of them needs root.
@@ -33,8 +45,8 @@ MISSION = {
         "test_durability.py::test_a_torn_last_record_is_cut_and_logged"],
     "memtable, SSTables, bloom filters and compression": ["test_tables.py"],
     "always available": [
-        "test_cluster_failures.py::test_a_node_dies_under_load_and_comes_back",
-        "test_unnoticed_failover.py::test_redis_cli_counts_exactly"],
+        "test_cluster_failures.py::test_a_node_dies_under_load_and_comes_back[spread]",
+        "test_unnoticed_failover.py::test_redis_cli_counts_exactly[freeze-1]"],
     "low latency beside a frozen node": [
         "test_cluster_failures.py::test_blind_commands_go_round_a_node_that_froze"],
     "servers added and removed with traffic": [
@@ -60,11 +72,26 @@ MISSION = {
     "backups": [
         "test_backup.py::test_one_node", "test_backup.py::test_keys_as_they_were_between_two_backups"],
     "released programs and data": [
-        "released/test_public_surface.py", "released/test_released_data.py::test_a_single_node_opens_whole",
+        "released/test_public_surface.py",
+        "released/test_released_data.py::test_a_single_node_opens_whole[c2faaff0]",
         "released/test_released_data.py::test_a_cluster_opens_whole_and_delivers_its_hints"
-        "[b671f77f-three-nodes]"],
+        "[c2faaff0-three-nodes]"],
 }
 ENTRIES = {REAL_PROCESSES + entry for entries in MISSION.values() for entry in entries}
+
+
+class Sampling:
+    """A pytest plugin that leaves one case of each test in SAMPLED to the quick level."""
+
+    def __init__(self):
+        self.functions = set()
+
+    def pytest_itemcollected(self, item):
+        if item.path.relative_to(TESTS).as_posix().startswith(SAMPLED) and level_of(item) == "quick":
+            function = item.parent.nodeid, item.originalname
+            if function in self.functions:
+                item.add_marker("slow")
+            self.functions.add(function)
 
 
 def level_of(item):

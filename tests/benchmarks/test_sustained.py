@@ -79,6 +79,7 @@ def run(cpu_seconds=1.0, written_bytes=4000, seconds=1.0, problem=""):
     return Run("1.0", phase, phase, latency, [latency], 2**20, 2**20)
 
 
+@pytest.mark.slow
 @needs_compiler
 def test_the_fill_gives_each_key_its_own_value_that_compresses_by_half(server):
     assert sorted(server.values) == [b"key:%012d" % number for number in range(LOAD.keys)]

@@ -99,6 +99,7 @@ def frames_of(pieces):
     return frames, None
 
 
+@pytest.mark.slow
 def test_splitting():
     for name, streams, stream in cases(2500):
         whole = frames_of([stream])

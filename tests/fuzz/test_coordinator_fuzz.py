@@ -69,6 +69,7 @@ def test_a_damaged_question_of_repair_is_a_bad_frame(nodes):
         nodes[0].coordinator.receive_bytes(MAD, MAD, frame_of("M", body=b""))
 
 
+@pytest.mark.slow
 def test_frames_of_a_mad_member(nodes):
     frames = recorded(nodes)
     assert set(frames) >= set("WARVFOXYTD")

@@ -56,6 +56,7 @@ def a_block(count):
     return writer.finish()
 
 
+@pytest.mark.slow
 def test_raw_blocks():
     """As if the checksum were right."""
     for seed, chosen in draws(30_000):
@@ -87,6 +88,7 @@ def test_every_byte_of_a_raw_block():
                 pass
 
 
+@pytest.mark.slow
 def test_metas_and_indexes(tmp_path):
     write_table(tmp_path, 1, many(300))
     content = (tmp_path / "000001.sst").read_bytes()

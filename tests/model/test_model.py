@@ -12,6 +12,7 @@ PATHS = ("stamp", "store", "resolve_doubt", "hand_over", "written anew", "read a
          "read in log", "elections", "moves", "crashes")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("rule, copies, seeds", [
     ("stamp-once-repaired", 3, 40), ("stamp-once-repaired", 5, 15), ("current-repaired", 3, 25)])
 def test_with_both_repairs_all_commands_are_linearizable(rule, copies, seeds):

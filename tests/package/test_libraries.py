@@ -49,6 +49,7 @@ def test_libraries_whose_internals_we_use_are_bounded_just_above_what_ci_install
     assert tested["aiohttp"] in declared["aiohttp"] and "4.0" not in declared["aiohttp"]
 
 
+@pytest.mark.slow
 def test_help_of_every_command():
     for words in commands(typer.main.get_command(app)):
         result = CliRunner().invoke(app, [*words, "--help"])

@@ -259,6 +259,7 @@ def found_in(count, strings, broken=()):
     return report
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("strings", [False, True], ids=["hashes and lists", "strings and two types"])
 def test_replicas_agree_and_forget_nothing(strings):
     report = found_in(1000, strings)

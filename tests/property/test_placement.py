@@ -164,6 +164,7 @@ def check_moves(seeds, members_max, plain):
     return seen, tight, over
 
 
+@pytest.mark.slow
 def test_plain_memberships():
     """One data centre, each server in a rack of its own or all in one."""
     check_moves(range(SEEDS), 16, True)

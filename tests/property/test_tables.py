@@ -2,6 +2,7 @@
 
 import tempfile
 
+import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
@@ -45,6 +46,7 @@ def entries_of(content):
     return [(key, *content[key]) for key in sorted(content)]
 
 
+@pytest.mark.slow
 @given(CONTENT, st.lists(SHORT, max_size=10))
 @settings(max_examples=300, deadline=None)
 def test_a_block_is_a_sorted_dict(content, others):
@@ -129,6 +131,7 @@ def tied(contents):
     ]
 
 
+@pytest.mark.slow
 @given(st.lists(NARROW, max_size=6), st.lists(RANGE, max_size=2))
 @settings(max_examples=150, deadline=None)
 def test_a_merge_is_its_dumb_twin(contents, ranges):
@@ -141,6 +144,7 @@ def test_a_merge_is_its_dumb_twin(contents, ranges):
         assert list(cursor.entries(b"ab")) == [e for e in expected if e[0] >= b"ab"]
 
 
+@pytest.mark.slow
 @given(st.lists(NARROW, min_size=1, max_size=5), st.lists(RANGE, max_size=1),
        st.sets(st.integers(0, 4)), st.integers(0, 8), st.sampled_from([0, 5, 50]))
 @settings(max_examples=150, deadline=None)

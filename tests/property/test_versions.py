@@ -271,6 +271,7 @@ def members(context):
     return {(hlc, actor) for hlc in range(10) for actor in range(7) if context.covers(hlc, actor)}
 
 
+@pytest.mark.slow
 @given(CONTEXTS, CONTEXTS, CONTEXTS)
 @settings(deadline=None, max_examples=200)
 def test_joining_contexts_is_union(one, two, three):

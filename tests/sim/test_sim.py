@@ -33,7 +33,7 @@ long = partial(pytest.param, marks=pytest.mark.long)
 ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
              "whole-full", "watches", "messages")
 # Few seeds catch these canaries, so their search begins at one that is known to.
-CATCHING = {"hurried": 5, "lenient": 21, "offhand": 106, "hasty": 9}
+CATCHING = {"hurried": 5, "lenient": 21, "offhand": 233, "hasty": 9}
 # Each failed before its repair: cold hints, hints of deletes that were purged, late siblings.
 REGRESSIONS = [("lonely", 1), long("lonely", 4), ("heir", 1), long("heir", 4),
                ("keeper", 3), long("keeper", 10)]
@@ -90,23 +90,28 @@ def test_a_node_that_crashes_with_requests_under_way_is_freed():
     assert whole() is None
 
 
+@pytest.mark.slow
 def test_no_stand_in_counts_at_level_serial():
     """One confirmed a write that most replicas never had: it was read, and vanished."""
     assert failure_of(SCENARIOS["tempest"](4751)) is None
 
 
+@pytest.mark.slow
 def test_a_node_that_is_replaced_before_it_has_kept_a_document_stays_outside():
     assert failure_of(SCENARIOS["tempest"](201042)) is None
 
 
+@pytest.mark.slow
 def test_a_member_that_was_declared_dead_and_still_runs_ends_its_move():
     assert failure_of(SCENARIOS["tempest"](2000430)) is None
 
 
+@pytest.mark.slow
 def test_a_delete_whose_connection_broke_may_explain_a_later_nil():
     assert failure_of(SCENARIOS["tempest"](21003503)) is None
 
 
+@pytest.mark.slow
 def test_a_get_is_not_judged_by_the_forwarded_reads_of_other_clients():
     assert failure_of(SCENARIOS["hedged"](37)) is None
 
@@ -123,10 +128,12 @@ def test_a_series_of_faults_does_not_keep_a_client_waiting(seed):
     assert failure_of(draw_options(seed)) is None
 
 
+@pytest.mark.slow
 def test_a_hedged_set_is_not_acknowledged_as_the_older_sibling_of_an_earlier_write():
     assert failure_of(SCENARIOS["tempest"](3002605)) is None
 
 
+@pytest.mark.slow
 def test_the_only_copy_of_a_serial_key_is_not_made_to_forget():
     assert failure_of(SCENARIOS["tempest"](726410643)) is None
 
@@ -175,10 +182,12 @@ def test_a_later_set_replaces_none_while_a_staged_command_has_missed_both():
     assert failure_of_seed("register", "", 84001575, first_version=2) is None
 
 
+@pytest.mark.slow
 def test_a_leader_leaves_a_receipt_for_its_own_clients_set_that_has_gone_on_in_the_log():
     assert failure_of_seed("register", "", 85001838, first_version=2) is None
 
 
+@pytest.mark.slow
 def test_a_stream_that_is_made_again_may_repeat_an_id():
     assert failure_of_seed("elements", "", 83002700) is None
 
@@ -187,10 +196,12 @@ def test_a_guess_shows_a_large_collection_that_is_only_staged():
     assert failure_of_seed("whole", "", 75000257) is None
 
 
+@pytest.mark.slow
 def test_a_hedged_set_that_its_delegate_has_let_yield_is_not_stamped_again():
     assert failure_of_seed("", "", 235291895) is None
 
 
+@pytest.mark.slow
 def test_an_expire_that_has_waited_in_a_frozen_node_may_end_a_later_value():
     assert failure_of_seed("sleeper", "", 235295496) is None
 
@@ -199,6 +210,7 @@ def test_a_read_that_another_replica_has_answered_is_judged_without_its_own_late
     assert failure_of_seed("rot", "", 235295821) is None
 
 
+@pytest.mark.slow
 def test_serial_commands_without_the_log_are_caught():
     failures = (failure_of_seed("serial", "offhand", seed)
                 for seed in seeds_of(("islands",), 64, CATCHING["offhand"]))
@@ -212,6 +224,7 @@ def test_a_causal_write_that_reads_only_its_own_replica_is_caught(monkeypatch):
     assert any("is stamped before" in failure for failure in failures if failure)
 
 
+@pytest.mark.slow
 def test_acknowledgements_that_name_no_sharer_are_caught():
     assert any("write is not found" in failure for failure in run_many(0, 12, "sharer", 1, "silent"))
 
@@ -266,6 +279,7 @@ def test_hashes(seed):
     assert failure_of(draw_options(seed, modes=("bag",), annotating=0.0)) is None
 
 
+@pytest.mark.slow
 def test_a_hash_that_replaces_what_others_add_is_caught():
     for seed in range(4):
         options = draw_options(seed, modes=("bag",), annotating=0.0)

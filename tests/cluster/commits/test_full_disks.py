@@ -98,6 +98,7 @@ def test_reads_go_on_when_one_replica_is_down_and_the_others_are_full(nodes):
     assert nodes.ask(1, "MGET {t}a {t}b") == [b"old", b"old"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_rule", [True, False])
 @pytest.mark.parametrize("sides", [[(0, 1, 2)], [(0,), (1, 2)]])
 def test_no_read_passes_an_entry_that_full_disks_leave_undecided(nodes, monkeypatch, sides, has_rule):
@@ -120,6 +121,7 @@ def test_no_read_passes_an_entry_that_full_disks_leave_undecided(nodes, monkeypa
     assert nodes.ask(1, "MGET {t}a {t}b") == [b"new", b"new"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("has_rule, replies", [(True, [b"new", b"new"]), (False, [b"old", b"new"])])
 def test_a_read_without_a_leader_shows_no_half_of_a_commit(nodes, monkeypatch, has_rule, replies):
     """The disks get room when it has read one of its two keys, and its node does not hear of the commit."""
@@ -144,6 +146,7 @@ def test_a_read_without_a_leader_shows_no_half_of_a_commit(nodes, monkeypatch, h
     assert nodes.finish(reading) == replies
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scan", [["KEYS *"], ["MULTI", "KEYS *", "EXEC"]])
 def test_a_full_replica_that_lacks_a_key_is_not_scanned_without_a_leader(nodes, scan):
     for node in nodes:
@@ -207,6 +210,7 @@ def test_a_small_transaction_without_the_log_is_stored_whole_or_not_at_all(nodes
     assert nodes.balances() in [(100, 100, 100), (90, 110, 100)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("full, room", [((1, 2), 1500), ((0, 1, 2), 2200)])
 def test_the_last_bytes_take_no_entry_that_could_not_be_applied(nodes, full, room):
     for number in full:
@@ -246,6 +250,7 @@ def test_a_pop_is_served_if_the_leader_has_no_room_for_its_receipt(nodes, throug
     assert nodes.ask(through, "BLPOP q 1") == [b"q", element]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("room", [140, 350, 490])
 def test_a_pop_that_is_over_is_not_undone_by_a_restart(nodes, room):
     nodes.ask(0, "RPUSH q a b c")
@@ -257,6 +262,7 @@ def test_a_pop_that_is_over_is_not_undone_by_a_restart(nodes, room):
     assert nodes.ask(1, "LRANGE q 0 -1") == [b"b", b"c"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("full, through", [((0, 1), 0), ((0, 1), 2), ((0, 2), 2), ((1, 2), 0)])
 def test_a_pop_is_refused_where_most_disks_take_a_vote_but_no_entry(nodes, full, through):
     nodes.ask(0, "RPUSH q a b c")

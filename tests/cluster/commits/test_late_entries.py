@@ -55,6 +55,7 @@ def test_a_small_collection_keeps_the_items_of_all_commands(nodes, write, count)
     assert nodes.ask(1, count) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("then", [(), ("SADD {t}b more",)])
 def test_a_long_copy_keeps_its_items(nodes, then):
     fill(nodes, "SADD")

@@ -63,6 +63,7 @@ def test_commands_go_round_a_cut_link_while_the_former_log_is_busy(nodes: Faulty
         assert nodes.finish(pending) == count
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(4))
 def test_moves_between_data_centres_end_and_all_replicas_serve(tmp_path: Path, seed: int) -> None:
     rng = random.Random(seed)

@@ -98,6 +98,7 @@ def test_many_random_commands(tmp_path, tiny_pages, kind, cache_bytes):
     compare(tmp_path, kind, cache_bytes, cache_bytes + 1, 1000)
 
 
+@pytest.mark.slow
 def test_short_ranges_by_score_of_a_set_larger_than_the_cache(tmp_path):
     draw = random.Random(0)
     packed, paged = PagedNode(tmp_path / "packed", 0, 1 << 30), PagedNode(tmp_path / "paged", 100_000)

@@ -99,6 +99,7 @@ def test_large_items_count_against_the_collection_cache(node, add):
     assert MB < residents.bytes <= 3 * MB
 
 
+@pytest.mark.slow
 def test_a_pipeline_of_cold_reads_is_answered_as_fast_as_it_is_read(node):
     count = 120
     for number in range(count):

@@ -192,6 +192,7 @@ def is_explained(nodes, case, write, asked, then):
         outcome == serial_outcome(nodes, *case, write, position) for position in range(last))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("write, asked", [("SET K 50", 1), ("DEL K", 3)])
 def test_a_serial_order_explains_the_outcome(nodes, write, asked):
     assert [case for case in CASES if not is_explained(nodes, case, write, asked, reach_leader)] == []

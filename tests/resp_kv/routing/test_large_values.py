@@ -54,6 +54,7 @@ def test_the_replies_of_a_batch_do_not_add_up(nodes):
     assert nodes.longest_frame < 10 * MB
 
 
+@pytest.mark.slow
 def test_the_replies_of_several_clients_do_not_add_up(nodes):
     nodes.clients[0].run("RPUSH", "l", *[bytes([number]) * MB for number in range(20)])
     clients, nodes.longest_frame = [PatientClient(nodes, nodes[1]) for _ in range(20)], 0
@@ -63,6 +64,7 @@ def test_the_replies_of_several_clients_do_not_add_up(nodes):
     assert nodes.clients[2].run("EXISTS", "l") == 0
 
 
+@pytest.mark.slow
 def test_a_reply_may_be_longer_than_other_frames(nodes):
     value = bytes(14 * MB)
     nodes.clients[1].run("SET", "{a}", value)

@@ -110,6 +110,7 @@ def test_a_vote_carries_a_long_entry_once_if_the_candidate_lacks_it(nodes, holde
     assert nodes.finish(added) == COUNT and ask(nodes, 2, "SCARD set") == COUNT
 
 
+@pytest.mark.slow
 def test_followers_give_a_long_entry_time_before_they_call_an_election(nodes):
     ask(nodes, 0, "INCR n")
     nodes.lose_frames(lambda frame: frame.kind == "b")

@@ -41,6 +41,7 @@ def test_large_commands_take_turns(nodes, monkeypatch):
     assert turns.bytes == 0 and not turns.waiting
 
 
+@pytest.mark.slow
 def test_a_leader_reads_more_long_strings_than_it_keeps(nodes):
     keys, client = [f"{{a}}{number}" for number in range(12)], nodes.clients[1]
     for number, key in enumerate(keys):

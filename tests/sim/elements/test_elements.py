@@ -16,6 +16,7 @@ long = partial(pytest.param, marks=pytest.mark.long)
 SPLIT = {"weather": "islands", "schedule": [Fault(250, "divorce", (0, 1), 1200)]}
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [12, 30, 109, 165, *map(long, (55, 532, 1853, 5005, 5252))])
 def test_no_element_is_lost(seed):
     assert failure_of(elements(seed)) is None

@@ -34,6 +34,7 @@ def test_a_history_passes(layout):
     assert sum(operation.result == OK for operation in world.operations) > 10
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", [19, 1085], ids=["it only seems missed", "it has begun again"])
 def test_a_set_that_a_command_has_seen_gets_no_second_stamp(seed):
     assert failure_of(register(seed, "moves")) is None

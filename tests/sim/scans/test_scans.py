@@ -18,6 +18,7 @@ def honest_failure(seed, layout):
     return failure_of(scans(seed, layout))
 
 
+@pytest.mark.slow
 def test_scans_succeed_beside_lost_frames():
     world = world_of(scans(0, "lossy")).run()
     assert sum(listing.calls[-1].end_us != NEVER for listing in world.listings) > 15

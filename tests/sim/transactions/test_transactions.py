@@ -96,5 +96,6 @@ def test_entries_that_do_not_hold_the_line_back_are_caught(monkeypatch):
     pytest.fail("48 seeds did not catch it")
 
 
+@pytest.mark.slow
 def test_a_seed_is_a_history():
     assert digest_of(staged(1, "three", twice("kill"))) == digest_of(staged(1, "three", twice("kill")))

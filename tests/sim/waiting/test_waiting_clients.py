@@ -27,10 +27,12 @@ def test_nothing_is_lost_in_an_ambush(mode, ambushes, whole):
     assert failure_of(staged(mode, ambushes, whole=whole)) is None
 
 
+@pytest.mark.slow
 def test_a_pop_is_put_back_once_though_that_takes_seconds():
     assert failure_of(waiting(6052, whole_database=False)) is None
 
 
+@pytest.mark.slow
 def test_a_waiter_that_came_after_its_leader_had_resigned_is_not_served_in_a_later_term():
     assert failure_of(waiting(57100269)) is None
 
@@ -65,17 +67,21 @@ def test_a_canary_at_the_leader_is_caught(monkeypatch, owner, name, broken, ambu
     pytest.fail("no seed shows it")
 
 
+@pytest.mark.slow
 def test_a_seed_is_a_history():
     assert digest_of(staged("ranking", KILLS)) == digest_of(staged("ranking", KILLS))
 
 
+@pytest.mark.slow
 def test_a_pop_is_undone_although_its_node_has_lost_the_last_answers_of_the_others():
     assert failure_of(waiting(58000096)) is None
 
 
+@pytest.mark.slow
 def test_a_repeated_pop_does_not_wait_again_while_its_receipt_is_being_read():
     assert failure_of(waiting(59000199)) is None
 
 
+@pytest.mark.slow
 def test_a_pop_is_put_back_although_its_leader_has_lost_power_and_the_followers_are_killed_later():
     assert failure_of(waiting(91000026)) is None

@@ -34,6 +34,7 @@ def test_a_command_goes_on_elsewhere_when_its_leader_has_been_cut_off(seed):
     assert failure_of(whole(seed)) is None
 
 
+@pytest.mark.slow
 def test_no_read_goes_around_the_log_where_a_moving_partition_has_only_a_read_quorum():
     options = whole(54003428)
     assert failure_of(replace(options, ambushes=options.ambushes[:1])) is None
@@ -45,6 +46,7 @@ def test_reads_go_on_beside_writes_that_full_disks_refuse(seed):
     assert failure_of(whole_full(seed)) is None
 
 
+@pytest.mark.slow
 def test_a_node_without_a_majority_does_not_read_alone_while_another_one_leads():
     """It has the read lease, and the leader has renamed a key just before that expired."""
     assert failure_of(whole(56003847)) is None

@@ -87,6 +87,7 @@ def test_a_regular_expression_does_not_backtrack(alone):
     assert alone("JSON.GET d", '$[?(@ =~ "((a{99}){99}){99}")]') == "ERR the regular expression is too large"
 
 
+@pytest.mark.slow
 def test_all_paths_of_a_command_share_its_steps(alone):
     alone("JSON.SET d $", WIDE)
     assert alone("JSON.GET d $[29999]") == b"[29999]"

@@ -44,6 +44,7 @@ def test_decoding_has_limits(alone):
     assert "key plus value" in alone("RESTORE d 0", sealed(cbor("7a00300000" + "00" * 0x300000)))
 
 
+@pytest.mark.slow
 def test_damage_gives_a_document_or_an_error(alone):
     chance = random.Random(1)
     for value, _ in FORMS.values():

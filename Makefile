@@ -77,9 +77,8 @@ test-ci: $(READY)  ## what CI runs after make test: the slow tests, the failover
 	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests/upgrade --ignore $(UPGRADE)
 	$(PYTEST) $(ON_TWO_CORES_EACH) --level ci $(UPGRADE)
 
-# They are compiled in the time that the tests of this release leave idle.
 ci-old-releases:
-	nice -n 19 $(BIN)/python -m tests.upgrade.releases > /dev/null
+	$(BIN)/python -m tests.upgrade.releases > /dev/null
 
 ci-this-release:
 	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests --ignore $(FAILOVER) --ignore tests/upgrade

@@ -29,7 +29,7 @@ from tests.e2e.production import Production, complaints
 from tests.e2e.server import ROOT, eventually
 from tests.e2e.test_backup import pass_time, run
 from tests.e2e.two_servers import free_port
-from tests.upgrade.releases import BEFORE, release_before
+from tests.upgrade.releases import BEFORE, checkout_of
 
 pytestmark = pytest.mark.slow
 READY = "ready to accept"
@@ -241,7 +241,7 @@ def test_troubleshoot(guide, three):
 @pytest.mark.timeout(1800)                                 # it may have to compile the release before
 def test_upgrading(guide, produce, tmp_path):
     installed = tmp_path / "installed"
-    installed.symlink_to(release_before())
+    installed.symlink_to(checkout_of(BEFORE))
     cluster = produce(*FEW_PARTITIONS,
                       program=["env", f"PYTHONPATH={installed}", sys.executable, "-P", "-m", "resp_kv"])
     cluster.client().set("kept", "1")

@@ -87,5 +87,8 @@ class InstalledCluster(Cluster):
 
 
 if __name__ == "__main__":
-    for each in filter(is_in_history, (BEFORE, BEFORE_VERSION_3)):
-        checkout_of(each)
+    if is_in_history(BEFORE):
+        checkout_of(BEFORE)
+    os.nice(19)                            # CI needs the older one last, so it gets what the tests leave idle
+    if is_in_history(BEFORE_VERSION_3):
+        checkout_of(BEFORE_VERSION_3)

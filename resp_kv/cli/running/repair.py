@@ -106,6 +106,7 @@ def ask_all(nodes, password, *words):
 def hints(at, password, as_json):
     """What each node keeps for others. Return the exit code. Raises Failure."""
     sight = look(at, password)
+    sight = sight._replace(failures={**sight.failures, **sight.hidden_hints})
     kept = sight.hints
     code = report_unasked(sight, list(sight.failures), as_json)
     if as_json:

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
-from resp_kv.cli.asking import Connection, Fields, NoAnswer, Unsupported, not_ours
+from resp_kv.cli.asking import Connection, Fields, MissingRight, NoAnswer, Unsupported, not_ours
 from resp_kv.cli.connecting.causes import Rejected
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say
@@ -45,6 +45,7 @@ class Sight(NamedTuple):
     problems: Sequence[str] = ()
     adviser: Adviser = NO_NODE
     failures: Mapping[str, Failure] = MappingProxyType({})
+    hidden_hints: Mapping[str, Failure] = MappingProxyType({})     # where the user may not ask for them
     has_halted: bool = False               # the node that was asked
 
     @property
@@ -105,14 +106,17 @@ def look(at, password, sections=SECTIONS):
         except Failure as failure:
             return Sight({at: {}}, {at: own}, False, unformed=str(failure), adviser=Adviser(at, password))
     members = {member["address"]: member for member in sorted(topology["members"], key=by_address)}
-    told, hints = {}, []
+    told, hints, hidden_hints = {}, [], {}
     failures = {address: Failure(about_disk(address, member["disk-fault"]))
                 for address, member in members.items() if member.get("disk-fault")}
     for address in [address for address in members if address not in failures]:
         try:
             with Connection(address, password, ASK_S) as node:
                 told[address] = info_of(node, *sections)
-                hints += [(address, row) for row in node.ask("KV.HINTS") if row["count"]]
+                try:
+                    hints += [(address, row) for row in node.ask("KV.HINTS") if row["count"]]
+                except MissingRight as failure:
+                    hidden_hints[address] = failure
         except Failure as failure:
             failures[address] = failure
     adviser = Adviser(at, password, topology)
@@ -121,7 +125,7 @@ def look(at, password, sections=SECTIONS):
         problems += topology.get("refused", [])
     return Sight(members, told, serves, topology["moving"] + topology["waiting"], hints,
                  topology.get("single-copy", 0), problems=problems, adviser=adviser, failures=failures,
-                 has_halted=bool(own.get("broken_invariant")))
+                 hidden_hints=hidden_hints, has_halted=bool(own.get("broken_invariant")))
 
 
 def is_member(info):
@@ -246,6 +250,8 @@ def show(sight, wants, clear):
     if version := version_of(sight.told):
         step = next_step(sight.told, sight.adviser)
         say(f"cluster version {version}{': ' * bool(step)}{escape(step)}")
+    if sight.hidden_hints:
+        say("hints were not checked, since this user may not run KV.HINTS")
     for want in wants:
         say(f"! {escape(want)}")
     if not wants:

@@ -101,6 +101,19 @@ def test_one_member_that_rejects_the_login_is_no_success(both, inputs):
         client.execute_command("ACL SETUSER operator on")
 
 
+def test_status_works_for_a_user_who_may_not_see_hints(both):
+    wait_until_healthy(both, tls=True)
+    client = both[2].client()
+    client.execute_command("ACL SETUSER monitor -kv.hints")
+    try:
+        with both.entered(tls=True, user="monitor"):
+            for name, code, words in ("status", 0, "hints were not checked"), ("hints", 2, "was not asked"):
+                ended, said = run(name, "--at", both.at())
+                assert ended == code and words in said
+    finally:
+        client.execute_command("ACL SETUSER monitor +kv.hints")
+
+
 def test_a_node_is_down_and_then_the_members_change(tmp_path, inputs):
     def change(*words):
         code, said = run("cluster", *words, "--at", site.at())

@@ -4,6 +4,7 @@ from typing import Any
 DEPTH_MAX: int
 
 class Budget:
+    bytes_max: int
     recent_patterns: dict[bytes, Any]
     def __init__(self, steps_max: int, bytes_max: int) -> None: ...
     def spend(self, steps: int) -> int: ...

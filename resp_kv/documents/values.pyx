@@ -30,7 +30,8 @@ cdef class Budget:
     """The steps that one command may still take, and the memory that it may use at a time.
     `recent_patterns` has the regular expressions for whose compiling it has paid."""
 
-    cdef int64_t steps, steps_max, bytes_max
+    cdef int64_t steps, steps_max
+    cdef readonly int64_t bytes_max
     cdef readonly dict recent_patterns
 
     def __init__(self, int64_t steps_max, int64_t bytes_max):

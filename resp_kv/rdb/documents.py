@@ -18,7 +18,7 @@ from struct import error as StructError
 from typing import Any
 
 from resp_kv.documents.floats import FLOAT_STEPS, PRECISIONS, bfloat
-from resp_kv.documents.text import TOO_DEEP, VALUE_BYTES, canonical, printed
+from resp_kv.documents.text import TOO_DEEP, VALUE_BYTES, canonical_document, printed
 from resp_kv.documents.values import DEPTH_MAX, Budget
 from resp_kv.errors import CommandError
 from resp_kv.rdb.reader import Reader, written_length, written_string
@@ -67,7 +67,7 @@ def document_in(reader: Reader, budget: Budget, check_size: Callable[[int], None
         elif encoding == CBOR:
             text = printed(decoder.cbor(Reader(decoder.string(budget.check_memory)), 0))
         else:
-            text = canonical(decoder.string(check_size), budget)
+            text = canonical_document(decoder.string(check_size), budget, check_size)
     except (UnicodeDecodeError, TypeError):        # the latter is orjson's, for too large an integer
         raise StructError from None
     if encoding == TEXT_AND_INDEX:

@@ -16,8 +16,7 @@ from resp_kv.cli.transfer.contents import replies
 from resp_kv.cli.transfer.dumps import read_dumps
 from resp_kv.cli.transfer.pipeline import Command, Pipeline
 from resp_kv.cli.transfer.servers import fields
-from resp_kv.cli.transfer.values import Value, document_payload, string_payload, unlimited_budget
-from resp_kv.documents.text import canonical
+from resp_kv.cli.transfer.values import Value, canonical_text, document_payload, string_payload
 from resp_kv.errors import CommandError
 from resp_kv.rdb.content import ITEM_BYTES, Content, in_memory
 
@@ -95,7 +94,7 @@ def _value(key: bytes, type: str, reply: Any, field_deadlines: list[int] | None)
 def _document(key: bytes, text: bytes) -> Value:
     """Servers print the same number in different ways."""
     try:
-        return Value(key, document_payload(canonical(text, unlimited_budget())))
+        return Value(key, document_payload(canonical_text(text)))
     except CommandError as error:
         return Value(key, None, error=error.text)
 

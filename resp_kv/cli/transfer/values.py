@@ -6,6 +6,7 @@ from struct import error as StructError
 from typing import NamedTuple
 
 from resp_kv.cli.transfer.contents.comparing import is_same_content
+from resp_kv.documents.text import canonical_document
 from resp_kv.documents.values import Budget
 from resp_kv.errors import CommandError
 from resp_kv.rdb import decoding, values
@@ -41,6 +42,11 @@ class Value(NamedTuple):
     @property
     def is_string(self) -> bool:
         return self.payload is not None and self.payload[0] == values.STRING
+
+    @property
+    def is_document(self) -> bool:
+        """It is also true for the payloads of other modules."""
+        return self.payload is not None and self.payload[0] == MODULE
 
     def size(self) -> int:
         return len(self.key) + max(len(self.payload or b""), self.estimated_bytes)
@@ -90,6 +96,11 @@ def string_payload(text: bytes) -> bytes:
 def document_payload(text: bytes) -> bytes:
     """The same for the canonical text of a JSON document."""
     return sealed(written_document(text), OLDEST_VERSION)
+
+
+def canonical_text(text: bytes) -> bytes:
+    """Raises CommandError for what is no JSON document."""
+    return canonical_document(text, unlimited_budget(), lambda size: None)
 
 
 def unlimited_budget() -> Budget:

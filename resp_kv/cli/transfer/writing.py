@@ -2,9 +2,11 @@
 
 A value that one short command can carry goes into a pipelined batch of RESTOREs. Any other is built under
 another name (large/staging.py): one that has many items, and one whose RDB format the target does not read.
+If an item fits only under the key's own, shorter name, one long RESTORE is the last resort.
 """
 
 from collections.abc import Iterable, Iterator, Sequence
+from contextlib import suppress
 from itertools import islice
 from typing import NamedTuple
 
@@ -13,12 +15,12 @@ from redis import ResponseError
 from resp_kv.cli.transfer.batches import BATCH_BYTES, BATCH_KEYS
 from resp_kv.cli.transfer.interrupts import uninterrupted
 from resp_kv.cli.transfer.large.retries import MAY_BE_WRITTEN
-from resp_kv.cli.transfer.large.staging import write_large
+from resp_kv.cli.transfer.large.staging import ItemTooLarge, write_large
 from resp_kv.cli.transfer.pipeline import Command, Pipeline
 from resp_kv.cli.transfer.servers import Server
 from resp_kv.cli.transfer.totals import Outcome, Result, Totals
 from resp_kv.cli.transfer.values import Value
-from resp_kv.rdb.content import Content, Unreadable, batched, in_memory
+from resp_kv.rdb.content import ITEM_BYTES, Content, Unreadable, batched, in_memory
 from resp_kv.rdb.encoding import OLDEST_VERSION, encoded
 from resp_kv.rdb.versions import FOOTER_BYTES, sealed
 
@@ -26,6 +28,7 @@ from resp_kv.rdb.versions import FOOTER_BYTES, sealed
 UNCOUNTED_BYTES_MAX = 32 << 10             # of a payload that is passed on without counting its items
 UNCOUNTED_WEIGHT = 32                      # of each of its bytes in a batch
 ITEM_WEIGHT = 256
+UNSTAGED_WEIGHT_MAX = 64 << 20
 
 
 class Restore(NamedTuple):
@@ -50,7 +53,7 @@ def write(pipeline: Pipeline, values: Iterable[Value], totals: Totals) -> int:
                 if isinstance(prepared, Restore):
                     yield prepared
                 elif isinstance(prepared, Content):
-                    stored += write_large(pipeline, value.key, prepared, value.deadline_ms, totals)
+                    stored += write_content(pipeline, value, prepared, totals)
                 else:
                     totals.record(pipeline.database, [Result(value.key, Outcome.EXPIRED)])
             except Unreadable as error:
@@ -71,9 +74,11 @@ def prepare(value: Value, target: Server) -> Restore | Content | None:
             value = value._replace(payload=sealed(value.payload[:-FOOTER_BYTES], OLDEST_VERSION))
         if value.is_string:
             return Restore(value, value.size())
-        if target.is_resp_kv and value.size() <= UNCOUNTED_BYTES_MAX:
+        if target.is_resp_kv and not value.is_document and value.size() <= UNCOUNTED_BYTES_MAX:
             return Restore(value, value.size() * UNCOUNTED_WEIGHT)
         value = value.decoded()
+    if value.unsupported:
+        raise Unreadable(f"resp-kv does not have the type {value.unsupported}")
     if value.error:
         raise Unreadable(value.error)
     if value.content is None:
@@ -94,6 +99,30 @@ def prepare_content(value: Value, content: Content, target: Server) -> Restore |
         return content
     whole = Value(value.key, form.payload(), value.deadline_ms)
     return Restore(whole, whole.size() + ITEM_WEIGHT * (len(items) + (state.pending.count if state else 0)))
+
+
+def write_content(pipeline: Pipeline, value: Value, content: Content, totals: Totals) -> int:
+    with suppress(ItemTooLarge):
+        return write_large(pipeline, value.key, content, value.deadline_ms, totals)
+    if (payload := whole_payload(content, pipeline.server)) is None:
+        return 0
+    return write_batch(pipeline, [Value(value.key, payload, value.deadline_ms)], totals)
+
+
+def whole_payload(content: Content, target: Server) -> bytes | None:
+    """Return None if it is empty, or too much for one command."""
+    room, items = UNSTAGED_WEIGHT_MAX, []
+    with suppress(ResponseError):
+        for name in "client-query-buffer-limit", "proto-max-bulk-len":
+            room = min(room, int(target.client.execute_command("CONFIG", "GET", name)[1]))
+    room -= ITEM_WEIGHT * content.stream.pending.count if content.stream else 0
+    for item in content.items():
+        room -= ITEM_WEIGHT + ITEM_BYTES[content.type](item)
+        if room < 0:
+            return None
+        items.append(item)
+    form = encoded(in_memory(content.type, items, content.stream), target.rdb_version)
+    return None if form is None else form.payload()
 
 
 def write_batch(pipeline: Pipeline, values: Sequence[Value], totals: Totals) -> int:

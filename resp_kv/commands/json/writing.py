@@ -17,7 +17,7 @@ from resp_kv.commands.table import KEY, arg
 from resp_kv.documents.editing import extended, merged, outermost, steps_to, without
 from resp_kv.documents.floats import PRECISIONS, round_arrays
 from resp_kv.documents.paths import Path
-from resp_kv.documents.text import canonical, check_depth, parsed, printed
+from resp_kv.documents.text import canonical, canonical_document, check_depth, parsed, printed
 from resp_kv.documents.values import Object, Value
 from resp_kv.errors import CommandError, SyntaxFault
 from resp_kv.resp.values import OK
@@ -37,10 +37,13 @@ PARSED_BYTES_PER_STEP = 32
 def set_values(request: Request) -> object:
     condition, precision = _options(request, takes_all=True)
     path, document = request.path(), request.open()
-    value = parsed(request.args[3], request.budget)
-    if precision is not None:
+    if precision is None:
+        text = canonical_document(request.args[3], request.budget, document.check_size)
+    else:
+        value = parsed(request.args[3], request.budget)
         round_arrays(value, precision, request.budget)
-    if not _put(document, path, printed(value), condition):
+        text = printed(value)
+    if not _put(document, path, text, condition):
         return None
     document.save()
     return OK

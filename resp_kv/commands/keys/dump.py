@@ -100,7 +100,7 @@ def _collection_in(client, key, kind, reader):
     if kind not in STREAMS:
         return values.collection(kind, reader, client.keyspace.stamp)
     entries = Expansion(bytes_max)
-    entries.add(-len(reader.text))
+    entries.add(-2 * len(reader.text))     # a word is counted with 4 bytes more, and packed with 2 or more
 
     def check_entry(size):
         check_pair(client, key, size)

@@ -72,3 +72,10 @@ def test_a_listpack_with_more_elements_than_it_states(rig):
     part = bytearray(written_listpack([1, 2, 3]))
     part[4] = 2
     assert str(rig.run("RESTORE", "k", 0, sealed(b"\x14" + written_string(bytes(part))))) == BAD
+
+
+@pytest.mark.slow
+def test_the_own_dump_of_a_stream_of_many_short_words_is_restored(rig):
+    for _ in range(30):
+        rig.run("XADD", "s", "*", *[b"a"] * 20_000)
+    assert rig.run("RESTORE", "copy", 0, rig.run("DUMP", "s")) == b"OK"

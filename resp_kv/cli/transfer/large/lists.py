@@ -8,7 +8,7 @@ nearest to their old one counts.
 
 from collections.abc import Iterator
 
-from resp_kv.cli.transfer.large.pages import Pager
+from resp_kv.cli.transfer.large.pages import Pager, ReplyTooLarge
 from resp_kv.rdb.content import PORTION_BYTES, Changed, batched
 
 ANCHOR_ITEMS = 32
@@ -54,8 +54,19 @@ def _starts(pager: Pager, index: int) -> Iterator[int]:
 
 
 def _page(pager: Pager, start: int, overlap: int) -> tuple[list[bytes], bool]:
-    page = pager.page(lambda count: ("LRANGE", pager.key, start, start + count + overlap - 1))
+    try:
+        page = pager.page(lambda count: ("LRANGE", pager.key, start, start + count + overlap - 1))
+    except ReplyTooLarge:
+        page = _one_by_one(pager, range(start, start + pager.count + overlap))
     return page, len(page) < pager.count + overlap
+
+
+def _one_by_one(pager: Pager, indexes: range) -> list[bytes]:
+    """Read items of which no reply takes two. Raises Changed if the first has moved meanwhile."""
+    items = [pager.ask("LINDEX", pager.key, index) for index in indexes]
+    if pager.ask("LINDEX", pager.key, indexes[0]) != items[0]:
+        raise Changed
+    return [item for item in items if item is not None]
 
 
 def _nearest(anchor: list[bytes], page: list[bytes], expected: int) -> int | None:

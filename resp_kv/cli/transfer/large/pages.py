@@ -20,6 +20,10 @@ SHRINKAGE = 8                    # of a page that the server has refused for its
 GONE = ("WRONGTYPE", "NOGROUP", "no such key")
 
 
+class ReplyTooLarge(Unreadable):
+    """The reply would exceed the server's max-reply-bytes."""
+
+
 class Pager:
     """Reads one key. `count` is the number of items to ask for next.
 
@@ -38,17 +42,18 @@ class Pager:
                 raise
             if str(error).startswith(GONE):
                 raise Changed from None
-            raise Unreadable(f"cannot be read from {self.pipeline.server.name}: {error}") from None
+            kind = ReplyTooLarge if "max-reply-bytes" in str(error) else Unreadable
+            raise kind(f"cannot be read from {self.pipeline.server.name}: {error}") from None
 
     def page(self, command_for: Callable[[int], Command]) -> Any:
         """Return the reply to the command for `count` items. That is lowered if the reply is too large."""
         while True:
             try:
                 return self.ask(*command_for(self.count))
-            except Unreadable as error:
-                if "max-reply-bytes" not in str(error) or self.count == COUNT_MIN:
+            except ReplyTooLarge:
+                if self.count == 1:
                     raise
-                self.count = max(self.count // SHRINKAGE, COUNT_MIN)
+                self.count = max(self.count // SHRINKAGE, 1)
 
     def adapt_to(self, items: list[Any]) -> None:
         """Expect the next items to be like these."""

@@ -17,18 +17,26 @@ from resp_kv.rdb.hashes import Field
 ATTEMPTS = 3
 
 
+class ItemTooLarge(Exception):
+    """An item exceeds max-pair-bytes together with the staging key's name, which is longer than the key's."""
+
+
 def write_large(pipeline: Pipeline, key: bytes, content: Content, deadline_ms: int, totals: Totals) -> bool:
     """Store one key and record its outcome. Returns whether it was stored.
 
-    Raises what the content raises, and RedisError. The key is recorded then only if it may be written."""
+    Raises what the content raises, and RedisError. The key is recorded then only if it may be written.
+    Raises ItemTooLarge after recording it as refused."""
     def record(outcome: Outcome, reason: str = "") -> None:
         totals.record(pipeline.database, [Result(key, outcome, reason)])
 
     for _ in range(ATTEMPTS):
+        staging = StagingKey(pipeline, key, content.type)
         try:
-            return _attempt(StagingKey(pipeline, key, content.type), content, deadline_ms, record)
+            return _attempt(staging, content, deadline_ms, record)
         except Refused as error:
             record(Outcome.REFUSED, str(error))
+            if "max-pair-bytes" in str(error) and len(staging.name) > len(key):
+                raise ItemTooLarge from None
             return False
         except Lost:
             continue

@@ -120,11 +120,11 @@ def test_rounding_floats_takes_steps(alone):
 
 
 def test_memory(alone):
-    assert MEMORY in alone("JSON.SET d $", "[" + "{}," * 1_000_000 + "0]")
+    assert MEMORY in alone("JSON.MERGE d $", "[" + "{}," * 1_000_000 + "0]")
     alone("JSON.SET d $", WIDE)
     alone(f"CONFIG SET {MEMORY} 1mb")
     assert MEMORY in alone("JSON.GET d $[*]") and MEMORY in alone("JSON.RESP d")
-    assert MEMORY in alone("RESTORE copy 0", alone("DUMP d"))
+    assert alone("RESTORE copy 0", alone("DUMP d")) == alone("JSON.SET copy $", WIDE) == b"OK"
     assert alone("JSON.ARRAPPEND d . 1") == 30_001
 
 

@@ -44,6 +44,15 @@ def test_decoding_has_limits(alone):
     assert "key plus value" in alone("RESTORE d 0", sealed(cbor("7a00300000" + "00" * 0x300000)))
 
 
+def test_a_long_text_is_still_checked(alone):
+    alone("CONFIG SET max-expanded-bytes 1mb")
+    many = b"0," * 20_000
+    for text in b"[%bx]" % many, b"[%b0" % many, b'{"a":[%b0],"a":1}' % many:
+        assert "max-expanded-bytes" in alone("RESTORE d 0", sealed(saved(3, text)))
+    assert "recursion limit" in alone("RESTORE d 0", sealed(saved(3, b"[" + many + b"[" * 128 + b"]" * 129)))
+    assert alone("EXISTS d") == 0
+
+
 @pytest.mark.slow
 def test_damage_gives_a_document_or_an_error(alone):
     chance = random.Random(1)

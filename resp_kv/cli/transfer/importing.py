@@ -5,6 +5,9 @@
 
 So the last pass verifies the earlier ones, and the same command resumes an aborted import: what has arrived
 is compared and not copied. Nothing is ever written to the source.
+
+Redis may store the floats of a document a little differently (rounding.py). Such a key is written once more,
+since the source may really have changed so little. If that has no effect, it is reported as *rounded*.
 """
 
 from collections.abc import Callable
@@ -14,17 +17,26 @@ from functools import partial
 from redis import ResponseError
 
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.output import progress, say, tell
+from resp_kv.cli.output import escape, progress, say, tell
 from resp_kv.cli.transfer.batches import for_each_batch, read_batches, scan
 from resp_kv.cli.transfer.deleting import absent_from, delete_keys, delete_libraries
 from resp_kv.cli.transfer.libraries import load_libraries, read_libraries
 from resp_kv.cli.transfer.pipeline import Pipeline
 from resp_kv.cli.transfer.plain import read_plain
+from resp_kv.cli.transfer.rounding import is_rounded
 from resp_kv.cli.transfer.same_data import check_distinct
 from resp_kv.cli.transfer.servers import Server, source_server
-from resp_kv.cli.transfer.totals import Outcome, Result, Totals, reporting_aborts, unsupported
+from resp_kv.cli.transfer.totals import (
+    NAME_BYTES_SHOWN,
+    REASONS_SHOWN,
+    Outcome,
+    Result,
+    Totals,
+    reporting_aborts,
+    unsupported,
+)
 from resp_kv.cli.transfer.urls import destinations
-from resp_kv.cli.transfer.values import Value, is_same
+from resp_kv.cli.transfer.values import Value, is_near, is_same
 from resp_kv.cli.transfer.writing import write
 
 PASSES_MAX = 5
@@ -42,16 +54,20 @@ def import_from(url: str, target_url: str, database: int | None = None, as_json:
     if job.written:
         raise Failure(f"{job.written} keys still changed during the last comparison: stop the applications "
                       "that write there, and run this once more")
+    if job.rounded:
+        raise Failure(job.rounding_complaint())
     if not as_json:
         say(job.verdict())
 
 
 class Import:
-    """`seen` and `written` count the keys of the current pass. `only_in_target` is None while unknown."""
+    """`seen`, `written` and `rounded` count the keys of the current pass, and `rounded_keys` has the first of
+    the last kind. `only_in_target` is None while unknown."""
 
     def __init__(self, source: Server, target: Server, deletes: bool = False) -> None:
         self.source, self.target, self.totals, self.deletes = source, target, Totals(), deletes
-        self.seen = self.written = 0
+        self.seen = self.written = self.rounded = 0
+        self.rounded_keys: list[bytes] = []
         self.only_in_target: int | None = None
         self.plan: dict[int, int] = {}
 
@@ -76,7 +92,8 @@ class Import:
         sizes = {number: self.source.count_keys(number) for number in self.source.databases()}
         self.plan = destinations({*self.plan, *filter(sizes.get, sizes)}, self.target.database)
         self.target.check_databases(self.plan.values())
-        self.seen = self.written = 0
+        self.seen = self.written = self.rounded = 0
+        self.rounded_keys.clear()
         with progress(title, sum(sizes.values())) as advance:
             for number, destination in sorted(self.plan.items()):
                 into = Pipeline(self.target, destination)
@@ -89,7 +106,8 @@ class Import:
         ahead_ms = self.target.clock_offset_ms - self.source.clock_offset_ms
         is_exact = self.source.has_expire_time and self.target.has_expire_time and not ahead_ms
         wanted = {value.key: value.shifted(ahead_ms) for value in batch}
-        changed, skipped = [], []
+        tolerance_ms = 0 if is_exact else TOLERANCE_MS
+        changed, skipped, close = [], [], {}
         for stored in read_batches(into, wanted, read_plain):
             for present in stored:
                 value = wanted[present.key]
@@ -97,16 +115,36 @@ class Import:
                     skipped.append(unsupported(value.key, value.unsupported))
                 elif error := value.error or present.error:
                     skipped.append(Result(value.key, Outcome.REFUSED, error))
-                elif is_same(value, present, 0 if is_exact else TOLERANCE_MS, self.target.now_ms):
+                elif is_same(value, present, tolerance_ms, self.target.now_ms):
                     skipped.append(Result(value.key, Outcome.UNCHANGED))
                 elif not value.exists and not present.exists:
                     skipped.append(Result(value.key, Outcome.EXPIRED))
                 else:
                     changed.append(value)
+                    is_timely = is_near(value.deadline_ms, present.deadline_ms, tolerance_ms)
+                    if is_timely and not self.target.is_resp_kv and is_rounded(value, present):
+                        close[value.key] = present
         self.totals.record(into.database, skipped)
         self.written += write(into, changed, self.totals)
+        self.note_rounded(into, close)
         self.seen += sum([bool(value.exists or value.error or value.unsupported) for value in batch])
         advance(len(batch))
+
+    def note_rounded(self, into: Pipeline, before: dict[bytes, Value]) -> None:
+        """Count the documents that the target has just taken, and still holds as it did `before`."""
+        taken = [key for key in before if self.totals.is_copied(into.database, key)]
+        keys = [value.key for stored in read_batches(into, taken, read_plain) for value in stored
+                if value.payload == before[value.key].payload]
+        self.written -= len(keys)
+        self.rounded += len(keys)
+        self.rounded_keys += keys[:REASONS_SHOWN - len(self.rounded_keys)]
+
+    def rounding_complaint(self) -> str:
+        names = ", ".join([escape(key[:NAME_BYTES_SHOWN]) for key in sorted(self.rounded_keys)])
+        return (f"all keys are copied, but {self.rounded} documents differ in the last digits of "
+                f"floating-point numbers: {names}{' and others' * (self.rounded > REASONS_SHOWN)}. The JSON "
+                f"module of {self.target.name} reads some doubles a bit off, or rounds them in arrays. All "
+                "else is the same, and running this again changes nothing")
 
     def delete_others(self, libraries: list[bytes] | None) -> None:
         """`libraries` are those of the source, if they are known."""
@@ -135,10 +173,11 @@ class Import:
         facts = self.totals.facts()
         failed = facts["refused"] or facts["unconfirmed"] or facts["libraries_refused"]
         summary = {"copied": facts["copied"], "keys": self.seen,
-                   "equal": complete and not (failed or self.written)}
+                   "equal": complete and not (failed or self.written or self.rounded)}
         there = f"; {self.seen} keys there" if complete else ""
         tell(as_json, summary | facts | {"only_in_target": self.only_in_target, "complete": complete}
-             | ({"deleted": self.totals.deleted} if self.deletes else {}),
+             | ({"deleted": self.totals.deleted} if self.deletes else {})
+             | ({"rounded": self.rounded} if self.rounded else {}),
              f"{facts['copied']} keys copied from {self.source.name}{there}{self.totals.details()}")
 
     def verdict(self) -> str:

@@ -73,6 +73,10 @@ class Totals:
         query = f"SELECT 1 FROM keys WHERE id = ? AND outcome != {Outcome.EXPIRED}"
         return [key for key in keys if not self.keys.execute(query, [id_of(database, key)]).fetchone()]
 
+    def is_copied(self, database: int, key: bytes) -> bool:
+        query = f"SELECT 1 FROM keys WHERE id = ? AND outcome = {Outcome.COPIED}"
+        return bool(self.keys.execute(query, [id_of(database, key)]).fetchone())
+
     def counts(self) -> Counter[Outcome]:
         rows = self.keys.execute("SELECT outcome, count(*) FROM keys GROUP BY outcome")
         return Counter({Outcome(outcome): count for outcome, count in rows})

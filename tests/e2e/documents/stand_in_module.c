@@ -1,6 +1,7 @@
 /* Lets a real Redis hold, save, load and replicate keys of the type ReJSON-RL, since no package has the
  * module itself. It knows nothing of JSON: JSON.SET at the root stores the text, and every other write is only
- * replicated. Redis exports one function to modules, with which they look up the others by name. */
+ * replicated. STAND-IN.RESULT stores what such a write would leave, and is not replicated.
+ * Redis exports one function to modules, with which they look up the others by name. */
 #include <stddef.h>
 #include <stdint.h>
 #include <string.h>
@@ -18,8 +19,17 @@ static void *api(const char *name) {
 
 #define CALL(result, name, ...) ((result (*)())api("RedisModule_" #name))(__VA_ARGS__)
 
+/* RedisJSON reads this double one bit off. */
+static const char DOUBLE[] = "0.9943055671991307", MISREAD[] = "0.9943055671991308";
+
 static void *load(void *file, int encoding) {
-    return encoding == ENCODING ? CALL(void *, LoadString, file) : NULL;
+    if (encoding != ENCODING)
+        return NULL;
+    void *text = CALL(void *, LoadString, file);
+    char *number = strstr(CALL(char *, StringPtrLen, text, NULL), DOUBLE);
+    if (number != NULL)
+        memcpy(number, MISREAD, strlen(MISREAD));
+    return text;
 }
 
 static void save(void *file, void *text) { CALL(void, SaveString, file, text); }
@@ -33,17 +43,27 @@ static size_t size_of(const void *text) {
 }
 
 static int replicate(void *context, void **words, int count) {
+    if (count < 3)
+        return CALL(int, WrongArity, context);
     CALL(int, ReplicateVerbatim, context);
     return CALL(int, ReplyWithSimpleString, context, "OK");
 }
 
+static void store(void *context, void *name, void *text) {
+    void *key = CALL(void *, OpenKey, context, name, WRITE);
+    CALL(int, ModuleTypeSetValue, key, type, CALL(void *, CreateStringFromString, NULL, text));
+    CALL(void, CloseKey, key);
+}
+
 static int set(void *context, void **words, int count) {
-    if (strcmp(CALL(const char *, StringPtrLen, words[2], NULL), "$") == 0) {
-        void *key = CALL(void *, OpenKey, context, words[1], WRITE);
-        CALL(int, ModuleTypeSetValue, key, type, CALL(void *, CreateStringFromString, NULL, words[3]));
-        CALL(void, CloseKey, key);
-    }
+    if (strcmp(CALL(const char *, StringPtrLen, words[2], NULL), "$") == 0)
+        store(context, words[1], words[3]);
     return replicate(context, words, count);
+}
+
+static int result(void *context, void **words, int count) {
+    store(context, words[1], words[2]);
+    return CALL(int, ReplyWithSimpleString, context, "OK");
 }
 
 static int get(void *context, void **words, int count) {
@@ -63,8 +83,13 @@ int RedisModule_OnLoad(void *context) {
     get_api = *(void **)context;
     CALL(void, SetModuleAttribs, context, "ReJSON", 1, 1);
     type = CALL(void *, CreateDataType, context, "ReJSON-RL", ENCODING, &methods);
+    const char *writes[] = {"json.arrappend", "json.arrinsert", "json.arrpop", "json.arrtrim", "json.clear",
+                            "json.del", "json.forget", "json.merge", "json.numincrby", "json.nummultby",
+                            "json.numpowby", "json.strappend", "json.toggle", NULL};
+    for (const char **name = writes; *name != NULL; name++)
+        CALL(int, CreateCommand, context, *name, replicate, "write", 1, 1, 1);
     return type == NULL || CALL(int, CreateCommand, context, "json.set", set, "write", 1, 1, 1)
         || CALL(int, CreateCommand, context, "json.get", get, "readonly", 1, 1, 1)
-        || CALL(int, CreateCommand, context, "json.numincrby", replicate, "write", 1, 1, 1)
+        || CALL(int, CreateCommand, context, "stand-in.result", result, "write", 1, 1, 1)
         || CALL(int, CreateCommand, context, "json.mset", replicate, "write", 1, -1, 3);
 }

@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from resp_kv.rdb.reader import written_string
-from tests.e2e.documents.stand_in import loading_options
+from tests.e2e.documents.stand_in import REAL_MODULE, loading_options
 from tests.e2e.following.harness import Tool, real, three_nodes, url
 from tests.e2e.moving_in.sources import YEAR_2100_MS
 from tests.e2e.server import Node
@@ -81,18 +81,19 @@ def test_following_into_a_spread_database(source, tmp_path):
             tool.wait_until_safe()
             assert texts(client) == DOCUMENTS
             source.restore("copy", 0, source.dump("large"))
-            for _ in range(20):
-                source.execute_command("JSON.NUMINCRBY", "copy", "$.n", 1)
-            source.execute_command("JSON.MSET", "small", "$.n", 5, "new", "$", "[]", "small", "$.a", "[]",
-                                   "small", "$.a[1]", 0)
-            source.pipeline().execute_command("JSON.NUMINCRBY", "small", ".n", 1).set("{small}", 1).execute()
+            for number in range(20):
+                source.execute_command("JSON.SET", "large", "$.n", number + 1)
+            source.execute_command("JSON.MSET", "small", "$", '{"n":5}', "new", "$", "[]")
+            source.pipeline().execute_command("JSON.SET", "small", ".n", 6).set("{small}", 1).execute()
             tool.catch_up(source)
             tool.switch()
         finally:
             tool.kill()
-        assert client.execute_command("JSON.MGET", "copy", "small", "new", "$.n") == [b"[20]", b"[6]", b"[]"]
+        assert client.execute_command("JSON.MGET", "large", "small", "new", "copy", "$.n") == [
+            b"[20]", b"[6]", b"[]", b"[0]"]
 
 
+@pytest.mark.skipif(bool(REAL_MODULE), reason="RedisJSON 2 packs no arrays")
 def test_arithmetic_on_an_element_is_copied_since_the_source_may_round_it(source, node, tmp_path):
     """The stand-in leaves the number as it is, as Redis does for a small step in an array of FP16."""
     source.execute_command("JSON.SET", "halves", "$", "[1.0]")

@@ -121,7 +121,7 @@ class Applier:
             self.database = database
             self.writes += entry.name not in NOT_FROM_APPLICATIONS
             self.deletions += entry.name in DELETIONS
-            if self.target.doubts.of or entry.name in effects.INEXACT:
+            if self.target.doubts.of or not effects.is_always_exact(entry.name):
                 into = self.scope.numbers.get(other_database(entry))
                 self.target.doubts.note(database, entry.name, entry.words, keys_in(entry), into)
             self.special.get(entry.name, self.plain)(entry)
@@ -155,7 +155,8 @@ class Applier:
             self.position += 1
             keys = words[1:2] if words[0] in (b"SET", EXPIRE_FIELD_IF) else keys_of(words)
             if not keys[0].startswith(PREFIX):
-                self.lanes.add(self.database, keys, words, self.position, self.stream.shard, self.transaction)
+                self.lanes.add(self.database, keys, words, self.position, self.stream.shard, self.transaction,
+                               may_fail=self.target.doubts.has_any(self.database, keys))
             if self.transaction is None:
                 self.make_room()
 

@@ -134,7 +134,10 @@ class Job:
         except Unfit as error:
             raise Unfit(f"not detached, since the target may have half of a transaction, and {error}. To "
                         f"accept that half, delete the key {JOURNAL.decode()}") from None
-        self.target.deadlines.load(self.target.numbers)
+        self.target.load_indexes()
+        if count := len(self.target.doubts):
+            warn(f"{count} keys may differ from the source's, since their commands cannot be replayed "
+                 "exactly and their results were not copied yet")
         self.ending.detach(has_failed=record is not None and record.has_failed)
 
     def complete(self, record: Record) -> None:

@@ -2,6 +2,8 @@
 
 from typing import Any
 
+from resp_kv.cli.transfer.follow import documents
+from resp_kv.cli.transfer.values import Value
 from resp_kv.commands.table import row_of
 
 Words = list[bytes]
@@ -14,10 +16,9 @@ STORES_EACH_WORD = frozenset([
     b"set", b"setex", b"psetex", b"setnx", b"getset", b"append", b"hset", b"hmset", b"hsetnx", b"hsetex",
     b"lpush", b"rpush", b"lpushx", b"rpushx", b"lset", b"sadd", b"zadd", b"zincrby", b"xadd"])
 GEO_STORES = frozenset([b"geosearchstore", b"georadius", b"georadiusbymember"])
-JSON_ARITHMETIC = frozenset([b"json.numincrby", b"json.nummultby", b"json.numpowby"])
-# `may_differ` is true only of these.
-INEXACT = GEO_STORES | JSON_ARITHMETIC | {
-    b"sort", b"zunionstore", b"zinterstore", b"zrangestore", b"zremrangebylex"}
+RESTORES = frozenset([b"restore", b"restore-asking"])
+# `may_differ` is true only of these, of RESTORES and of JSON commands.
+INEXACT = GEO_STORES | {b"sort", b"zunionstore", b"zinterstore", b"zrangestore", b"zremrangebylex"}
 GROWING = frozenset([b"setbit", b"setrange", b"bitfield"])
 # Their cost goes by values that the target has, however short they are.
 REWRITING = GROWING | {b"append", b"bitop", b"copy", b"rename", b"pexpireat", b"persist"}
@@ -26,6 +27,8 @@ REWRITING = GROWING | {b"append", b"bitop", b"copy", b"rename", b"pexpireat", b"
 def keys_of(words: Words) -> list[bytes]:
     """Return none for a command that resp-kv does not have."""
     row: Any = row_of(words)
+    if row is not None and row.group == "json" and not row.arity_fits(len(words)):
+        return words[1:2]                  # some modules ignore further words, or need no path
     return row.keys_of(words) if row is not None and row.arity_fits(len(words)) else []
 
 
@@ -78,16 +81,22 @@ def other_database(name: bytes, words: Words, database: int) -> int:
                 database)
 
 
+def is_always_exact(name: bytes) -> bool:
+    return not (name in INEXACT or name in RESTORES or is_json(name))
+
+
 def may_differ(name: bytes, words: Words) -> bool:
     """Return whether the result may depend on more than the keys' values, so that a replay gives another.
 
     Redis replicates these as they are. They depend on the order of a hash table or of an unstable sort, on
     the rounding of sines or of a long sum, on the encoding of a sorted set whose scores differ, or on the
-    precision of a packed array in a document."""
+    version of the JSON module, which also parses the text in the payload of a document."""
     if name in GEO_STORES:
         return True
-    if name in JSON_ARITHMETIC:
-        return words[2].rstrip().endswith((b"]", b"*"))
+    if is_json(name):
+        return not documents.is_exact(name, words)
+    if name in RESTORES:
+        return Value(words[1], words[3]).is_document
     if name == b"sort":
         return {b"BY", b"ALPHA"} <= set(map(bytes.upper, words[2:]))
     if name in (b"zunionstore", b"zinterstore"):

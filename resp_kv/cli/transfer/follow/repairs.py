@@ -40,7 +40,8 @@ class Repairs:
         self.obstacle = ""
 
     def tend(self, *, is_replica: bool) -> None:
-        """Now and then, copy some keys that have been left alone since the last time.
+        """Now and then, copy some keys that have been left alone since the last time. There is no
+        pause while many are waiting and some get copied.
 
         A replica hides a key whose time has passed, though its master may have prolonged that."""
         if not self.doubts or time.monotonic() - self.tried_s < PERIOD_S:
@@ -52,7 +53,9 @@ class Repairs:
         with suppress(RedisError):
             for database, doubt, keys in resting:
                 self.copy(database, doubt, keys, trusts_absence=not is_replica)
-        self.tried_s = time.monotonic()
+        has_backlog = any(len(keys) == KEYS_EACH_PERIOD and not doubt.keys.issuperset(keys)
+                          for _, doubt, keys in resting)
+        self.tried_s = time.monotonic() - PERIOD_S * has_backlog
 
     def copy_all(self) -> None:
         """Raises RedisError."""

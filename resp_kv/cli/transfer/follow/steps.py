@@ -12,7 +12,7 @@ from hashlib import sha1
 
 from redis import RedisError, ResponseError
 
-from resp_kv.cli.transfer.follow.effects import INEXACT
+from resp_kv.cli.transfer.follow.effects import INEXACT, Words, is_always_exact, keys_of
 from resp_kv.cli.transfer.follow.errors import Resync
 from resp_kv.cli.transfer.follow.scope import Scope
 from resp_kv.cli.transfer.follow.source.stream import Entry, Stream
@@ -26,7 +26,7 @@ from resp_kv.cli.transfer.values import Value
 
 REPEATABLE = frozenset([b"set", b"mset", b"msetex", b"setrange", b"hset", b"hmset", b"sadd"])
 # A script that names one of these may have a result that cannot be replayed (effects.may_differ).
-MAY_DIFFER = re.compile(rb"""['"](%b)['"]""" % b"|".join(sorted(INEXACT)), re.IGNORECASE)
+MAY_DIFFER = re.compile(rb"""['"](json\.|(%b)['"])""" % b"|".join(sorted(INEXACT)), re.IGNORECASE)
 
 
 class Steps:
@@ -89,11 +89,22 @@ class Steps:
         if entry.name in REPEATABLE:
             with self.idempotent(stream, entry):
                 for words in parts:
-                    self.nodes.call(database, *words, key=words[1], is_patient=True)
+                    with self.trying(database, words):
+                        self.nodes.call(database, *words, key=words[1], is_patient=True)
             return
         with self.once(stream, entry, is_atomic=len(parts) == 1):
             for words in parts:
-                self.nodes.pipeline(database, is_patient=True).call(words[1], tuple(words))
+                with self.trying(database, words):
+                    self.nodes.pipeline(database, is_patient=True).call(words[1], tuple(words))
+
+    @contextmanager
+    def trying(self, database: int, words: Words) -> Iterator[None]:
+        """Ignore the refusal of a command on a doubtful key, since its result is copied."""
+        try:
+            yield
+        except ResponseError as error:
+            if may_pass(error) or not self.target.doubts.has_any(database, keys_of(words)):
+                raise
 
     def write_large(self, stream: Stream, entry: Entry, database: int, value: Value) -> None:
         with self.idempotent(stream, entry):
@@ -117,15 +128,21 @@ class Steps:
         if text is None:
             raise Resync("the source has called a script that it had sent before this process started")
         key = entry.words[3] if int(entry.words[2]) else RECORD
-        keys, doubts = entry.words[3:3 + int(entry.words[2])], self.target.doubts
-        if MAY_DIFFER.search(text) or (database in doubts.of and doubts.of[database].keys.intersection(keys)):
-            doubts.add(database, keys)
         with self.once(stream, entry._replace(words=[entry.words[0], key]), is_atomic=False):
             wrapped = BEFORE_VERBATIM.encode() + text + AFTER_VERBATIM.encode()
             pipeline = self.nodes.pipeline(database, is_patient=True)
-            for touched in pipeline.call(key, ("EVAL", wrapped, *entry.words[2:])):
-                self.deadlines.note_moved(database, touched)
+            touched, calls = pipeline.call(key, ("EVAL", wrapped, *entry.words[2:]))
+            for name in touched:
+                self.deadlines.note_moved(database, name)
+            self.note_script(database, text, entry.words[3:3 + int(entry.words[2])], calls)
             self.target.apply_queued()
+
+    def note_script(self, database: int, text: bytes, declared: Words, calls: list[Words]) -> None:
+        """All keys of a script are doubtful if anything that it has read or written may differ."""
+        keys, doubts = {*declared, *[key for words in calls for key in keys_of(words)]}, self.target.doubts
+        is_inexact = not all(is_always_exact(words[0]) for words in calls)
+        if is_inexact or MAY_DIFFER.search(text) or doubts.has_any(database, keys):
+            doubts.add(database, keys)
 
     def learn(self, text: bytes) -> bytes:
         self.scripts[sha1(text, usedforsecurity=False).hexdigest().encode()] = text

@@ -26,6 +26,11 @@ ANNOUNCED_PORT = 65_536          # no port is so high, so Sentinel does not add 
 DELETING = ("del", "unlink", "getdel", "delex", "delifeq", "spop", "migrate", "restore", "set", "msetex",
             "getex", "expire", "pexpire", "expireat", "pexpireat", "hdel", "hgetdel", "hgetex", "hsetex",
             "hexpire", "hpexpire", "hexpireat", "hpexpireat")
+# These can change some matches of their path and then fail, and the source replicates no failed command.
+FAILING_HALFWAY = ("json.arrinsert", "json.numincrby", "json.nummultby", "json.numpowby")
+HAS_FAILED = ("{} has failed at the source. If its path had several matches, it may have changed some, which "
+              "Redis tells no replica. To be sure, run the import without --follow after the switch, before "
+              "applications write to the target")
 SHUTTING_DOWN = "the source is shutting down"
 TOO_FEW_REPLICAS = ("the source has fewer replicas than its min-replicas-to-write. The import stays detached "
                     "from it, so that it does not count as one")
@@ -45,13 +50,16 @@ class Observer:
         self.absence = self.advice = ""
         self.offset = 0
         self.calls: list[str] | None = None
+        self.failures: dict[str, int | None] = {}      # at the first look, or None after the warning
         self.deleted_s = float("-inf")
         self.lock = threading.Lock()
 
     def look(self, connection: Any) -> Facts:
         """Return the section about replication. Its offset covers every deletion that has been counted."""
         with self.lock:
-            self.count_deletions(info(connection, "commandstats"))
+            statistics = info(connection, "commandstats")
+            self.count_deletions(statistics)
+            self.warn_of_failures(statistics)
             is_ending = "shutdown_in_milliseconds" in info(connection, "server")
             facts = info(connection, "replication")
             self.offset = int(facts["master_repl_offset"])
@@ -65,6 +73,14 @@ class Observer:
         if self.calls not in (None, calls):
             self.deleted_s = time.monotonic()
         self.calls = calls
+
+    def warn_of_failures(self, statistics: Facts) -> None:
+        rows = {name.lower(): row for name, row in statistics.items()}
+        for name in FAILING_HALFWAY:
+            count = int(rows.get(f"cmdstat_{name}", "").partition("failed_calls=")[2].partition(",")[0] or 0)
+            if (first := self.failures.setdefault(name, count)) is not None and count > first:
+                self.failures[name] = None
+                warn(HAS_FAILED.format(name.upper()))
 
     def note_role(self, facts: Facts) -> None:
         self.is_replica = facts.get("role") != "master"

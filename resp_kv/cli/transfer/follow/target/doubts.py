@@ -3,6 +3,9 @@
 Whatever is computed from such a *doubtful* key is doubtful too, until it is deleted or copied from the source
 (repairs.py). Each database has a set of them, which moves with SWAPDB. A key enters it before its command is
 applied, and leaves it only behind a checkpoint, so a stream that is read again finds all that it needs.
+
+Commands on doubtful keys are still tried, so that a busy key stays about current. But the key may be absent
+here, or lack a path or have another type, so their errors do not stop the import.
 """
 
 from collections.abc import Iterable
@@ -47,8 +50,8 @@ class Doubts:
         self.lanes, self.nodes = lanes, lanes.nodes
         self.of: dict[int, Doubt] = {}
 
-    def __bool__(self) -> bool:
-        return any(doubt.keys for doubt in self.of.values())
+    def __len__(self) -> int:
+        return sum([len(doubt.keys) for doubt in self.of.values()])
 
     def load(self, databases: Iterable[int]) -> None:
         self.of.clear()
@@ -62,6 +65,9 @@ class Doubts:
 
     def add(self, database: int, keys: Iterable[bytes]) -> None:
         self.of.setdefault(database, Doubt()).add(keys)
+
+    def has_any(self, database: int, keys: Iterable[bytes]) -> bool:
+        return database in self.of and not self.of[database].keys.isdisjoint(keys)
 
     def note(self, database: int, name: bytes, words: Words, keys: Words, into: int | None) -> None:
         """Take in a command before it is queued. It writes `into` that database, or none that is followed."""

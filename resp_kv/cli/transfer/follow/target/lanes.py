@@ -30,6 +30,7 @@ from resp_kv.cli.transfer.follow.target.scripts import (
     LATE,
     LOST,
     RISK,
+    TRY,
     Script,
 )
 from resp_kv.cli.transfer.follow.target.sizes import LARGE_BYTES, Sizes
@@ -56,6 +57,7 @@ class Queued(NamedTuple):
     words: Sequence[bytes]
     position: int
     continues: bool
+    may_fail: bool
 
 
 @dataclass(slots=True)
@@ -99,14 +101,14 @@ class Lanes:
         return marker_beside(key) if self.nodes.is_spread(database) else shard_marker(shard)
 
     def add(self, database: int, keys: Sequence[bytes], words: Sequence[bytes], position: int = 0,
-            shard: int = 0, transaction: int | None = None) -> None:
+            shard: int = 0, transaction: int | None = None, *, may_fail: bool = False) -> None:
         """Queue a command whose keys are of one lane. One without a position must be idempotent. Those of one
-        `transaction`, which is any number, get into one script."""
+        `transaction`, which is any number, get into one script. One that `may_fail` runs with TRY."""
         lanes, marker = self.batch.lanes.setdefault(database, {}), self.marker(database, keys[0], shard)
         if (lane := lanes.get(marker)) is None:
             lane = lanes[marker] = Lane()
         continues = transaction is not None and transaction == lane.transaction
-        lane.commands.append(Queued(keys, words, position, continues))
+        lane.commands.append(Queued(keys, words, position, continues, may_fail))
         lane.transaction = transaction
         name = words[0].lower()
         lane.rewrites |= name in effects.REWRITING or effects.is_json(name)
@@ -208,10 +210,11 @@ class Lanes:
 def call_of(marker: bytes, commands: Sequence[Queued], arguments: list[bytes | int]) -> Call:
     """All keys are declared, so that a cluster reads them in one step."""
     keys = {marker: None}
-    for command_keys, words, position, continues in commands:
+    for command_keys, words, position, continues, may_fail in commands:
         for key in command_keys:
             keys[key] = None
-        arguments += (b"%d" % position, b"%d" % (-len(words) if continues else len(words)), *words)
+        sent = (TRY, *words) if may_fail else words
+        arguments += (b"%d" % position, b"%d" % (-len(sent) if continues else len(sent)), *sent)
     return list(keys), arguments
 
 

@@ -15,6 +15,7 @@ LATE, LOST = b"late", b"lost"
 EXPIRE_FIELD_IF = b"@expire-field-if"      # key, field, stored deadline, GT or LT
 RISK = b"@risk"                            # key, length: KEEP is needed if that string is longer
 KEEP = b"@keep"                            # key: restore it if a command of this transaction fails
+TRY = b"@try"                              # a command: ignore an error that is due to its words or keys
 COST_BYTES_MAX = 4 << 20                   # a script takes no further transaction once it has written so much
 
 
@@ -121,10 +122,15 @@ end
 # stores only a part of the script, for lack of disk space or memory.
 APPLY = script(FENCE, COST, UNDO, """
 local function expire_field_if(key, field, stored, condition)
-  local old, new = real(redis.call('HPEXPIRETIME', key, 'FIELDS', 1, field)[1]), real(tonumber(stored))
+  local times = redis.pcall('HPEXPIRETIME', key, 'FIELDS', 1, field)
+  if times.err then return times end
+  local old, new = real(times[1]), real(tonumber(stored))
   if (condition == 'GT' and old >= 0 and new > old) or (condition == 'LT' and (old == -1 or new < old)) then
     return redis.pcall('HPEXPIREAT', key, stored, 'FIELDS', 1, field)
   end
+end
+local function is_due_to_data(error)
+  return string.find(error, '^ERR ') or string.find(error, '^WRONGTYPE ')
 end
 local done = redis.call('GET', KEYS[1]) or '0'
 local skipped, repeats = tonumber(done), tonumber(ARGV[3])
@@ -146,17 +152,20 @@ while at <= #ARGV do
       redis.call('SET', KEYS[1], '-1')
       is_marked = true
     end
+    local may_fail = name == '@TRY'
+    local name_at = may_fail and at + 3 or at + 2
+    if may_fail then name = string.upper(ARGV[name_at]) end
     if name == '@EXPIRE-FIELD-IF' then
-      reply = expire_field_if(unpack(ARGV, at + 3, last))
+      reply = expire_field_if(unpack(ARGV, name_at + 1, last))
     else
-      reply = redis.pcall(unpack(ARGV, at + 2, last))
+      reply = redis.pcall(unpack(ARGV, name_at, last))
     end
-    if type(reply) == 'table' and reply.err then
+    if type(reply) == 'table' and reply.err and not (may_fail and is_due_to_data(reply.err)) then
       if is_begun and kept and undo() then done, is_begun = done_before, false end
       result = {first, index, is_begun and 1 or 0, reply.err}
       break
     end
-    cost, is_begun = cost + cost_of(name, at + 2, reply, repeats), true
+    cost, is_begun = cost + cost_of(name, name_at, reply, repeats), true
     if position > 0 then done = ARGV[at] end
   else
     is_begun = true
@@ -202,10 +211,10 @@ return deadlines
 
 # These surround a script that a source before Redis 7 has replicated as it is. Such a script may not write
 # after TTL, so held deadlines do not change its effect. Those that it sets are held when it ends. Returns the
-# keys that it may have given one, or an error if it used what the target cannot repeat. Its own errors have
-# happened at the source too.
+# keys that it may have given one and the words of its calls, or an error if it used what the target cannot
+# repeat. Words that are too long for a key are cut. Its own errors have happened at the source too.
 BEFORE_VERBATIM = CLOCK + """
-local server, touched, problem = redis, {}, nil
+local server, touched, calls, problem = redis, {}, {}, nil
 local SETS = {set = 1, setex = 1, psetex = 1, getex = 1, expire = 1, pexpire = 1, expireat = 1, pexpireat = 1,
               restore = 1, rename = 2, renamenx = 2, copy = 2}
 local UNSUPPORTED = {select = true, move = true, swapdb = true, flushdb = true, flushall = true}
@@ -217,6 +226,9 @@ local function wrapped(must_raise)
       error(problem)
     end
     if SETS[name] then touched[#touched + 1] = (select(SETS[name], ...)) end
+    local words = {name, ...}
+    for at, word in ipairs(words) do words[at] = string.sub(tostring(word), 1, 65536) end
+    calls[#calls + 1] = words
     local reply = server.pcall(name, ...)
     if type(reply) == 'table' and reply.err then
       for _, limit in ipairs({'slot', 'max%-', 'non local key', 'MISCONF', 'OOM'}) do
@@ -238,5 +250,5 @@ for at, key in ipairs(touched) do
   if stored > 0 and stored < now + 86400000 then server.call('PEXPIREAT', key, stored + HOLD) end
   touched[at] = tostring(key)
 end
-return touched
+return {touched, calls}
 """

@@ -18,7 +18,7 @@ def test_restore_reads_every_encoding(server):
 
 def test_dump_writes_the_text(server):
     server('JSON.SET d $ {"a":1.0}')
-    assert server("DUMP d") == sealed(TYPE + b'\x03\x05\x09{"a":1.0}\x00')
+    assert server("DUMP d") == sealed(TYPE + b'\x03\x05\x09{"a":1.0}\x00', 10)
     assert module_name(TYPE_ID) == "ReJSON-RL"
 
 

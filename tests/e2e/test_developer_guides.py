@@ -121,8 +121,7 @@ def test_clients(guide, local):
     assert guide.run("redis-cli -c") == "OK\n"
     with celery_worker(guide, found(guide, r"(?s)# shop.py\n(.*?)```")):
         assert send_task(guide) == "3\n"
-        with redis.Redis(port=guide.names["27001"]) as sentinel:
-            _, port = sentinel.execute_command("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "mymaster")
+        _, port = guide.run("GET-MASTER-ADDR-BY-NAME").split()
         with killed(guide, local, int(port) - local.port + 1):
             assert send_task(guide) == "3\n"
 

@@ -11,7 +11,7 @@ cimport cython
 from cpython.bytearray cimport PyByteArray_AS_STRING, PyByteArray_Resize
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_FromStringAndSize
 from libc.stdint cimport int64_t
-from libc.string cimport memchr, memcmp, memcpy
+from libc.string cimport memcmp, memcpy
 
 from collections.abc import Mapping, Sequence
 from itertools import islice
@@ -22,7 +22,6 @@ DEPTH_MAX = 128                    # arrays and objects around a value
 
 cdef enum:
     BYTES_PER_STEP = 512           # skipping or copying these takes about as long as visiting one value
-    SHORT_STRING_BYTES = 16        # up to here a loop is quicker than memchr
 
 
 @cython.final
@@ -310,24 +309,6 @@ cdef Py_ssize_t value_end(const char* text, Py_ssize_t at, Py_ssize_t end) noexc
             break
         at += 1
     return at
-
-
-cdef inline Py_ssize_t string_end(const char* text, Py_ssize_t start, Py_ssize_t end) noexcept:
-    """Return the position behind the string whose quotation mark is at `start`."""
-    cdef Py_ssize_t at = start + 1, short_end = min(start + SHORT_STRING_BYTES, end), before
-    cdef const char* mark
-    while at < short_end:
-        if text[at] == c'"':
-            return at + 1
-        at += 2 if text[at] == c"\\" else 1
-    while at < end and (mark := <const char*>memchr(text + at, c'"', end - at)) != NULL:
-        at = before = mark - text
-        while text[before - 1] == c"\\":
-            before -= 1
-        if (at - before) % 2 == 0:
-            return at + 1
-        at += 1
-    return end
 
 
 cdef inline bint is_closing(char letter) noexcept:

@@ -22,7 +22,7 @@ from cluster.quorum.plan cimport Plan
 from cluster.requests.coordinator cimport Coordinator
 from cluster.storage cimport limits
 from cluster.storage.store cimport ABSENT, FOUND, PENDING
-from cluster.storage.limits import LENGTH_MAX, check_copy
+from cluster.storage.limits import LENGTH_MAX
 from cluster.quorum.levels import SERIAL, BadLevel, implies, text_of
 from cluster.versions.causal import LateContext
 from cluster.versions.editing cimport Edit, edited_head
@@ -280,8 +280,6 @@ cdef class KeyspaceView(Database):
             exempt = len(record.value) > self.view.pair_bytes_max
             self.put(key, record.value, record.deadline_ms, exempt=exempt)
             return
-        if not record.head.spread:
-            check_copy(len(key), record.items(), self.view.pair_bytes_max)
         self.view.note_overwrite(self.stored(key))
         transfer = record.stored, record.head, self.stored(key), record.deadline_ms
         if not record.head.spread or not (

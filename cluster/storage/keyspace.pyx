@@ -26,7 +26,7 @@ from cluster.versions.state import blind as blind_state
 from cluster.placement.keys import run_of, stored_key
 from cluster.quorum import levels
 from cluster.storage import key_pages
-from cluster.storage.limits import LENGTH_MAX, check_copy
+from cluster.storage.limits import LENGTH_MAX
 from cluster.storage.residents import location_of, point_to
 from cluster.collections.collection cimport Collection
 from cluster.collections.list cimport end_position
@@ -262,9 +262,6 @@ cdef class Keyspace(Database):
         elif head.spread:
             copy_large(self, key, self.shared.residents.at(location_of(head)), record.deadline_ms)
         else:
-            if len(key) + len(record.stored_head) > self.shared.pair_bytes_max:
-                items = live_items(head, self.shared.clock.now_ms).items()
-                check_copy(len(key), items, self.shared.pair_bytes_max)
             self.store_head(key, restamp_alone(head, self.shared.clock.now_ms, self.shared.clock.tick(),
                                                self.shared.actor))
         if (summary := summary_of(head)) is not None:

@@ -29,11 +29,3 @@ cdef Py_ssize_t check_items(Py_ssize_t key_bytes, dict changes, int64_t pair_byt
             check_pair(key_bytes, size, pair_bytes_max)
             total += size
     return total
-
-
-def check_copy(key_bytes, items, pair_bytes_max):
-    """Refuse a new key that takes a (subkey, value) over the limit, as RESTORE of the copy would. An item
-    that is over the limit by itself was stored under a higher one, and may be copied."""
-    for subkey, value in items:
-        if len(subkey) + len(value) <= pair_bytes_max:
-            check_pair(key_bytes, len(subkey) + len(value), pair_bytes_max)

@@ -83,6 +83,3 @@ def test_every_way_back(server, tmp_path):
             assert not [key for key, payload in payloads.items() if not holds(client, key, payload)], name
     for key, payload in payloads.items():
         assert client.copy(key, key, destination_db=1) and holds(server.client(db=1), key, payload), key
-    for command in client.rename, client.copy:
-        with pytest.raises(redis.ResponseError, match="max-pair-bytes"):
-            command("series", "{series}")

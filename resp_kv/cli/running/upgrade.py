@@ -41,7 +41,7 @@ def next_step(infos: Infos, adviser: Adviser) -> str:
     if silent := [address for address in members if address not in infos]:
         return f"an upgrade is under way, and the release of {', '.join(silent)} is not known"
     return (f"the nodes know cluster version {newest}, and you can still go back to the release before. To "
-            f"turn on the new features, for good: {raising}")
+            f"finish the upgrade, for good: {raising}")
 
 
 def numbers(infos: Infos, name: str) -> dict[str, int]:

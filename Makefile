@@ -75,14 +75,13 @@ test-bytecode:
 test-ci: $(READY)  ## what CI runs after make test: the slow tests, the failover scenarios and the upgrade
 	@$(MAKE) --no-print-directory -j 2 ci-old-releases ci-this-release
 	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests/upgrade --ignore $(UPGRADE)
-	$(PYTEST) $(ON_TWO_CORES_EACH) --level ci $(UPGRADE)
+	$(PYTEST) $(ON_TWO_CORES_EACH) --level ci $(FAILOVER) $(UPGRADE)
 
 ci-old-releases:
 	$(BIN)/python -m tests.upgrade.releases > /dev/null
 
 ci-this-release:
 	$(PYTEST) $(SIDE_BY_SIDE) --level ci tests --ignore $(FAILOVER) --ignore tests/upgrade
-	$(PYTEST) $(ON_TWO_CORES_EACH) --level ci $(FAILOVER)
 
 test-release: $(READY)  ## the long tests and SEEDS=5000 new seeds, in hours; goes on where it was interrupted
 	@$(TESTING) $(BIN)/python -m tests.release $(if $(SEEDS),--seeds $(SEEDS)) $(if $(MINUTES),--minutes $(MINUTES)) $(ARGS)

@@ -154,6 +154,23 @@ class Backup(Scenario):
         assert {path.name for path in (self.backups / "files").iterdir()} == needed | {"contract.pdf"}
 
 
+class Verify(Scenario):
+    moments = {"reading": ("resp_kv.cli.backups.verifying:read_database", 1)}
+
+    def set_up(self, site):
+        self.backups, self.scratch = site.copy_of("backups"), site.foreign_folder()
+        self.stored, self.foreign = files_in(self.backups), files_in(self.scratch)
+        return "backup", self.backups, "--verify", "--scratch", self.scratch
+
+    def check_unharmed(self):
+        assert files_in(self.backups) == self.stored
+        eventually(lambda: not processes_with(self.scratch))
+
+    def check_done(self):
+        self.check_unharmed()
+        assert files_in(self.scratch) == self.foreign
+
+
 class IntoFolder(Scenario):
     second_code = 1
 

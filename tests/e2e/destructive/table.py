@@ -39,8 +39,9 @@ DESTRUCTIVE = {
         (m.export_over_the_dump_of_a_redis, m.export_over_a_text_about_redis,
          m.export_over_the_lock_of_a_running_node)),
     "backup": Row(
-        "with --keep, older backups of the same cluster", "--at --password --keep --every --list",
-        (s.Backup,), (m.back_up_over_a_file,)),
+        "with --keep, older backups of the same cluster",
+        "--at --password --keep --every --list --verify --name --scratch",
+        (s.Backup, s.Verify), (m.back_up_over_a_file,)),
     "restore": Row(
         "with --to, keys and libraries of the same name",
         "--to --name --time --db --key --match --scratch --node --port",

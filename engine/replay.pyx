@@ -12,6 +12,7 @@ from libc.stdint cimport int32_t, uint8_t, uint64_t
 
 from engine.errors import DamagedFile
 from engine.entries.range_deletes import RangeDeleteRecord
+from engine.log.renumbering import renumbered
 
 cdef int PREFETCHED_RECORDS = 16
 
@@ -55,8 +56,9 @@ class Replay:
 def replay_frames(reader, file, replay):
     """Puts the records of a segment into the memtable, as far as its frames are good. Raises DamagedFile."""
     cdef Decoder decoder = Decoder(file.read) if replay.spill is None else replay.spill.decoder(file)
+    follows_tables = replay.sequence == replay.flushed_sequence
     try:
-        for frame in reader:
+        for frame in renumbered(reader, replay.sequence, replay.reports) if follows_tables else reader:
             replay_frame(frame, reader.path, replay, decoder)
         store_rebuilt(decoder, reader.path, replay)
     finally:

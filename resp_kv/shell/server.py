@@ -64,6 +64,7 @@ from resp_kv.shell.storage.field_purger import FieldPurger
 from resp_kv.shell.storage.footer import mend_footer
 from resp_kv.shell.storage.item_migration import migrate_items
 from resp_kv.shell.storage.keeping_disk import KeepingDisk
+from resp_kv.shell.storage.last_flush import flush_memtables, sync_all
 from resp_kv.shell.storage.options import engine_options
 from resp_kv.shell.storage.reclaimer import Reclaimer
 from resp_kv.shell.storage.scrub import Scrub
@@ -614,9 +615,9 @@ class Server:
         """A synced log has all that was acknowledged, even where no table can be written."""
         try:
             if self.save_at_stop is not False:
-                await self.loop.run_in_executor(None, self.engine.flush)
+                await flush_memtables(self.engine)
         finally:
-            await self.loop.run_in_executor(None, self.engine.sync)
+            await sync_all(self.engine)
             if self.cluster is not None:
                 self.cluster.unsynced.remove()
 

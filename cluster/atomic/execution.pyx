@@ -33,6 +33,8 @@ from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_GET_SIZE
 
+from cluster.branches import reached
+
 cdef int QUORUM = level_codes.QUORUM, SERIAL = level_codes.SERIAL
 STUCK = refusal("TIMEOUT earlier commands of this key still wait for its replicas")
 IN_USE = refusal("ERR others use some of these keys")
@@ -108,6 +110,7 @@ cdef class Execution(Proposer):
         cdef uint64_t worked_ms = self.coordinator.env.steady_ms() - self.began_ms
         self.task.prolong()
         if self in self.locks.running and 2 * worked_ms > self.coordinator.defaults.write_timeout_ms:
+            reached("progress prolongs a command")
             self.locks.working.add(self)
 
     def prolong_wait(self):
@@ -422,6 +425,8 @@ cdef class Execution(Proposer):
         elif error is None:
             self.step()
         elif not_begun or (self.leader is not None and as_failure(error).code == "NOQUORUM"):
+            if not not_begun:
+                reached("a leader loses its majority while it reads")
             self.end(error, RETRY_ELSEWHERE)               # the next replica may still reach a majority
         else:
             self.end(error)

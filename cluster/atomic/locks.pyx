@@ -13,6 +13,8 @@ as having arrived one time-out earlier.
 
 from heapq import heappop, heappush
 
+from cluster.branches import reached
+
 WAITERS_MAX = 10_000
 PASSES_MAX = 2
 OVERDUE_LOOK_MS = 100
@@ -170,6 +172,7 @@ cdef class Locks:
         if waiter.passes > PASSES_MAX:
             for key in waiter.execution.keys:
                 if key < used and key not in waiter.reserved:
+                    reached("a waiter reserves a key")
                     self.queues[key] = waiter.reserved[key] = None
         self.enqueue(waiter, used)
 

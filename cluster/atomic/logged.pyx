@@ -26,6 +26,7 @@ from cluster.storage.replica cimport slot_of
 from libc.stdint cimport uint32_t, uint64_t
 
 from cluster.atomic.opening import BEING_MENDED
+from cluster.branches import reached
 from cluster.errors import DamagedStore, StoreError, WriteRefused
 from cluster.quorum import outcome
 from cluster.quorum.failure import Failure, as_failure
@@ -144,6 +145,7 @@ cdef class LoggedExecution(Execution):
 
     cdef int fail_loading(self, error) except -1:
         if refusal_for(error) is BEING_MENDED:
+            reached("a leader waits for damaged followers")
             return self.await_mending(BEING_MENDED)
         if not isinstance(error, WriteRefused):
             return Execution.fail_loading(self, error)

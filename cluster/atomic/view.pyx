@@ -53,6 +53,8 @@ from cluster.versions.version cimport version_from
 from cluster.versions.value_types import TYPES
 from libc.stdint cimport uint8_t, uint32_t
 
+from cluster.branches import reached
+
 PACKED_ITEMS_MAX, PACKED_BYTES_MAX = 64, 16 << 10      # of a head
 cdef bytes PACKED_TAGS = b"".join([each.tag for each in TYPES if each.stays_packed])
 LATELY_MS = 60_000
@@ -548,6 +550,7 @@ cdef class View:
         command has missed and whose client may still wait. As long as that stays a sibling, each replica that
         gets it declines it, whichever of them has led the log meanwhile, and it is stamped again."""
         if state.head is not None:         # it has replaced all older strings, which a replica may still have
+            reached("a string follows a collection")
             return blind(state.head.hlc, 0, b"").seen
         if len(state.siblings) < 2 or self.leader is None or self.siblings_max < 2:
             return state.seen
@@ -753,6 +756,8 @@ cdef State guess(View view, bytes key):
     cdef State state = view.guessing.known(key)
     if state is not None and view.guessing.staged_hlc(key):    # as `find` shows it
         state = merge(view.staged_state(key) or state, state)
+        if state.head is not None and state.head.spread:
+            reached("a guess shows a staged large collection")
     if state is not None and state.head is not None and state.head.spread and view.is_synchronous() and (
             view.leader is not None and view.locked
             and (key in view.locked or view.execution.lock_at_once(key))):

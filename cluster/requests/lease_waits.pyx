@@ -13,6 +13,8 @@ from cluster.leases.leases cimport Round
 from cluster.requests.write cimport is_plain
 from libc.stdint cimport uint64_t
 
+from cluster.branches import reached
+
 
 cdef class LeaseWaits:
     def __init__(self, Leases leases):
@@ -40,6 +42,8 @@ cdef class LeaseWaits:
         cdef uint64_t due_ms = self.leases.env.steady_ms() + wait_ms + 1
         if not request.ask_again_ms:
             self.waiting.append(request)
+        if wait_ms and due_ms + SILENT_MS // 2 < request.ask_again_ms:
+            reached("a replica shortens the wait of a write")
         request.ask_again_ms = min(request.ask_again_ms or due_ms, due_ms)
         return 0
 

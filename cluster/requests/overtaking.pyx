@@ -32,6 +32,7 @@ from cluster.requests.writes cimport Writes
 from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from libc.stdint cimport uint64_t
 
+from cluster.branches import reached
 from cluster.quorum import outcome
 
 cdef enum Step:
@@ -108,6 +109,8 @@ cdef class Overtaking(Arbiter):
         if may_restamp(write) and restampable(write) and self.may_pass(write, newest_hlc) and (
                 not self.is_in_doubt(write)):
             return STAMP
+        if restampable(write) and write.was_sent_before and not write.touched:
+            reached("a write that has begun again is overtaken here")
         return KEEP_STAMP
 
     cdef Step after_round(self, Write write) except *:
@@ -128,6 +131,8 @@ cdef class Overtaking(Arbiter):
             return FAIL
         cdef bint is_in_doubt = self.is_in_doubt(write)
         cdef int member = self.writes.roster.quickest(write.plan, write.level)
+        if is_in_doubt and member == self.writes.roster.me and not write.rounds:
+            reached("a stored write seems missed at its preferred node")
         if write.changes is None and write.owner != DELEGATED_STAMP and (
                 0 <= member != self.writes.roster.me or is_in_doubt
                 or (write.rounds and self.logged.accepts(write))):
@@ -141,6 +146,8 @@ cdef class Overtaking(Arbiter):
         A key that is written more often than the coordinator answers would overtake a write for ever. So one
         that is overtaken again and again, and that nobody has stored, goes on from here after a read."""
         if write.was_hedged and write.yields and write.successor is None:
+            if not write.touched:
+                reached("a hedged write was stored only in an earlier round")
             return AWAIT_PROBE
         cdef bint is_free = not write.touched and self.may_pass(write, newest_hlc)
         cdef bint is_last = is_free and write.rounds == ROUNDS_FORWARDED - 1 and not write.was_hedged

@@ -29,9 +29,10 @@ from cluster.requests.successors cimport end_with_successor
 from cluster.requests.write cimport AT_COORDINATOR, AT_DELEGATE, IN_DOUBT, NEWER_IN_PROBE, PROBING
 from cluster.requests.writes cimport Writes
 from cluster.versions.row cimport LOG_ACTOR, Row
-from cluster.versions.state cimport is_built_on
+from cluster.versions.state cimport is_built_on, state_of
 from libc.stdint cimport uint8_t, uint32_t, uint64_t
 
+from cluster.branches import reached
 from cluster.quorum import levels, outcome
 
 DOUBT_MS = 600                 # later writes may wait for the lease of the lost coordinator
@@ -161,6 +162,8 @@ cdef class Probe(Sink):
             self.has_met_unlogged = read.actor & 1 and not read.actor & LOG_ACTOR
             lend(read, &row)
             self.has_met_newer = not is_built_on(&row, request.hlc, request.actor)
+            if read.actor & 1 and request.hlc in [one.hlc for one in state_of(&row).siblings]:
+                reached("a hedged write finds itself as an older sibling")
         if not self.was_sent and not request.is_final and read.result == SUCCESS and (
                 request.successor is None and self.course.clock.believes(read.hlc)):
             if read.found and read.actor & LOG_ACTOR and self.course.writes.logged.accepts(request):
@@ -200,7 +203,10 @@ cdef class Probe(Sink):
         if request.successor is not None:
             end_with_successor(self.course.requests, request)
             return True
-        if self.has_met_unlogged or not self.course.writes.logged.accepts(request):
+        if self.has_met_unlogged:
+            reached("a write is in doubt behind an unlogged command")
+            return False
+        if not self.course.writes.logged.accepts(request):
             return False
         self.course.ended(request)
         self.course.writes.logged.take(request, self.newest_hlc, True, self.end_in_doubt)

@@ -40,6 +40,7 @@ from cluster.versions.version cimport Version
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from libc.stdint cimport uint8_t, uint16_t, uint32_t, uint64_t
 
+from cluster.branches import reached
 from cluster.bus.wire import BadFrame
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import Failure
@@ -129,8 +130,12 @@ cdef class Writes(Course):
         cdef uint32_t taken = request.tally.acks | request.had
         request.plan = self.roster.plan_of(PyBytes_AS_STRING(request.key))
         request.was_sent_before = request.has_left()
+        if request.changes is None and not request.is_final and request.tally.need.met(taken):
+            reached("a stamp becomes final as its write begins again")
         request.is_final |= request.changes is None and request.tally.need.met(taken)
         request.had = positions_in(request.plan, former, taken)
+        if request.changes is None and request.had:
+            reached("a stored write begins again")
         request.touched, request.text = 0, None
         request.tally.begin()
         return self.begin(request)
@@ -180,6 +185,8 @@ cdef class Writes(Course):
     cdef bint is_settled(self, const char* key, uint64_t hlc) except -1:
         """Return whether this node's write of a stored key with this stamp is known to have succeeded here.
         Then enough replicas have it, and nobody will store it again."""
+        if hlc == self.unsettled_hlc[slot_range_of(key)] and not self.is_under_way(key):
+            reached("a command sees an own write that was handed over")
         return not self.is_under_way(key) and hlc > self.unsettled_hlc[slot_range_of(key)]
 
     cdef bint has_newest_plan(self, Write request) except -1:

@@ -67,6 +67,7 @@ from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 from cpython.mem cimport PyMem_Free, PyMem_Malloc
 from libc.string cimport memcmp, memset
 
+from cluster.branches import reached
 from cluster.errors import DiskFull, StoreError, StoreFault
 from cluster.versions.fields import Malformed
 
@@ -205,6 +206,7 @@ cdef class Replica(ChangedKeys):
             return True
         if there.actor & 1 and not self.absorbing:
             # It may have been written after the purge, and would take the dead for a sibling.
+            reached("a late version meets a causal one")
             return True
         digest_row(key, key_bytes, there, line_hlc, &known)
         return known.ripe_hlc < line_hlc
@@ -222,6 +224,8 @@ cdef class Replica(ChangedKeys):
         # A later plain write replaces this one only if no staged command has missed that, too.
         if is_awaited and staged_hlc >= row.hlc and (is_newest or is_there or (
                 staged_hlc >= there.hlc and not there.actor & (1 | LOG_ACTOR | LOCAL_LOG_ACTOR))):
+            if not (is_newest or is_there):
+                reached("a staged command has missed two writes")
             self.newest_hlc = staged_hlc
             return STAGED
         if is_newest or is_there:

@@ -9,7 +9,7 @@ from tests.tidy.test_arrows import ROOT, imports_of, sources
 
 FLOORS = {
     "cluster": (
-        "errors", "versions", "placement quorum collections", "paging", "storage", "items", "environment",
+        "errors branches", "versions", "placement quorum collections", "paging", "storage", "items", "environment",
         "members", "topology", "bus", "leases", "requests", "commits", "atomic", "repair",
         "mending shipping standing", "node",
     ),

@@ -36,6 +36,7 @@ from resp_kv.routing.route cimport (
     kind_of_job)
 
 from cluster.atomic.spanning import NOT_TOGETHER
+from cluster.branches import reached
 from cluster.commits.survey import UNDECIDED, Survey
 from cluster.quorum.failure import Cause, Failure, as_failure, refusal, with_remark
 from cluster.quorum.levels import LOCAL, QUORUM, deleting_read_level, overwriting_read_level
@@ -162,6 +163,7 @@ cdef class RoutedJob(Task):
                 return 0
         error = request.text
         if request.result == DECLINED and self.knows_better(error) and self.recover(request):
+            reached("a declined command is routed anew")
             return 0
         if error is not None and error.cause == Cause.UNKNOWN_SCRIPT and not self.sends_texts:
             self.sends_texts = True
@@ -230,7 +232,10 @@ cdef class RoutedJob(Task):
         return True
 
     cdef bint may_begin(self) except -1:
-        return self.deadline.may_begin(self.coordinator.roster, self.plan)
+        if self.deadline.may_begin(self.coordinator.roster, self.plan):
+            return True
+        reached("no time is left for another attempt")
+        return False
 
     def may_retry(self, error, bint has_time):
         return self.deadline.may_retry(self.coordinator.roster, self.plan, self.job.level(), error, has_time)

@@ -23,7 +23,7 @@ SAMPLED = (
     "engine/test_large_",
     "resp_kv/commands/hashes/test_field_expiry", "resp_kv/commands/json/test_limits.py",
     "resp_kv/commands/test_", "resp_kv/levels/", "resp_kv/messages/", "resp_kv/node/test_atomicity.py",
-    "resp_kv/routing/", "resp_kv/scripting/test_interning.py", "resp_kv/shell/cluster/test_returns.py")
+    "resp_kv/routing/", "resp_kv/scripting/test_interning.py", "resp_kv/member/test_returns.py")
 
 # Each part of the product is tested at least once with real processes and real clients in the quick level.
 # An entry is a file of tests/e2e, a function, or one case of a function. None of them needs root.

@@ -1,6 +1,6 @@
 """What a handler does so that state which Redis keeps per server holds on all nodes when it has answered.
 
-These generators pause the command until the other nodes have answered (shell/cluster/peer_calls.py). On a
+These generators pause the command until the other nodes have answered (member/peer_calls.py). On a
 single node they return at once.
 """
 
@@ -16,8 +16,8 @@ SAVING_USERS = frozenset(("acl|load", "acl|save", "config|rewrite"))
 
 def calls_of(client: Any) -> Any:
     """Return the PeerCalls, or None if there is no other node, or the command has come from one."""
-    relay = client.node.relay
-    return relay.calls if relay is not None and relay.others and not hasattr(client, "is_peer") else None
+    calls = client.node.peer_calls
+    return calls if calls is not None and calls.relay.others and not hasattr(client, "is_peer") else None
 
 
 def is_on_cluster_port(client: Any) -> bool:

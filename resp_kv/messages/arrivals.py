@@ -36,7 +36,7 @@ class Arrival:
 
 
 class Arrivals:
-    """`queues` has what waits, by its sender. The `relay` (shell/cluster/relay.py) delivers the frames."""
+    """`queues` has what waits, by its sender. The `relay` (member/relay.py) delivers the frames."""
 
     def __init__(self, relay: Any) -> None:
         self.relay = relay

@@ -1,7 +1,7 @@
 """Who listens at other nodes of a cluster: PUBLISH and PUBSUB count all listeners, as on a single Redis.
 
 Each node tells the others how many of its clients listen to a name, whenever that changes
-(shell/cluster/relay.py).
+(member/relay.py).
 """
 
 from collections import defaultdict

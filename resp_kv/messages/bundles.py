@@ -108,7 +108,7 @@ class JobMessages:
         listening = {member: kinds for member, kinds in self.listening().items() if member not in left_out}
         if leader == NOBODY:
             reached = self.send_to(listening, COPY_KIND, LEADER.pack(NOBODY), name, messages)
-            self.node.relay.calls.when_handled([one for one in reached if one != self.me], WAIT_MS, then)
+            self.node.peer_calls.when_handled([one for one in reached if one != self.me], WAIT_MS, then)
             return
         for member, kinds in listening.items():
             awaited = leader if member in sent_to else UNSENT

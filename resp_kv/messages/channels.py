@@ -22,20 +22,20 @@ from resp_kv.messages.delivery import deliver, tell_all
 
 PLAIN, PATTERN, SHARD = "plain", "pattern", "shard"
 
-# Kinds of messages between nodes, a bit each (shell/cluster/relay.py).
+# Kinds of messages between nodes, a bit each (member/relay.py).
 PLAIN_KIND, SHARD_KIND = 1, 2    # to the listeners of channels
 CACHED_KIND = 4                  # to clients that keep copies of what they read
 CODE_KIND = 8                    # to nodes alone: libraries and scripts (commands/scripts/shelf.py)
 EVENTS_KIND = 16                 # the same: the value of notify-keyspace-events
 COUNT_KIND = 32                  # the same: how many clients listen to what (audience.py)
-CALL_KIND = 64                   # the same: a call or its answer (shell/cluster/peer_calls.py)
-EXPIRED_KIND = 65                # the same, unasked and so no bit: expired keys (shell/expiry/votes.py)
+CALL_KIND = 64                   # the same: a call or its answer (member/peer_calls.py)
+EXPIRED_KIND = 65                # the same, unasked and so no bit: expired keys (member/expiry_votes.py)
 CLAIM_KIND = 66                  # the same: the partitions of which the sender is master (routing/masters.py)
 KEY_EVENT_KIND = 67              # to those who want PLAIN_KIND: an event of a key (key_events.py)
 FENCE_KIND = 68                  # to the node of a job's client: its messages have been sent (reports.py)
 BUNDLE_KIND, COPY_KIND = 69, 70  # a job's messages, from its leader and from its client's node (bundles.py)
-PRESSURE_KIND = 71               # to nodes alone: writes shall slow down (shell/cluster/pressure.py)
-RETURNS_KIND = 72                # the same: members that have returned lately (shell/cluster/returns.py)
+PRESSURE_KIND = 71               # to nodes alone: writes shall slow down (member/pressure.py)
+RETURNS_KIND = 72                # the same: members that have returned lately (member/returns.py)
 
 
 class Message(NamedTuple):

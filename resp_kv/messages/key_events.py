@@ -7,7 +7,7 @@ the master, so that it is told once even while nodes disagree about the map.
 A client has no subscription at a node that was down. Until somebody subscribes to the same name there, the
 node that stood in for it goes on telling its events.
 
-    B   with KEY_EVENT_KIND (shell/cluster/relay.py), key: the channel, body: slot:u16 master:u16 message
+    B   with KEY_EVENT_KIND (member/relay.py), key: the channel, body: slot:u16 master:u16 message
 """
 
 from struct import Struct

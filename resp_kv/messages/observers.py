@@ -48,8 +48,8 @@ class Observers:
         self.field_events = None         # set by the handler that runs: see events_of
         self.expiry = node.keyspaces[0].shared.store.expiry        # shell/expiry/tracker.pyx
         self.expiry.start(node.keyspaces[0].shared)
-        self.expiry_votes = None         # on a cluster: shell/expiry/votes.py
-        self.caching = None              # the same: shell/cluster/caching.py
+        self.expiry_votes = None         # on a cluster: member/expiry_votes.py
+        self.caching = None              # the same: member/caching.py
         self.others_track = False        # clients of other nodes keep copies
         self.is_tracked = False          # clients of any node do
         self.departures, self.reports = Departures(node, self), Reports(node, self)
@@ -138,7 +138,7 @@ class Observers:
         client.listen()
         self.update()
         if self.caching is not None:
-            self.caching.look()
+            self.caching.on_listeners_changed()
             if tracker is not None:
                 tracker.reads_weakly |= reads_weakly(client)
 
@@ -351,8 +351,8 @@ class Observers:
         """What is told of a whole batch of commands at once."""
         if self.tracking.changes:
             self.tracking.end_batch()
-        if self.node.relay is not None and self.node.relay.calls is not None:
-            self.node.relay.calls.send_barrier()
+        if self.node.peer_calls is not None:
+            self.node.peer_calls.send_barrier()
 
 
 def always_changes(row, args):

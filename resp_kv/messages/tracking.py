@@ -8,7 +8,7 @@ count by name alone, whatever their database, as in Redis.
 
 On a cluster a read may be under way while its key changes. So it is remembered when it leaves, what is told
 meanwhile stands behind its reply, and the key stays remembered. What a script reads is known only afterwards:
-it is compared with the keys that have changed meanwhile. shell/cluster/caching.py tells a node of changes.
+it is compared with the keys that have changed meanwhile. member/caching.py tells a node of changes.
 """
 
 from contextlib import contextmanager

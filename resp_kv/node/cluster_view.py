@@ -3,7 +3,7 @@
 CLUSTER NODES, SLOTS and SHARDS tell clients of every node as the master of the slots that it is
 the first replica of, and of no replicas. All nodes of a data centre must tell the same, so this goes by
 what the cluster has agreed on (a member that is *down*), not by what one node sees at the moment.
-A member that returns gets its slots back a little later (shell/cluster/returns.py).
+A member that returns gets its slots back a little later (member/returns.py).
 
 Each data centre is told of its own nodes alone, as masters of all slots: else half of what clients send would
 cross to the other side and back. Only of what it has no replica another one is the master. What SCAN and

@@ -71,11 +71,12 @@ class Node(Running):
         self.channels = self.observers.channels
         self.users = Users(config, commands, self.clients, self.host.read_users)
         config.subscribe("requirepass", self.users.set_password)
-        self.shared_users = None        # with cluster-standalone: shell/users/shared.py
+        self.shared_users = None        # with cluster-standalone: member/users/shared.py
         self.own_script = self.remote_scripts = None       # on a cluster: shell/busy/scripts.py
         self.has_busy_database = False  # a script of a whole database is overdue at another node
         self.is_holding_clients = False
-        self.relay = None               # takes messages to other nodes (shell/cluster/relay.py)
+        self.relay = None               # takes messages to other nodes (member/relay.py)
+        self.peer_calls = None          # and calls to them (member/peer_calls.py)
         self.waiting = Waiting(self.traffic, self.host.call_after_timeout)
         self.absent_keys, self.watches = AbsentKeys(), Watches(self)
         self.purged_hashes = EquivalentDots()

@@ -3,9 +3,9 @@
 Each node works out the map of slots by itself (node/cluster_view.py), so for a moment after a change two
 nodes may name each other. Every node therefore tells the others which partitions it takes for its own: its
 *claim*. A client is sent only to a node that claims the slot and answers, and that has not just returned
-(shell/cluster/returns.py). Otherwise its command is served where it is.
+(member/returns.py). Otherwise its command is served where it is.
 
-    B   with CLAIM_KIND (shell/cluster/relay.py), body: a bit for each partition, the lowest first
+    B   with CLAIM_KIND (member/relay.py), body: a bit for each partition, the lowest first
 """
 
 from collections.abc import Callable

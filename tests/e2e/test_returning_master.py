@@ -1,6 +1,6 @@
 """A killed master returns beside clients that reconnect as Lettuce and Redisson do (tests/backing_off.py).
 
-tests/resp_kv/shell/cluster/test_returns.py has longer absences and second failures, on a virtual clock.
+tests/resp_kv/member/test_returns.py has longer absences and second failures, on a virtual clock.
 """
 
 import time

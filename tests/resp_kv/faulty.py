@@ -18,8 +18,6 @@ from cluster.bus.wire import split_frame
 from cluster.placement.databases import numbers_of
 from cluster.repair.watermarks import note_lost_disk
 from cluster.topology.changes import following_of
-from resp_kv.routing.blocking.waiters import BlockedClients
-from resp_kv.routing.router import Router
 from tests.resp_kv import replicated
 from tests.resp_kv.replicated import Replicated, parsed
 from tests.resp_kv.rig import encode
@@ -140,10 +138,7 @@ class FaultyNodes(Replicated):
         node.clock.now_ms = node.rig.node.now_ms = old.clock.now_ms
         node.monotonic_ms = node.rig.node.monotonic_ms = old.monotonic_ms
         node.coordinator.leases.free_ms = old.monotonic_ms + 408       # as after a real start
-        node.router = Router(node.rig.node, node.coordinator, node.locks, siblings_max=100)
-        node.blocked = node.router.blocked = BlockedClients(node.router)
-        node.coordinator.remote.executor = node.router
-        node.rig.node.use_router(node.router, True)
+        node.start_member()
         node.whole.moves.propose = old.whole.moves.propose
         self.clients[number] = self.new_client(number)
 

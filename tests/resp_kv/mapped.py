@@ -1,4 +1,4 @@
-"""Nodes without sockets (replicated.py) that also have a map of slots, a cluster-client-port and a relay.
+"""Nodes without sockets (replicated.py) that also have addresses and a cluster-client-port.
 
     nodes.cluster_client(1).run("GET", nodes.key_of(2))      MOVED
     nodes.take_for_down(2, seen_by=[0])                      only node 0 gives its slots another master
@@ -6,18 +6,12 @@
 Node N is the master of partition N, and node N + 1 stands in for it.
 """
 
-from functools import partial
 from itertools import count
 
 import pytest
 
-from cluster.bus.wire import split_frame
 from cluster.members.detector import DOWN, UP
 from cluster.placement.keys import SLOTS, slot_of
-from resp_kv.commands.scripts.shelf import shelf_of
-from resp_kv.node.cluster_view import LiveView
-from resp_kv.shell.cluster.relay import Relay
-from resp_kv.shell.cluster.returns import Returns
 from tests.cluster.topology import changed
 from tests.resp_kv import replicated
 from tests.resp_kv.replicated import Client, Replicated
@@ -43,33 +37,12 @@ class Mapped(Replicated):
         super().__init__(folder, size, [[(first + step) % size for step in range(3)]
                                         for first in range(partitions)])
         for node in self.nodes:
-            self.connect(node)
-        for node in self.nodes:
-            node.rig.node.relay.tick(0, [other for other in range(size) if other != node.number])
-        self.run()
+            self.set_addresses(node)
 
-    def connect(self, node):
-        """Do what shell/cluster/cluster_shell.py does for a real node."""
-        own, redirects = node.rig.node, node.router.redirects
+    def set_addresses(self, node):
         for row, other in zip(node.whole.membership.table.rows, self.nodes, strict=True):
             row.place = row.place._replace(ip="10.0.0.1", port=FIRST_PORT + other.number,
                                            cluster_client_port=other.rig.node.announced_cluster_port)
-        relay = own.relay = Relay(own.channels, partial(self.relay, node.number))
-        relay.shelf, relay.observers, relay.masters = shelf_of(own), own.observers, redirects.masters
-        own.cluster = LiveView(node.whole, node.router.shared)
-        relay.returns = Returns(own)
-        node.router.masters_changed()
-        redirects.use_mode("auto")
-
-    def relay(self, source, target, frame):
-        return self.send(source, target, None, frame)
-
-    def deliver(self, source, target, frame):
-        _, kind, header, key, body = split_frame(frame)
-        if kind in "LB":
-            self.nodes[target].rig.node.relay.heard(source, kind, header["flags"], key, body)
-        else:
-            super().deliver(source, target, frame)
 
     def cluster_client(self, number, host="10.1.0.1"):
         """Return a new connection to the port that the map names for a node."""
@@ -80,7 +53,6 @@ class Mapped(Replicated):
     def use_mode(self, mode):
         for node in self.nodes:
             node.rig.config.set({"cluster-redirect": mode})
-            node.router.redirects.use_mode(mode)
 
     def take_for_down(self, member, seen_by=range(NODES)):
         """Change the map of slots only: the member goes on working as a replica."""

@@ -1,19 +1,21 @@
-"""Three nodes with clients and no sockets: connections, lines and replicators over coordinators.
+"""Three nodes with clients and no sockets: the server's connections and LocalMember.
 
     nodes.clients[1].run("SET", "a", "1")      through node 1; node 0 is first replica of every key
 
 The network and the clocks are those of tests/cluster/nodes.py: one queue, `hold`, `cut`, `down`.
 """
 
+from itertools import permutations
+
 import hiredis
 import pytest
 
 from cluster.bus.wire import split_frame
 from resp_kv.dispatch.connection import Connection
+from resp_kv.member.member import LocalMember
 from resp_kv.node.host import Timer
-from resp_kv.routing.blocking.waiters import BlockedClients
-from resp_kv.routing.router import Router
 from tests.cluster import nodes as plain
+from tests.resp_kv.member.host import MemoryHost
 from tests.resp_kv.rig import ReplyError, Rig, encode
 
 ROUNDS_MAX = 10_000
@@ -86,7 +88,15 @@ class Node(plain.Node):
     def open(self, folder):
         self.rig = Rig(folder, **self.settings)
         self.clock, self.engine, self.store = self.rig.clock, self.rig.engine, self.rig.store
-        self.rig.node.waiting.call_later = self.set_timer
+        self.rig.node.host.call_later = self.set_timer
+
+    def start_member(self):
+        host = MemoryHost({}, lambda other: (self.number, other) not in self.nodes.cut)
+        self.member = LocalMember(self.rig.node, self.whole, host)
+        self.router, self.blocked = self.member.router, self.member.blocked
+        self.whole.events.on_document = self.member.on_document
+        self.member.on_document(self.whole.document)
+        self.member.tick()
 
     def set_timer(self, delay_ms, callback):
         timer = Timer(callback)
@@ -100,20 +110,30 @@ class Replicated(plain.Nodes):
     def __init__(self, folder, count=3, replicas=None, dcs=None):
         super().__init__(folder, count, replicas, dcs)
         for node in self.nodes:
-            node.router = Router(node.rig.node, node.coordinator, node.locks, siblings_max=100)
-            node.blocked = node.router.blocked = BlockedClients(node.router)
-            node.coordinator.remote.executor = node.router
-            node.rig.node.use_router(node.router, True)
+            node.start_member()
+        for one, other in permutations(range(count), 2):
+            self.connect(one, other)
+        self.run()
+        self.delivered.clear()
         self.clients = [Client(self, node) for node in self.nodes]
 
     def new_client(self, number):
         return Client(self, self.nodes[number])
 
+    def connect(self, source, target):
+        """Tell both ends of a new connection."""
+        self.nodes[source].member.on_outgoing_up(target, object())
+        self.nodes[target].member.on_incoming_up()
+
+    def disconnect(self, source, target):
+        """Tell both ends that a connection has ended. Only `cut` stops its frames."""
+        self.nodes[source].member.on_outgoing_down(target)
+        self.nodes[target].member.on_incoming_down(source)
+
     def deliver(self, source, target, frame):
-        """Frames about clients are the shell's (shell/cluster/cluster_shell.py)."""
-        if frame[8:9] in b"QSP":
-            _, kind, header, key, body = split_frame(frame)
-            self.nodes[target].blocked.receive(source, kind, header, key, body)
+        member = self.nodes[target].member
+        if chr(frame[8]) in member.handlers:
+            member.receive(source, *split_frame(frame)[1:])
         else:
             super().deliver(source, target, frame)
 
@@ -121,6 +141,8 @@ class Replicated(plain.Nodes):
         for _ in range(ROUNDS_MAX):
             super().run()
             for node in self.nodes:
+                if node.coordinator.replica.touched:
+                    node.member.caching.tell()
                 if node.coordinator.replica.changed:
                     node.blocked.notify_changed()
             if self.depart() or self.queue or self.tell() or self.call_due():
@@ -145,7 +167,10 @@ class Replicated(plain.Nodes):
         return bool(gathered)
 
     def tell(self):
-        """Let those go on whose wait for keys is over, as the driver does; whether there were any."""
+        """End the batch as the driver does, and let those go on whose wait is over; whether any were told."""
+        for node in self.nodes:
+            if node.rig.node.traffic.told:
+                node.rig.node.observers.end_batch()
         told = [connection for node in self.nodes for connection in node.rig.node.traffic.told]
         for node in self.nodes:
             node.rig.node.traffic.told.clear()
@@ -161,7 +186,7 @@ class Replicated(plain.Nodes):
             node.rig.node.monotonic_ms += ms
         super().pass_ms(ms)
         for node in self.nodes:
-            node.blocked.tick()
+            node.member.tick()
         return self.run()
 
     def lose(self, number):
@@ -169,7 +194,7 @@ class Replicated(plain.Nodes):
         self.down(number)
         for node in self.nodes:
             if node.number != number:
-                node.blocked.member_lost(number)
+                self.disconnect(number, node.number)
 
 
 @pytest.fixture

@@ -5,7 +5,6 @@ working as a replica.
 """
 
 from cluster.members.detector import DOWN, UNREACHABLE, UP
-from resp_kv.routing.scan.shares import Shares
 from tests.cluster.topology import changed
 from tests.resp_kv.mapped import FIRST_CLUSTER_PORT, Mapped
 
@@ -20,8 +19,9 @@ class Restarting(Mapped):
     def running(self):
         return [node for node in self.nodes if node.number not in self.killed]
 
-    def relay(self, source, target, frame):
-        return self.killed.isdisjoint((source, target)) and super().relay(source, target, frame)
+    def send(self, source, target, link, frame):
+        is_refused = frame[8] in b"BL" and not self.killed.isdisjoint((source, target))
+        return not is_refused and super().send(source, target, link, frame)
 
     def kill(self, member):
         """The others find its port closed."""
@@ -30,7 +30,7 @@ class Restarting(Mapped):
         self.connections.pop(member, None)
         for node in self.running():
             node.whole.membership.detector.heard_at[member] = node.monotonic_ms
-            node.rig.node.relay.forget(member)
+            self.disconnect(member, node.number)
         self.notice(member, UNREACHABLE)
 
     def fail(self, member):
@@ -40,29 +40,27 @@ class Restarting(Mapped):
         self.notice(member, DOWN)
 
     def restart(self, member):
-        node, redirects = self[member], self[member].router.redirects
+        node = self[member]
         self.killed.remove(member)
-        node.rig.node.relay.returns.absences.clear()
-        redirects.shares.__dict__ = Shares(node.rig.node, node.coordinator.roster).__dict__
-        redirects.shares.readers = node.router.scans.readers
-        redirects.shares.readers.origins.clear()
+        node.member.returns.absences.clear()           # its timers are still set
         node.whole.membership.detector.states[:] = [UP] * len(self.nodes)
-        self.connect(node)
-        node.rig.node.relay.tick(0, [other.number for other in self.nodes if other is not node])
+        node.rig.node.cluster = None
+        node.start_member()
         for other in self.running():
             other.whole.membership.table.rows[member].generation += 1
+            if other is not node:
+                self.connect(member, other.number)
+                self.connect(other.number, member)
         for other in sorted(self.killed):
             self.notice(other, DOWN, seen_by=[node])
         self.notice(member, UP)
 
     def notice(self, member, state, seen_by=None):
-        """Do what the failure detector and the shell do."""
+        """Do what the failure detector does."""
         for node in seen_by or self.running():
             if node.number != member:
                 node.whole.membership.detector.states[member] = state
-                node.rig.node.relay.returns.on_change(member, state)
-                node.rig.node.cluster.refresh()
-                node.router.masters_changed()
+                node.member.on_change(member, state)
         self.run()
 
     def use_version(self, version):

@@ -12,6 +12,10 @@ What TCP promises is kept only in a mild form, so that the protocol rests on as 
     a broken link             is noticed after a while, by the side that opened it: `set_alive(False)`;
                               at once where the process was killed. Opened again when that is possible
     a pause                   breaks nothing; what arrives waits in the socket
+
+The member's protocols do rest on TCP (resp_kv/member/protocol.py). So STREAMED frames keep their order among
+themselves in every run, come once, and are lost only with their link. Both ends hear when a link opens and
+when it ends. The end that accepted it hears late if no reset can reach it, but before the next one opens.
 """
 
 from math import log
@@ -22,13 +26,14 @@ WATCH_MS = 80
 CLOCKS_MS = 2000                # between two comparisons of clocks that are right
 STUCK_US = 20_000_000           # behind a straggler on a slow link: such a connection does not heal
 HELD_MAX = 10_000
+STREAMED = b"BLsZ"
 
 
 class Link:
     """`epoch` counts how often it was opened; `peer` is the generation at the other end."""
 
     __slots__ = ("source", "target", "open", "epoch", "peer", "held", "broken_at_ms", "doubted",
-                 "last_us", "compared_ms", "doubled", "spent")
+                 "last_us", "compared_ms", "doubled", "spent", "acceptor")
 
     def __init__(self, source, target):
         self.source, self.target = source, target
@@ -36,6 +41,7 @@ class Link:
         self.epoch = self.peer = self.compared_ms = 0
         self.held, self.broken_at_ms, self.last_us = [], None, [0, 0]
         self.doubled, self.spent = {}, set()       # FORWARD frames by request; those that were refused
+        self.acceptor = None                       # the target's node, until it is told of the end
 
 
 class Network:
@@ -55,6 +61,12 @@ class Network:
         link = self.links[source][target]
         return (link, link.epoch) if link.open else None
 
+    def may_connect(self, source, target):
+        """Return False if an attempt would be refused. One that gets no answer stays under way."""
+        peer = self.world.machines[target]
+        return bool(peer.node is not None or peer.powerless or self.cut[source][target]
+                    or self.cut[target][source])
+
     def transmit(self, link, epoch, back, frame):
         if not link.open or link.epoch != epoch:
             return
@@ -63,9 +75,13 @@ class Network:
             header = split_frame(frame)[2]
             if header["flags"] & DEFINITE and header["request"] in link.doubled:
                 link.spent.add(link.doubled.pop(header["request"]))
+        is_streamed = frame[8] in STREAMED
         if self.cut[one][other]:
-            if len(link.held) < HELD_MAX and self.random.random() < self.options.resent:
+            if is_streamed or (len(link.held) < HELD_MAX and self.random.random() < self.options.resent):
                 link.held.append((epoch, back, frame))
+            return
+        if is_streamed:
+            self.depart(link, epoch, back, one, other, frame)
             return
         if self.lossy and self.random.random() < self.options.loss:
             self.world.trace.note("network", f"loses {one} -> {other}", frame)
@@ -86,7 +102,7 @@ class Network:
         delay_ms *= self.slow[one][other]
         if self.options.dcs and self.options.dcs[one] != self.options.dcs[other]:
             delay_ms += self.options.distance_ms
-        if self.options.ordered:
+        if self.options.ordered or frame[8] in STREAMED:
             due_us = max(link.last_us[back] + 1, self.loop.now_us + int(delay_ms * 1000))
             link.last_us[back] = due_us
             delay_ms = (due_us - self.loop.now_us) / 1000
@@ -129,6 +145,7 @@ class Network:
         """Its own connections are gone; those to it are noticed by `watch`."""
         for link in self.links[number]:
             link.open = False
+            self.end_at_target(link)
 
     def watch(self, number):
         """What a node's operating system and failure detector notice, some ten times a second."""
@@ -175,11 +192,15 @@ class Network:
         return link.target in source.members and link.source in target.members
 
     def open(self, link, peer):
+        self.tell_target_of_end(link, link.epoch)
         link.open, link.peer, link.broken_at_ms, link.doubted = True, peer.generation, None, False
         link.epoch += 1
         link.held, link.last_us = [], [0, 0]
         self.compare_clocks(link)
         self.tell(link, True)
+        opener, link.acceptor = self.world.machines[link.source].node, peer.node
+        opener.deliver(opener.member.on_outgoing_up, link.target, link.epoch)
+        peer.node.deliver(peer.node.member.on_incoming_up)
 
     def compare_clocks(self, link):
         """Greetings and gossip tell the time of whoever sends them. (No turn of its own, so that histories
@@ -193,6 +214,21 @@ class Network:
     def close(self, link):
         link.open, link.held = False, []
         self.tell(link, False)
+        opener = self.world.machines[link.source].node
+        opener.deliver(opener.member.on_outgoing_down, link.target)
+        self.end_at_target(link)
+
+    def end_at_target(self, link):
+        if link.acceptor is not None:
+            is_silent = self.cut[link.source][link.target] or self.world.machines[link.source].powerless
+            delay_ms = self.random.uniform(*self.options.break_ms) if is_silent else self.options.delay_ms
+            self.loop.call_later(delay_ms, self.tell_target_of_end, link, link.epoch)
+
+    def tell_target_of_end(self, link, epoch):
+        if link.epoch == epoch and link.acceptor is not None:
+            node, link.acceptor = link.acceptor, None
+            if not node.stopped:
+                node.deliver(node.member.on_incoming_down, link.source)
 
     def tell(self, link, alive):
         node = self.world.machines[link.source].node

@@ -230,7 +230,11 @@ class Node(Environment, membership.Events):
 
     def clock_is_heard(self, member, clock_ms):
         self.read_clock()
-        self.whole.clock_is_heard(member, clock_ms)
+        if self.whole.clock_is_heard(member, clock_ms):
+            self.on_clock_changed()
+
+    def on_clock_changed(self):
+        """The time is agreed on, or was corrected."""
 
     def end_turn(self):
         engine = self.engine
@@ -296,11 +300,14 @@ class Node(Environment, membership.Events):
         if self.stopped:
             return
         if not self.machine.paused:
-            self.inbox.append((self.whole.tick, ()))
+            self.inbox.append((self.tick_parts, ()))
             if not self.waking:
                 self.turn()
         idle_ms = self.world.options.idle_tick_ms[self.world.faults.healed]
         self.loop.call_later(TICK_MS if self.coordinator.requests.under_way else idle_ms, self.tick)
+
+    def tick_parts(self):
+        self.whole.tick()
 
     # -- what arrives --------------------------------------------------------------------------
 

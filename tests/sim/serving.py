@@ -1,21 +1,22 @@
-"""A node that clients talk RESP to: the server's own connections and router.
+"""A node that clients talk RESP to: the server's own connections and LocalMember.
 
-What the driver and the cluster's shell do for these is done here, in the same order. A *call* is one
+What the server's driver does for these is done here, in the same order. A *call* is one
 connection of a client: it has a `number`, the bytes of its `request`, and `answered(bytes)`.
 """
 
-from functools import cache
+from functools import cache, partial
 
-from cluster.placement.cluster_version import OLDEST
+from cluster.bus.wire import split_frame
 from cluster.storage.keyspace import Keyspace
 from cluster.storage.shared import Shared
 from resp_kv import commands
 from resp_kv.commands.index import CommandIndex
 from resp_kv.config.config import Config
 from resp_kv.dispatch.connection import Connection
+from resp_kv.member.member import TICK_MS, LocalMember
+from resp_kv.node.host import Host
 from resp_kv.node.node import Node as ServerNode
-from resp_kv.routing.blocking.waiters import BlockedClients
-from resp_kv.routing.router import Router
+from tests.resp_kv.member.host import MemoryHost
 from tests.resp_kv.replicated import WAIT_DISK, WAIT_SHARE
 from tests.sim.node import Node
 
@@ -29,49 +30,83 @@ def command_table():
     return table, CommandIndex(table)
 
 
-class Front(ServerNode):
-    """It goes by the cluster version of its `cluster_node`, as it does with the shell's ClusterView."""
+class SimulatedHost(Host):
+    def __init__(self, node):
+        self.node, self.call_later = node, node.call_later
 
-    cluster_node = None
-
-    @property
-    def cluster_version(self):
-        document = self.cluster_node and self.cluster_node.told
-        return OLDEST if document is None else document.cluster_version
+    def close_client(self, client):
+        for call in [call for call, connection in self.node.sockets.items() if connection is client]:
+            call.answered(b"")
+            self.node.close(call)
 
 
 class ServingNode(Node):
-    __slots__ = ("front", "traffic", "router", "sockets")
+    __slots__ = ("front", "traffic", "member", "router", "sockets", "member_tick_ms")
 
     def build(self):
         with self.world.canary.building():
             super().build()
-        config = Config({"sloppy-quorum": "yes" if self.world.options.sloppy else "no"})
+        config = Config(self.settings())
         shared = Shared(self.store, self.clock, self.coordinator.roster.actor, config.get("max-pair-bytes"))
         node_id = self.world.members[self.number].node_id
-        self.front = Front(config, self.keyspaces(shared), command_table()[0], node_id=node_id,
-                           run_id=node_id, now_ms=self.clock.now_ms)
-        self.front.cluster_node = self.whole
-        self.front.waiting.call_later = self.front.host.call_later = self.call_later
-        self.traffic, self.sockets = self.front.traffic, {}
-        self.router = Router(self.front, self.coordinator, self.locks, siblings_max=100)
-        self.router.blocked = BlockedClients(self.router)
-        self.coordinator.remote.executor = self.router
-        self.front.use_router(self.router, True)
+        self.front = ServerNode(config, self.keyspaces(shared), command_table()[0], node_id=node_id,
+                                run_id=node_id, now_ms=self.clock.now_ms, monotonic_ms=self.monotonic_ms,
+                                host=SimulatedHost(self))
+        self.traffic, self.sockets, self.member_tick_ms = self.front.traffic, {}, 0
+        self.member = LocalMember(self.front, self.whole, self.new_host())
+        self.router = self.member.router
+        if self.whole.document is not None:
+            self.member.on_document(self.whole.document)
+
+    def settings(self):
+        """Return the node's directives."""
+        return {"cluster-enabled": "yes", "sloppy-quorum": "yes" if self.world.options.sloppy else "no"}
+
+    def new_host(self):
+        return MemoryHost(self.machine.files, partial(self.world.network.may_connect, self.number))
 
     def keyspaces(self, shared):
         return [Keyspace(shared, 0)]
 
     def stop(self):
         super().stop()
-        self.front = self.traffic = self.router = self.sockets = None
+        self.front = self.traffic = self.member = self.router = self.sockets = None
 
     def read_clock(self):
         Node.read_clock(self)
         self.front.now_ms, self.front.monotonic_ms = self.clock.now_ms, self.monotonic_ms
 
+    # -- what the member is told ---------------------------------------------------------------
+
+    def tick_parts(self):
+        self.whole.tick()
+        now_ms = self.monotonic_ms
+        if now_ms >= self.member_tick_ms:
+            self.member_tick_ms = now_ms - now_ms % TICK_MS + TICK_MS
+            self.member.tick()
+
+    def frame_arrives(self, member, link, frame):
+        if chr(frame[8]) not in self.member.handlers:
+            super().frame_arrives(member, link, frame)
+        elif member in self.members:
+            self.member.receive(member, *split_frame(frame)[1:])
+
+    def on_document(self, document):
+        self.member.on_document(document)
+        super().on_document(document)
+
+    def on_change(self, member, before, now):
+        super().on_change(member, before, now)
+        self.member.on_change(member, now)
+
+    def on_clock_changed(self):
+        self.member.on_clock_changed()
+
+    # -- clients -------------------------------------------------------------------------------
+
     def request_arrives(self, call):
-        connection = Connection(self.front, command_table()[1], self.traffic, call.number)
+        client_id = self.front.client_id_base + call.number
+        connection = Connection(self.front, command_table()[1], self.traffic, client_id)
         self.sockets[call] = self.front.clients[connection.id] = connection
         connection.feed(call.request)
 
@@ -80,11 +115,16 @@ class ServingNode(Node):
         if connection is not None:
             connection.closed = connection.closing = True
             self.front.leave(connection)
-            connection.pipeline.close()
+            if connection.pipeline is not None:
+                connection.pipeline.close()
 
     def end_turn(self):
-        traffic = self.traffic
-        if self.sockets:
+        traffic, replica = self.traffic, self.coordinator.replica
+        if replica.touched:
+            self.member.caching.tell()
+        if replica.changed:
+            self.member.blocked.notify_changed()
+        if self.sockets or traffic.woken or traffic.told:
             self.let_clients_go_on(traffic)
         if traffic.departing:
             self.router.depart()
@@ -92,17 +132,24 @@ class ServingNode(Node):
         Node.end_turn(self)
         if self.sockets:
             self.write_sockets()
-        if traffic.woken or traffic.told or traffic.departing:
+        if traffic.woken or traffic.told or traffic.departing or replica.touched or replica.changed:
             self.deliver(self.nothing)
 
     def let_clients_go_on(self, traffic):
         while traffic.woken:
             traffic.woken.pop(0).resume_line()
-        traffic.told.clear()
+        if traffic.told:
+            self.send_messages(traffic.told)
         for connection in self.sockets.values():
             if connection.waiting in RESUMED:
                 self.store.load()
                 connection.resume()
+
+    def send_messages(self, told):
+        self.front.observers.end_batch()
+        for connection in told:
+            connection.told = False
+        told.clear()
 
     def watch(self):
         """All commands of the turn have run, and nothing has left yet."""

@@ -10,11 +10,11 @@ from cluster.repair import format as repair
 from cluster.standing import format as standing
 from cluster.topology import format as votes
 from cluster.topology import upgrade
+from resp_kv.member import caching, returns
+from resp_kv.member import expiry_votes as expiry
 from resp_kv.messages import channels
 from resp_kv.resp.encoding import decoded_commands, encoded_commands
 from resp_kv.sentinel import status
-from resp_kv.shell.cluster import caching, returns
-from resp_kv.shell.expiry import votes as expiry
 
 NODE_IDS = [f"{number:040x}" for number in range(8)]
 EVERYTHING = (b"", b"\xff" * 3)

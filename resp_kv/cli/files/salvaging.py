@@ -9,10 +9,10 @@ from pathlib import Path
 from cluster.placement.document import DOCUMENT_FILE
 from cluster.topology.upgrade import FILE as PROMISE_FILE
 from engine.rescue.salvage import Loss
+from resp_kv.member.users.saved import FILE as USERS_FILE
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.identity import Identity, IdentityError
 from resp_kv.shell.storage.own_files import SALVAGED, SMALL_FILES, SUPERBLOCK_FILE, UNSYNCED_FILE
-from resp_kv.shell.users.saved import FILE as USERS_FILE
 
 
 def copy_small_files(source: Path, target: Path) -> list[Loss]:

@@ -1,7 +1,7 @@
 """The code that a node was given to keep: libraries of functions for good, scripts until the next start.
 
 On a cluster all nodes have the same, since a client cannot know where its next command runs. What is loaded
-or deleted is told to the others (shell/cluster/relay.py), and a new connection tells of every library and of
+or deleted is told to the others (member/relay.py), and a new connection tells of every library and of
 the latest scripts. Of two codes of one library the later counts; one that was deleted leaves its stamp
 behind, for those who were away.
 

@@ -12,6 +12,7 @@ import time
 from typing import Any
 
 from cluster.bus.work import NO_WORK
+from resp_kv.member.protocol import PeerProtocol
 from resp_kv.shell.busy.channels import BrokenChannel, Channel, Kind, Message, WatchedChannel
 from resp_kv.shell.busy.scripts import OwnScript, RemoteScripts
 from resp_kv.shell.busy.stalls import StallDetector
@@ -21,7 +22,7 @@ FLUSHING_NS_MIN = 1_000_000    # CPU time of the other threads between two ticks
 CHANNELS_OF_A_NODE_MAX = 4     # that it may have opened to this one; dead ones linger after a cut
 
 
-class BusySignals:
+class BusySignals(PeerProtocol):
     """`shell` is the ClusterShell."""
 
     def __init__(self, shell: Any) -> None:
@@ -120,7 +121,7 @@ class BusySignals:
     def hear_busy(self, member: int, work: int, keys: int) -> None:
         self.roster.hear_busy(member, work, keys)
         self.shell.membership.note_busy(member)
-        self.shell.heartbeats.monitor.hear_busy(member, self.shell.node.monotonic_ms)
+        self.shell.member.heartbeats.monitor.hear_busy(member, self.shell.node.monotonic_ms)
         self.shell.peers.spare(member)
 
     def is_flushing(self) -> bool:
@@ -137,13 +138,13 @@ class BusySignals:
         for channel in self.outgoing.values():
             channel.send(Kind.BUSY, NO_WORK % (1 << 32))
         self.roster.was_busy()
-        for member in self.shell.others():
-            self.shell.heartbeats.monitor.hear_busy(member, self.shell.node.monotonic_ms)
+        for member in self.shell.member.others():
+            self.shell.member.heartbeats.monitor.hear_busy(member, self.shell.node.monotonic_ms)
 
     def after_stall(self) -> None:
         """The loop is back, and has read the clocks. The others have waited for it."""
         self.roster.was_busy()
-        self.shell.heartbeats.monitor.was_busy(self.shell.node.monotonic_ms)
+        self.shell.member.heartbeats.monitor.was_busy(self.shell.node.monotonic_ms)
 
 
 def as_int32(word: int) -> int:

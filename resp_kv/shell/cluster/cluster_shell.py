@@ -2,7 +2,7 @@
 
     start      the document that is kept beside the data, if there is one; else founding (cluster-seeds)
     document   written down; from the first one on the node's commands go to replicas
-    tick       the ClusterNode (cluster/node.py), which is all the rest, and connections to all members
+    tick       the ClusterNode (cluster/node.py), the LocalMember (member/member.py), and the connections
 
 A member counts as reachable when the detector does not say otherwise *and* this node has a
 connection to it whose handshake is done.
@@ -13,14 +13,14 @@ import logging
 import os
 import random
 
-from cluster.bus.wire import BadFrame, frame_of
+from cluster.bus.wire import BadFrame
 from cluster.members.detector import period_of
 from cluster.members.founding import Settings
 from cluster.members.gossip_format import BadGossip
 from cluster.members.membership import Events
 from cluster.members.membership import Options as GossipOptions
 from cluster.node import ClusterNode, Options
-from cluster.placement.cluster_version import NEWEST, SHARED_PRESSURE
+from cluster.placement.cluster_version import NEWEST
 from cluster.placement.databases import numbers_of, shown, whole_in
 from cluster.placement.document import DOCUMENT_FILE, Member, from_json
 from cluster.quorum import levels
@@ -29,54 +29,36 @@ from cluster.topology.format import decode_answer
 from cluster.topology.news import news
 from cluster.topology.redundancy import redundancy_of
 from cluster.topology.voter import FILE as VOTES_FILE
-from resp_kv.commands.connections import transactions
-from resp_kv.commands.routes import ROUTES, Route
-from resp_kv.commands.scripts.shelf import shelf_of
-from resp_kv.config.addresses import announced_tls_port, bus_port, is_optional, plain_address
-from resp_kv.errors import CommandError
-from resp_kv.node.cluster_view import LiveView
-from resp_kv.routing.blocking.waiters import BlockedClients
-from resp_kv.routing.pipeline.faults import Watchdog
-from resp_kv.routing.pipeline.reply_queue import LOCAL
-from resp_kv.routing.router import Router
+from resp_kv.config.addresses import bus_port, is_optional, plain_address
+from resp_kv.member.member import TICK_MS, LocalMember
 from resp_kv.shell.busy.signals import BusySignals
 from resp_kv.shell.cluster.announcing import announced_ip, seeds_of
-from resp_kv.shell.cluster.caching import Caching
 from resp_kv.shell.cluster.callers import Callers
 from resp_kv.shell.cluster.environment import ShellEnvironment
 from resp_kv.shell.cluster.founder import Founder
 from resp_kv.shell.cluster.holdings import Holdings
 from resp_kv.shell.cluster.keeper import Keeper
+from resp_kv.shell.cluster.member_host import ShellMemberHost
 from resp_kv.shell.cluster.names import SHARED
-from resp_kv.shell.cluster.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
 from resp_kv.shell.cluster.peers import Peers
-from resp_kv.shell.cluster.pressure import SharedPressure
 from resp_kv.shell.cluster.readiness import Readiness
-from resp_kv.shell.cluster.relay import Relay
-from resp_kv.shell.cluster.returns import Returns
 from resp_kv.shell.cluster.sent_away import withdraw_if_staying
 from resp_kv.shell.cluster.ticker import Ticker
 from resp_kv.shell.cluster.unsynced import UnsyncedFile
 from resp_kv.shell.cluster.upgrade import upgrade_document
-from resp_kv.shell.dumps.protocol import DUMP_REQUEST
+from resp_kv.shell.dumps.requests import DumpRequests
 from resp_kv.shell.durable_file import read_file
-from resp_kv.shell.expiry.votes import ExpiryVotes
 from resp_kv.shell.folder_version import promised_version
 from resp_kv.shell.preflight import cannot_listen
-from resp_kv.shell.sentinel.heartbeats import Heartbeats
 from resp_kv.shell.shipping.carrier import ShellCarrier
 from resp_kv.shell.sockets.link import Link
 from resp_kv.shell.storage import set_aside
 from resp_kv.shell.storage.cluster_items import ClusterItemFilter
 from resp_kv.shell.storage.walker import Walker
-from resp_kv.shell.users.shared import SharedUsers
 
 log = logging.getLogger("resp_kv.cluster")
 
-PEERS_MS = 100                 # between two looks at connections
 RETIRE_S, RETIRE_LOOK_S, RETIRE_S_MAX = 0.2, 0.01, 1.0
-# Commands without keys that an empty founder would answer as if the cluster had no data.
-NEED_DATA = frozenset({*ROUTES[Route.SCAN].split(), "exec", "function|list", "function|dump"})
 
 
 class ClusterShell(Events):
@@ -94,9 +76,6 @@ class ClusterShell(Events):
                            self.config.get("cluster-old-secret"))
         self.environment.peers = self.driver.peers = self.peers
         self.driver.environment = self.environment
-        self.relay = self.node.relay = Relay(self.node.channels, self.send_to)
-        self.relay.shelf, self.relay.observers = shelf_of(self.node), self.node.observers
-        self.heartbeats, self.relay.pressure = Heartbeats(self), SharedPressure(self)
         self.directory = server.directory
         self.environment.keeper = Keeper(server.directory, self.loop)
         self.peers_ms = 0
@@ -126,23 +105,13 @@ class ClusterShell(Events):
         self.disk_judge.disk = self.server.disk_health
         self.server.disk_health.verdict = lambda: self.disk_judge.cause
         self.callers = Callers(self.server, self.membership)
-        self.busy, self.carrier = BusySignals(self), ShellCarrier(self)
+        host = ShellMemberHost(self.server, self.peers, self.membership)
+        self.member = LocalMember(self.node, self.cluster_node, host, self.why_unformed)
+        self.member.register(DumpRequests(self.server))
+        self.busy = self.member.register(BusySignals(self))
+        self.carrier = ShellCarrier(self)
         self.founder = Founder(self.server, self.shared, self.membership)
         self.ticker = Ticker(self.driver.sleepers, self.node, self.cluster_node, self.tick, self.is_at_rest)
-        self.router = Router(self.node, self.coordinator, self.cluster_node.locks,
-                                     siblings_max=config.get("siblings-max"))
-        self.router.services[DUMP_REQUEST] = lambda body, then, _: (
-            self.server.open_dumps().source.answer(body, then))
-        self.blocked = self.router.blocked = BlockedClients(self.router)
-        self.router.redirects.use_mode(config.get("cluster-redirect"))
-        self.relay.masters = self.router.redirects.masters
-        self.caching = Caching(self.relay, self.node.observers, self.coordinator)
-        self.calls = PeerCalls(self.node, self.relay, self.coordinator.roster.is_alive)
-        self.calls.tls_port = announced_tls_port(config.get)
-        self.users = self.node.shared_users = SharedUsers(self) if config.get("cluster-standalone") else None
-        ExpiryVotes(self.relay, self.node.observers, self.coordinator)
-        self.coordinator.remote.executor = self.router
-        self.node.watchdog = Watchdog(self.router)
         self.loop.set_exception_handler(self.on_exception)
         self.driver.coordinator = self.coordinator
         self.driver.after_pause = self.coordinator.requests.discount_pause
@@ -150,8 +119,6 @@ class ClusterShell(Events):
         self.server.background.garbage = self.cluster_node.garbage
         self.server.reclaimer.hasten_repair = self.cluster_node.repairer.hasten
         self.server.reclaimer.count_writes = lambda: self.coordinator.replica.stored
-        self.node.traffic.replicated = True
-        self.node.router = Unformed(self.why_unformed)
         if self.cluster_node.document is not None:
             self.on_document(self.cluster_node.document)
         self.follow_config()
@@ -175,16 +142,10 @@ class ClusterShell(Events):
 
     async def retire(self):
         """Others run the commands from now on; those that have begun here may end. It takes a moment."""
-        roster = self.coordinator.roster
         document = self.cluster_node.document
         if document is None or len(document.present) < 2 or self.membership.removed:
             return
-        roster.retires(roster.me)
-        self.router.redirects.masters.retire()
-        self.coordinator.leases.give_back()
-        for member in self.others():
-            self.send_to(member, frame_of("Z"))
-        self.heartbeats.update_soon()
+        self.member.retirement.begin()
         self.driver.flush_now()
         end_s = self.loop.time() + RETIRE_S_MAX
         await asyncio.sleep(RETIRE_S)
@@ -193,7 +154,7 @@ class ClusterShell(Events):
             await asyncio.sleep(RETIRE_LOOK_S)
 
     def stop(self):
-        self.blocked.pending_pops.announcer.flush()    # or the replicas would put those elements back
+        self.member.blocked.pending_pops.announcer.flush()    # or the replicas would put those elements back
         self.driver.flush_now()
         self.membership.stop()
         self.peers.stop()
@@ -257,17 +218,11 @@ class ClusterShell(Events):
         self.cluster_node.tick()
         now_ms = self.environment.monotonic_ms
         if now_ms >= self.peers_ms:
-            self.peers_ms = now_ms - now_ms % PEERS_MS + PEERS_MS
+            self.peers_ms = now_ms - now_ms % TICK_MS + TICK_MS
             self.peers.tick()
-            self.busy.tick()
             self.carrier.tick()
             driver.look_at_links()
-            self.relay.tick(now_ms, self.others())
-            self.caching.tick()
-            self.calls.tick()
-            if self.users is not None:
-                self.users.tick(now_ms)
-            self.blocked.tick()
+            self.member.tick()
             if self.readiness is not None:
                 self.readiness.tick()
             for member in self.membership.document.present if self.environment.links else ():
@@ -281,32 +236,14 @@ class ClusterShell(Events):
         retransmissions, and the first of them ends the rest."""
         document = self.membership.document
         return (document is not None and document.is_at_rest and not document.unsettled
-                and not self.blocked.pending_pops.pops and not self.cluster_node.repairer.has_work_due()
-                and self.disk_judge.is_at_rest
-                and all(map(self.coordinator.roster.is_alive, self.others())) and self.peers.are_sound())
-
-    def others(self):
-        """The members that there are beside this one."""
-        document = self.membership.document
-        return () if document is None else [
-            member for member in document.present if member != self.membership.index]
+                and not self.member.blocked.pending_pops.pops and self.disk_judge.is_at_rest
+                and not self.cluster_node.repairer.has_work_due()
+                and all(map(self.coordinator.roster.is_alive, self.member.others()))
+                and self.peers.are_sound())
 
     def addresses(self):
         """Where connections should be."""
-        return [self.membership.address_of(member) for member in self.others()]
-
-    def is_connected(self, member):
-        links = self.environment.links
-        return member < len(links) and links[member] is not None and links[member].ready
-
-    def is_reachable(self, member):
-        """Return False once a connection to a member has been tried, unless one is open or being opened."""
-        address = self.membership.address_of(member)
-        return address in self.peers.outgoing or address not in self.peers.retries
-
-    def send_to(self, member, frame):
-        """False: there is no connection that takes it."""
-        return self.is_connected(member) and self.driver.send_link(self.environment.links[member], frame)
+        return [self.membership.address_of(member) for member in self.member.others()]
 
     def make_filter(self, probe, now_ms):
         return ClusterItemFilter(probe, len(self.cluster_node.plans), self.shared.store.was_full)
@@ -318,7 +255,6 @@ class ClusterShell(Events):
         self.ticker.end_rest()
         links = self.environment.links
         links += [None] * (len(document.members) - len(links))
-        self.node.client_id_base = (self.membership.index + 1) * CLIENT_IDS_A_MEMBER
         for link in [*self.peers.outgoing.values(), *self.peers.incoming]:
             self.identify(link)
         if self.node.cluster is None:
@@ -328,23 +264,10 @@ class ClusterShell(Events):
             self.founder.joined()
             self.server.engine.schedule.make_filter = self.make_filter
             self.use_databases(document.databases)
-            self.node.cluster = LiveView(self.cluster_node, self.shared, self.peers)
-            self.calls.tls_ports[self.node.node_id] = self.calls.tls_port
-            self.node.cluster.tls_ports = self.calls.tls_ports
             self.readiness = Readiness(self.cluster_node)
-            self.relay.returns = Returns(self.node)
-            self.router.masters_changed()
-            self.node.use_router(self.router, True)
-            if self.users is not None:
-                self.users.joined()
-        else:
-            self.refresh_masters()
-            self.relay.returns.update()
-        self.heartbeats.update_soon()
+        self.member.on_document(document)
         if self.told is None or self.told.cluster_version != document.cluster_version:
             self.on_promise()
-        if document.cluster_version >= SHARED_PRESSURE:
-            self.relay.pressure.turn_on()
         self.holdings.note(document, self.membership.index)
         withdraw_if_staying(self.directory, self.told, document, self.membership.index)
         self.tell(document)
@@ -383,17 +306,10 @@ class ClusterShell(Events):
             if shortage := redundancy_of(document).shortage:
                 log.warning("epoch %d: %s", document.epoch, shortage)
 
-    def refresh_masters(self):
-        before = self.node.cluster.masters
-        self.node.cluster.refresh()
-        if self.node.cluster.masters != before:
-            self.router.masters_changed()
-
     def on_change(self, member, before, now):
         self.ticker.end_rest()
         log.warning("member %s: %s, was %s", self.name_of(member), now, before)
-        self.relay.returns.on_change(member, now)
-        self.refresh_masters()
+        self.member.on_change(member, now)
 
     def on_address(self, member, place):
         log.info("member %s is at %s:%d now", place.node_id, place.ip, place.bus_port)
@@ -420,9 +336,7 @@ class ClusterShell(Events):
         log.critical("broken invariant: %s. This node has halted: it serves no keys, and the others go on "
                      "without it. Keep this log for a bug report, and restart the node", invariant)
         self.peers.stop()
-        for client in list(self.node.clients.values()):
-            self.node.host.close_client(client)
-        self.heartbeats.update_soon()
+        self.member.on_halt()
 
     def on_store_unfit(self):
         if self.server.stopping.is_set():
@@ -463,7 +377,7 @@ class ClusterShell(Events):
 
     def member_id_at(self, address):
         """Return the id of the member whose bus address this is, or ""."""
-        return next((self.membership.place_of(member).node_id for member in self.others()
+        return next((self.membership.place_of(member).node_id for member in self.member.others()
                      if self.membership.address_of(member) == address), "")
 
     def called_by(self, other, host):
@@ -481,10 +395,7 @@ class ClusterShell(Events):
         if link.member >= 0 and link.outgoing and link.ready and not self.is_spare(link):
             self.environment.links[link.member] = link
             self.look_at(link.member)
-            if self.users is not None:
-                self.users.greet(link.member, link)
-            self.relay.greet(link.member)
-            self.heartbeats.monitor.greet(link.member)
+            self.member.on_outgoing_up(link.member, link)
         if link.member >= 0 and link.ready and before < 0:
             # It greeted before it was a member. (Later documents must not repeat what its clock showed then.)
             # By the time of this turn, as all clocks: a turn that founds a cluster may be long.
@@ -519,7 +430,8 @@ class ClusterShell(Events):
         if link.member >= 0:
             self.membership.note_contact(link.member)
             self.look_at(link.member)
-            self.blocked.renew_soon()
+            if not link.outgoing:
+                self.member.on_incoming_up()
             if self.environment.links[link.member] is None:
                 self.peers.open_now(self.membership.address_of(link.member))
 
@@ -527,15 +439,11 @@ class ClusterShell(Events):
         self.ticker.end_rest()
         self.busy.link_lost(link)
         if link.member >= 0 and not link.outgoing:
-            self.relay.forget(link.member)
-            if not self.peers.has_called(link.member):
-                self.heartbeats.lose(link.member)
-                self.blocked.member_lost(link.member)
-                if self.users is not None:
-                    self.users.member_lost(link.member)
+            self.member.on_incoming_down(link.member, was_last=not self.peers.has_called(link.member))
         if link.member >= 0 and link.outgoing and self.environment.links[link.member] is link:
             log.warning("member %s: no connection (%s)", self.name_of(link.member), reason)
             self.environment.links[link.member] = None
+            self.member.on_outgoing_down(link.member)
             self.look_at(link.member)
             self.peers.link_to(link.address)
 
@@ -573,7 +481,7 @@ class ClusterShell(Events):
         before_ms = keeper.correction_ms
         if member < 0 or not self.cluster_node.clock_is_heard(member, clock_ms):
             return
-        self.heartbeats.update_soon()      # this node may serve from now on
+        self.member.on_clock_changed()
         if keeper.correction_ms:
             log.warning("the system clock is %d ms away from that of most nodes; this node goes by "
                         "theirs until it is set right", -keeper.correction_ms)
@@ -584,18 +492,6 @@ class ClusterShell(Events):
         if ahead_ms > clock.drift_ms_max:
             log.error("this node has given out timestamps that are %d ms ahead, because most clocks were: "
                       "other nodes refuse its writes until it is restarted", ahead_ms)
-
-    def relayed(self, member, kind, header, key, body):
-        """A frame about clients of a member. Raises BadFrame."""
-        if kind == "Z":
-            self.coordinator.roster.retires(member)
-            self.coordinator.leases.returned(member)
-        elif kind == "s":
-            self.heartbeats.receive(member, body)
-        elif kind in "QSP":
-            self.blocked.receive(member, kind, header, key, body)
-        else:
-            self.relay.heard(member, kind, header["flags"], key, body)
 
     def take_gossip(self, link, payload):
         try:
@@ -611,7 +507,7 @@ class ClusterShell(Events):
 
     def follow_config(self):
         for name in ("read-consistency", "write-consistency", "read-request-timeout",
-                     "write-request-timeout", "appendfsync", "sloppy-quorum", "lease-reads", "siblings-max",
+                     "write-request-timeout", "appendfsync", "sloppy-quorum", "lease-reads",
                      "vector-clock-max-entries", "cluster-redirect", "cluster-unknown-outcome", "hint-window",
                      "hint-bytes-max", "repair-rate-limit", "repair-interval", "leader-affinity-rate",
                      "user-consistency", "sloppy-whole-databases"):
@@ -623,8 +519,6 @@ class ClusterShell(Events):
 
     def use_config(self):
         self.cluster_node.use_options(self.options())
-        self.router.siblings_max = self.config.get("siblings-max")
-        self.router.redirects.use_mode(self.config.get("cluster-redirect"))
         for client in self.node.clients.values():
             self.node.renew_consistency(client)
 
@@ -641,19 +535,3 @@ class ClusterShell(Events):
             journal_entries_max=get("conflict-journal-max-len"),
             leader_affinity_rate=get("leader-affinity-rate"),
             repair=RepairOptions(interval_ms=get("repair-interval") * 1000).at_rate(get("repair-rate-limit")))
-
-
-class Unformed:
-    """Stands in for the router while the founders have not met."""
-
-    coordinator = None
-
-    def __init__(self, why):
-        self.why = why
-
-    def start(self, client, row, args):
-        if row.first_key == 0 and not (row.is_write or row.movable_keys) and row.name not in NEED_DATA:
-            return LOCAL
-        if row.name == "exec":
-            transactions.end(client)
-        raise CommandError(f"CLUSTERDOWN the cluster is not formed yet: {self.why()}")

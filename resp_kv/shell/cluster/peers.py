@@ -509,7 +509,7 @@ class Peers:
 
     def relayed(self, link, kind, header, key, body):
         """About clients there, or for clients here."""
-        self.shell.relayed(link.member, kind, header, key, body)
+        self.shell.member.receive(link.member, kind, header, key, body)
 
     def gossip_frame(self, payload):
         return frame_of("G", sent_hlc=self.shell.now_ms << 16, body=payload)

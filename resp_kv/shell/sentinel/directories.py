@@ -4,12 +4,14 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from resp_kv.config.sentinel import databases_by_name
+from resp_kv.member.heartbeats import Heartbeats, separate_tls_port
 from resp_kv.sentinel.directory import Directory, Instance, Master
-from resp_kv.shell.sentinel.heartbeats import Heartbeats, separate_tls_port
 
 
 def directory_of(server: Any) -> Directory:
-    return SingleNode(server.node) if server.cluster is None else ClusterMember(server.cluster.heartbeats)
+    if server.cluster is None:
+        return SingleNode(server.node)
+    return ClusterMember(server.cluster.member.heartbeats)
 
 
 class SingleNode:
@@ -34,8 +36,8 @@ class ClusterMember:
     """It answers with what its Monitor has found, at the addresses that the members announce."""
 
     def __init__(self, heartbeats: Heartbeats) -> None:
-        self.heartbeats, self.monitor, self.shell = heartbeats, heartbeats.monitor, heartbeats.shell
-        self.databases = databases_by_name(self.shell.config.get)
+        self.heartbeats, self.monitor, self.local = heartbeats, heartbeats.monitor, heartbeats.local
+        self.databases = databases_by_name(self.local.node.config.get)
 
     def masters(self) -> Mapping[bytes, Master | None]:
         return {name: self.master_of(database) for name, database in self.databases.items()}
@@ -45,10 +47,10 @@ class ClusterMember:
         if group is None or group.claim is None or not group.has_quorum:
             return None
         epoch, member = group.claim
-        if member not in self.shell.membership.document.present:
+        if member not in self.local.membership.document.present:
             return None
         status = self.monitor.own if member == self.heartbeats.me else self.monitor.statuses.get(member)
-        tls_port = status.tls_port if status is not None and self.shell.config.get("sentinel-tls") else 0
+        tls_port = status.tls_port if status is not None and self.local.node.config.get("sentinel-tls") else 0
         return Master(self.instance(member, tls_port), epoch, group.quorum, self.followers(database, member))
 
     def followers(self, database: int, master: int) -> tuple[Instance, ...]:
@@ -61,13 +63,13 @@ class ClusterMember:
 
     def sentinels(self) -> Sequence[Instance]:
         """Those of another data centre are left out where each one has its own master."""
-        roster = self.shell.coordinator.roster
+        roster = self.local.coordinator.roster
         return [self.instance(member, status.sentinel_port)._replace(is_up=roster.is_alive(member))
                 for member, status in sorted(self.monitor.statuses.items())
                 if status.sentinel_port and self.heartbeats.counts(member)]
 
     def instance(self, member: int, port: int) -> Instance:
         """Return a member's address with another port, or with its client port for 0."""
-        place = self.shell.membership.place_of(member)
-        by_name = self.shell.config.get("cluster-preferred-endpoint-type") == "hostname"
+        place = self.local.membership.place_of(member)
+        by_name = self.local.node.config.get("cluster-preferred-endpoint-type") == "hostname"
         return Instance(place.node_id, (by_name and place.hostname) or place.ip, port or place.port)

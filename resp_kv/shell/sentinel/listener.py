@@ -29,7 +29,7 @@ class SentinelListener:
         self.server, self.node, self.config = server, server.node, server.config
         self.directory: Directory = self.node.sentinel_directory
         if server.cluster is not None:
-            server.cluster.heartbeats.on_update = self.announce_changes
+            server.cluster.member.heartbeats.on_update = self.announce_changes
         self.connections: set[Connection] = set()
         self.acceptors: list[asyncio.Task[None]] = []
         self.ids = itertools.count(1)

@@ -160,7 +160,8 @@ class ShellCarrier:
     # -- receiving ----------------------------------------------------------------------------
 
     def pull(self, member: int, request: bytes, write: Write, done: Done) -> Callable[[], None]:
-        pull = Pull(self.env.links[member] if self.shell.is_connected(member) else None, request, write, done)
+        link = self.env.links[member] if self.shell.member.is_connected(member) else None
+        pull = Pull(link, request, write, done)
         connection = next((one for one in self.idle if pull.link and one.node_id == pull.link.node_id), None)
         if connection is not None:
             del self.idle[connection]

@@ -4,7 +4,7 @@ Requests to other nodes leave at the end of the batch. Those that no client wait
 or a few milliseconds later. Acknowledgements of versions leave when the log has them, with `sync_always`
 when it is synced: a link that owes one is held until then. A node whose memory is full reads no more versions
 until a flush is done, so TCP holds the others back. Before that it asks them to slow their clients down
-(cluster/pressure.py). Answers to its own requests it always reads: its clients' reads must not wait for its
+(member/pressure.py). Answers to its own requests it always reads: its clients' reads must not wait for its
 disk.
 
 They in turn hold their clients back: while much is unsent to a node that still reads, clients that write wait
@@ -235,7 +235,7 @@ cdef class Links(Turns):
         """Whether what has just been written lets clients go on. Those who wait for its keys are called
         here."""
         if self.coordinator is not None and self.coordinator.replica.touched:
-            self.node.relay.caching.tell()
+            self.node.observers.caching.tell()
         if self.coordinator is not None and self.coordinator.replica.changed:
             self.node.router.blocked.notify_changed()
             return True

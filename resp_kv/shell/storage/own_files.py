@@ -16,12 +16,12 @@ from engine.files.disk_spares import FOLDER as SPARES
 from engine.files.disk_spares import INODE, SPACE
 from engine.files.file_names import CURRENT, LOCK, ingested_after, number_of
 from engine.files.ownership import has_own_header
+from resp_kv.member.users.saved import FILE as USERS_FILE
 from resp_kv.shell.identity import FILE as IDENTITY_FILE
 from resp_kv.shell.library_file import FILE as LIBRARY_FILE
 from resp_kv.shell.storage.keeping_disk import FOLDER as KEPT_LOG
 from resp_kv.shell.storage.scrub import FILE as SCRUB_FILE
 from resp_kv.shell.storage.summaries import FILE as SUMMARIES_FILE
-from resp_kv.shell.users.saved import FILE as USERS_FILE
 
 CONFLICT_FILE = "second-cluster"       # see shell/cluster/callers.py
 HOLDINGS_FILE = "kv-holdings"          # see shell/cluster/holdings.py

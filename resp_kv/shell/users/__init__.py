@@ -1,1 +1,1 @@
-"""One set of users on all nodes of a standalone cluster: their files, and what nodes tell each other."""
+"""The files in which a node keeps the users that it shares with the others."""

@@ -2,18 +2,17 @@
 
 import pytest
 
-from cluster.bus.wire import BadFrame, split_frame
+from cluster.bus.wire import BadFrame
 from cluster.placement.keys import stored_key
+from resp_kv.member import expiry_votes as votes
 from resp_kv.messages.channels import PATTERN
-from resp_kv.shell.cluster.relay import Relay
-from resp_kv.shell.expiry import votes
 from tests.resp_kv.replicated import nodes
 
 __all__ = ["nodes"]
 
 
 class Listener:
-    resp, subscriptions = 2, None
+    resp, subscriptions, on_cluster_port = 2, None, False
 
     def __init__(self, number, told):
         self.tell_behind = lambda text: told.append((number, text))
@@ -23,22 +22,9 @@ class Listener:
 def heard(nodes):
     """[(listener's node, message), ...]; each node has one, to everything."""
     told = []
-
-    def send(sender, to, frame):
-        _, kind, fields, channel, message = split_frame(frame)
-        if not nodes[sender].coordinator.roster.is_alive(to):
-            return False
-        relays[to].heard(sender, kind, fields["flags"], channel, message)
-        return True
-
-    relays = [Relay(node.rig.node.channels, lambda to, frame, sender=node.number: send(sender, to, frame))
-              for node in nodes]
-    for node, relay in zip(nodes, relays, strict=True):
-        node.rig.node.relay, relay.observers = relay, node.rig.node.observers
-        votes.ExpiryVotes(relay, relay.observers, node.coordinator)
-    for node, relay in zip(nodes, relays, strict=True):
-        relay.tick(0, [other for other in range(3) if other != node.number])
+    for node in nodes:
         node.rig.node.channels.subscribe(Listener(node.number, told), PATTERN, b"*", lambda channel: True)
+    nodes.run()
     return told
 
 
@@ -57,6 +43,7 @@ def test_one_node_was_asked_and_all_listeners_hear(nodes, heard, number):
     nodes.pass_ms(100)
     for node in nodes:
         node.rig.expire_keys()
+    nodes.run()
     assert sorted(node for node, _ in heard) == [0, 1, 2] and b":expired" in heard[0][1]
     client.run("CONFIG", "SET", "notify-keyspace-events", "")
     heard.clear()
@@ -74,6 +61,7 @@ def expire(nodes, ms, numbers=range(3)):
     nodes.pass_ms(ms)
     for number in numbers:
         nodes[number].rig.expire_keys()
+    nodes.run()
 
 
 def listeners(heard):

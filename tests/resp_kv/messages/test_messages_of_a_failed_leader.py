@@ -1,17 +1,14 @@
 """Whoever gets the reply of a script or transaction has had its messages published, once. Node 0 leads."""
 
-from functools import partial
 
 import pytest
 
-from cluster.bus.wire import BadFrame, split_frame
+from cluster.bus.wire import BadFrame
 from cluster.placement.databases import numbers_of
 from cluster.placement.keys import slot_of
 from cluster.placement.partitions import partition_of
-from resp_kv.messages.channels import BUNDLE_KIND, COPY_KIND, Channels
+from resp_kv.messages.channels import BUNDLE_KIND, COPY_KIND
 from resp_kv.node.node import Node
-from resp_kv.shell.cluster.peer_calls import PeerCalls
-from resp_kv.shell.cluster.relay import Relay
 from tests.resp_kv.faulty import FaultyNodes, parsed
 from tests.resp_kv.routing.test_exactly_once import freeze, warm_up
 
@@ -40,32 +37,10 @@ class Listening(FaultyNodes):
     def __init__(self, folder, count=4, replicas=range(3), partitions=1):
         super().__init__(folder, count, replicas)
         for node in self.nodes:
-            own = node.rig.node
-            own.keyspaces[1].database, own.host.call_later = numbers_of([1], partitions)[1], node.set_timer
-            own.relay = Relay(own.channels, partial(self.send_message, node.number))
-            own.relay.observers = own.observers
-            PeerCalls(own, own.relay, node.coordinator.roster.is_alive)
-        for node in self.nodes:
-            node.rig.node.relay.tick(0, [other for other in range(count) if other != node.number])
+            node.rig.node.keyspaces[1].database = numbers_of([1], partitions)[1]
         self.listeners = [self.new_client(number) for number in range(count)]
         for listener in self.listeners:
             assert len(listener.pipeline("SUBSCRIBE c __keyevent@1__:incrby", "SSUBSCRIBE s")) == 3
-
-    def send_message(self, source, target, frame):
-        return self.send(source, target, None, frame)
-
-    def arrive(self, source, target, frame):
-        _, kind, header, key, body = split_frame(frame)
-        if kind in "BL":
-            self.nodes[target].rig.node.relay.heard(source, kind, header["flags"], key, body)
-        else:
-            super().arrive(source, target, frame)
-
-    def tell(self):
-        for node in self.nodes:
-            if node.rig.node.traffic.told:
-                node.rig.node.observers.end_batch()
-        return super().tell() or bool(self.queue)
 
     def heard(self):
         """Return the messages that each subscriber has got since the last call."""
@@ -84,7 +59,7 @@ def kill(nodes):
     nodes.split([0], others)
     nodes.lose_frames()
     for number in others:
-        nodes[number].rig.node.relay.forget(0)
+        nodes.disconnect(0, number)
 
 
 def come_back(nodes):
@@ -153,9 +128,9 @@ def test_a_slow_connection_from_the_leader_keeps_the_order_of_commits_and_of_eac
 def test_a_copy_waits_for_no_bundle_that_the_leader_has_not_sent(nodes):
     """The connection is back, and the leader has not yet heard that node 3 has subscribers."""
     warm_up(nodes, 1)
-    nodes[0].rig.node.relay.forget(3)
+    nodes.disconnect(3, 0)
     nodes.ask(1, "SELECT 1", ("EVAL", SCRIPT, 1, "n", "a"), "PUBLISH c b")
-    nodes[3].rig.node.relay.greet(0)
+    nodes.connect(3, 0)
     nodes.run()
     nodes.ask(1, "SELECT 1", ("EVAL", SCRIPT, 1, "n", "c"))
     assert nodes.heard() == [[b"a", b"b", b"c"]] * 4
@@ -219,11 +194,10 @@ def test_a_batch_that_spans_partitions_publishes_once(tmp_path, moment, asked):
 @pytest.mark.parametrize("key, body", [
     (b"n", b""), (b"name", b"*3\r\n$1\r\n1\r\n"), (b"name", b"*1\r\n$1\r\n1\r\n"),
     (b"name", b"*3\r\n$2\r\n68\r\n$0\r\n\r\n$1\r\n1\r\n")])
-def test_a_damaged_bundle_is_refused(kind, key, body):
-    relay = Relay(Channels(), lambda member, frame: True)
+def test_a_damaged_bundle_is_refused(nodes, kind, key, body):
     with pytest.raises(BadFrame):
-        relay.heard(0, "B", kind, key, body)
-    assert not relay.arrivals.queues
+        nodes[1].member.receive(0, "B", {"flags": kind}, key, body)
+    assert not nodes[1].member.relay.arrivals.queues
 
 
 def test_before_version_3_the_leader_alone_sends_them(nodes, monkeypatch):

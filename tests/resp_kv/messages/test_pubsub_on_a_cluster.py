@@ -25,7 +25,7 @@ def test_subscriptions_hold_before_they_are_confirmed(nodes, subscribe, publish)
 
 
 def test_a_long_pipeline_of_subscriptions_asks_the_other_nodes_once(nodes):
-    listener, calls = nodes.new_client(FOLLOWER), nodes[FOLLOWER].rig.node.relay.calls
+    listener, calls = nodes.new_client(FOLLOWER), nodes[FOLLOWER].member.calls
     before = calls.number
     assert len(listener.pipeline(*[f"SUBSCRIBE c{number}" for number in range(300)])) == 300
     assert calls.number == before + 1

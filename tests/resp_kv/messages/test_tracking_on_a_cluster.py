@@ -3,8 +3,8 @@
 import pytest
 
 from cluster.bus.wire import BadFrame
+from resp_kv.member import caching
 from resp_kv.messages.channels import CACHED_KIND
-from resp_kv.shell.cluster import caching
 from tests.resp_kv.messages.relayed import heard, nodes
 from tests.resp_kv.replicated import parsed
 from tests.resp_kv.rig import encode
@@ -185,8 +185,8 @@ def test_a_write_outside_the_log_is_told_at_once(nodes, before):
 
 def test_a_script_whose_reads_are_unknown_invalidates_everything(nodes):
     client = tracker(nodes, FOLLOWER)
-    nodes[LEADER].rig.node.relay.forget(FOLLOWER)
-    nodes[LEADER].rig.node.relay.caching.look()
+    nodes[LEADER].member.on_incoming_down(FOLLOWER)
+    nodes[LEADER].member.caching.on_listeners_changed()
     assert parsed(client.raw(encode("EVAL", READ_UNDECLARED, "0"))) == [None, [b"invalidate", None]]
 
 
@@ -196,19 +196,20 @@ def test_who_has_missed_a_frame_is_told_that_all_has_changed(nodes):
     nodes.clients[LEADER].run("SET", "k", "1")
     relay.send = send
     for _ in range(2):
-        relay.caching.tick()
+        nodes[LEADER].member.tick()
     assert told(nodes, client) == [None]
 
 
 def test_a_connection_that_broke_may_have_swallowed_something(nodes):
-    client, relay = tracker(nodes, FOLLOWER), nodes[FOLLOWER].rig.node.relay
-    relay.forget(LEADER)
+    client, member = tracker(nodes, FOLLOWER), nodes[FOLLOWER].member
+    member.on_incoming_down(LEADER)
     for _ in range(2):
-        relay.greet(LEADER)
+        member.greet(LEADER)
     assert told(nodes, client) == [None, None]
 
 
 def test_nothing_is_sent_while_nobody_tracks(nodes):
+    nodes.clients[FOLLOWER].run("SCRIPT", "LOAD", "return(redis.call('get','k'))")
     nodes.holds_messages = True
     nodes.clients[FOLLOWER].pipeline("SET k 1", "EVAL return(redis.call('get','k')) 0", "FLUSHDB")
     assert nodes.messages == []
@@ -218,7 +219,7 @@ def test_nothing_is_sent_while_nobody_tracks(nodes):
     b"\1", caching.HEADER.pack(1, 0, 0, 0, 2) + b"a", caching.HEADER.pack(1, 0, 0, 3, 0)])
 def test_damaged_names_are_refused(nodes, body):
     with pytest.raises(BadFrame):
-        nodes[LEADER].rig.node.relay.heard(FOLLOWER, "B", CACHED_KIND, caching.NOTES, body)
+        nodes[LEADER].member.receive(FOLLOWER, "B", {"flags": CACHED_KIND}, caching.NOTES, body)
 
 
 def test_a_flush_in_a_transaction_is_told_behind_the_reply(nodes):

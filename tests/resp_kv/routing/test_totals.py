@@ -5,9 +5,9 @@ from itertools import permutations
 
 import pytest
 
+from resp_kv.member.returns import RETURN_MS_MAX
 from resp_kv.routing.scan.client_kind import GRACE_MS
 from resp_kv.routing.scan.totals import UNSEEN_MS, Report, joined_reports
-from resp_kv.shell.cluster.returns import RETURN_MS_MAX
 from tests.resp_kv.restarting import Restarting
 from tests.resp_kv.routing.test_cluster_scans import NAMES, scanned
 from tests.resp_kv.routing.test_shares import Program, fill

@@ -3,6 +3,7 @@
 import pytest
 
 from cluster.placement.keys import stored_key
+from resp_kv.node.host import Timer
 from resp_kv.node.node import Node
 from tests.resp_kv import large
 from tests.resp_kv.faulty import nodes
@@ -17,8 +18,8 @@ VISITS = {"string": ["SET k 1", "DEL k"], "list": ["RPUSH k 1", "LPOP k"], "expi
 
 
 def watching(nodes, number, database, past, renews=True):
-    if renews:
-        nodes[number].rig.node.host.call_later = nodes[number].set_timer
+    if not renews:
+        nodes[number].rig.node.host.call_later = lambda _, callback: Timer(callback)
     nodes.ask(0, f"SELECT {database}", *PASTS[past])
     nodes.wait_ms(50)
     client = nodes.new_client(number)

@@ -1,59 +1,48 @@
 """Lua code that all nodes have, whichever one it was given to."""
 
-from types import SimpleNamespace
+
+from contextlib import closing
+from functools import partial
+from itertools import permutations
 
 import pytest
 
-from cluster.bus.wire import split_frame
-from resp_kv.commands.scripts.shelf import DELETED_MAX, Shelf
+from resp_kv.commands.scripts.shelf import DELETED_MAX
 from resp_kv.errors import CommandError
-from resp_kv.messages.channels import Channels
-from resp_kv.node.atomicity import Atomicity
-from resp_kv.node.traffic import Traffic
-from resp_kv.shell.cluster.relay import Relay
+from tests.resp_kv.member.immediate import Immediate
 
 FOREVER = "#!lua name={0}\nredis.register_function('{0}', function() return {1} end)"
 
 
-class Nodes:
-    """Shelves and relays of three nodes; `apart`: numbers that hear nothing."""
+class Nodes(Immediate):
+    """`apart`: numbers that hear nothing."""
 
-    def __init__(self):
+    def __init__(self, folder):
         self.apart, self.saved = set(), [{}, {}, {}]
-        self.relays = [Relay(Channels(), lambda to, frame, sender=number: self.send(sender, to, frame))
-                       for number in range(3)]
-        self.shelves = [Shelf(SimpleNamespace(
-            now_ms=5, relay=relay, scripts=None, atomicity=Atomicity(None, Traffic()), host=SimpleNamespace(
-                saved_functions=lambda number=number: dict(self.saved[number]),
-                save_functions=lambda libraries, number=number: self.saved.__setitem__(number,
-                dict(libraries)))))
-            for number, relay in enumerate(self.relays)]
-        for relay, shelf in zip(self.relays, self.shelves, strict=True):
-            relay.shelf = shelf
-        self.meet()
+        super().__init__(folder)
+        self.shelves = [node.rig.node.shelf for node in self.nodes]
+        for node in self.nodes:
+            node.rig.node.host.save_functions = partial(self.save, node.number)
 
-    def send(self, sender, to, frame):
-        if {sender, to} & self.apart:
-            return False
-        _, kind, fields, key, body = split_frame(frame)
-        self.relays[to].heard(sender, kind, fields["flags"], key, body)
-        return True
+    def save(self, number, libraries):
+        self.saved[number] = dict(libraries)
+
+    def send(self, source, target, link, frame):
+        return not {source, target} & self.apart and super().send(source, target, link, frame)
 
     def meet(self):
-        for number, relay in enumerate(self.relays):
-            for other in set(range(3)) - {number}:
-                relay.forget(other)
-        for number, relay in enumerate(self.relays):
-            relay.repeat_ms = 0
-            relay.tick(0, [other for other in range(3) if other != number])
+        for source, target in permutations(range(3), 2):
+            self.disconnect(source, target)
+            self.connect(source, target)
 
     def codes(self):
         return [{name: code for name, (_, code) in shelf.libraries.items() if code} for shelf in self.shelves]
 
 
 @pytest.fixture
-def three():
-    return Nodes()
+def three(tmp_path):
+    with closing(Nodes(tmp_path)) as made:
+        yield made
 
 
 def test_every_node_has_every_library(three):
@@ -117,12 +106,12 @@ def test_a_library_of_another_node_can_be_called(rig):
 
 def test_a_connection_that_is_ready_later_tells_the_same(three):
     three.shelves[0].put({"a": b"1"})
-    three.relays[2].forget(0)
+    three.disconnect(0, 2)
     three.shelves[2].kept = {}
     three.apart = {0}
-    three.relays[0].heard(2, "L", 8, b"", b"")          # its own connection is still missing
+    three[0].member.receive(2, "L", {"flags": 8}, b"", b"")          # its own connection is still missing
     three.apart = set()
-    three.relays[0].greet(2)
+    three.connect(0, 2)
     assert three.codes()[2] == {"a": b"1"}
 
 

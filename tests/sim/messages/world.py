@@ -23,15 +23,12 @@ from functools import partial
 from itertools import count
 from unittest.mock import patch
 
-from cluster.bus.wire import split_frame
 from cluster.placement.cluster_version import MESSAGES_IN_RECEIPTS
 from resp_kv.messages import arrivals
 from resp_kv.messages.bundles import JobMessages
 from resp_kv.messages.channels import COPY_KIND
-from resp_kv.shell.cluster.peer_calls import PeerCalls
-from resp_kv.shell.cluster.relay import Relay
 from tests.sim.failover.scenario import failover
-from tests.sim.failover.world import BusyNode, FailoverWorld
+from tests.sim.failover.world import FailoverWorld
 from tests.sim.transactions.checker import Anomaly
 from tests.sim.transactions.connection import Connection, WithConnections
 from tests.sim.world import REPAIR_ROUNDS
@@ -39,7 +36,7 @@ from tests.sim.world import REPAIR_ROUNDS
 LAYOUTS = ("clean", "three", "clean", "five", "clean", "moves")
 SCRIPT = """redis.call('PUBLISH', 'c', ARGV[1] .. 'a') redis.call('RPUSH', KEYS[1], ARGV[1])
 return {redis.call('PUBLISH', 'c', ARGV[1] .. 'b')}"""
-PUBLISHERS, RELAY_TICK_MS, SUBSCRIBING_MS = 8, 100, 300
+PUBLISHERS, SUBSCRIBING_MS = 8, 300
 PAUSE_DELAYS = 25               # of a publisher, or after a handover its next message could overtake the last
 send_to = JobMessages.send_to
 
@@ -57,39 +54,6 @@ def messages(seed, layout=None):
     return replace(options, scenario="messages", ordered=True, doubles=0)
 
 
-class RelayingNode(BusyNode):
-    """It does for messages what the cluster's shell does."""
-
-    def build(self):
-        super().build()
-        relay = self.front.relay = Relay(self.front.channels, self.send_frame)
-        relay.observers = self.front.observers
-        PeerCalls(self.front, relay, self.coordinator.roster.is_alive)
-        self.call_later(RELAY_TICK_MS, self.tick_relay)
-
-    def tick_relay(self):
-        self.front.relay.tick(self.monotonic_ms, [other for other in self.members if other != self.number])
-        self.call_later(RELAY_TICK_MS, self.tick_relay)
-
-    def frame_arrives(self, member, link, frame):
-        if frame[8:9] in b"BL":
-            _, kind, header, key, body = split_frame(frame)
-            self.front.relay.heard(member, kind, header["flags"], key, body)
-        else:
-            super().frame_arrives(member, link, frame)
-
-    def member_is(self, member, stands):
-        super().member_is(member, stands)
-        if stands:
-            self.front.relay.greet(member)
-        elif self.world.network.link(self.number, member) is None:
-            self.front.relay.forget(member)
-
-    def watch(self):
-        self.front.observers.end_batch()
-        super().watch()
-
-
 @dataclass
 class Publisher:
     connection: Connection
@@ -100,8 +64,6 @@ class Publisher:
 
 
 class MessageWorld(WithConnections, FailoverWorld):
-    node_class = RelayingNode
-
     def __init__(self, options, keep_trace=False):
         super().__init__(replace(options, canary=""), keep_trace)
         self.watching, self.drawing = CANARIES[options.canary], self.stream("publishers")

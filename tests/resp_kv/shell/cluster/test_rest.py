@@ -37,14 +37,14 @@ class VirtualLoop:
 @pytest.fixture
 def shell():
     shell = object.__new__(ClusterShell)
-    for part in ("coordinator cluster_node node driver environment peers relay caching calls blocked "
+    for part in ("coordinator cluster_node node driver environment peers relay caching calls member "
                  "busy carrier membership router users readiness disk_judge").split():
         setattr(shell, part, MagicMock())
     shell.peers_ms = shell.environment.monotonic_ms = 0
-    shell.loop, shell.others = VirtualLoop(), lambda: [1, 2]
+    shell.loop, shell.member.others = VirtualLoop(), lambda: [1, 2]
     shell.cluster_node.coordinator = shell.coordinator
     shell.coordinator.requests.under_way = shell.membership.document.unsettled = 0
-    shell.blocked.pending_pops.pops, shell.cluster_node.logs.campaigns = {}, {}
+    shell.member.blocked.pending_pops.pops, shell.cluster_node.logs.campaigns = {}, {}
     shell.cluster_node.repairer.has_work_due.return_value = False
     shell.ticker = Ticker(Sleepers(shell.loop), shell.node, shell.cluster_node, shell.tick, shell.is_at_rest)
     shell.ticker.start()
@@ -94,7 +94,7 @@ def test_a_failure_ends_the_rest_at_once(shell, event):
     lambda shell: shell.peers.are_sound.configure_mock(return_value=False),
     lambda shell: shell.coordinator.roster.is_alive.configure_mock(return_value=False),
     lambda shell: shell.cluster_node.repairer.has_work_due.configure_mock(return_value=True),
-    lambda shell: shell.blocked.pending_pops.pops.update({1: None}),
+    lambda shell: shell.member.blocked.pending_pops.pops.update({1: None}),
     lambda shell: setattr(shell.disk_judge, "is_at_rest", False),
 ])
 def test_it_does_not_rest_while_trouble_lasts(shell, trouble):

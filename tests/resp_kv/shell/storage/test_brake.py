@@ -1,22 +1,22 @@
 """Writers slow down before they stop."""
 
+from contextlib import closing
 from types import SimpleNamespace
 
 import pytest
 
 from cluster.bus.wire import BadFrame
 from engine import Batch, Engine, Options
-from resp_kv.shell.cluster.pressure import REPEAT_S, VALID_S, SharedPressure
+from resp_kv.member.pressure import REPEAT_MS, VALID_MS
+from resp_kv.shell.cluster.member_host import ShellMemberHost
 from resp_kv.shell.storage.brake import Brake
 from resp_kv.shell.storage.store import EngineStore
+from tests.resp_kv.member.immediate import Immediate
 
 
 class Loop:
     def __init__(self):
-        self.timers, self.now_s = [], 0.0
-
-    def time(self):
-        return self.now_s
+        self.timers = []
 
     def call_later(self, delay_s, action):
         self.timers.append((delay_s, action))
@@ -67,22 +67,18 @@ def test_the_brake_grips_as_memory_fills_behind_a_flush(tmp_path):
 class Member:
     """An engine with its brake, whose reports reach the other members at once."""
 
-    def __init__(self, engine, number, members):
+    def __init__(self, engine, node):
         self.engine, self.loop, self.store = engine, Loop(), EngineStore(engine)
         self.driver = SimpleNamespace(brake=Brake(self.store, self.loop, lambda: None))
-        self.disk_judge = SimpleNamespace(cause=None)
-        self.environment = SimpleNamespace(links=[None] * len(members))
-        self.environment.links[1 - number] = self.link = SimpleNamespace(far=False)
-        self.relay = SimpleNamespace(
-            send_one=lambda member, kind, key, body: members[member].pressure.heard(number, body))
-        self.pressure = SharedPressure(self)
-        self.pressure.turn_on()
+        self.node, self.disk_judge = node, node.whole.standings.disk_judge
+        node.member.host = ShellMemberHost(self, None, node.whole.membership)
+        node.member.on_document(node.whole.document)
         self.count = 0
 
     def write(self, count=10):
         fill(self.engine, self.count, count)
         self.count += count
-        self.loop.now_s += REPEAT_S
+        self.node.monotonic_ms += REPEAT_MS
         self.driver.brake.note_batch()
 
     def write_until_behind(self):
@@ -91,12 +87,12 @@ class Member:
 
 
 @pytest.fixture
-def members(tmp_path):
-    made = [None, None]
+def members(tmp_path, request):
+    """Its parameter, if any, is their data centres."""
     with (Engine.open(tmp_path / "slow", Options(memtable_bytes=4 << 20)) as slow,
-          Engine.open(tmp_path / "quick") as quick):
-        made[:] = Member(slow, 0, made), Member(quick, 1, made)
-        yield made
+          Engine.open(tmp_path / "quick") as quick,
+          closing(Immediate(tmp_path, 2, getattr(request, "param", None))) as nodes):
+        yield Member(slow, nodes[0]), Member(quick, nodes[1])
 
 
 def test_a_member_slows_its_clients_for_another_until_the_report_lapses(members):
@@ -106,20 +102,19 @@ def test_a_member_slows_its_clients_for_another_until_the_report_lapses(members)
     slow.write_until_behind()
     quick.write()
     assert quick.store.braked and quick.driver.shares_pressure
-    quick.loop.now_s += VALID_S
+    quick.node.nodes.pass_ms(VALID_MS)
     for _, action in list(quick.loop.timers):
         action()
     quick.write()
     assert not quick.store.braked
 
 
-@pytest.mark.parametrize("reason", ["a bad disk", "another data centre"])
+@pytest.mark.parametrize("reason, members", [("a bad disk", None), ("another data centre", ["dc1", "dc2"])],
+                         indirect=["members"])
 def test_nobody_slows_down_for(members, reason):
     slow, quick = members
     if reason == "a bad disk":
         slow.disk_judge.cause = "its writes hang"
-    else:
-        slow.link.far = True
     slow.write_until_behind()
     quick.write()
     assert slow.store.braked and not quick.store.braked
@@ -128,7 +123,7 @@ def test_nobody_slows_down_for(members, reason):
 @pytest.mark.parametrize("body", [b"", b"soon", b"nan", b"inf", b"-1", b"1000.5", b"\xff"])
 def test_a_damaged_report_is_refused(members, body):
     with pytest.raises(BadFrame):
-        members[0].pressure.heard(1, body)
+        members[0].node.member.pressure.heard(1, b"", body)
     assert members[0].driver.brake.others_usec_per_kib == 0
 
 

@@ -1,6 +1,6 @@
 """Keeps the users of a standalone cluster the same on all nodes (users/versions.py; docs/security.md).
 
-Its messages are calls between nodes (cluster/peer_calls.py). An update is an Update in JSON:
+Its messages are calls between nodes (member/peer_calls.py). An update is an Update in JSON:
 
     USERS ASK update      all that the sender knows. Sent over each new connection, and answered with ALL
     USERS ALL update      the same, also sent to a member whose connection has dropped a message
@@ -16,13 +16,14 @@ it once confirmed, so a majority is not enough: it waits for every member that i
 """
 
 import logging
-from collections.abc import Generator, Iterable
+from collections.abc import Generator, Iterable, Mapping
 from typing import Any
 
 from resp_kv.errors import CommandError
+from resp_kv.member.protocol import CallHandler, PeerProtocol
+from resp_kv.member.users.legacy import receive_logout, send_logout
+from resp_kv.member.users.saved import SavedUsers
 from resp_kv.printable import printable
-from resp_kv.shell.users.legacy import receive_logout, send_logout
-from resp_kv.shell.users.saved import SavedUsers
 from resp_kv.users.rules import RuleError, shown
 from resp_kv.users.users import DEFAULT
 from resp_kv.users.versions import (
@@ -50,16 +51,15 @@ STORE_AGAIN_MS = 5000
 NAMES_SHOWN_MAX = 10
 
 
-class SharedUsers:
-    """`shell` is the ClusterShell. Raises OSError."""
+class SharedUsers(PeerProtocol):
+    """`local` is the LocalMember. Raises OSError."""
 
-    def __init__(self, shell: Any) -> None:
-        self.shell, self.node, self.users = shell, shell.node, shell.node.users
-        self.saved = SavedUsers(self.node, shell.directory)
+    def __init__(self, local: Any) -> None:
+        self.local, self.node, self.users = local, local.node, local.node.users
+        self.saved = SavedUsers(self.node, local.host.users_file(), local.host.user_sources(self.node))
         self.user_set = self.saved.user_set
         self.heard: set[int] = set()           # members that have told all, over their present connection
         self.owed: set[int] = set()            # members that a message could not be sent to
-        self.greeted: dict[int, object] = {}   # member -> the last connection to it
         self.has_caught_up = False
         self.give_up_ms = self.ask_ms = self.store_ms = 0
         self.apply_all()
@@ -69,8 +69,8 @@ class SharedUsers:
     def check_quorum(self, *, only_deletes: bool = False) -> None:
         """Raise CommandError if the other nodes may have revoked the login of this node's client. It could
         otherwise give itself a new one. Deleting users needs no quorum."""
-        members = len(self.shell.others()) + 1
-        reached = 1 + sum(map(self.shell.coordinator.roster.is_alive, self.heard))
+        members = len(self.local.others()) + 1
+        reached = 1 + sum(map(self.local.coordinator.roster.is_alive, self.heard))
         if 2 * reached < members and not (only_deletes and self.user_set.is_settled):
             raise CommandError(f"NOQUORUM this node reaches {reached} of {members} nodes, which are too few "
                                "to change users; nothing was changed")
@@ -111,8 +111,8 @@ class SharedUsers:
         majority has them, including each node that is taken for alive."""
         for member in list(self.owed):
             self.send_all(member, b"ALL")
-        others, missed = self.shell.others(), set(self.owed)
-        replies = yield from self.shell.calls.call(
+        others, missed = self.local.others(), set(self.owed)
+        replies = yield from self.local.calls.call(
             client, [b"USERS", b"CONFIRM", *[b"SAVED"] * saved], others,
             timeout_ms=self.node.config.get("write-request-timeout"))
         if saved and self.saved.problem:
@@ -120,7 +120,7 @@ class SharedUsers:
         errors = {member: reply[1:-2].decode(errors="replace").removeprefix("ERR ")
                   for member, reply in replies.items() if reply.startswith(b"-")}
         failed = set(others) - (replies.keys() - errors.keys() - missed)
-        is_alive = self.shell.coordinator.roster.is_alive
+        is_alive = self.local.coordinator.roster.is_alive
         if errors or 2 * len(failed) > len(others) or any(map(is_alive, failed)):
             raise CommandError(f"ERR done on this node, but {len(failed)} of {len(others)} other nodes have "
                                f"not confirmed it ({next(iter(errors.values()), 'no answer')}); they catch "
@@ -130,6 +130,9 @@ class SharedUsers:
         self.spread(b"NEW", self.user_set.change(values, self.node.now_ms))
 
     # -- messages -----------------------------------------------------------------------------
+
+    def calls(self) -> Mapping[bytes, CallHandler]:
+        return {b"USERS": self.receive}
 
     def receive(self, member: int, args: list[bytes]) -> Any:
         """Return the reply to a call USERS. Raises ValueError."""
@@ -159,7 +162,7 @@ class SharedUsers:
         news = self.user_set.merge(update)
         if news.baseline is not None:
             self.apply_all()
-            self.owed.update(self.shell.others())
+            self.owed.update(self.local.others())
         else:
             self.apply(news.live, is_late=is_late)
             self.spread(b"LATE" if is_late else b"NEW", news, but=sender)
@@ -170,7 +173,7 @@ class SharedUsers:
 
     def spread(self, kind: bytes, update: Update, but: int = -1) -> None:
         text = update.encoded()
-        for member in self.shell.others() if update else ():
+        for member in self.local.others() if update else ():
             if member != but:
                 self.send(member, kind, text)
 
@@ -179,7 +182,7 @@ class SharedUsers:
         self.send(member, kind, self.user_set.whole().encoded())
 
     def send(self, member: int, *args: bytes) -> None:
-        if not self.shell.calls.notify(member, [b"USERS", *args]):
+        if not self.local.calls.notify(member, [b"USERS", *args]):
             self.owed.add(member)
 
     # -- the users of this node ---------------------------------------------------------------
@@ -209,25 +212,23 @@ class SharedUsers:
 
     # -- catching up --------------------------------------------------------------------------
 
-    def joined(self) -> None:
+    def on_joined(self) -> None:
         """This node is a member, from its start or from now on."""
         self.node.hold_clients(True)
         self.look_at_progress()
 
-    def greet(self, member: int, link: object) -> None:
-        """There is a connection to a member, which may be new."""
-        if self.greeted.get(member) is not link:
-            self.greeted[member] = link
-            self.send_all(member, b"ASK")
+    def on_connected(self, member: int) -> None:
+        self.send_all(member, b"ASK")
 
-    def member_lost(self, member: int) -> None:
+    def on_member_lost(self, member: int) -> None:
         self.heard.discard(member)
 
-    def tick(self, now_ms: int) -> None:
-        self.heard &= set(self.shell.others())
-        self.owed &= set(self.shell.others())
+    def tick(self) -> None:
+        now_ms = self.local.env.monotonic_ms
+        self.heard &= set(self.local.others())
+        self.owed &= set(self.local.others())
         is_ask_due = now_ms >= self.ask_ms
-        for member in filter(self.shell.is_connected, self.shell.others()):
+        for member in filter(self.local.is_connected, self.local.others()):
             if is_ask_due and member not in self.heard:
                 self.ask_ms = now_ms + ASK_AGAIN_MS
                 self.send_all(member, b"ASK")
@@ -243,11 +244,11 @@ class SharedUsers:
     def look_at_progress(self, *, is_overdue: bool = False) -> None:
         if self.node.cluster is None or (self.has_caught_up and self.user_set.is_settled):
             return
-        others = self.shell.others()
+        others = self.local.others()
         unheard = [member for member in others if member not in self.heard]
         has_majority = 2 * len(unheard) <= len(others)
         if not (self.has_caught_up or is_overdue or (
-                has_majority and not any(map(self.shell.is_reachable, unheard)))):
+                has_majority and not any(map(self.local.host.is_reachable, unheard)))):
             return
         if has_majority and not self.user_set.is_settled:
             self.user_set.settle(self.node.now_ms)

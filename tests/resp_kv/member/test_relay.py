@@ -1,12 +1,15 @@
 """Messages between the clients of three nodes, without connections: what each sends, the others hear."""
 
+from contextlib import closing
+
 import pytest
 
-from cluster.bus.wire import BadFrame, split_frame
+from cluster.bus.wire import BadFrame
 from resp_kv.errors import CommandError
-from resp_kv.messages.channels import PATTERN, PLAIN, SHARD, Channels
-from resp_kv.shell.cluster import relay as module
-from resp_kv.shell.cluster.relay import COUNT_KIND, SHARD_KIND, Relay
+from resp_kv.member import relay as module
+from resp_kv.member.relay import COUNT_KIND, SHARD_KIND
+from resp_kv.messages.channels import PATTERN, PLAIN, SHARD
+from tests.resp_kv.member.immediate import Immediate
 
 
 class Client:
@@ -19,22 +22,13 @@ class Client:
         self.heard.append(message.split(b"\r\n")[-2])
 
 
-class Cluster:
-    def __init__(self):
-        self.frames = []
-        self.relays = [Relay(Channels(), lambda to, frame, sender=number: self.send(sender, to, frame))
-                       for number in range(3)]
-        self.tick(0)
+class Cluster(Immediate):
+    def __init__(self, folder):
+        super().__init__(folder)
+        self.frames, self.relays = self.delivered, [node.member.relay for node in self.nodes]
 
-    def send(self, sender, to, frame):
-        _, kind, fields, channel, message = split_frame(frame)
-        self.frames.append((sender, to, kind))
-        self.relays[to].heard(sender, kind, fields["flags"], channel, message)
-        return True
-
-    def tick(self, now_ms):
-        for number, relay in enumerate(self.relays):
-            relay.tick(now_ms, [other for other in range(3) if other != number])
+    def tick(self, after_ms):
+        self.pass_ms(after_ms)
         self.frames.clear()
 
     def listener(self, number, kind=PLAIN, name=b"news"):
@@ -44,8 +38,9 @@ class Cluster:
 
 
 @pytest.fixture
-def cluster():
-    return Cluster()
+def cluster(tmp_path):
+    with closing(Cluster(tmp_path)) as made:
+        yield made
 
 
 def test_only_nodes_with_listeners_get_messages(cluster):
@@ -75,13 +70,12 @@ def test_a_node_without_listeners_is_left_alone_after_a_while(cluster):
 
 
 def test_who_comes_later_is_told(cluster):
-    cluster.listener(1)
-    cluster.relays[0].forget(1)
-    cluster.relays[0].publish(b"news", b"x")
-    cluster.frames.clear()
-    cluster.relays[1].greet(0)
-    cluster.relays[0].publish(b"news", b"x")
-    assert cluster.frames == [(1, 0, "B"), (1, 0, "L"), (0, 1, "L"), (0, 1, "B")]
+    client = cluster.listener(1)
+    cluster.disconnect(1, 0)
+    cluster.relays[0].publish(b"news", b"missed")
+    cluster.connect(1, 0)
+    cluster.relays[0].publish(b"news", b"heard")
+    assert client.heard == [b"heard"]
 
 
 def test_a_message_has_an_end(cluster, monkeypatch):
@@ -99,9 +93,9 @@ def test_listeners_of_all_nodes_count(cluster):
     assert counts == [[3, 2, 3], [1, 1, 0]]
     cluster.relays[1].channels.leave(listeners[1])
     assert cluster.relays[0].channels.elsewhere.count(PLAIN, b"news") == 1
-    cluster.relays[0].forget(1)
+    cluster.disconnect(1, 0)
     assert cluster.relays[0].channels.elsewhere.count(PLAIN, b"news") == 0
-    cluster.relays[1].greet(0)
+    cluster.connect(1, 0)
     assert cluster.relays[0].channels.elsewhere.names(PLAIN) == {b"news"}
 
 
@@ -120,4 +114,4 @@ def test_counts_that_were_dropped_are_told_again(cluster):
                                   b"*3\r\n$1\r\nc\r\n$1\r\na\r\n$2\r\n-1\r\n", b"*1\r\n$1\r\nc\r\n"])
 def test_damaged_counts(cluster, body):
     with pytest.raises(BadFrame):
-        cluster.relays[0].heard(1, "B", COUNT_KIND, b"", body)
+        cluster[0].member.receive(1, "B", {"flags": COUNT_KIND}, b"", body)

@@ -5,22 +5,22 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.bus.wire import BadFrame
+from resp_kv.member.peer_calls import CLIENT_IDS_A_MEMBER
 from resp_kv.node.host import Timer
 from resp_kv.resp.encoding import encoded_commands
-from resp_kv.shell.cluster.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
-from tests.resp_kv.rig import Rig
+from tests.resp_kv.replicated import nodes
+
+__all__ = ["nodes"]
 
 
 @pytest.fixture
-def calls(tmp_path):
-    rig, sent, timers = Rig(tmp_path), [], []
-    rig.node.host.call_later = lambda _, callback: timers.append(callback) or Timer()
-    relay = SimpleNamespace(others=[1, 2], is_up=True)
+def calls(nodes):
+    """Those of node 0. Its messages are kept in `sent`, and the tests answer for the other nodes."""
+    calls, relay, sent, timers = nodes[0].member.calls, nodes[0].member.relay, [], []
+    calls.node.host.call_later = lambda _, callback: timers.append(callback) or Timer()
     relay.send_one = lambda member, kind, key, body: sent.append((member, key, body)) or relay.is_up
-    calls = PeerCalls(rig.node, relay, lambda member: True)
-    calls.sent, calls.timers = sent, timers
-    yield calls
-    rig.close()
+    calls.sent, calls.timers, relay.is_up = sent, timers, True
+    return calls
 
 
 def ping(calls):
@@ -41,16 +41,16 @@ def test_a_silent_member_is_waited_for_once(calls):
     for waits_for_it in True, False:
         next(steps := ping(calls))
         answer(calls, 1)
-        assert bool(calls.calls) == waits_for_it
+        assert bool(calls.pending) == waits_for_it
         calls.timers.pop()()
         assert replies_of(steps) == {1: b":1\r\n"}
     answer(calls, 2)
     assert not calls.overdue
 
 
-def test_a_lost_member_is_not_waited_for(calls):
+def test_a_lost_member_is_not_waited_for(nodes, calls):
     next(steps := ping(calls))
-    calls.member_lost(1)
+    nodes.disconnect(1, 0)
     answer(calls, 2)
     assert replies_of(steps) == {2: b":1\r\n"}
 
@@ -70,10 +70,11 @@ def test_damaged_calls_are_refused(calls, key, body):
         calls.receive(1, key, body)
 
 
-def test_a_missed_invalidation_is_made_up_for_by_one_of_all_keys(calls):
+def test_a_missed_invalidation_is_made_up_for_by_one_of_all_keys(nodes, calls):
     listener, calls.relay.is_up = 2 * CLIENT_IDS_A_MEMBER + 5, False
-    assert calls.invalidate(listener, [b"key"]) and not calls.invalidate(5, [b"key"])
+    forward = calls.node.observers.tracking.forward
+    assert forward(listener, [b"key"]) and not forward(5, [b"key"])
     calls.relay.is_up = True
-    calls.tick()
-    calls.tick()
+    nodes[0].member.tick()
+    nodes[0].member.tick()
     assert calls.sent[1:] == [(1, b"?0", encoded_commands([[b"INVALIDATE", b"%d" % listener]]))]

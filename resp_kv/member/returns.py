@@ -19,6 +19,7 @@ and every node goes by the latest end that it has heard of.
 """
 
 import struct
+from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
 from math import ceil
@@ -26,7 +27,10 @@ from typing import Any
 
 from cluster.bus.wire import BadFrame
 from cluster.members.detector import DOWN, UNREACHABLE, UP
+from cluster.node import ClusterNode
 from cluster.placement.cluster_version import WAITING_RETURNS
+from cluster.placement.document import Document
+from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import RETURNS_KIND
 
 BACKOFF_MS_MAX = 30_000
@@ -53,13 +57,19 @@ class Absence:
         return self.is_back and now_ms < self.end_ms
 
 
-class Returns:
-    """Keeps `waiting` and `unannounced` of the node's LiveView. Make it once there is one."""
+class Returns(PeerProtocol):
+    """Keeps `waiting` and `unannounced` of the node's LiveView."""
 
-    def __init__(self, node: Any) -> None:
-        self.node, self.view = node, node.cluster
-        self.env, self.membership = self.view.coordinator.env, self.view.membership
+    def __init__(self, node: Any, cluster_node: ClusterNode) -> None:
+        self.node, self.env, self.membership = node, cluster_node.env, cluster_node.membership
         self.absences: dict[int, Absence] = {}
+
+    def messages(self) -> Mapping[int, MessageHandler]:
+        return {RETURNS_KIND: lambda _member, _key, body: self.heard(body)}
+
+    def on_document(self, document: Document) -> None:
+        """The number of a removed member may be given out again."""
+        self.update()
 
     def on_change(self, member: int, state: str) -> None:
         """Follow the failure detector."""
@@ -77,13 +87,13 @@ class Returns:
             must_wait = self.is_shared and row.generation != absence.generation
             self.postpone(absence, NOTICE_MS + (wait_ms if must_wait else 0))
             for other in self.node.relay.others:
-                self.tell(other)
+                self.repeat(other)
         self.update()
 
     @property
     def is_shared(self) -> bool:
         """Whether all members take part. One of release 0.3.0 would name other masters than the rest."""
-        return bool(self.view.version >= WAITING_RETURNS)
+        return bool(self.node.cluster.version >= WAITING_RETURNS)
 
     def postpone(self, absence: Absence, left_ms: float) -> None:
         end_ms = self.env.monotonic_ms + left_ms
@@ -99,10 +109,9 @@ class Returns:
             self.update()
 
     def update(self) -> None:
-        """Call this after a new document, too: the number of a removed member may be given out again."""
         self.absences = {member: absence for member, absence in self.absences.items()
-                         if member in self.view.document.present}
-        now_ms, view, absences = self.env.monotonic_ms, self.view, self.absences.items()
+                         if member in self.node.cluster.document.present}
+        now_ms, view, absences = self.env.monotonic_ms, self.node.cluster, self.absences.items()
         waiting = frozenset([member for member, one in absences if one.is_waiting(now_ms)])
         unannounced = frozenset([member for member, one in absences if one.is_unannounced(now_ms)])
         if (waiting, unannounced) != (view.waiting, view.unannounced):
@@ -112,7 +121,7 @@ class Returns:
 
     # -- between nodes ------------------------------------------------------------------------
 
-    def tell(self, member: int) -> None:
+    def repeat(self, member: int) -> None:
         now_ms = self.env.monotonic_ms
         body = b"".join([ENTRY.pack(returned, int(absence.end_ms - now_ms))
                          for returned, absence in self.absences.items() if absence.end_ms > now_ms])
@@ -125,7 +134,7 @@ class Returns:
             raise BadFrame("a damaged list of returned members")
         now_ms = self.env.monotonic_ms
         for member, left_ms in ENTRY.iter_unpack(body):
-            if member in self.view.document.present:
+            if member in self.node.cluster.document.present:
                 row = self.membership.view_of(member, now_ms)
                 absence = self.absences.setdefault(member, Absence(now_ms, row.generation, is_back=True))
                 self.postpone(absence, min(left_ms, RETURN_MS_MAX))

@@ -1,4 +1,4 @@
-"""A node's saved users: users.json beside the data, and the operator's files (sources.py).
+"""A node's saved users: users.json beside the data, and the operator's files (shell/users/sources.py).
 
     {"baseline": Baseline, "saved": {key: Entry}, "sources": {key: Entry}, "written": {key: timestamp}}
 
@@ -11,12 +11,10 @@ Only a settled set is stored. A node that has none starts from the operator's fi
 
 import json
 import logging
-import os
 from typing import Any
 
 from resp_kv.errors import CommandError
-from resp_kv.shell.durable_file import read_file, replace_file
-from resp_kv.shell.users.sources import UserSources
+from resp_kv.member.host import DurableFile, Sources
 from resp_kv.users.files import UsersError
 from resp_kv.users.versions import (
     NO_ENTRY,
@@ -42,8 +40,8 @@ class SavedUsers:
     """`user_set` begins as the last saved users, with the edits made since. `problem` says why the last
     `store` has failed, or is empty. Raises OSError."""
 
-    def __init__(self, node: Any, directory: str) -> None:
-        self.path, self.sources = os.path.join(directory, FILE), UserSources(node)
+    def __init__(self, node: Any, file: DurableFile, sources: Sources) -> None:
+        self.file, self.sources = file, sources
         self.known: Entries = {}
         self.written: dict[str, int] = {}
         self.problem = ""
@@ -59,7 +57,7 @@ class SavedUsers:
         self.store()
 
     def read(self) -> UserSet | None:
-        text = read_file(self.path)
+        text = self.file.read()
         if text is None:
             return None
         try:
@@ -68,7 +66,7 @@ class SavedUsers:
             written = {key: int(at_ms) for key, at_ms in fields["written"].items()}
             self.known, self.written = entries_in(fields["sources"]), written
         except (ValueError, TypeError, KeyError, AttributeError, OverflowError) as error:
-            log.warning("%s is damaged (%s): this node takes the users of the others", self.path, error)
+            log.warning("%s is damaged (%s): this node takes the users of the others", self.file.path, error)
             return None
         return user_set
 
@@ -108,6 +106,6 @@ class SavedUsers:
 
     def write_own(self) -> None:
         if self.user_set.is_settled:
-            replace_file(self.path, json.dumps({
+            self.file.write(json.dumps({
                 "baseline": self.user_set.baseline, "saved": self.user_set.saved, "sources": self.known,
                 "written": self.written}, sort_keys=True).encode() + b"\n")

@@ -8,18 +8,19 @@ their own consistency levels stay. Any other replica does the same with the conn
 """
 
 import logging
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 
 from cluster.bus.wire import BadFrame, frame_of
 from cluster.placement.cluster_version import READ_PORT
+from cluster.placement.document import Document
 from cluster.placement.keys import stored_key
 from cluster.quorum import levels
 from resp_kv.config.sentinel import databases_by_name
+from resp_kv.member.protocol import FrameHandler, Header, PeerProtocol
 from resp_kv.node.consistency import has_own_levels
 from resp_kv.sentinel.monitor import HEARTBEAT_MS, Monitor, Replicas
 from resp_kv.sentinel.status import READ_PORT_MARK, Status, decoded, read_port_in
-from resp_kv.shell.periodic import until_next
 
 log = logging.getLogger("resp_kv.sentinel")
 
@@ -28,11 +29,11 @@ SHED_MS = 3000                         # after the quorum was lost
 NO_MAJORITY_LEVELS = (1, levels.LOCAL_ONE, levels.ANY)
 
 
-class Heartbeats:
-    """`shell` is the ClusterShell. This is the Monitor's Cluster."""
+class Heartbeats(PeerProtocol):
+    """`local` is the LocalMember. This is the Monitor's Cluster."""
 
-    def __init__(self, shell: Any) -> None:
-        self.shell, self.node, self.config = shell, shell.node, shell.config
+    def __init__(self, local: Any) -> None:
+        self.local, self.node, self.config = local, local.node, local.node.config
         get = self.config.get
         port = get("sentinel-port") and (get("sentinel-announce-port") or get("sentinel-port"))
         monitored = tuple(sorted(set(databases_by_name(get).values()))) if port else ()
@@ -48,9 +49,18 @@ class Heartbeats:
     def use_level(self, name: str) -> None:
         self.write_level: int = levels.code_of(name, writing=True)
 
-    # -- what the shell reports ---------------------------------------------------------------
+    # -- what the member reports --------------------------------------------------------------
 
-    def receive(self, member: int, body: bytes) -> None:
+    def frames(self) -> Mapping[str, FrameHandler]:
+        return {"s": self.receive}
+
+    def on_document(self, document: Document) -> None:
+        self.update_soon()
+
+    def greet(self, member: int) -> None:
+        self.monitor.greet(member)
+
+    def receive(self, member: int, _letter: str, _header: Header, _key: bytes, body: bytes) -> None:
         """Take a frame `s`. Raises BadFrame."""
         try:
             if body.startswith(READ_PORT_MARK):
@@ -63,7 +73,7 @@ class Heartbeats:
         if self.monitor.receive(member, status, self.node.monotonic_ms):
             self.update()
 
-    def lose(self, member: int) -> None:
+    def on_member_lost(self, member: int) -> None:
         self.monitor.lose(member)
         self.update_soon()
 
@@ -84,7 +94,7 @@ class Heartbeats:
         self.monitor.update(self.node.monotonic_ms, beat)
         if self.monitor.groups and not self.is_beating:
             self.is_beating = True
-            self.node.host.call_later(1000 * until_next(self.shell.loop, HEARTBEAT_MS / 1000), self.beat)
+            self.node.host.call_later(self.local.host.until_next_ms(HEARTBEAT_MS), self.beat)
         self.on_update()
 
     def beat(self) -> None:
@@ -110,12 +120,12 @@ class Heartbeats:
 
     @property
     def me(self) -> int:
-        return int(self.shell.membership.index)
+        return int(self.local.membership.index)
 
     @property
     def is_serving(self) -> bool:
-        return bool(self.shell.server.clock.agreed and not self.shell.server.stopping.is_set()
-                    and not self.shell.environment.broken_invariant)
+        return bool(self.local.env.clock.agreed and not self.local.host.is_stopping()
+                    and not self.local.env.broken_invariant)
 
     @property
     def silence_ms(self) -> int:
@@ -123,11 +133,11 @@ class Heartbeats:
         return int(max(SILENCE_MS_MIN, self.config.get("write-request-timeout") // 2))
 
     def others(self) -> Sequence[int]:
-        return list(self.shell.others())
+        return list(self.local.others())
 
     def replicas(self, database: int) -> Replicas:
         """A spread database has no single leader; that of one of its partitions stands for it."""
-        coordinator, number = self.shell.coordinator, self.shell.membership.document.databases[database]
+        coordinator, number = self.local.coordinator, self.local.membership.document.databases[database]
         plan = coordinator.roster.plan_for(stored_key(number, b""))
         holders = list(filter(self.counts, plan.replicas)) or plan.replicas
         candidates = [member for member in plan.replicas[:plan.readable] if member in holders]
@@ -140,15 +150,15 @@ class Heartbeats:
 
     def counts(self, member: int) -> bool:
         """Return whether a member counts at the default write level, which may be local to a data centre."""
-        dcs = self.shell.coordinator.roster.dcs
+        dcs = self.local.coordinator.roster.dcs
         return self.write_level not in levels.LOCAL or dcs[member] == dcs[self.me]
 
     def send(self, member: int, body: bytes) -> None:
-        self.shell.send_to(member, frame_of("s", body=body))
+        self.local.send(member, frame_of("s", body=body))
 
     def suspect(self, member: int) -> None:
         """Clients that wait at a frozen leader send nothing from which this node could learn of it."""
-        self.shell.coordinator.remote.suspect(member, self.silence_ms)
+        self.local.coordinator.remote.suspect(member, self.silence_ms)
 
 
 def separate_tls_port(get: Callable[[str], Any]) -> int:

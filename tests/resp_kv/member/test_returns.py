@@ -8,8 +8,8 @@ from cluster.bus.wire import BadFrame
 from cluster.members.detector import DOWN, UP
 from cluster.placement.keys import SLOTS, slot_of
 from cluster.placement.member import GONE
+from resp_kv.member.returns import CONNECT_MS, ENTRY, NOTICE_MS, RETURN_MS_MAX
 from resp_kv.node.node import Node
-from resp_kv.shell.cluster.returns import CONNECT_MS, ENTRY, NOTICE_MS, RETURN_MS_MAX
 from tests.backing_off import Lettuce, Redisson
 from tests.cluster.topology import changed
 from tests.resp_kv.mapped import FIRST_CLUSTER_PORT, moved
@@ -143,7 +143,7 @@ def test_nobody_waits_beside_an_older_release_or_without_cluster_clients(nodes, 
     nodes.use_version(2)
     nodes.fail(0)
     nodes.restart(0)
-    assert nodes.masters() == [0, 1, 2, 3] and not nodes[0].rig.node.relay.returns.absences
+    assert nodes.masters() == [0, 1, 2, 3] and not nodes[0].member.returns.absences
     nodes.use_version(3)
     monkeypatch.setattr(Node, "mode", "standalone")
     nodes.fail(1)
@@ -168,7 +168,7 @@ def test_each_event_of_its_slots_is_sent_once(nodes, is_subscribed_there):
 
 
 def test_what_another_node_says_is_checked(nodes):
-    returns = nodes[1].rig.node.relay.returns
+    returns = nodes[1].member.returns
     with pytest.raises(BadFrame):
         returns.heard(b"\0")
     returns.heard(ENTRY.pack(9, 1000) + ENTRY.pack(0, 2**32 - 1))
@@ -179,7 +179,7 @@ def test_what_another_node_says_is_checked(nodes):
 
 def test_a_member_that_is_removed_while_it_is_down_is_forgotten(nodes):
     nodes.fail(0)
-    view, returns = nodes[1].rig.node.cluster, nodes[1].rig.node.relay.returns
+    view, returns = nodes[1].rig.node.cluster, nodes[1].member.returns
     assert view.waiting == {0}
     first, *others = view.document.standings
     view.membership.document = changed(view.document, standings=(first._replace(state=GONE), *others))

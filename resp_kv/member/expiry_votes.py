@@ -13,7 +13,7 @@ so late votes and verdicts repeat nothing unless they are older than that memory
 """
 
 from collections import deque
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from functools import partial
 from struct import Struct
 from typing import Any
@@ -23,6 +23,7 @@ from cluster.placement.keys import PREFIX_BYTES, is_sound
 from cluster.quorum.levels import BadLevel
 from cluster.requests.request import Sink
 from resp_kv.commands.portions import portions
+from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import EXPIRED_KIND
 
 Expiry = tuple[bytes, int]     # stored key, deadline_ms
@@ -40,7 +41,7 @@ CHECKED_AT_ONCE = 2000
 SENT_AT_ONCE = 250             # fit into a frame, however long the keys are
 
 
-class ExpiryVotes:
+class ExpiryVotes(PeerProtocol):
     """`observers` are the Node's. They are told of each expired key, and pass it on to local clients only."""
 
     def __init__(self, relay: Any, observers: Any, coordinator: Any) -> None:
@@ -52,7 +53,10 @@ class ExpiryVotes:
         self.waiting: deque[tuple[int, Expiry]] = deque()
         self.doubts: deque[Expiry] = deque(maxlen=DOUBTS_MAX)
         self.verdicts: list[Expiry] = []
-        relay.expiry_votes = observers.expiry_votes = self
+        observers.expiry_votes = self
+
+    def messages(self) -> Mapping[int, MessageHandler]:
+        return {EXPIRED_KIND: self.heard}
 
     @property
     def has_room(self) -> bool:

@@ -9,33 +9,29 @@
 A message goes over one connection, so each listener has those of one sender in order, and at most once:
 nobody answers it, nothing is sent again, and what a connection does not take any more is dropped. Counts
 that were dropped are told anew, all of them. Only the messages of a job come two ways (messages/bundles.py).
+
+Other protocols register kinds of their own (protocol.py). A kind that none has registered is ignored.
 """
+
+from functools import partial
 
 from cluster.bus.wire import BadFrame, frame_of
 from resp_kv.commands.portions import portions
 from resp_kv.errors import CommandError, ProtocolError
+from resp_kv.member.protocol import PeerProtocol
 from resp_kv.messages.arrivals import Arrivals
 from resp_kv.messages.channels import (
     BUNDLE_KIND,
-    CACHED_KIND,
-    CALL_KIND,
-    CLAIM_KIND,
-    CODE_KIND,
     COPY_KIND,
     COUNT_KIND,
-    EVENTS_KIND,
-    EXPIRED_KIND,
     FENCE_KIND,
     KEY_EVENT_KIND,
     PATTERN,
     PLAIN,
     PLAIN_KIND,
-    PRESSURE_KIND,
-    RETURNS_KIND,
     SHARD,
     SHARD_KIND,
 )
-from resp_kv.messages.observers import MONITORED
 from resp_kv.resp.encoding import decoded_commands, encoded_commands
 
 HEARD = 128
@@ -48,39 +44,40 @@ REPEAT_MS = 5000
 MESSAGE_BYTES_MAX = 32 << 20             # half of what a frame may have
 
 
-class Relay:
-    """`send(member, frame)` gives a frame to the connection with a member; False: there is none."""
+class Relay(PeerProtocol):
+    """`local` is the LocalMember."""
 
-    def __init__(self, channels, send):
-        self.channels, self.send = channels, send
+    def __init__(self, local):
+        self.local, self.send, self.protocols = local, local.send, local.protocols
+        self.observers, self.channels = local.node.observers, local.node.channels
+        self.handlers = {}               # kind -> its MessageHandler
         self.listening = {}              # member -> kinds that its clients listen to
         self.others = ()                 # members that there are beside this one
         self.told, self.repeat_ms = 0, 0
         self.known_to = {}               # member -> kinds that it has heard of this node
-        self.caching = None              # a Caching
-        self.calls = None                # a PeerCalls
-        self.expiry_votes = None         # an ExpiryVotes
-        self.pressure = None             # a SharedPressure
-        self.masters = None              # a Masters
-        self.returns = None              # a Returns
-        self.shelf = None                # a Shelf: code that all nodes have
-        self.observers = None            # Observers: they tell of keys what anybody wants to hear
         self.miscounted: set[int] = set()          # members that may not know who listens here
         self.changed, self.changes = {}, 0         # names whose number of listeners has changed, to be told
         self.arrivals = Arrivals(self)
-        channels.notice, channels.counted = self.announce, self.count_has_changed
+        self.channels.notice, self.channels.counted = self.announce, self.count_has_changed
+
+    def frames(self):
+        return {"L": self.heard_listening, "B": self.heard}
+
+    def messages(self):
+        ordered = {kind: partial(self.heard_in_order, kind) for kind in (*IN_ORDER, BUNDLE_KIND, COPY_KIND)}
+        return {COUNT_KIND: self.heard_counts, **ordered}
 
     # -- who listens --------------------------------------------------------------------------
 
-    @property
-    def kinds_wanted(self):
-        is_cached = self.caching is not None and self.caching.is_wanted
-        return self.channels.kinds_wanted | (CACHED_KIND if is_cached else 0) | (
-            CODE_KIND if self.shelf is not None else 0) | (EVENTS_KIND if self.observers is not None else 0)
+    def all_kinds_wanted(self):
+        kinds = self.channels.kinds_wanted
+        for protocol in self.protocols:
+            kinds |= protocol.kinds_wanted()
+        return kinds
 
     def announce(self):
         """Clients here listen to something: the others hear of a new kind at once."""
-        kinds = self.kinds_wanted
+        kinds = self.all_kinds_wanted()
         if kinds & ~self.told:
             self.tell(kinds | self.told)
 
@@ -88,26 +85,27 @@ class Relay:
         """Whether all others send messages of this kind, as far as they can be reached."""
         return all(self.known_to[member] & kind for member in self.others if member in self.known_to)
 
-    def tick(self, now_ms, others):
+    def tick(self):
         """Now and then: what nobody wants any more, and all again for those who did not hear it. At once for
         those who have just come."""
+        now_ms, others = self.local.env.monotonic_ms, self.local.others()
         has_news, self.others = list(others) != list(self.others), others
         for member in [member for member, kinds in self.known_to.items() if not kinds]:
             self.send(member, frame_of("L", flags=self.told))
         if has_news or now_ms >= self.repeat_ms:
             self.repeat_ms = now_ms + REPEAT_MS
-            self.tell(self.kinds_wanted)
-            self.look_at_caching()
+            self.tell(self.all_kinds_wanted())
+            self.note_listeners()
             for member in others:          # also makes up for one that was dropped
-                self.tell_claim(member)
+                self.repeat_all(member)
         self.changes = 0
         self.tell_changes()
         for member in self.miscounted & set(self.listening):
             self.tell_counts(member)
 
-    def look_at_caching(self):
-        if self.caching is not None:
-            self.caching.look()
+    def note_listeners(self):
+        for protocol in self.protocols:
+            protocol.on_listeners_changed()
 
     def tell(self, kinds):
         self.told = kinds
@@ -117,45 +115,44 @@ class Relay:
                 del self.known_to[member]
 
     def greet(self, member):
-        """There is a new connection to it."""
-        kinds = self.told | self.kinds_wanted
+        kinds = self.told | self.all_kinds_wanted()
         self.tell_counts(member)
-        self.tell_claim(member)
+        self.repeat_all(member)
         if kinds:
             self.send(member, frame_of("L", flags=kinds))
-        self.inform(member, self.listening.get(member, 0))
+        self.inform_all(member, self.listening.get(member, 0))
 
-    def tell_claim(self, member):
-        if self.masters is not None:
-            self.masters.tell(member)
-        if self.returns is not None:
-            self.returns.tell(member)
-        if self.calls is not None:
-            self.calls.tell_tls_port(member)
+    def repeat_all(self, member):
+        for protocol in self.protocols:
+            protocol.repeat(member)
 
-    def inform(self, member, kinds):
-        """Tell it what all nodes have to know, if it wants to hear of that."""
-        if kinds & CODE_KIND and self.shelf is not None:
-            for key, body in self.shelf.everything():
-                self.send_one(member, CODE_KIND, key, body)
-        if kinds & EVENTS_KIND and self.observers is not None:
-            self.send_one(member, EVENTS_KIND, *self.observers.choices)
+    def inform_all(self, member, kinds):
+        for protocol in self.protocols:
+            protocol.inform(member, kinds)
 
-    def forget(self, member):
-        """It has no connection to this node any more."""
+    def heard_listening(self, member, _letter, header, _key, body):
+        flags = header["flags"]
+        if flags & HEARD:
+            self.known_to[member] = flags
+            for protocol in self.protocols:
+                protocol.on_confirmed(member, flags, body)
+            return
+        new_kinds = flags & ~self.listening.get(member, 0)
+        self.inform_all(member, new_kinds)
+        self.listening[member] = flags
+        if member not in self.channels.elsewhere.members:
+            self.send_one(member, COUNT_KIND, ASK, b"")
+        self.note_listeners()
+        self.repeat_all(member)            # it may have been no member when it was greeted
+        answer = b"".join([protocol.confirmation(new_kinds) for protocol in self.protocols])
+        self.send(member, frame_of("L", b"", answer, flags=flags | HEARD))
+
+    def on_link_lost(self, member):
         self.listening.pop(member, None)
         self.known_to.pop(member, None)
         self.channels.elsewhere.forget(member)
         self.arrivals.release()
-        if self.observers is not None:
-            self.observers.others_choose(member, "")
-            self.observers.reports.fences.give_up(member)
-        if self.caching is not None:
-            self.caching.lost(member)
-        if self.calls is not None:
-            self.calls.member_lost(member)
-        if self.masters is not None:
-            self.masters.forget(member)
+        self.observers.reports.fences.give_up(member)
 
     # -- how many listen ----------------------------------------------------------------------
 
@@ -188,8 +185,11 @@ class Relay:
                 self.miscounted.add(member)
                 return
 
-    def heard_counts(self, member, is_all, body):
+    def heard_counts(self, member, key, body):
         """Raises BadFrame."""
+        if key == ASK:
+            self.tell_counts(member)
+            return
         try:
             lines, used = decoded_commands(body)
             counts = [(KINDS[letter], name, int(count)) for letter, name, count in lines]
@@ -197,7 +197,7 @@ class Relay:
             raise BadFrame(f"damaged counts of listeners: {error}") from None
         if used != len(body) or any(count < 0 for _, _, count in counts):
             raise BadFrame("damaged counts of listeners")
-        self.channels.elsewhere.heard(member, counts, is_all)
+        self.channels.elsewhere.heard(member, counts, key == ALL)
         for kind, name, count in counts:
             if kind == SHARD and count and self.channels.count_here(SHARD, name):
                 self.channels.shard_is_shared(name)
@@ -219,55 +219,16 @@ class Relay:
     def send_one(self, member, kind, channel, message):
         return self.send(member, frame_of("B", channel, message, flags=kind))
 
-    def heard(self, member, letter, flags, channel, message):
-        """A frame of a member. Raises BadFrame."""
-        if letter == "L" and flags & HEARD:
-            self.known_to[member] = flags
-            if flags & CACHED_KIND and self.caching is not None:
-                self.caching.confirmed(member, int(message or 0))
-        elif letter == "L":
-            new_kinds = flags & ~self.listening.get(member, 0)
-            self.inform(member, new_kinds)
-            self.listening[member] = flags
-            if member not in self.channels.elsewhere.members:
-                self.send_one(member, COUNT_KIND, ASK, b"")
-            self.look_at_caching()
-            self.tell_claim(member)        # it may have been no member when it was greeted
-            is_new_cache = new_kinds & CACHED_KIND and self.caching is not None
-            self.send(member, frame_of("L", b"", b"%d" % self.caching.clock.last if is_new_cache else b"",
-                                       flags=flags | HEARD))
-        elif flags in IN_ORDER and member not in self.arrivals.queues:
-            self.deliver(member, flags, channel, message)
-        elif flags in IN_ORDER or flags in (BUNDLE_KIND, COPY_KIND):
-            self.arrivals.heard(member, flags, channel, message)
-        elif flags == CACHED_KIND:
-            if self.caching is not None:
-                self.caching.heard(channel, message)
-        elif flags == CALL_KIND:
-            if self.calls is not None:
-                self.calls.receive(member, channel, message)
-        elif flags == EXPIRED_KIND:
-            if self.expiry_votes is not None:
-                self.expiry_votes.heard(member, channel, message)
-        elif flags == PRESSURE_KIND:
-            if self.pressure is not None:
-                self.pressure.heard(member, message)
-        elif flags == CLAIM_KIND:
-            if self.masters is not None:
-                self.masters.heard(member, message)
-        elif flags == RETURNS_KIND:
-            if self.returns is not None:
-                self.returns.heard(message)
-        elif flags == CODE_KIND:
-            if self.shelf is not None:
-                self.shelf.heard(channel, message)
-        elif flags == EVENTS_KIND:
-            if self.observers is not None:
-                self.observers.others_choose(member, message.decode("ascii"), channel == MONITORED)
-        elif flags == COUNT_KIND and channel == ASK:
-            self.tell_counts(member)
-        elif flags == COUNT_KIND:
-            self.heard_counts(member, channel == ALL, message)
+    def heard(self, member, _letter, header, channel, message):
+        """A `B` frame of a member. Raises BadFrame."""
+        kind = header["flags"]
+        if kind in IN_ORDER and member not in self.arrivals.queues:
+            self.deliver(member, kind, channel, message)
+        elif kind in self.handlers:
+            self.handlers[kind](member, channel, message)
+
+    def heard_in_order(self, kind, member, channel, message):
+        self.arrivals.heard(member, kind, channel, message)
 
     def deliver(self, member, kind, channel, message):
         """A frame of one of the kinds that are IN_ORDER. Raises ValueError."""
@@ -275,7 +236,7 @@ class Relay:
             self.channels.publish(channel, message)
         elif kind == SHARD_KIND:
             self.channels.publish_to_shard(channel, message)
-        elif self.observers is not None and kind == KEY_EVENT_KIND:
+        elif kind == KEY_EVENT_KIND:
             self.observers.key_events.heard(channel, message)
-        elif self.observers is not None:
+        else:
             self.observers.reports.fences.heard(member, int(message))

@@ -14,7 +14,7 @@ Writes from before a node began to listen were announced to nobody, though their
 whole database every later read sees them, so notes up to the clocks of that moment count as covered.
 
 Nobody knows what a broken or full connection has dropped, so all keys count as changed then.
-A key that expires is changed by nobody. Its replicas tell of that separately (shell/expiry/votes.py).
+A key that expires is changed by nobody. Its replicas tell of that separately (member/expiry_votes.py).
 
     L   with CACHED_KIND (relay.py): clients of the sender keep copies of what they read. The first answer has
         the clock of its sender as its body, in digits
@@ -23,7 +23,7 @@ A key that expires is changed by nobody. Its replicas tell of that separately (s
                           key ALL: anything may have changed
 """
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from struct import Struct
 from typing import Any
 
@@ -31,6 +31,7 @@ from cluster.bus.wire import BadFrame
 from cluster.placement.databases import is_whole
 from cluster.placement.keys import named_in
 from cluster.storage.changed_keys import EVERYTHING
+from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import CACHED_KIND
 from resp_kv.messages.observers import DATABASE_AT
 from resp_kv.messages.reports import CHANGED, FLUSHED, REWRITTEN, Line
@@ -47,7 +48,7 @@ Name = tuple[int, bytes | None]            # physical database and key; None sta
 Change = tuple[int, int, int, int, bytes]  # as on the wire
 
 
-class Caching:
+class Caching(PeerProtocol):
     """`observers` are those of the Node, with the clients that keep copies."""
 
     def __init__(self, relay: Any, observers: Any, coordinator: Any) -> None:
@@ -61,14 +62,20 @@ class Caching:
         self.unannounced_before: dict[Name, tuple[int, int]] = {}
         self.has_timer = self.was_wanted = False
         self.began_hlc = 0                 # the latest clock of a node when it heard that this one listens
-        relay.caching = observers.caching = self
+        observers.caching = self
+
+    def messages(self) -> Mapping[int, MessageHandler]:
+        return {CACHED_KIND: self.heard}
+
+    def kinds_wanted(self) -> int:
+        return CACHED_KIND if self.is_wanted else 0
 
     @property
     def is_wanted(self) -> bool:
         """Whether clients of this node keep copies."""
         return bool(self.tracking.trackers)
 
-    def look(self) -> None:
+    def on_listeners_changed(self) -> None:
         """Somebody begins to listen, or listens no more."""
         self.observers.others_track = bool(self.listeners())
         self.observers.update()
@@ -127,7 +134,7 @@ class Caching:
 
     # -- what has changed anywhere ------------------------------------------------------------
 
-    def heard(self, kind: bytes, body: bytes) -> None:
+    def heard(self, member: int, kind: bytes, body: bytes) -> None:
         """Raises BadFrame."""
         if kind == ANNOUNCED:
             self.take_announced(list(decode(body)), None)
@@ -212,15 +219,20 @@ class Caching:
 
     # -- connections --------------------------------------------------------------------------
 
-    def lost(self, member: int) -> None:
+    def on_link_lost(self, member: int) -> None:
         """There is no connection from it any more."""
         if self.is_wanted:
             self.doubted.add(member)
             self.tracking.flushed()
 
-    def confirmed(self, member: int, hlc: int) -> None:
-        """It tells this node of changes from now on. `hlc` is its clock, or 0 if it has done so before."""
-        self.began_hlc = max(self.began_hlc, hlc)
+    def confirmation(self, new_kinds: int) -> bytes:
+        return b"%d" % self.clock.last if new_kinds & CACHED_KIND else b""
+
+    def on_confirmed(self, member: int, kinds: int, body: bytes) -> None:
+        """It tells this node of changes from now on. `body` is its clock, unless it has done so before."""
+        if not kinds & CACHED_KIND:
+            return
+        self.began_hlc = max(self.began_hlc, int(body or 0))
         if member in self.doubted:
             self.doubted.discard(member)
             self.tracking.flushed()

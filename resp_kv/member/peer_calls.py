@@ -5,18 +5,15 @@ call; number 0 wants no answer. The body of a call is one RESP command, that of 
 
     PING                        a barrier: the callee has handled all that the caller has sent before
     CLIENT LIST, KILL, ...      CLIENT_COMMANDS, for the clients of the callee
-    USERS ...                   shell/users/shared.py; refused unless the callee has cluster-standalone
     CONFIG SET ...              refused unless all of its directives are shared ones
-    REDIRECT id                 :1 if that client exists. The caller will send invalidations for it
-    INVALIDATE id key ...       pass an invalidation to that client; without keys, of all keys
-    GONE id                     the answer to INVALIDATE if the client has left
-    TLS-PORT node-id port       where the caller speaks TLS with clients. Releases before 0.5.0 ignore it
+
+Other protocols register calls of their own (protocol.py). Any other call is answered with an error.
 
 The caller waits for TIMEOUT_MS. A member that has let that pass is still called, but not waited for until it
 answers again, so a frozen node delays commands once.
 """
 
-from collections.abc import Callable, Generator, Iterable
+from collections.abc import Callable, Generator, Iterable, Mapping
 from dataclasses import dataclass, field
 from functools import partial
 from typing import Any
@@ -26,6 +23,7 @@ from resp_kv.commands.other_nodes import is_shared
 from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.commands.table import row_of
 from resp_kv.errors import CommandError, ProtocolError
+from resp_kv.member.protocol import CallHandler, MessageHandler, PeerProtocol
 from resp_kv.messages.channels import CALL_KIND
 from resp_kv.resp.encoding import decoded_commands, encoded_commands, encoded_reply, is_reply
 
@@ -52,21 +50,22 @@ class PeerClient:
     is_peer = True
 
 
-class PeerCalls:
+class PeerCalls(PeerProtocol):
     """`is_alive(member)` says whether a member is worth waiting for."""
 
     def __init__(self, node: Any, relay: Any, is_alive: Callable[[int], bool]) -> None:
         self.node, self.relay, self.is_alive = node, relay, is_alive
-        self.tracking = node.observers.tracking
-        self.calls: dict[int, Call] = {}
+        self.handlers: dict[bytes, CallHandler] = {}
+        self.pending: dict[int, Call] = {}
         self.number = node.now_ms << 16          # answers to the last run's calls may still arrive
         self.overdue: set[int] = set()
-        self.listeners: dict[int, set[int]] = {}       # member -> clients here that it sends invalidations to
-        self.unsent: set[int] = set()                  # clients elsewhere that have missed an invalidation
         self.barriers: list[Any] = []                  # that wait for the end of this batch of commands
-        self.tls_ports: dict[str, int] = {}            # by node id, that of this node included
-        self.tls_port = 0
-        relay.calls, self.tracking.forward = self, self.invalidate
+
+    def messages(self) -> Mapping[int, MessageHandler]:
+        return {CALL_KIND: self.receive}
+
+    def calls(self) -> Mapping[bytes, CallHandler]:
+        return {b"PING": lambda _member, _args: 1}
 
     # -- the caller ---------------------------------------------------------------------------
 
@@ -90,8 +89,12 @@ class PeerCalls:
             if is_sent and timeout_ms and self.is_alive(member) and member not in self.overdue:
                 call.awaited.add(member)
         if call.awaited:
-            self.calls[self.number] = call
+            self.pending[self.number] = call
             call.timer = self.node.host.call_later(timeout_ms, partial(self.time_out, self.number))
+
+    def notify(self, member: int, args: list[bytes]) -> bool:
+        """Make a call that wants no answer. Return False if no connection takes it."""
+        return bool(self.relay.send_one(member, CALL_KIND, b"?0", encoded_commands([args])))
 
     def hold_replies(self, client: Any) -> None:
         """Hold back the reply to the client's command, and all later ones, until the other nodes have handled
@@ -114,13 +117,13 @@ class PeerCalls:
             call.then()
 
     def time_out(self, number: int) -> None:
-        if number in self.calls:
-            self.overdue |= self.calls[number].awaited
+        if number in self.pending:
+            self.overdue |= self.pending[number].awaited
             self.end(number)
 
     def answered(self, member: int, number: int, reply: bytes | None) -> None:
         self.overdue.discard(member)
-        call = self.calls.get(number)
+        call = self.pending.get(number)
         if call is not None and member in call.awaited:
             call.awaited.remove(member)
             if reply is not None:
@@ -128,8 +131,12 @@ class PeerCalls:
             if not call.awaited:
                 self.end(number)
 
+    def on_link_lost(self, member: int) -> None:
+        for number in list(self.pending):
+            self.answered(member, number, None)
+
     def end(self, number: int) -> None:
-        call = self.calls.pop(number)
+        call = self.pending.pop(number)
         call.awaited.clear()
         call.timer.cancel()
         call.then()
@@ -158,25 +165,12 @@ class PeerCalls:
 
     def run(self, member: int, args: list[bytes], answer: Callable[[Any], None]) -> None:
         match args:
-            case [b"PING"]:
-                answer(1)
-            case [b"REDIRECT", word]:
-                known = self.listeners.get(member, set()) | {int(word)}
-                self.listeners[member] = known & self.node.clients.keys()
-                answer(int(int(word) in self.node.clients))
-            case [b"INVALIDATE", word, *keys]:
-                if not self.tracking.redirect(int(word), keys or None):
-                    self.notify(member, [b"GONE", word])
-            case [b"GONE", word]:
-                self.tracking.redirect_gone(int(word))
-            case [b"TLS-PORT", node_id, port] if 0 < int(port) < 1 << 16:
-                self.tls_ports[node_id.decode()] = int(port)
-            case [b"USERS", *words] if self.node.shared_users is not None:
-                answer(self.node.shared_users.receive(member, words))
+            case [name, *words] if name in self.handlers:
+                answer(self.handlers[name](member, words))
             case [_, _, *_] if (command := row_of(args)) is not None and self.may_run(command, args):
                 self.step(command.handler(PeerClient(self.node), args), answer)
             case _:
-                answer(CommandError("ERR this command is not run for another node"))
+                answer(refusal())
 
     def may_run(self, command: Any, args: list[bytes]) -> bool:
         if command.name == "config|set":
@@ -194,36 +188,9 @@ class PeerCalls:
         else:
             self.node.host.call_later(0, partial(self.step, steps, answer))
 
-    # -- TLS ports, for the tools -------------------------------------------------------------
 
-    def tell_tls_port(self, member: int) -> None:
-        if self.tls_port:
-            self.notify(member, [b"TLS-PORT", self.node.node_id.encode(), b"%d" % self.tls_port])
-
-    # -- tracking with REDIRECT to a client of another node -----------------------------------
-
-    def notify(self, member: int, args: list[bytes]) -> bool:
-        return bool(self.relay.send_one(member, CALL_KIND, b"?0", encoded_commands([args])))
-
-    def invalidate(self, client_id: int, keys: Iterable[bytes] | None) -> bool:
-        """Forward an invalidation. Return False if the id is not that of another member's client."""
-        member = self.member_of(client_id)
-        if member is not None and not self.notify(member, [b"INVALIDATE", b"%d" % client_id, *(keys or ())]):
-            self.unsent.add(client_id)
-        return member is not None
-
-    def tick(self) -> None:
-        """Invalidate all keys for the clients that have missed an invalidation."""
-        unsent, self.unsent = self.unsent, set()
-        for client_id in unsent:
-            self.invalidate(client_id, None)
-
-    def member_lost(self, member: int) -> None:
-        """A member's connection has ended, and answers and invalidations may be lost with it."""
-        for number in list(self.calls):
-            self.answered(member, number, None)
-        for client_id in self.listeners.get(member, ()):
-            self.tracking.redirect(client_id, None)
+def refusal() -> CommandError:
+    return CommandError("ERR this command is not run for another node")
 
 
 def release(barriers: list[Any]) -> None:

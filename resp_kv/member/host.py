@@ -1,0 +1,62 @@
+"""What a LocalMember needs of the outside world, beside the Environment of its ClusterNode.
+
+The Environment has the clocks, the timers and the sending of frames. The server's host is in
+shell/cluster/member_host.py.
+"""
+
+from collections.abc import Callable
+from typing import Protocol
+
+from resp_kv.node.node import Node
+from resp_kv.users.versions import Values
+
+
+class DurableFile(Protocol):
+    """A small file that is replaced as a whole. Both methods raise OSError."""
+
+    path: str
+
+    def read(self) -> bytes | None:
+        """Return its content, or None if it does not exist."""
+
+    def write(self, content: bytes) -> None:
+        """Replace it, and return when the new content would survive a crash."""
+
+
+class Sources(Protocol):
+    """Where an operator defines users. shell/users/sources.py has the contract of each method."""
+
+    def values(self) -> Values: ...
+
+    def edited_ms(self) -> int: ...
+
+    def note_load(self) -> None: ...
+
+    def write(self, values: Values, *, users: bool, requirepass: bool) -> None: ...
+
+
+class MemberHost(Protocol):
+    @property
+    def peers(self) -> object:
+        """What the LiveView asks why connections were refused, or None."""
+
+    def is_reachable(self, member: int) -> bool:
+        """Return False once a connection to a member has been tried, unless one is open or being opened."""
+
+    def is_stopping(self) -> bool:
+        """Return whether the process has been told to stop."""
+
+    def until_next_ms(self, period_ms: int) -> float:
+        """Return the delay, of at most one period, with which a periodic timer fires together with others."""
+
+    def report_pressure_to(self, report: Callable[[float], None]) -> None:
+        """From now on, call `report(microseconds for each KiB)` while the engine asks writes to slow down."""
+
+    def delay_writes(self, usec_per_kib: float) -> None:
+        """Slow down the writes of this node's clients by so much, for the sake of other nodes."""
+
+    def users_file(self) -> DurableFile:
+        """Return the file of the saved users."""
+
+    def user_sources(self, node: Node) -> Sources:
+        """Return the operator's files. Call it before any command has changed the users."""

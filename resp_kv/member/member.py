@@ -1,0 +1,204 @@
+"""This node as a member of a cluster: all that stands between its clients' commands and its ClusterNode.
+
+    ticks, frames, connections, documents ──▶ LocalMember ──▶ each PeerProtocol (protocol.py)
+                                                  │
+                        Node ── commands ──▶   router   ──▶ ClusterNode (cluster/node.py)
+
+The server, the simulator and the rigs of the tests all run this class (decision 0070). It has no socket,
+thread, file or clock: those are behind the ClusterNode's Environment, the Node's Host and the MemberHost.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import TypeVar
+
+from cluster.node import ClusterNode
+from cluster.placement.document import Document
+from resp_kv.commands.scripts.shelf import shelf_of
+from resp_kv.member.adapters import Blocking, Claims, SharedChoices, SharedCode
+from resp_kv.member.caching import Caching
+from resp_kv.member.expiry_votes import ExpiryVotes
+from resp_kv.member.heartbeats import Heartbeats
+from resp_kv.member.host import MemberHost
+from resp_kv.member.peer_calls import CLIENT_IDS_A_MEMBER, PeerCalls
+from resp_kv.member.pressure import SharedPressure
+from resp_kv.member.protocol import FrameHandler, Header, PeerProtocol
+from resp_kv.member.redirected_tracking import RedirectedTracking
+from resp_kv.member.relay import Relay
+from resp_kv.member.retirement import Retirement
+from resp_kv.member.returns import Returns
+from resp_kv.member.tls_ports import TlsPorts
+from resp_kv.member.users.shared import SharedUsers
+from resp_kv.node.cluster_view import LiveView
+from resp_kv.node.node import Node
+from resp_kv.routing.blocking.waiters import BlockedClients
+from resp_kv.routing.pipeline.faults import Watchdog
+from resp_kv.routing.router import Router
+from resp_kv.routing.unformed import Unformed
+
+TICK_MS = 100
+
+Registered = TypeVar("Registered", bound=PeerProtocol)
+Name = TypeVar("Name")
+Handler = TypeVar("Handler")
+
+
+class LocalMember:
+    """Commands with keys are refused until the first `on_document`, which the owner also calls for a document
+    that the ClusterNode has from its start. `why_unformed()` is the reason that they get. Raises OSError."""
+
+    def __init__(self, node: Node, cluster_node: ClusterNode, host: MemberHost,
+                 why_unformed: Callable[[], str] | None = None) -> None:
+        self.node = node
+        self.cluster_node = cluster_node
+        self.host = host
+        self.env = cluster_node.env
+        self.membership = cluster_node.membership
+        self.coordinator = cluster_node.coordinator
+        self.send: Callable[[int, bytes], bool] = self.env.send_to     # False: no connection takes the frame
+        self.outgoing: dict[int, object] = {}                          # member -> the connection to it
+        self.protocols: list[PeerProtocol] = []
+        self.handlers: dict[str, FrameHandler] = {}
+        self.build_router()
+        self.build_protocols()
+        node.traffic.replicated = True
+        node.router = Unformed(why_unformed or cluster_node.status)
+
+    def build_router(self) -> None:
+        config = self.node.config
+        self.router = Router(self.node, self.coordinator, self.cluster_node.locks,
+                             siblings_max=config.get("siblings-max"))
+        self.blocked = self.router.blocked = BlockedClients(self.router)
+        self.coordinator.remote.executor = self.router
+        self.node.watchdog = Watchdog(self.router)
+        self.router.redirects.use_mode(config.get("cluster-redirect"))
+        config.subscribe("cluster-redirect", self.router.redirects.use_mode)
+        config.subscribe("siblings-max", self.use_siblings_max)
+
+    def use_siblings_max(self, count: int) -> None:
+        self.router.siblings_max = count
+
+    def build_protocols(self) -> None:
+        node, coordinator = self.node, self.coordinator
+        relay = self.relay = node.relay = Relay(self)
+        self.calls = node.peer_calls = PeerCalls(node, relay, coordinator.roster.is_alive)
+        self.register(relay)
+        self.register(SharedCode(relay, shelf_of(node)))
+        self.register(SharedChoices(relay, node.observers))
+        self.caching = self.register(Caching(relay, node.observers, coordinator))
+        self.expiry_votes = self.register(ExpiryVotes(relay, node.observers, coordinator))
+        self.register(self.calls)
+        self.register(RedirectedTracking(node, self.calls))
+        self.register(Claims(self.router.redirects.masters))
+        self.returns = self.register(Returns(node, self.cluster_node))
+        self.register(TlsPorts(node, self.calls))
+        self.pressure = self.register(SharedPressure(self))
+        self.heartbeats = self.register(Heartbeats(self))
+        self.retirement = self.register(Retirement(self))
+        self.register(Blocking(self.blocked))
+        if node.config.get("cluster-standalone"):
+            node.shared_users = self.register(SharedUsers(self))
+
+    def register(self, protocol: Registered) -> Registered:
+        """Give a protocol its messages and all later events. Protocols hear of an event in this order."""
+        add_handlers(self.handlers, protocol.frames())
+        add_handlers(self.relay.handlers, protocol.messages())
+        add_handlers(self.calls.handlers, protocol.calls())
+        add_handlers(self.router.services, protocol.services())
+        self.protocols.append(protocol)
+        return protocol
+
+    def others(self) -> list[int]:
+        """Return the members beside this one."""
+        document, me = self.membership.document, self.membership.index
+        return [] if document is None else [member for member in document.present if member != me]
+
+    def is_connected(self, member: int) -> bool:
+        return member in self.outgoing
+
+    # -- time and frames ----------------------------------------------------------------------
+
+    def tick(self) -> None:
+        """Call this in a turn, every TICK_MS unless the node is at rest."""
+        for protocol in self.protocols:
+            protocol.tick()
+
+    def receive(self, member: int, letter: str, header: Header, key: bytes, body: bytes) -> None:
+        """Take a frame whose letter is in `handlers`. Raises BadFrame, ValueError."""
+        self.handlers[letter](member, letter, header, key, body)
+
+    # -- what the ClusterNode tells -----------------------------------------------------------
+
+    def on_document(self, document: Document) -> None:
+        self.node.client_id_base = (self.membership.index + 1) * CLIENT_IDS_A_MEMBER
+        self.outgoing = {member: link for member, link in self.outgoing.items() if member in document.present}
+        if self.node.cluster is None:
+            self.join()
+        else:
+            for member in list(self.outgoing):
+                self.greet(member)
+            self.refresh_masters()
+        for protocol in self.protocols:
+            protocol.on_document(document)
+
+    def join(self) -> None:
+        self.node.cluster = LiveView(self.cluster_node, self.router.shared, self.host.peers)
+        self.router.masters_changed()
+        self.node.use_router(self.router, True)
+        for protocol in self.protocols:
+            protocol.on_joined()
+
+    def on_change(self, member: int, state: str) -> None:
+        for protocol in self.protocols:
+            protocol.on_change(member, state)
+        self.refresh_masters()
+
+    def refresh_masters(self) -> None:
+        before = self.node.cluster.masters
+        self.node.cluster.refresh()
+        if self.node.cluster.masters != before:
+            self.router.masters_changed()
+
+    def on_clock_changed(self) -> None:
+        """The time is agreed on or was corrected, so this node may serve from now on."""
+        self.heartbeats.update_soon()
+
+    def on_halt(self) -> None:
+        """Let this node look to its clients as if it had crashed."""
+        for client in list(self.node.clients.values()):
+            self.node.host.close_client(client)
+        self.heartbeats.update_soon()
+
+    # -- connections --------------------------------------------------------------------------
+
+    def on_outgoing_up(self, member: int, link: object) -> None:
+        """Frames to a member leave over this connection. Nothing happens if that was known."""
+        if self.outgoing.get(member) == link:
+            return
+        self.outgoing[member] = link
+        for protocol in self.protocols:
+            protocol.on_connected(member)
+        self.greet(member)
+
+    def greet(self, member: int) -> None:
+        for protocol in self.protocols:
+            protocol.greet(member)
+
+    def on_outgoing_down(self, member: int) -> None:
+        self.outgoing.pop(member, None)
+
+    def on_incoming_up(self) -> None:
+        """A member has connected, and may have forgotten which keys the clients here wait for."""
+        self.blocked.renew_soon()
+
+    def on_incoming_down(self, member: int, *, was_last: bool = True) -> None:
+        """A connection from a member has ended. The member may have opened the next one already."""
+        for protocol in self.protocols:
+            protocol.on_link_lost(member)
+        if was_last:
+            for protocol in self.protocols:
+                protocol.on_member_lost(member)
+
+
+def add_handlers(table: dict[Name, Handler], handlers: Mapping[Name, Handler]) -> None:
+    assert not table.keys() & handlers.keys(), f"two protocols register {table.keys() & handlers.keys()}"
+    table.update(handlers)

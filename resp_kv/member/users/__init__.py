@@ -1,0 +1,1 @@
+"""One set of users on all nodes of a standalone cluster: their files, and what nodes tell each other."""

@@ -79,11 +79,17 @@ class UserChoices(Kind):
             raise ValueError("unbalanced quotes") from None
 
     def parse(self, words: Sequence[str], current: dict[str, Choices] | None) -> dict[str, Choices]:
+        named = self.named_in(words)
+        found = (current or {}) | named if named else {}
+        return {name: choices for name, choices in found.items() if choices != Choices()}
+
+    def named_in(self, words: Sequence[str]) -> dict[str, Choices]:
+        """Return the users that a value names, also those whose choices it ends."""
         if len(words) == 1:                # all in one pair of quotes, since a user's name has no space
             words = words[0].split()
         if not any(words):
             return {}
-        found, at = dict(current or {}), 0
+        found, at = {}, 0
         while at < len(words):
             name, end = words[at], at + 1
             while is_choice(words[end:end + 2]):
@@ -91,7 +97,7 @@ class UserChoices(Kind):
             if end == at + 1 and len(words) > 1:
                 raise ValueError(f"a user's name must be followed by {', '.join(WORDS[:-1])} or {WORDS[-1]}")
             found[name], at = choices_in(words[at + 1:end]), end
-        return {name: choices for name, choices in found.items() if choices != Choices()}
+        return found
 
     def show(self, value: dict[str, Choices]) -> str:
         return " ".join(self.lines(value)) if value else ""

@@ -26,6 +26,7 @@ from resp_kv.node.stats import Stats
 from resp_kv.node.traffic import ALL_PAUSED, BUSY, RUNNING, WRITES_PAUSED, Traffic
 from resp_kv.node.waiting import Waiting
 from resp_kv.node.watches import Watches
+from resp_kv.users.missing import MissingUsers
 from resp_kv.users.users import Users
 
 PAUSED = {None: RUNNING, "write": WRITES_PAUSED, "all": ALL_PAUSED}
@@ -71,6 +72,7 @@ class Node(Running):
         self.channels = self.observers.channels
         self.users = Users(config, commands, self.clients, self.host.read_users)
         config.subscribe("requirepass", self.users.set_password)
+        self.missing_users = MissingUsers(self.users)
         self.shared_users = None        # with cluster-standalone: member/users/shared.py
         self.own_script = self.remote_scripts = None       # on a cluster: shell/busy/scripts.py
         self.has_busy_database = False  # a script of a whole database is overdue at another node

@@ -450,6 +450,7 @@ class Server:
                 self.cluster is not None and self.cluster.cluster_node.document is not None
                 and not self.clock.agreed and self.loop.time() < end_s):
             await asyncio.sleep(KNOWN_LOOK_S)
+        self.node.missing_users.report()
         for door in self.doors:
             self.driver.listeners.add(*door)
         self.doors = None

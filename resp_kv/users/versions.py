@@ -1,4 +1,4 @@
-"""The users of a standalone cluster as a value that nodes merge (docs/internals/shared-users.md).
+"""The shared users of a cluster as a value that nodes merge (docs/internals/shared-users.md).
 
 A set of users is a map from keys to ACL rules. No rules means that the key is absent:
 
@@ -7,11 +7,13 @@ A set of users is a map from keys to ACL rules. No rules means that the key is a
     requirepass         the hash in that directive
     save users          absent always; its timestamp says when the users were last saved
     save requirepass    the same for that directive
+    levels NAME         see levels.py
 
-The *baseline* is what the files of one node said when the cluster was founded. Each later change is an entry
-with a timestamp, and of two entries for one key the later wins. A deletion is an entry too, and is kept for
-good, so no node that was away can undo it. Merging is commutative and idempotent: nodes that have seen the
-same updates have the same users, in whatever order and however often those arrived.
+The *baseline* is what the files of one node said when the cluster was founded, or what all nodes had when
+they began to share. Each later change is an entry with a timestamp, and of two entries for one key the later
+wins. A deletion is an entry too, and is kept for good, so no node that was away can undo it. Merging is
+commutative and idempotent: nodes that have seen the same updates have the same users, in whatever order and
+however often those arrived.
 
 `live` has all changes. `saved` has those that outlast a restart of all nodes.
 
@@ -20,19 +22,23 @@ top of it, when it meets a *settled* one. So a new node, or one that has lost it
 """
 
 import json
-from collections.abc import Iterable
+from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
-from typing import Any, NamedTuple
+from typing import Any, NamedTuple, TypeVar
 
+from resp_kv.config.choices import choices_in
 from resp_kv.users.rules import shown
 from resp_kv.users.user import HASH
 
+T = TypeVar("T")
 Rules = tuple[str, ...]
 Values = dict[str, Rules]
 
 LOGIN, RIGHTS, REQUIREPASS = "login ", "rights ", "requirepass"
 SAVE_USERS, SAVE_REQUIREPASS = "save users", "save requirepass"
 DEFAULT_LOGIN = LOGIN + "default"
+LEVELS = "levels "
+EARLIEST_MS = 1                # the timestamp of an entry that every other one replaces
 
 
 class Entry(NamedTuple):
@@ -170,18 +176,30 @@ def as_bytes(text: str) -> bytes:
 
 def decoded_update(text: bytes) -> Update:
     """Raises ValueError."""
+    return decoded(text, update_in)
+
+
+def decoded(text: bytes, read: Callable[[Any], T]) -> T:
+    """Return what one of the functions below makes of JSON. Raises ValueError."""
     try:
-        is_settled, live, saved, baseline = json.loads(text)
-        return Update(bool(is_settled), entries_in(live), entries_in(saved),
-                      None if baseline is None else baseline_in(baseline))
+        return read(json.loads(text))
     except (TypeError, AttributeError, OverflowError, RecursionError) as error:
         raise ValueError(str(error)) from None
 
 
+def update_in(fields: Any) -> Update:
+    is_settled, live, saved, baseline = fields
+    return Update(bool(is_settled), entries_in(live), entries_in(saved),
+                  None if baseline is None else baseline_in(baseline))
+
+
 def baseline_in(fields: Any) -> Baseline:
     values, edited_ms, settled_ms = fields
-    checked = {key: rules_in(key, rules) for key, rules in values.items()}
-    return Baseline(checked, int(edited_ms), int(settled_ms))
+    return Baseline(values_in(values), int(edited_ms), int(settled_ms))
+
+
+def values_in(fields: Any) -> Values:
+    return {key: rules_in(key, rules) for key, rules in fields.items()}
 
 
 def entries_in(fields: Any) -> Entries:
@@ -193,4 +211,6 @@ def rules_in(key: str, words: Any) -> Rules:
         as_bytes(word)                   # raises for all that `shown` cannot have returned
     if key == REQUIREPASS and not all(HASH.fullmatch(as_bytes(word)) for word in words):
         raise ValueError("requirepass is no hash")
+    if key.startswith(LEVELS):
+        choices_in(words)
     return tuple(words)

@@ -61,7 +61,7 @@ def doctor(at, password, as_json):
         recommendations += for_transfers(nodes)
         recommendations += [advice for told in sight.told.items() for advice in advice_about_damage(*told)]
         recommendations += filter(None, [next_step(sight.told, sight.adviser)])
-        differing, unchecked = of_users(sight, password)
+        differing, unchecked = of_users(sight, nodes, password)
         findings += differing
         recommendations += unchecked
         misplaced, advised = of_placement(sight, [node["settings"] for node in nodes])

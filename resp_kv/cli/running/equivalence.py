@@ -1,8 +1,7 @@
-"""Settings and users in a form that compares equal when only their order or spelling differs."""
+"""Settings in a form that compares equal when only their order or spelling differs."""
 
 import re
 from collections.abc import Hashable
-from itertools import groupby
 
 from cluster.quorum.levels import code_of
 from resp_kv.config.choices import UserChoices
@@ -20,17 +19,3 @@ def meaning_of_setting(name: str, value: str) -> Hashable:
     except ValueError:
         return value
     return frozenset(MASTER.findall(value)) if name == "sentinel-master" else value
-
-
-def meaning_of_user(rules: bytes) -> Hashable:
-    """`rules` is a line of ACL LIST behind the user's name."""
-    first, *selectors = rules.split(b" (")
-    return meaning_of_rules(first), frozenset(meaning_of_rules(each.removesuffix(b")")) for each in selectors)
-
-
-def meaning_of_rules(rules: bytes) -> Hashable:
-    """Order matters only between a rule that allows commands and one that forbids some."""
-    words = rules.split()
-    commands = [word for word in words if word.startswith((b"+", b"-"))]
-    runs = tuple(frozenset(run) for _, run in groupby(commands, key=lambda word: word[0]))
-    return frozenset(words).difference(commands), runs

@@ -1,44 +1,83 @@
-"""What `resp-kv doctor` finds about users that differ between nodes. It names users, and never a hash."""
+"""What `resp-kv doctor` finds about users: differences between nodes, why they are not shared yet, and levels
+for users that do not exist. It names users, and never a hash."""
 
-from collections.abc import Hashable
+from collections.abc import Hashable, Iterator, Mapping, Sequence
+from contextlib import suppress
+from typing import Any
 
 from resp_kv.cli.asking import Connection, LoginRefused
 from resp_kv.cli.failure import Failure
-from resp_kv.cli.running.equivalence import meaning_of_user
 from resp_kv.cli.running.status import ASK_S, Sight
+from resp_kv.config.choices import UserChoices
 from resp_kv.printable import printable
+from resp_kv.users.meaning import meaning_of_user
 
 NAMES_SHOWN_MAX = 10
 REMEDY = "Give all nodes the same users (docs/security.md)"
-STANDALONE_REMEDY = "They become the same when the nodes reach each other"
+SHARED_REMEDY = "They become the same when the nodes reach each other"
+
+UserList = frozenset[tuple[bytes, Hashable]]       # the name of each user, and the meaning of its rules
 
 
-def of_users(sight: Sight, password: str) -> tuple[list[str], list[str]]:
-    """Return findings, and a sentence for each node that answers but does not list its users."""
-    if len(sight.members) == 1 or not sight.told:
-        return [], []
-    is_standalone = all("cluster_standalone" in info for info in sight.told.values())
-    remedy = STANDALONE_REMEDY if is_standalone else REMEDY
-    findings = [f"users differ: {address} refuses the login that another node accepts. {remedy}"
-                for address, failure in sight.failures.items() if isinstance(failure, LoginRefused)]
-    unchecked = []
-    groups: dict[frozenset[tuple[bytes, Hashable]], list[str]] = {}
+def of_users(sight: Sight, nodes: Sequence[Mapping[str, Any]], password: str) -> tuple[list[str], list[str]]:
+    """Return findings and recommendations. `nodes` are as doctor.about gives them."""
+    levels = {node["address"]: node["settings"].get("user-consistency", "") for node in nodes}
+    lists, unchecked = {}, []
     for address in sight.told:
-        try:
-            groups.setdefault(users_at(address, password), []).append(address)
-        except Failure as failure:
-            unchecked.append(f"the users of {address} were not compared: {failure}")
+        if len(sight.members) > 1 or levels.get(address):
+            try:
+                lists[address] = users_at(address, password)
+            except Failure as failure:
+                unchecked.append(f"the users of {address} were not compared: {failure}")
+    findings = [*of_differences(sight, lists), *of_missing_users(levels, lists)]
+    waiting = list(of_waiting(sight))
+    # An upgrade may stay unfinished for as long as the operator likes, and that is no fault.
+    if any(info.get("cluster_version") != info.get("cluster_version_max") for info in sight.told.values()):
+        return findings, waiting + unchecked
+    return findings + waiting, unchecked
+
+
+def of_differences(sight: Sight, lists: Mapping[str, UserList]) -> Iterator[str]:
+    if not sight.told:
+        return
+    is_shared = all("cluster_standalone" in info or info.get("shared_users") == "yes"
+                    for info in sight.told.values())
+    remedy = SHARED_REMEDY if is_shared else REMEDY
+    for address, failure in sight.failures.items():
+        if isinstance(failure, LoginRefused):
+            yield f"users differ: {address} refuses the login that another node accepts. {remedy}"
+    groups: dict[UserList, list[str]] = {}
+    for address, users in lists.items():
+        groups.setdefault(users, []).append(address)
     if len(groups) > 1:
         differing = frozenset.union(*groups) - frozenset.intersection(*groups)
         names = sorted({printable(name) for name, _ in differing})
         more = f" and {len(names) - NAMES_SHOWN_MAX} more" if len(names) > NAMES_SHOWN_MAX else ""
         places = " and ".join(f"({', '.join(group)})" for group in groups.values())
-        shown = ", ".join(names[:NAMES_SHOWN_MAX])
-        findings.append(f"users differ between {places}: {shown}{more}. {remedy}")
-    return findings, unchecked
+        yield f"users differ between {places}: {', '.join(names[:NAMES_SHOWN_MAX])}{more}. {remedy}"
 
 
-def users_at(address: str, password: str) -> frozenset[tuple[bytes, Hashable]]:
+def of_waiting(sight: Sight) -> Iterator[str]:
+    """One node's reason is enough, since all of them wait for the same."""
+    for address, info in sight.told.items():
+        if reason := info.get("shared_users_obstacle"):
+            yield f"{address} does not share its users yet: {reason} (docs/security.md#shared-users)"
+            return
+
+
+def of_missing_users(levels: Mapping[str, str], lists: Mapping[str, UserList]) -> Iterator[str]:
+    places: dict[str, list[str]] = {}
+    for address, users in lists.items():
+        existing = {name.decode("utf-8", "surrogateescape") for name, _ in users}
+        with suppress(ValueError):                 # a later release may know more words
+            for name in UserChoices().parse_text(levels.get(address, ""), None).keys() - existing:
+                places.setdefault(name, []).append(address)
+    for name, addresses in sorted(places.items()):
+        yield (f"user-consistency names the user {printable(name)}, which does not exist on "
+               f"{', '.join(addresses)}. Create the user, or set user-consistency to that name alone")
+
+
+def users_at(address: str, password: str) -> UserList:
     with Connection(address, password, ASK_S) as node:
         lines = [line.split(b" ", 2) for line in node.ask("ACL", "LIST", raw=True)]
     return frozenset((name, meaning_of_user(rules)) for _, name, rules in lines)

@@ -104,6 +104,7 @@ def setuser(client, args):
         client.node.users.change(args[2], args[3:])
     except UsersError as error:
         raise CommandError(f"ERR {error}") from None
+    client.node.missing_users.report()
     if shared:
         shared.changed([args[2]])
         yield from confirm_users(client)
@@ -119,6 +120,7 @@ def deluser(client, args):
     if shared := client.node.shared_users:
         shared.check_quorum(only_deletes=True)
     count = sum([client.node.users.delete(name) for name in args[2:]])
+    client.node.missing_users.report()
     if shared:
         shared.deleted(args[2:])
         yield from confirm_users(client)
@@ -190,6 +192,7 @@ def load(client, args):
         client.node.users.load()
     except UsersError as error:
         raise CommandError(f"ERR {error}") from None
+    client.node.missing_users.report()
     if not is_upgraded(client.node):
         disconnect_named(client.node.users)
     if shared:

@@ -54,6 +54,7 @@ def config_set(client, args):
     if shared := client.node.shared_users if sets_requirepass(args) else None:
         shared.check_quorum()
     client.node.config.set(list(zip(args[2::2], args[3::2], strict=True)))
+    client.node.missing_users.report()
     if shared:
         shared.changed([DEFAULT])
     yield from share_directives(client, args)

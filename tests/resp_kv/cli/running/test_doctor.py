@@ -9,7 +9,7 @@ from resp_kv.cli.running.doctor import (
     of_nodes,
     of_this_machine,
 )
-from resp_kv.cli.running.equivalence import meaning_of_user
+from resp_kv.users.meaning import meaning_of_user
 
 SWAPS = "Filename Type Size Used Priority\n"
 

@@ -35,3 +35,5 @@ DUMPS = 3
 COPIED_DOTS = 3
 
 # What waits for version 4 (release 0.5.0).
+SHARED_USERS = 4               # outside the standalone mode
+SHARED_LEVELS = 4

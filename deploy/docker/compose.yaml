@@ -43,7 +43,7 @@ services:
       serve, --dir, /data, --bind, 0.0.0.0, --requirepass, "${PASSWORD:?}",
       --cluster-enabled, "yes", --cluster-standalone, "yes", --cluster-secret, "${CLUSTER_SECRET:?}",
       --cluster-seeds, "node-1:16379 node-2:16379 node-3:16379", --sentinel-port, "26379",
-      --sentinel-read-port, "8379", --cluster-client-port, "7379"]
+      --sentinel-read-port, "8379", --cluster-client-port, "7379", --cluster-shared-users, "yes"]
   node-2:
     <<: *node
     hostname: node-2

@@ -129,6 +129,7 @@ spec:
           --cluster-enabled, "yes", --cluster-standalone, "no", --cluster-secret, $(CLUSTER_SECRET),
           --cluster-seeds, "kv-0.kv:16379 kv-1.kv:16379 kv-2.kv:16379",
           --cluster-client-port, "7379",
+          --cluster-shared-users, "yes",         # a new pod takes the users and the password of the others
           --cluster-announce-ip, $(POD_IP), --cluster-announce-hostname, $(POD_NAME).kv,
           --node-dc, dc1, --node-rack, $(MACHINE),
           --node-server, $(MACHINE),             # copies of a key never share a machine

@@ -56,17 +56,18 @@ def for_their_clients(client: Any, args: list[bytes]) -> Generator[int, None, li
     return [reply for _, reply in sorted(replies.items()) if not reply.startswith(b"-")]
 
 
-def sets_requirepass(args: list[bytes]) -> bool:
-    """Return whether a CONFIG SET names that directive."""
-    return b"requirepass" in map(bytes.lower, args[2::2])
+def sets_users(node: Any, args: list[bytes]) -> bool:
+    """Return whether a CONFIG SET names requirepass, or levels that are shared with the users."""
+    names, shared = set(map(bytes.lower, args[2::2])), node.shared_users
+    return b"requirepass" in names or bool(b"user-consistency" in names and shared and shared.shares_levels)
 
 
-def changes_users(name: str, args: list[bytes]) -> bool:
-    return name in CHANGING_USERS or name in SAVING_USERS or (name == "config|set" and sets_requirepass(args))
+def changes_users(node: Any, name: str, args: list[bytes]) -> bool:
+    return name in CHANGING_USERS or name in SAVING_USERS or (name == "config|set" and sets_users(node, args))
 
 
 def confirm_users(client: Any, *, saved: bool = False) -> Generator[int, None, None]:
-    """With cluster-standalone, wait until the other nodes have the users of this one, or have also saved
+    """Where users are shared, wait until the other nodes have the users of this one, or have also saved
     them. In a transaction EXEC does that. Raises CommandError."""
     shared = client.node.shared_users
     if shared is None or not client.may_wait:
@@ -83,7 +84,7 @@ def confirm_transaction(client: Any, queued: list[tuple[Any, list[bytes]]], repl
     """Return the reply of EXEC; or, if it has changed the users of all nodes, a generator that waits for
     them first. A change that they do not confirm gets the error that it would get by itself."""
     changes = {at: row.name for at, (row, args) in enumerate(queued)
-               if changes_users(row.name, args) and not isinstance(replies[at], CommandError)}
+               if changes_users(client.node, row.name, args) and not isinstance(replies[at], CommandError)}
 
     def confirmed() -> Generator[int, None, list[Any]]:
         try:

@@ -27,6 +27,8 @@ from resp_kv.errors import CommandError
 
 log = logging.getLogger("resp_kv.config")
 
+ACCESS = ("requirepass", "user", "user-consistency")
+
 
 class Config:
     """`settings` is a dict of name -> text, or a list of `resp_kv.config.loader.Setting`.
@@ -46,6 +48,7 @@ class Config:
             settings = [Setting(name, (str(text),), name) for name, text in settings.items()]
         self.notes, self.users, problems, skipped = [], [], [], []
         self.sources = {}
+        self.access = [setting for setting in settings if setting.name in ACCESS]
         self._path_settings = {}     # directive that names a path -> its last setting
         for setting in settings:
             self.sources.setdefault(setting.name, set()).add(setting.path)
@@ -129,7 +132,8 @@ class Config:
             name = self._settable(_decoded(given), new)
             new[name] = _parsed(name, _decoded(given), _decoded(text), self._values[name])
         for name, wrong in contradictions(self._values | new):
-            raise _failed(name, f"{name} {wrong}")
+            if (name, wrong) not in contradictions(self._values):      # an adopted value was not checked
+                raise _failed(name, f"{name} {wrong}")
         if reason := budgets.why_too_small(self._values | new, self._system.processes):
             raise _failed("maxmemory", f"maxmemory {reason}")
         before = {name: self._values[name] for name in new}
@@ -174,6 +178,10 @@ class Config:
         """Rewrite only requirepass and the lines `user` in the file. Raises CommandError."""
         self._write({"requirepass": (DIRECTIVES["requirepass"].kind.lines(digest), not digest),
                      "user": self._user_lines(users)})
+
+    def rewrite_one(self, name, value) -> None:
+        """Rewrite only one directive in the file, with this typed value. Raises CommandError."""
+        self._write({name: (DIRECTIVES[name].kind.lines(value), value == self._defaults[name])})
 
     def _user_lines(self, users):
         """The users of included files are left out, or the next start would find them twice."""

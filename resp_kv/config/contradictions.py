@@ -16,6 +16,7 @@ from resp_kv.config.addresses import (
     is_loopback,
     plain_address,
 )
+from resp_kv.config.choices import Choices
 from resp_kv.config.kinds import Copies, Level, Password
 
 PORT_MAX = 65_535
@@ -50,10 +51,15 @@ def _levels(values):
         if Level.least_copies(values[name]) > copies_in(copies):
             yield name, f"{values[name]} can never be met with replication-factor {Copies().show(copies)}"
     for user, choices in values["user-consistency"].items():
-        for level in map(text_of, filter(None, (choices.read, choices.write))):
-            if Level.least_copies(level) > copies_in(copies):
-                yield "user-consistency", (f"{level} of user {user} can never be met with replication-factor "
-                                           f"{Copies().show(copies)}")
+        for level in unmet_levels(choices, copies):
+            yield "user-consistency", (f"{level} of user {user} can never be met with replication-factor "
+                                       f"{Copies().show(copies)}")
+
+
+def unmet_levels(choices: Choices, copies: object) -> list[str]:
+    """Return the levels of a user that need more copies than this value of replication-factor has."""
+    levels = map(text_of, filter(None, (choices.read, choices.write)))
+    return [level for level in levels if Level.least_copies(level) > copies_in(copies)]
 
 
 def _ports(values):

@@ -345,6 +345,10 @@ cluster("cluster-standalone", YesNo(), "no",
         "Act as one Redis server, for applications that are not made for a cluster: all databases are whole, "
         "and INFO, HELLO and CLUSTER answer as on a standalone Redis. Set it on each node, before the "
         "cluster is founded. The data of a single node that founds it is converted.", ours=True)
+cluster("cluster-shared-users", YesNo(), "no",
+        "All nodes share their users, requirepass and user-consistency, as they always do with "
+        "cluster-standalone or processes. An existing cluster begins once all nodes have this directive and "
+        "equal users, and then shares for good.", ours=True)
 cluster("node-dc", Label(), "dc1", "Data centre of this node.", ours=True)
 cluster("node-rack", Label(), "rack1",
         "Rack of this node; copies of a key go to different racks.", ours=True)

@@ -27,7 +27,7 @@ from resp_kv.member.relay import Relay
 from resp_kv.member.retirement import Retirement
 from resp_kv.member.returns import Returns
 from resp_kv.member.tls_ports import TlsPorts
-from resp_kv.member.users.shared import SharedUsers
+from resp_kv.member.users.sharing import UserSharing
 from resp_kv.node.cluster_view import LiveView
 from resp_kv.node.node import Node
 from resp_kv.routing.blocking.waiters import BlockedClients
@@ -95,8 +95,7 @@ class LocalMember:
         self.heartbeats = self.register(Heartbeats(self))
         self.retirement = self.register(Retirement(self))
         self.register(Blocking(self.blocked))
-        if node.config.get("cluster-standalone"):
-            node.shared_users = self.register(SharedUsers(self))
+        node.user_sharing = self.register(UserSharing(self))
 
     def register(self, protocol: Registered) -> Registered:
         """Give a protocol its messages and all later events. Protocols hear of an event in this order."""

@@ -73,7 +73,8 @@ class Node(Running):
         self.users = Users(config, commands, self.clients, self.host.read_users)
         config.subscribe("requirepass", self.users.set_password)
         self.missing_users = MissingUsers(self.users)
-        self.shared_users = None        # with cluster-standalone: member/users/shared.py
+        self.user_sharing = None        # on a cluster: member/users/sharing.py
+        self.shared_users = None        # once the users are shared: member/users/shared.py
         self.own_script = self.remote_scripts = None       # on a cluster: shell/busy/scripts.py
         self.has_busy_database = False  # a script of a whole database is overdue at another node
         self.is_holding_clients = False

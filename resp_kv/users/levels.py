@@ -22,6 +22,15 @@ def level_values(levels: Levels) -> Values:
     return {LEVELS + name: tuple(str(choices).split()) for name, choices in levels.items()}
 
 
+def levels_in(values: Values) -> Levels:
+    return {key.removeprefix(LEVELS): choices_in(rules) for key, rules in values.items()
+            if key.startswith(LEVELS)}
+
+
+def without_levels(values: Values) -> Values:
+    return {key: rules for key, rules in values.items() if not key.startswith(LEVELS)}
+
+
 def level_keys(keys: Iterable[str]) -> list[str]:
     return [key for key in keys if key.startswith(LEVELS) or key == NO_LEVELS]
 

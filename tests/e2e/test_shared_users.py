@@ -33,9 +33,11 @@ class ConfiguredNode(Node):
 class Standalone(Cluster):
     """Each node has a configuration file `conf`, and with `acl` a file of users."""
 
+    mode = ("--cluster-standalone", "yes")
+
     def __init__(self, folder, conf=BEFORE, acl=None, **options):
         self.conf, self.acl = conf, acl
-        super().__init__(folder, *PATIENT, "--cluster-standalone", "yes", **options)
+        super().__init__(folder, *PATIENT, *self.mode, **options)
 
     def make_node(self, place, number, options):
         node = super().make_node(place, number, options)

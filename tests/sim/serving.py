@@ -20,7 +20,7 @@ from tests.resp_kv.member.host import MemoryHost
 from tests.resp_kv.replicated import WAIT_DISK, WAIT_SHARE
 from tests.sim.node import Node
 
-WAIT_ROOM = 2
+WAIT_ROOM, WAIT_PAUSE = 2, 3
 RESUMED = (WAIT_DISK, WAIT_ROOM, WAIT_SHARE)
 
 
@@ -141,7 +141,7 @@ class ServingNode(Node):
         if traffic.told:
             self.send_messages(traffic.told)
         for connection in self.sockets.values():
-            if connection.waiting in RESUMED:
+            if connection.waiting in RESUMED or (connection.waiting == WAIT_PAUSE and not traffic.paused):
                 self.store.load()
                 connection.resume()
 

@@ -198,6 +198,8 @@ def load(client, args):
     if shared:
         shared.loaded()
         yield from confirm_users(client, saved=True)
+    elif sharing := client.node.user_sharing:
+        sharing.saved.sources.note_load()
     return OK
 
 
@@ -209,6 +211,8 @@ def save(client, args):
     if shared := client.node.shared_users:
         shared.save(users=True, requirepass=False)
         yield from confirm_users(client, saved=True)
+    elif sharing := client.node.user_sharing:
+        sharing.saved.sources.note_save()
     return OK
 
 

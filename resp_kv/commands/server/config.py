@@ -6,14 +6,13 @@ from resp_kv.commands.help import help_command
 from resp_kv.commands.other_nodes import (
     confirm_users,
     propagate,
-    sets_requirepass,
+    sets_users,
     share_directives,
 )
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import SyntaxFault
 from resp_kv.resp.values import OK
-from resp_kv.users.users import DEFAULT
 
 container("config", group="server", since="2.0.0", complexity="Depends on subcommand.",
           acl_categories=("@slow",), summary="Commands about the configuration.")
@@ -51,12 +50,12 @@ def config_get(client, args):
 def config_set(client, args):
     if len(args) % 2:
         raise SyntaxFault()
-    if shared := client.node.shared_users if sets_requirepass(args) else None:
+    if shared := client.node.shared_users if sets_users(client.node, args) else None:
         shared.check_quorum()
     client.node.config.set(list(zip(args[2::2], args[3::2], strict=True)))
     client.node.missing_users.report()
     if shared:
-        shared.changed([DEFAULT])
+        shared.configured(args)
     yield from share_directives(client, args)
     if b"notify-keyspace-events" in map(bytes.lower, args[2::2]):
         yield from propagate(client)
@@ -83,6 +82,8 @@ def resetstat(client, args):
 def config_rewrite(client, args):
     client.node.users.check_rewritable()
     client.node.config.rewrite(client.node.users.for_configuration)
+    if sharing := client.node.user_sharing:
+        sharing.saved.sources.note_rewrite()
     if shared := client.node.shared_users:
         shared.save(users=not client.node.config.get("aclfile"), requirepass=True)
         yield from confirm_users(client, saved=True)

@@ -310,7 +310,10 @@ def cluster(node):
     if coordinator.repairer is not None:
         lines += [(f"repair_{name}", number) for name, number in coordinator.repairer.progress().items()]
         lines += transfers(node.cluster)
-    return [*lines, ("broken_invariant", coordinator.env.broken_invariant or "")]
+    lines.append(("broken_invariant", coordinator.env.broken_invariant or ""))
+    if sharing := node.user_sharing:
+        lines += [("shared_users", sharing.state), ("shared_users_obstacle", sharing.why_waiting())]
+    return lines
 
 
 def transfers(view):

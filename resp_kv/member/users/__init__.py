@@ -1,1 +1,1 @@
-"""One set of users on all nodes of a standalone cluster: their files, and what nodes tell each other."""
+"""One set of users on all nodes of a cluster: their files, and what nodes tell each other."""

@@ -1,12 +1,16 @@
 """A node's saved users: users.json beside the data, and the operator's files (shell/users/sources.py).
 
-    {"baseline": Baseline, "saved": {key: Entry}, "sources": {key: Entry}, "written": {key: timestamp}}
+    {"baseline": Baseline, "saved": {key: Entry}, "sources": {key: Entry}, "written": {key: timestamp},
+     "permanent": bool, "levels": bool}
 
 `baseline` and `saved` are those of the UserSet. `sources` is what the operator's files said when this node
 last read or wrote them, with the timestamp that each key had then. Whatever they say differently at the next
 start is an edit. `written` has the timestamps of the saves that those files have received.
+`permanent` says that the node shares whatever its directives say, and `levels` that `sources` includes the
+levels. Release 0.4.0 ignores both.
 
-Only a settled set is stored. A node that has none starts from the operator's files alone.
+Only a settled set is stored. A node that has none starts from the operator's files alone. Between
+accepting a proposal to share and the beginning, the file is {"accepted": number, "sources": {key: rules}}.
 """
 
 import json
@@ -16,6 +20,7 @@ from typing import Any
 from resp_kv.errors import CommandError
 from resp_kv.member.host import DurableFile, Sources
 from resp_kv.users.files import UsersError
+from resp_kv.users.levels import DIRECTIVE, level_values, levels_in, levels_with, without_levels
 from resp_kv.users.versions import (
     NO_ENTRY,
     SAVE_REQUIREPASS,
@@ -25,9 +30,11 @@ from resp_kv.users.versions import (
     Entry,
     Update,
     UserSet,
+    Values,
     baseline_in,
     differing,
     entries_in,
+    values_in,
     values_of,
 )
 
@@ -37,38 +44,83 @@ FILE = "users.json"
 
 
 class SavedUsers:
-    """`user_set` begins as the last saved users, with the edits made since. `problem` says why the last
-    `store` has failed, or is empty. Raises OSError."""
+    """`user_set` counts after `resume` or `begin`. `problem` says why the last write has failed, or is empty.
+    Raises OSError."""
 
     def __init__(self, node: Any, file: DurableFile, sources: Sources) -> None:
-        self.file, self.sources = file, sources
+        self.node, self.file, self.sources = node, file, sources
+        self.user_set = UserSet(Baseline(values_of(node.users), sources.edited_ms()), {})
         self.known: Entries = {}
         self.written: dict[str, int] = {}
+        self.is_permanent = self.has_levels = False
+        self.accepted: tuple[int, Values] | None = None
         self.problem = ""
-        values = values_of(node.users)
-        self.user_set = self.read() or UserSet(Baseline(values, self.sources.edited_ms()), {})
+        if (text := file.read()) is not None:
+            try:
+                self.take(json.loads(text))
+            except (ValueError, TypeError, KeyError, AttributeError, OverflowError) as error:
+                log.warning("%s is damaged (%s): this node takes the users of the others", file.path, error)
+
+    def take(self, fields: Any) -> None:
+        if "accepted" in fields:
+            self.accepted = int(fields["accepted"]), values_in(fields["sources"])
+            return
+        user_set = UserSet(baseline_in(fields["baseline"]), entries_in(fields["saved"]))
+        written = {key: int(at_ms) for key, at_ms in fields["written"].items()}
+        self.known, self.written = entries_in(fields["sources"]), written
+        self.user_set = user_set
+        self.is_permanent = bool(fields.get("permanent"))
+        self.has_levels = bool(fields.get("levels"))
+
+    def resume(self, *, is_permanent: bool) -> None:
+        """At the start: go on with the last saved users, and the edits made since."""
+        self.is_permanent = is_permanent
         if self.user_set.is_settled:
+            values = values_of(self.node.users)
+            if self.has_levels:
+                values |= level_values(self.node.config.get(DIRECTIVE))
             edited = differing(values, {key: entry.rules for key, entry in self.known.items()})
-            edited_ms = self.sources.edited_ms()
             self.user_set.merge(Update(True, saved={
-                key: Entry(max(edited_ms, self.known.get(key, NO_ENTRY).at_ms + 1), values.get(key, ()))
-                for key in edited}))
+                key: Entry(max(self.sources.edited_ms(key), self.known.get(key, NO_ENTRY).at_ms + 1),
+                           values.get(key, ())) for key in edited}))
         self.note_sources()
         self.store()
 
-    def read(self) -> UserSet | None:
-        text = self.file.read()
-        if text is None:
-            return None
+    # -- the beginning (sharing.py) -----------------------------------------------------------
+
+    def accept(self, number: int, values: Values) -> bool:
+        """Note that this node accepts a proposal while it has these users. Return whether that is durable."""
+        content = json.dumps({"accepted": number, "sources": without_levels(self.sources.values())})
         try:
-            fields = json.loads(text)
-            user_set = UserSet(baseline_in(fields["baseline"]), entries_in(fields["saved"]))
-            written = {key: int(at_ms) for key, at_ms in fields["written"].items()}
-            self.known, self.written = entries_in(fields["sources"]), written
-        except (ValueError, TypeError, KeyError, AttributeError, OverflowError) as error:
-            log.warning("%s is damaged (%s): this node takes the users of the others", self.file.path, error)
-            return None
-        return user_set
+            self.file.write(content.encode() + b"\n")
+        except OSError as error:
+            self.note_problem(str(error))
+            return False
+        self.note_problem("")
+        self.accepted = number, values
+        return True
+
+    def users_at_acceptance(self, number: int) -> Values | None:
+        """Return the users that this node would have now, had nobody changed any since it accepted that
+        proposal: after a restart, those that its files had. Return None if it has not accepted it."""
+        return self.accepted[1] if self.accepted is not None and self.accepted[0] == number else None
+
+    def begin(self, user_set: UserSet) -> None:
+        """Take the cluster's users. What the operator's files say at present will not count as an edit."""
+        self.user_set = user_set
+        self.written = {}
+        self.is_permanent = self.has_levels = True
+        self.note_sources()
+        self.store()
+
+    def include_levels(self) -> None:
+        """The cluster version lets levels be shared, so an edit of them counts from now on."""
+        if not self.has_levels:
+            self.has_levels = True
+            self.note_sources()
+            self.store()
+
+    # -- saving -------------------------------------------------------------------------------
 
     def note_load(self) -> None:
         self.sources.note_load()
@@ -77,6 +129,8 @@ class SavedUsers:
     def note_sources(self) -> None:
         """Raises UsersError."""
         values, saved = self.sources.values(), self.user_set.saved
+        if not self.has_levels:
+            values = without_levels(values)
         self.known = {key: Entry(saved.get(key, NO_ENTRY).at_ms, values.get(key, ()))
                       for key in [*values, *saved]}
 
@@ -88,6 +142,9 @@ class SavedUsers:
                 write()
             except (CommandError, UsersError, OSError) as error:
                 problem = str(error).removeprefix("ERR ").replace("\n", "; ")
+        self.note_problem(problem)
+
+    def note_problem(self, problem: str) -> None:
         if problem and problem != self.problem:
             log.warning("cannot save the users: %s", problem)
         self.problem = problem
@@ -97,9 +154,10 @@ class SavedUsers:
         due = [key for key, at_ms in saves.items() if at_ms > self.written.get(key, 0)]
         if not due:
             return
+        levels = levels_with(levels_in(self.sources.values()), self.user_set.saved)
         try:
-            self.sources.write(self.user_set.saved_values(), users=SAVE_USERS in due,
-                               requirepass=SAVE_REQUIREPASS in due)
+            self.sources.write(without_levels(self.user_set.saved_values()) | level_values(levels),
+                               users=SAVE_USERS in due, requirepass=SAVE_REQUIREPASS in due)
         finally:
             self.note_sources()
         self.written = saves
@@ -108,4 +166,5 @@ class SavedUsers:
         if self.user_set.is_settled:
             self.file.write(json.dumps({
                 "baseline": self.user_set.baseline, "saved": self.user_set.saved, "sources": self.known,
-                "written": self.written}, sort_keys=True).encode() + b"\n")
+                "written": self.written, "permanent": self.is_permanent, "levels": self.has_levels,
+            }, sort_keys=True).encode() + b"\n")

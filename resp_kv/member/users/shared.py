@@ -1,4 +1,4 @@
-"""Keeps the users of a standalone cluster the same on all nodes (users/versions.py; docs/security.md).
+"""Keeps the users the same on all nodes, once they are shared (sharing.py; resp_kv/users/versions.py).
 
 Its messages are calls between nodes (member/peer_calls.py). An update is an Update in JSON:
 
@@ -16,14 +16,17 @@ it once confirmed, so a majority is not enough: it waits for every member that i
 """
 
 import logging
-from collections.abc import Generator, Iterable, Mapping
+from collections.abc import Container, Generator, Iterable, Mapping
 from typing import Any
 
+from cluster.placement.cluster_version import SHARED_USERS
 from resp_kv.errors import CommandError
 from resp_kv.member.protocol import CallHandler, PeerProtocol
 from resp_kv.member.users.legacy import receive_logout, send_logout
+from resp_kv.member.users.levels import SharedLevels
 from resp_kv.member.users.saved import SavedUsers
 from resp_kv.printable import printable
+from resp_kv.users.levels import level_keys
 from resp_kv.users.rules import RuleError, shown
 from resp_kv.users.users import DEFAULT
 from resp_kv.users.versions import (
@@ -52,17 +55,22 @@ NAMES_SHOWN_MAX = 10
 
 
 class SharedUsers(PeerProtocol):
-    """`local` is the LocalMember. Raises OSError."""
+    """`local` is the LocalMember. `saved` has been resumed or begun."""
 
-    def __init__(self, local: Any) -> None:
+    def __init__(self, local: Any, saved: SavedUsers) -> None:
         self.local, self.node, self.users = local, local.node, local.node.users
-        self.saved = SavedUsers(self.node, local.host.users_file(), local.host.user_sources(self.node))
+        self.saved = saved
         self.user_set = self.saved.user_set
         self.heard: set[int] = set()           # members that have told all, over their present connection
         self.owed: set[int] = set()            # members that a message could not be sent to
         self.has_caught_up = False
         self.give_up_ms = self.ask_ms = self.store_ms = 0
+        self.levels = SharedLevels(self)
         self.apply_all()
+
+    @property
+    def shares_levels(self) -> bool:
+        return self.levels.is_allowed
 
     # -- commands -----------------------------------------------------------------------------
 
@@ -80,6 +88,14 @@ class SharedUsers(PeerProtocol):
         values = values_of(self.users, names)
         self.publish({key: rules for key, rules in values.items() if rules != self.user_set.rules_of(key)})
 
+    def configured(self, args: list[bytes]) -> None:
+        """Tell all nodes what a CONFIG SET has said about users."""
+        for name, text in zip(map(bytes.lower, args[2::2]), args[3::2], strict=True):
+            if name == b"requirepass":
+                self.changed([DEFAULT])
+            elif name == b"user-consistency" and self.shares_levels:
+                self.levels.configured(shown(text))
+
     def deleted(self, names: Iterable[bytes]) -> None:
         """Also those that this node does not know: it may have missed their creation."""
         self.publish({LOGIN + shown(name): () for name in names})
@@ -93,7 +109,7 @@ class SharedUsers(PeerProtocol):
         self.saved.store()
 
     def save(self, *, users: bool, requirepass: bool) -> None:
-        """Have all nodes save the users, the directive requirepass, or both."""
+        """Have all nodes save the users, the directive requirepass, or both. Either saves the levels."""
         marks = [SAVE_USERS] * users + [SAVE_REQUIREPASS] * requirepass
         self.user_set.change(dict.fromkeys(marks, ()), self.node.now_ms)
         live, saved = self.user_set.live, self.user_set.saved
@@ -103,7 +119,7 @@ class SharedUsers(PeerProtocol):
             keys = [*marks, REQUIREPASS, DEFAULT_LOGIN]
         else:
             keys = marks
-        self.spread(b"NEW", self.user_set.save(keys))
+        self.spread(b"NEW", self.user_set.save(keys + level_keys(live)))
         self.saved.store()
 
     def confirm(self, client: Any, *, saved: bool) -> Generator[int, None, None]:
@@ -179,10 +195,15 @@ class SharedUsers(PeerProtocol):
 
     def send_all(self, member: int, kind: bytes) -> None:
         self.owed.discard(member)
-        self.send(member, kind, self.user_set.whole().encoded())
+        text = self.user_set.whole().encoded()
+        may_be_news = self.node.cluster_version >= SHARED_USERS and self.node.mode == "cluster"
+        if kind == b"ASK" and may_be_news:
+            self.send(member, b"BEGUN", text, call=b"SHARING")
+        else:
+            self.send(member, kind, text)
 
-    def send(self, member: int, *args: bytes) -> None:
-        if not self.local.calls.notify(member, [b"USERS", *args]):
+    def send(self, member: int, *args: bytes, call: bytes = b"USERS") -> None:
+        if not self.local.calls.notify(member, [call, *args]):
             self.owed.add(member)
 
     # -- the users of this node ---------------------------------------------------------------
@@ -209,12 +230,26 @@ class SharedUsers(PeerProtocol):
                 log.error("the user %s is switched off here, because one of its rules is unknown: %s",
                           listed([text]), error)
                 self.users.define(name, (), is_late=True)
+        self.levels.apply()
+        if self.has_caught_up:
+            self.node.missing_users.report()
 
     # -- catching up --------------------------------------------------------------------------
 
+    def begin(self, in_step: Iterable[int]) -> None:
+        """Sharing begins at a running member. `in_step` are the members that have agreed to it with this one.
+        If it serves clients already, it goes on without a pause."""
+        for member in self.local.others():
+            self.send_all(member, b"ASK")
+        self.has_caught_up = not self.node.is_holding_clients
+        if self.has_caught_up:
+            self.heard.update(in_step)
+        self.levels.tick()
+        self.look_at_progress()
+
     def on_joined(self) -> None:
         """This node is a member, from its start or from now on."""
-        self.node.hold_clients(True)
+        self.node.hold_clients(not self.has_caught_up)
         self.look_at_progress()
 
     def on_connected(self, member: int) -> None:
@@ -247,8 +282,7 @@ class SharedUsers(PeerProtocol):
         others = self.local.others()
         unheard = [member for member in others if member not in self.heard]
         has_majority = 2 * len(unheard) <= len(others)
-        if not (self.has_caught_up or is_overdue or (
-                has_majority and not any(map(self.local.host.is_reachable, unheard)))):
+        if not (self.has_caught_up or is_overdue or has_heard_enough(self.local, self.heard)):
             return
         if has_majority and not self.user_set.is_settled:
             self.user_set.settle(self.node.now_ms)
@@ -261,7 +295,15 @@ class SharedUsers(PeerProtocol):
                             "users: revoked logins may work here until it reaches the others",
                             len(others) - len(unheard), len(others))
             self.has_caught_up = True
+            self.levels.tick()
+            self.node.missing_users.report()
             self.node.hold_clients(False)
+
+
+def has_heard_enough(local: Any, heard: Container[int]) -> bool:
+    """Return whether these members make a majority with this one, and include all that it can connect to."""
+    unheard = [member for member in local.others() if member not in heard]
+    return 2 * len(unheard) <= len(local.others()) and not any(map(local.host.is_reachable, unheard))
 
 
 def listed(names: list[str]) -> str:

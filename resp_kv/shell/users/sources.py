@@ -10,12 +10,25 @@ import time
 from typing import Any
 
 from resp_kv.config import loader, user_lines
+from resp_kv.config.choices import UserChoices
 from resp_kv.config.config import Config
+from resp_kv.config.contradictions import unmet_levels
 from resp_kv.config.loader import ConfigurationError, Setting
 from resp_kv.shell.user_file import read_users, save_users
 from resp_kv.users.files import UsersError
+from resp_kv.users.levels import DIRECTIVE, Levels, level_values, levels_in
 from resp_kv.users.users import Users
-from resp_kv.users.versions import LOGIN, REQUIREPASS, RIGHTS, Values, as_bytes, names_in, values_of
+from resp_kv.users.versions import (
+    DEFAULT_LOGIN,
+    LEVELS,
+    LOGIN,
+    REQUIREPASS,
+    RIGHTS,
+    Values,
+    as_bytes,
+    names_in,
+    values_of,
+)
 
 DIRECTIVES = (REQUIREPASS, "user")
 FILE_TIME_LAG_MS = 10                  # the kernel stamps files with a clock that advances once a tick
@@ -30,19 +43,23 @@ class UserSources:
         self.settings: list[Setting] = self.config.users
         self.acl_text: bytes = self.users.loaded_text
         self.channels: str = self.config.get("acl-pubsub-default")
+        self.levels: Levels = self.config.get(DIRECTIVE)
 
     def values(self) -> Values:
         """Return what a start with these sources would find. Raises UsersError."""
         config = config_with(self.digest, self.settings, aclfile=self.config.get("aclfile"),
                              acl_pubsub_default=self.channels)
-        return values_of(Users(config, self.commands, {}, lambda: self.acl_text))
+        return values_of(Users(config, self.commands, {}, lambda: self.acl_text)) | level_values(self.levels)
 
-    def edited_ms(self) -> int:
-        """Return when the sources were last changed. Those that are no files count as changed just now."""
+    def edited_ms(self, key: str = "") -> int:
+        """Return when the sources of a key, or of all users, were last changed. Those that are no files
+        count as changed just now."""
         now_ms, sources = int(time.time() * 1000), self.config.sources
-        if any(None in sources.get(name, ()) for name in DIRECTIVES):
+        if any(None in sources.get(name, ()) for name in directives_of(key)):
             return now_ms
         paths = {self.config.path, self.config.path_of("aclfile")}.union(*sources.values())
+        if self.config.get("aclfile") and directives_of(key) == ("user",):
+            paths = {self.config.path_of("aclfile")}
         times_ms = []
         for path in filter(None, paths):
             with contextlib.suppress(OSError):
@@ -52,6 +69,16 @@ class UserSources:
     def note_load(self) -> None:
         """ACL LOAD has read the file."""
         self.acl_text = self.users.loaded_text
+
+    def note_save(self) -> None:
+        """ACL SAVE has written the present users."""
+        self.acl_text = self.users.as_file
+
+    def note_rewrite(self) -> None:
+        """CONFIG REWRITE has written the file. If an edit has made it unreadable, no start can use it."""
+        with contextlib.suppress(UsersError):
+            self.read_configuration()
+            self.read_levels()
 
     def write(self, values: Values, *, users: bool, requirepass: bool) -> None:
         """Write what was saved of `values` to where this node keeps it. Raises CommandError, UsersError."""
@@ -63,6 +90,15 @@ class UserSources:
             self.config.rewrite_access(wanted.config.get(REQUIREPASS), wanted.for_configuration
                                        if not has_aclfile else [])
             self.read_configuration()
+            self.write_levels(levels_in(values))
+
+    def write_levels(self, levels: Levels) -> None:
+        """Levels that this node's replication-factor cannot meet stay out, or its next start would fail."""
+        copies = self.config.get("replication-factor")
+        levels = {name: choices for name, choices in levels.items() if not unmet_levels(choices, copies)}
+        if levels != self.levels:
+            self.config.rewrite_one(DIRECTIVE, levels)
+            self.read_levels()
 
     def users_of(self, values: Values) -> Any:
         users = Users(config_with("".join(values.get(REQUIREPASS, ())), []), self.commands, {}, None)
@@ -82,6 +118,25 @@ class UserSources:
             self.digest = config.get(REQUIREPASS)
         arguments = [one for one in self.settings if one.is_argument]
         self.settings = user_lines.in_force(config.users + arguments)
+
+    def read_levels(self) -> None:
+        """Raises UsersError."""
+        levels: Levels = {}
+        arguments = [one for one in self.config.access if one.is_argument]
+        try:
+            for setting in [*loader.read_file(self.config.path), *arguments]:
+                if setting.name == DIRECTIVE:
+                    levels = UserChoices().parse(setting.words, levels)
+        except (ConfigurationError, ValueError) as error:
+            raise UsersError(str(error)) from None
+        self.levels = levels
+
+
+def directives_of(key: str) -> tuple[str, ...]:
+    """Return the directives that can define a key, or any user if the key is empty."""
+    if key.startswith(LEVELS):
+        return (DIRECTIVE,)
+    return DIRECTIVES if key in ("", REQUIREPASS, DEFAULT_LOGIN) else ("user",)
 
 
 def config_with(digest: str, users: list[Setting], **others: str) -> Any:

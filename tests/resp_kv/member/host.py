@@ -1,6 +1,7 @@
 """The MemberHost of the simulator and the rigs: its files are in a dict, and it has no brake."""
 
 from resp_kv.member.users.saved import FILE as USERS_FILE
+from resp_kv.users.levels import DIRECTIVE, level_values
 from resp_kv.users.versions import values_of
 
 
@@ -30,7 +31,7 @@ class MemoryHost:
         return MemoryFile(self.files, USERS_FILE)
 
     def user_sources(self, node):
-        return FixedSources(values_of(node.users))
+        return FixedSources(values_of(node.users) | level_values(node.config.get(DIRECTIVE)))
 
 
 class MemoryFile:
@@ -53,10 +54,16 @@ class FixedSources:
     def values(self):
         return self.fixed
 
-    def edited_ms(self):
+    def edited_ms(self, key=""):
         return 1
 
     def note_load(self):
+        pass
+
+    def note_save(self):
+        pass
+
+    def note_rewrite(self):
         pass
 
     def write(self, values, *, users, requirepass):

@@ -1,0 +1,132 @@
+"""cluster-shared-users on a default cluster, and the levels of shared users."""
+
+import json
+import shutil
+
+import pytest
+import redis
+
+from resp_kv.cli.running.doctor import doctor
+from tests.e2e.cluster import FEW_PARTITIONS
+from tests.e2e.server import Node, eventually
+from tests.e2e.test_shared_users import (
+    AFTER,
+    ALL,
+    APP,
+    BEFORE,
+    USERS,
+    Standalone,
+    is_refused,
+    logins,
+    revoke,
+)
+
+pytestmark = pytest.mark.slow
+
+DIRECTIVE = "cluster-shared-users yes\n"
+BOB = f"user bob on >b {ALL}\n"
+
+
+class Default(Standalone):
+    mode = FEW_PARTITIONS
+
+
+def states(cluster):
+    return [cluster.admin(number).info("cluster")["shared_users"] for number in range(len(cluster))]
+
+
+def levels(client):
+    return client.config_get("user-consistency")["user-consistency"]
+
+
+def findings(node, capsys, password=""):
+    doctor(f"127.0.0.1:{node.port}", password, as_json=True)
+    return "\n".join(json.loads(capsys.readouterr().out)["findings"])
+
+
+def restart(cluster, number, conf):
+    cluster.kill(number)
+    (cluster[number].folder / "conf").write_text(conf)
+    cluster.start(number)
+
+
+def test_a_new_cluster_shares_at_once_and_with_nodes_that_bring_old_files(tmp_path):
+    with Default(tmp_path, BEFORE + DIRECTIVE + "user-consistency admin READ ONE\n", nodes=2) as cluster:
+        assert states(cluster) == ["yes"] * 2
+        revoke(cluster.admin(0))
+        assert logins(cluster[1]) == AFTER
+
+        cluster.conf = BEFORE + BOB                        # without the directive
+        cluster.nodes.append(newcomer := cluster.newcomer("node2"))
+        for _ in "joins", "has lost its disk":
+            newcomer.start()
+            eventually(lambda: is_refused(newcomer.client(**APP)))
+            cluster.wait_for("ok")
+            assert [logins(node) for node in cluster.nodes] == [AFTER] * 3
+            assert levels(cluster.admin(2)) == "admin READ ONE"
+            assert "cluster-shared-users is not set" in newcomer.log
+            cluster.lose(2)
+            shutil.rmtree(newcomer.data)
+
+
+def test_an_existing_cluster_begins_when_its_users_are_equal(tmp_path, capsys):
+    with Default(tmp_path, nodes=2) as cluster:
+        first, second = [f"127.0.0.1:{node.port}" for node in cluster.nodes]
+        assert states(cluster) == ["no"] * 2 and not (cluster[0].data / "users.json").exists()
+        restart(cluster, 0, BEFORE + DIRECTIVE)
+        eventually(lambda: f"is not set on {second}" in findings(cluster[0], capsys, "old"))
+        restart(cluster, 1, BEFORE + DIRECTIVE + BOB)
+        eventually(lambda: "yet: the users differ on" in findings(cluster[0], capsys, "old"))
+        said = findings(cluster[0], capsys, "old")
+        assert f"({first})" in said and f"({second})" in said and "): bob. " in said
+        assert states(cluster) == ["waiting"] * 2 and "bob:b" not in logins(cluster[0])
+
+        # The file keeps two users that are revoked: one from the start, and one from a save.
+        admin = cluster.admin(1)
+        admin.execute_command("ACL SETUSER eve on nopass")
+        admin.config_rewrite()
+        assert admin.acl_deluser("bob", "eve") == 2
+        eventually(lambda: states(cluster) == ["yes"] * 2)
+        assert "users" not in findings(cluster[0], capsys, "old")
+        revoke(cluster.admin(0))
+        restart(cluster, 1, (cluster[1].folder / "conf").read_text().replace(DIRECTIVE, ""))
+        assert [logins(node) for node in cluster.nodes] == [AFTER] * 2
+        assert cluster.admin(1).acl_users() == ["admin", "default"] and states(cluster) == ["yes"] * 2
+
+
+def test_levels_outlast_their_node_and_are_saved_with_the_users(tmp_path):
+    with Standalone(tmp_path, "", USERS) as cluster:
+        app, conf = cluster[1].client(**APP), cluster[2].folder / "conf"
+        assert app.set("key", 1)
+        cluster.admin(0).config_set("user-consistency", "app WRITE ALL")
+        cluster.admin(0).acl_save()
+        cluster.lose(0)
+        with pytest.raises(redis.ResponseError, match="ALL"):
+            app.set("key", 2)
+
+        cluster.lose(1, 2)
+        cluster.mend()
+        assert [levels(client) for client in cluster.clients()] == ["app WRITE ALL"] * 3
+        assert "user-consistency" not in conf.read_text()
+        cluster.admin(1).config_rewrite()
+        restart(cluster, 2, conf.read_text().replace("app WRITE", "app READ"))
+        eventually(lambda: [levels(client) for client in cluster.clients()] == ["app READ ALL"] * 3)
+        cluster.admin(0).acl_deluser("app")
+        eventually(lambda: all("names the user app, which" in node.log for node in cluster.nodes))
+
+
+def test_levels_of_a_user_that_does_not_exist_are_reported(tmp_path, capsys):
+    with Node(tmp_path, "--user-consistency", "typo READ ONE") as node:
+        client = node.client()
+        assert client.ping()
+        eventually(lambda: "user-consistency names the user typo, which does not exist" in node.log)
+        client.execute_command("ACL SETUSER app")
+        client.config_set("user-consistency", b"app READ ONE \x1b\xff READ ONE")
+        assert "user app" not in node.log + findings(node, capsys)
+        client.acl_deluser("app")
+        eventually(lambda: "user app" in node.log)
+        said = findings(node, capsys)
+        for name in "typo", "app", r"\x1b\xff":
+            assert node.log.count(f"names the user {name},") == said.count(f"names the user {name},") == 1
+        client.config_set("user-consistency", "")
+        assert "user-consistency" not in findings(node, capsys)

@@ -1,0 +1,196 @@
+"""The beginning of shared users, with changes and restarts between its messages; and shared levels."""
+
+import errno
+
+import pytest
+
+from resp_kv.member.member import LocalMember
+from resp_kv.users.versions import values_of
+from tests.resp_kv import replicated
+from tests.resp_kv.member.host import MemoryHost
+from tests.resp_kv.rig import Rig
+
+BOB, EVE = "bob on >one >two", "eve on nopass"
+
+
+class Node(replicated.Node):
+    def open(self, folder):
+        super().open(folder)
+        self.folder, self.files, self.starts = folder, {}, []
+
+    def restart(self, users, **directives):
+        """Replace all above the ClusterNode. `users` are the lines of its files."""
+        self.rig = Rig(f"{self.folder}-{len(self.starts)}", **self.settings, cluster_enabled="yes",
+                       **{"cluster_shared_users": "yes"} | directives)
+        self.starts.append(self.rig)
+        self.rig.node.host.call_later = self.set_timer
+        for line in users:
+            self.rig.client.run("ACL", "SETUSER", *line.split())
+        host = MemoryHost(self.files, lambda other: (self.number, other) not in self.nodes.cut)
+        self.member = LocalMember(self.rig.node, self.whole, host)
+        self.sharing = self.rig.node.user_sharing
+        self.member.on_document(self.whole.document)
+
+
+class Members(replicated.Replicated):
+    """The node `late` gets no message of those that share."""
+
+    node_class = Node
+    late = None
+
+    def deliver(self, source, target, frame):
+        if target != self.late or not self[source].rig.node.shared_users:
+            super().deliver(source, target, frame)
+
+    def restart(self, number, *users, **directives):
+        self[number].restart(users, **directives)
+        for other in 0, 1, 2:
+            if other != number:
+                self.disconnect(number, other)
+                self.connect(number, other)
+                self.connect(other, number)
+        self.settle()
+
+    def restart_all(self, *users, **directives):
+        for number in 0, 1, 2:
+            self.restart(number, *users, **directives)
+
+    def settle(self):
+        for _ in range(3):
+            self.pass_ms(1000)
+
+    def catch_up(self):
+        self.late = None
+        self.connect(0, 2)
+        self.settle()
+
+    def do(self, number, *words):
+        self.new_client(number).send(*words)
+        self.settle()
+
+    def states(self):
+        return [node.sharing.state for node in self]
+
+    def users(self):
+        """Return the users, which must be shared and equal."""
+        first, *others = [values_of(node.rig.node.users) for node in self]
+        assert self.states() == ["yes"] * 3 and others == [first] * 2
+        return first
+
+    def levels(self):
+        return [node.rig.config.text("user-consistency") for node in self]
+
+
+@pytest.fixture
+def members(tmp_path):
+    made = Members(tmp_path)
+    yield made
+    made.close()
+    for node in made:
+        for rig in node.starts:
+            rig.engine.close()
+
+
+def begin_without_telling_the_last(members):
+    """Its file has eve, whom it has deleted without saving."""
+    members.late = 2
+    for number, users in enumerate(([BOB], [BOB], [BOB, EVE])):
+        members.restart(number, *users)
+    assert members.states() == ["waiting"] * 3
+    members.do(2, "ACL", "DELUSER", "eve")
+    assert members.states() == ["yes", "yes", "waiting"]
+
+
+def test_it_waits_for_a_member_that_is_down(members):
+    members.lose(2)
+    members.restart_all(BOB)
+    assert members.states() == ["waiting"] * 3 and "no answer from" in members[0].sharing.why_waiting()
+    assert not members[0].rig.node.is_holding_clients
+    members.up(2)
+    members.restart(2, "bob on >two >one")
+    assert "login bob" in members.users()
+
+
+def test_it_waits_for_a_member_that_cannot_note_its_acceptance(members):
+    class FullDisk(dict):
+        def __setitem__(self, name, content):
+            raise OSError(errno.ENOSPC, "No space left")
+
+    members[1].files = FullDisk()
+    members.restart_all(BOB)
+    assert members.states() == ["waiting"] * 3 and "No space" in members[1].sharing.why_waiting()
+
+
+def test_a_change_that_races_with_the_beginning_reaches_all(members):
+    begin_without_telling_the_last(members)
+    members.do(2, "ACL", "SETUSER", "bob", "<one")
+    login = values_of(members[2].rig.node.users)["login bob"]
+    members.catch_up()
+    assert members.users()["login bob"] == login and len(members[0].rig.node.users.get(b"bob").passwords) == 1
+
+
+@pytest.mark.parametrize("deleting, changing", [(0, 2), (2, 0)])
+def test_a_deletion_wins_over_a_change_on_the_other_side_of_the_beginning(members, deleting, changing):
+    begin_without_telling_the_last(members)
+    members.do(deleting, "ACL", "DELUSER", "bob")
+    members.do(changing, "ACL", "SETUSER", "bob", ">three")
+    members.catch_up()
+    assert "login bob" not in members.users()
+
+
+def test_a_restart_during_the_beginning_keeps_an_edit_and_revives_nobody(members):
+    begin_without_telling_the_last(members)
+    members.restart(2, EVE)
+    assert members[2].rig.node.is_holding_clients
+    members.catch_up()
+    assert not {"login bob", "login eve"} & members.users().keys()
+
+
+def test_it_outlasts_the_directive_and_old_files(members):
+    begin_without_telling_the_last(members)
+    members.catch_up()
+    members.lose(2)
+    members.restart(2, BOB, EVE, cluster_shared_users="no")
+    assert "login eve" not in members.users()
+
+
+def test_a_member_from_a_backup_adds_and_removes_nobody(members):
+    members.restart_all(BOB)
+    before = members.users()
+    members[0].files.clear()
+    members.restart(0, EVE)
+    assert members.users() == before
+
+
+def test_equal_levels_are_shared_and_others_stay_until_they_are_set(members):
+    own = [f"bob READ ONE eve TIMEOUT {ms}" for ms in (1, 2, 3)]
+    for number, text in enumerate(own):
+        members.restart(number, BOB, user_consistency=text)
+    assert members.users() and members.levels() == own
+    members[2].files.clear()
+    members.restart(2)
+    assert members.levels() == [*own[:2], "bob READ ONE"]
+    members.do(2, "CONFIG", "SET", "user-consistency", "bob")
+    assert members.levels() == ["eve TIMEOUT 1", "eve TIMEOUT 2", ""]
+    members.do(2, "CONFIG", "SET", "user-consistency", "")
+    assert members.levels() == [""] * 3
+    members.do(1, "CONFIG", "SET", "user-consistency", "eve WRITE ALL")
+    assert members.levels() == ["eve WRITE ALL"] * 3
+
+
+def test_a_shared_level_beyond_a_nodes_own_directive_does_not_block_its_settings(members):
+    members.restart_all()
+    members.restart(2, replication_factor=1)
+    members.do(0, "CONFIG", "SET", "user-consistency", "default READ THREE")
+    assert members.levels() == ["default READ THREE"] * 3
+    assert members.new_client(2).run("CONFIG", "SET", "timeout", "5") == b"OK"
+
+
+@pytest.mark.parametrize("words", [
+    [], [b"ASK", b"1"], [b"OFFER", b"[true, 1]"], [b"PROPOSE", b"{"], [b"BEGUN", b"[true, {}, {}, null]"],
+    [b"BEGUN", b'[true, {"levels bob": [1, ["READ"]]}, {}, [{}, 1, 1]]']])
+def test_a_damaged_message_changes_nothing(members, words):
+    sharing = members[0].rig.node.user_sharing
+    with pytest.raises(ValueError):
+        sharing.receive(1, words)
+    assert sharing.state == "no"

@@ -66,6 +66,17 @@ def changes_users(node: Any, name: str, args: list[bytes]) -> bool:
     return name in CHANGING_USERS or name in SAVING_USERS or (name == "config|set" and sets_users(node, args))
 
 
+def changes_shared_users(node: Any, queued: list[tuple[Any, list[bytes]]]) -> bool:
+    return node.shared_users is not None and any(changes_users(node, row.name, args) for row, args in queued)
+
+
+def catch_up_users(client: Any) -> Generator[int, None, None]:
+    """Where users are shared, wait for the changes that this node may have missed, before it makes one. In a
+    transaction EXEC does that. A client whose login they revoke is closed, and its command never goes on."""
+    if client.node.shared_users is not None and client.may_wait:
+        yield from client.node.shared_users.quorum.catch_up(client)
+
+
 def confirm_users(client: Any, *, saved: bool = False) -> Generator[int, None, None]:
     """Where users are shared, wait until the other nodes have the users of this one, or have also saved
     them. In a transaction EXEC does that. Raises CommandError."""
@@ -75,7 +86,7 @@ def confirm_users(client: Any, *, saved: bool = False) -> Generator[int, None, N
     # A client that has deleted its own user is closed after the reply, and a closing one is never resumed.
     is_closing, client.closing = client.closing, False
     try:
-        yield from shared.confirm(client, saved=saved)
+        yield from shared.quorum.confirm(client, saved=saved)
     finally:
         client.closing |= is_closing
 

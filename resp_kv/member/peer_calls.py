@@ -40,6 +40,7 @@ class Call:
     awaited: set[int] = field(default_factory=set)
     replies: Replies = field(default_factory=dict)
     timer: Any = None
+    enough: int | None = None        # so many replies end it, without waiting for the others
 
 
 @dataclass(slots=True)
@@ -128,7 +129,7 @@ class PeerCalls(PeerProtocol):
             call.awaited.remove(member)
             if reply is not None:
                 call.replies[member] = reply
-            if not call.awaited:
+            if not call.awaited or len(call.replies) == call.enough:
                 self.end(number)
 
     def on_link_lost(self, member: int) -> None:

@@ -27,7 +27,7 @@ from cluster.placement.databases import is_whole
 from cluster.placement.keys import unit_of
 from cluster.quorum.failure import as_failure
 from resp_kv.commands.connections.transactions import end, in_databases, run_one
-from resp_kv.commands.other_nodes import confirm_transaction
+from resp_kv.commands.other_nodes import catch_up_users, changes_shared_users, confirm_transaction
 from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.commands.reply_limit import SHORT_REPLY_BYTES, ReplyBudget, ReplyTooLarge
 from resp_kv.commands.routes import Route
@@ -185,6 +185,8 @@ class SplitTransaction:
     def run_steps(self) -> Generator[int, None, Any]:
         client, ahead = self.client, self.count_ahead()
         end(client)
+        if changes_shared_users(client.node, self.job.queued):
+            yield from catch_up_users(client)
         was_tracked = client.tracked
         replies = [self.run_here(step) for step in self.steps[:ahead]]
         steps, elements = self.steps[ahead:], []

@@ -4,7 +4,7 @@ import secrets
 from functools import partial
 
 from resp_kv.commands.help import help_command, wrong_subcommand
-from resp_kv.commands.other_nodes import confirm_users
+from resp_kv.commands.other_nodes import catch_up_users, confirm_users
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.permission import described
 from resp_kv.commands.server.introspection import every_row
@@ -98,8 +98,9 @@ def rules_of(selector):
 def setuser(client, args):
     if has_blanks(args[2]):
         raise CommandError("ERR Usernames can't contain spaces or null characters")
+    yield from catch_up_users(client)
     if shared := client.node.shared_users:
-        shared.check_quorum()
+        shared.quorum.check(client)
     try:
         client.node.users.change(args[2], args[3:])
     except UsersError as error:
@@ -117,8 +118,9 @@ def setuser(client, args):
 def deluser(client, args):
     if DEFAULT in args[2:]:
         raise CommandError("ERR The 'default' user cannot be removed")
+    yield from catch_up_users(client)
     if shared := client.node.shared_users:
-        shared.check_quorum(only_deletes=True)
+        shared.quorum.check(client, only_deletes=True)
     count = sum([client.node.users.delete(name) for name in args[2:]])
     client.node.missing_users.report()
     if shared:
@@ -186,8 +188,9 @@ def entry_shown(entry, now_ms):
                summary="Takes the users of the file that aclfile names, and ends connections of all others.")
 def load(client, args):
     check_file(client)
+    yield from catch_up_users(client)
     if shared := client.node.shared_users:
-        shared.check_quorum()
+        shared.quorum.check(client)
     try:
         client.node.users.load()
     except UsersError as error:
@@ -207,6 +210,7 @@ def load(client, args):
                summary="Writes the users into the file that aclfile names.")
 def save(client, args):
     check_file(client)
+    yield from catch_up_users(client)
     client.node.host.save_users(client.node.users.as_file)
     if shared := client.node.shared_users:
         shared.save(users=True, requirepass=False)

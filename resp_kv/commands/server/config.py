@@ -4,6 +4,7 @@ from functools import partial
 
 from resp_kv.commands.help import help_command
 from resp_kv.commands.other_nodes import (
+    catch_up_users,
     confirm_users,
     propagate,
     sets_users,
@@ -51,7 +52,8 @@ def config_set(client, args):
     if len(args) % 2:
         raise SyntaxFault()
     if shared := client.node.shared_users if sets_users(client.node, args) else None:
-        shared.check_quorum()
+        yield from catch_up_users(client)
+        shared.quorum.check(client)
     client.node.config.set(list(zip(args[2::2], args[3::2], strict=True)))
     client.node.missing_users.report()
     if shared:
@@ -80,6 +82,7 @@ def resetstat(client, args):
                 tips=("request_policy:all_nodes", "response_policy:all_succeeded"),
                 summary="Writes the present values into the configuration file.")
 def config_rewrite(client, args):
+    yield from catch_up_users(client)
     client.node.users.check_rewritable()
     client.node.config.rewrite(client.node.users.for_configuration)
     if sharing := client.node.user_sharing:

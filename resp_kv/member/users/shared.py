@@ -6,7 +6,7 @@ Its messages are calls between nodes (member/peer_calls.py). An update is an Upd
     USERS ALL update      the same, also sent to a member whose connection has dropped a message
     USERS NEW update      a change that was made just now
     USERS LATE update     a change that the sender had missed, so the receiver may have missed it too
-    USERS CONFIRM         a barrier: the callee has applied all that the caller has sent before
+    USERS CONFIRM         a barrier: each side has applied all that the other knew before (quorum.py)
     USERS CONFIRM SAVED   the same, and an error unless its files have all that is saved
 
 A node passes on whatever is new to it, so a change gets around a broken link.
@@ -16,7 +16,7 @@ it once confirmed, so a majority is not enough: it waits for every member that i
 """
 
 import logging
-from collections.abc import Container, Generator, Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from typing import Any
 
 from cluster.placement.cluster_version import SHARED_USERS
@@ -24,6 +24,7 @@ from resp_kv.errors import CommandError
 from resp_kv.member.protocol import CallHandler, PeerProtocol
 from resp_kv.member.users.legacy import receive_logout, send_logout
 from resp_kv.member.users.levels import SharedLevels
+from resp_kv.member.users.quorum import UserQuorum
 from resp_kv.member.users.saved import SavedUsers
 from resp_kv.printable import printable
 from resp_kv.users.levels import level_keys
@@ -66,6 +67,7 @@ class SharedUsers(PeerProtocol):
         self.has_caught_up = False
         self.give_up_ms = self.ask_ms = self.store_ms = 0
         self.levels = SharedLevels(self)
+        self.quorum = UserQuorum(self)
         self.apply_all()
 
     @property
@@ -73,15 +75,6 @@ class SharedUsers(PeerProtocol):
         return self.levels.is_allowed
 
     # -- commands -----------------------------------------------------------------------------
-
-    def check_quorum(self, *, only_deletes: bool = False) -> None:
-        """Raise CommandError if the other nodes may have revoked the login of this node's client. It could
-        otherwise give itself a new one. Deleting users needs no quorum."""
-        members = len(self.local.others()) + 1
-        reached = 1 + sum(map(self.local.coordinator.roster.is_alive, self.heard))
-        if 2 * reached < members and not (only_deletes and self.user_set.is_settled):
-            raise CommandError(f"NOQUORUM this node reaches {reached} of {members} nodes, which are too few "
-                               "to change users; nothing was changed")
 
     def changed(self, names: Iterable[bytes]) -> None:
         """Tell all nodes how these users and requirepass are now."""
@@ -122,26 +115,6 @@ class SharedUsers(PeerProtocol):
         self.spread(b"NEW", self.user_set.save(keys + level_keys(live)))
         self.saved.store()
 
-    def confirm(self, client: Any, *, saved: bool) -> Generator[int, None, None]:
-        """Pause a client's command until the other nodes have all changes. Raises CommandError unless a
-        majority has them, including each node that is taken for alive."""
-        for member in list(self.owed):
-            self.send_all(member, b"ALL")
-        others, missed = self.local.others(), set(self.owed)
-        replies = yield from self.local.calls.call(
-            client, [b"USERS", b"CONFIRM", *[b"SAVED"] * saved], others,
-            timeout_ms=self.node.config.get("write-request-timeout"))
-        if saved and self.saved.problem:
-            raise CommandError(f"ERR this node cannot save the users: {self.saved.problem}")
-        errors = {member: reply[1:-2].decode(errors="replace").removeprefix("ERR ")
-                  for member, reply in replies.items() if reply.startswith(b"-")}
-        failed = set(others) - (replies.keys() - errors.keys() - missed)
-        is_alive = self.local.coordinator.roster.is_alive
-        if errors or 2 * len(failed) > len(others) or any(map(is_alive, failed)):
-            raise CommandError(f"ERR done on this node, but {len(failed)} of {len(others)} other nodes have "
-                               f"not confirmed it ({next(iter(errors.values()), 'no answer')}); they catch "
-                               "up when they can")
-
     def publish(self, values: Values) -> None:
         self.spread(b"NEW", self.user_set.change(values, self.node.now_ms))
 
@@ -156,6 +129,7 @@ class SharedUsers(PeerProtocol):
             case [b"ASK" | b"ALL" as kind, text]:
                 self.merge(member, decoded_update(text), is_late=True)
                 self.heard.add(member)
+                self.local.calls.overdue.discard(member)
                 if kind == b"ASK":
                     self.send_all(member, b"ALL")
                 self.look_at_progress()
@@ -166,6 +140,8 @@ class SharedUsers(PeerProtocol):
             case [b"LOGOUT"]:
                 receive_logout(self)
             case [b"CONFIRM", *words]:
+                if member in self.owed:
+                    self.send_all(member, b"ALL")
                 if member not in self.heard:
                     return CommandError("ERR it has not caught up yet")
                 if words and self.saved.problem:

@@ -162,6 +162,22 @@ def test_a_member_from_a_backup_adds_and_removes_nobody(members):
     assert members.users() == before
 
 
+@pytest.mark.parametrize("commands", [
+    ["ACL SETUSER bob >three"], ["MULTI", "ACL SETUSER bob >three", "EXEC"]])
+@pytest.mark.parametrize("times_out", [False, True])
+def test_a_node_that_has_missed_a_deletion_does_not_write_the_old_login_again(members, commands, times_out):
+    members.restart_all(BOB)
+    members.hold(0, 2)
+    members.hold(1, 2)
+    members.do(0, "ACL", "DELUSER", "bob")
+    members.new_client(2).pipeline(*commands)
+    if times_out:
+        members.settle()
+    members.let_go()
+    members.settle()
+    assert sum(rule.startswith("#") for rule in members.users().get("login bob", ())) == (not times_out)
+
+
 def test_equal_levels_are_shared_and_others_stay_until_they_are_set(members):
     own = [f"bob READ ONE eve TIMEOUT {ms}" for ms in (1, 2, 3)]
     for number, text in enumerate(own):

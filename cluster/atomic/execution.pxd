@@ -56,6 +56,7 @@ cdef class Execution(Proposer):
     cdef bint may_change(self, dict keys) except -1
     cdef bint has_all(self, dict keys) except -1
     cdef bint is_in_scope(self, bytes key) except -1
+    cdef bint drop_if_unwanted(self) except -1
     cdef int unlock(self) except -1
     cdef int end(self, error, Retry retry=*) except -1
 

@@ -14,6 +14,12 @@ for that, and begins anew when it can have all.
 
 A task waits for what a log other than its own has staged of its keys, so that commands at different levels
 still see each other where one node runs them all.
+
+A task that nobody waits for any more is dropped before it reads or runs. That alone does not save an
+overloaded key: the first task in its queue that is still wanted has almost no time left, and expires during
+its read, as does each one after it. So a task that has had its keys in vain takes with it the waiters that
+are about to expire. A task of this node's own client needs no such rule, since it leaves the queue while it
+still has a whole time-out (bus/deadline.pyx).
 """
 
 from cluster.atomic import write_limit
@@ -48,6 +54,7 @@ RUNS_PER_KEY = 3                     # beyond RUNS_MAX, within the time-out: a l
 TOO_MANY_RUNS = refusal("ERR on a cluster this command, script or transaction needs too many rounds of "
                         "reading: let it use fewer keys")
 FOREIGN_LOOK_MS = 1
+TURNS_LEFT_MIN = 4                   # after a wasted turn, a waiter needs the time for so many like it
 cdef Py_ssize_t RECORD_BYTES_MAX = write_limit.RECORD_BYTES_MAX
 cdef tuple keys_ahead = (None,)      # how many keys are asked for after each of the first runs; None: all
 
@@ -96,13 +103,22 @@ cdef class Execution(Proposer):
     def resume(self):
         """The keys are free that it has waited for."""
         self.end_if_stuck()
-        self.start()
+        if not self.drop_if_unwanted():
+            self.start()
 
     def end_if_stuck(self):
-        """It waits for its keys, and does so for as long as an attempt may begin."""
+        """It waits for its keys, and does so for as long as an attempt may begin. While a replica is
+        busy the sender goes on waiting, and would only use up its attempts."""
         self.allow_for_entries()
         if not self.deadline.may_begin(self.coordinator.roster, self.plan):
             self.end(STUCK)
+        elif not self.coordinator.roster.is_patient(self.plan):
+            self.drop_if_unwanted()
+
+    def end_if_expiring(self, span_ms):
+        """It waits for its keys, and is dropped unless it will still be wanted after so long."""
+        if self.task is not None and self.task.expires_within(span_ms):
+            self.end(outcome.GIVEN_UP)
 
     def note_progress(self):
         """It works through much data. Once that has taken half a time-out, those who wait for its keys go on
@@ -133,9 +149,9 @@ cdef class Execution(Proposer):
     cpdef begin(self):
         """Read what the task needs, and run it. Precondition: its keys are locked."""
         cdef View view = self.view
-        if self.task is None:
-            return
         self.began_ms = self.coordinator.env.steady_ms()
+        if self.drop_if_unwanted():
+            return
         view.ask(self.coordinator, self.read_level, self.leader is None and len(self.keys) != 0, self)
         if view.must_wait():
             self.coordinator.env.call_later(FOREIGN_LOOK_MS, self.begin)
@@ -410,13 +426,13 @@ cdef class Execution(Proposer):
             self.end(BROKEN)
             raise
         else:
-            if is_ready:
+            if is_ready and not self.drop_if_unwanted():
                 self.view.catch_up()
                 self.step()
 
     def read_ended(self, error, not_begun):
         """The KeyReader has everything that was wanted, or has failed."""
-        if self.task is None:
+        if self.task is None or (error is None and self.drop_if_unwanted()):
             return
         if error is None and self.runs > USUAL_RUNS:
             self.deadline.renew(self.coordinator.roster)
@@ -436,6 +452,19 @@ cdef class Execution(Proposer):
         self.reader = None
 
     # -- the end ------------------------------------------------------------------------------
+
+    cdef bint drop_if_unwanted(self) except -1:
+        """End the task if nobody waits for it, and return whether it has ended."""
+        if self.task is not None and not self.task.is_wanted() and not self.task.is_read_wanted():
+            self.give_up()
+        return self.task is None
+
+    def give_up(self):
+        """End a task that is no longer wanted, and those behind it that would expire in the same way."""
+        cdef uint64_t wasted_ms = self.coordinator.env.steady_ms() - self.began_ms
+        if self.locked and self.keys and wasted_ms and not self.coordinator.roster.is_patient(self.plan):
+            self.locks.end_expiring(self.keys, TURNS_LEFT_MIN * wasted_ms)
+        self.end(outcome.GIVEN_UP)
 
     cdef int unlock(self) except -1:
         if self.locked:

@@ -116,6 +116,12 @@ cdef class Locks:
             execution.end_if_overdue()
         self.set_timer()
 
+    def end_expiring(self, dict keys, span_ms):
+        """End the waiters for these keys that nobody will wait for after so long."""
+        cdef Waiter waiter
+        for waiter in self.waiters_for(keys):
+            waiter.execution.end_if_expiring(span_ms)
+
     cpdef int release(self, dict keys) except -1:
         """Let the keys go; whoever waited for them has a turn, in order, until somebody has the key."""
         if keys is self.latest:

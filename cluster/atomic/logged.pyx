@@ -219,7 +219,8 @@ cdef class LoggedExecution(Execution):
         cdef Py_ssize_t size = bytes_in(changes) + VERSION_BYTES * len(changes)
         cdef Need need
         if not self.task.is_wanted():
-            return self.end(outcome.GIVEN_UP)
+            self.give_up()
+            return 0
         self.prolong_after(read_ms)
         try:
             need = self.plan.need(self.levels.write, True)

@@ -46,8 +46,16 @@ cdef class Task(Sink):
         return False
 
     cpdef bint is_wanted(self) except -1:
-        """Return whether somebody still waits for the reply. If not, nothing is written."""
+        """Return whether somebody still waits for the reply. If not, nothing is read or written."""
         return True
+
+    def is_read_wanted(self):
+        """Return whether it only reads, and is worth a run although it may no longer write."""
+        return False
+
+    def expires_within(self, span_ms):
+        """Return whether it will no longer be wanted after so long, whatever its Deadline allows."""
+        return False
 
     cpdef int prolong(self) except -1:
         """It takes long, but makes progress: whoever waits for it shall go on waiting."""

@@ -53,7 +53,7 @@ cdef class UnloggedExecution(Execution):
         if not holds or self.coordinator.env.steady_ms() - self.began_ms > LEASE_MS:
             self.end(FROM_LONG_AGO)
         elif not self.task.is_wanted():
-            self.end(outcome.GIVEN_UP)
+            self.give_up()
         elif self.task.belongs_in_log():
             self.end(outcome.LEADER_CHANGES, RETRY_ELSEWHERE)
         else:

@@ -89,6 +89,12 @@ cdef class IncomingJob(RoutedJob):
     cpdef bint is_wanted(self) except -1:
         return self.command.may_write()
 
+    def is_read_wanted(self):
+        return not self.job.has_effects() and self.command.is_wanted()
+
+    def expires_within(self, span_ms):
+        return self.coordinator.env.monotonic_ms + span_ms > self.command.cut_off_ms
+
     cpdef int prolong(self) except -1:
         RoutedJob.prolong(self)
         return self.command.prolong()

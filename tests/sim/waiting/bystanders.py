@@ -15,6 +15,7 @@ DURATIONS_MS = (20, 300, 1500, 4000)
 LONG_CUT_MS = 18_000            # longer than a replica holds a pop
 RECOVERY_MS = 2500              # between two faults, so that there is one at a time
 ROUND_TRIPS_APART = 20          # pushes wait for no reply, and must not overload their key
+DEADLINE_MS = 7500              # of a command (cluster/bus/deadline.pyx)
 CLOCK_OFF_MS_MAX = 249          # two clocks that are further apart than max-clock-drift are a second fault
 
 
@@ -25,6 +26,18 @@ class BystanderWorld(WaitingWorld):
 
     def draw_node(self, random):
         return random.choice(self.options.write_at)
+
+
+class OverloadedWorld(BystanderWorld):
+    """Commands may fail, and the key has one Deadline to work off its queue. The other promises hold."""
+
+    def __init__(self, options, keep_trace=False):
+        super().__init__(options, keep_trace)
+        self.keeps_quorum = False
+
+    def heal(self):
+        super().heal()
+        self.pass_ms(DEADLINE_MS)
 
 
 def bystanders(seed, kind=None, **changes):
@@ -52,6 +65,16 @@ def bystanders(seed, kind=None, **changes):
     options.offset_ms = min(options.offset_ms, CLOCK_OFF_MS_MAX - options.drift * options.heal_ms)
     if options.cold_disks:      # then a round trip also waits for a read
         options.think_ms = max(options.think_ms, ROUND_TRIPS_APART * (2 * delay_ms + options.load_ms / 2))
+    return options
+
+
+def overload(seed, **changes):
+    """No node fails, but the pace allows only for round trips, and each command waits for a cold disk."""
+    options = bystanders(seed, **{
+        "nodes": 3, "servers": (0, 1, 2), "write_at": (1, 2), "schedule": [], "heal_ms": 9000, "key_count": 1,
+        "delay_ms": 1, "cold_disks": True, "load_ms": 80, "seal_chance": 0.02, "whole_database": False,
+        **changes})
+    options.think_ms = ROUND_TRIPS_APART * 2 * options.delay_ms
     return options
 
 

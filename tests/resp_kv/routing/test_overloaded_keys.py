@@ -1,0 +1,108 @@
+"""A leader reads nothing for commands that have timed out, so an overloaded key goes on serving.
+
+Node 0 leads. Each command reads from all replicas, and the test decides when those questions arrive.
+"""
+
+import pytest
+
+from cluster.placement.keys import stored_key
+from tests.resp_kv.faulty import STEP_MS, nodes
+from tests.resp_kv.rig import ReplyError
+
+__all__ = ["nodes"]
+
+READ_MS = 4 * STEP_MS
+WRITE_LEVELS = pytest.mark.parametrize("level", ["QUORUM", "ONE"], ids=["logged", "unlogged"])
+
+
+def hold_reads(nodes):
+    assert nodes.ask(0, "INCRBY n 0") == 0
+    nodes.lose_frames(lambda frame: frame.kind == "R" and frame.source == 0 and frame.target == 2)
+
+
+def answer_reads(nodes):
+    """Deliver the questions that are held, and return how many of them were for the key."""
+    held, nodes.lost = nodes.lost, []
+    nodes.deliver_late(held)
+    return sum(stored_key(0, b"n") in frame for *_, frame in held)
+
+
+def count_reads(nodes):
+    return sum(iter(lambda: answer_reads(nodes), 0))
+
+
+def is_refusal(reply):
+    return isinstance(reply, ReplyError) and str(reply).endswith("nothing was done")
+
+
+@WRITE_LEVELS
+@pytest.mark.parametrize("through", [0, 1], ids=["local", "forwarded"])
+@pytest.mark.parametrize("commands", [["INCR n"], ["INCR n"] * 2, ["MULTI", "INCR n", "EXEC"]],
+                         ids=["alone", "batch", "transaction"])
+def test_nothing_is_read_for_waiters_that_have_timed_out(nodes, commands, through, level):
+    hold_reads(nodes)
+    levels = f"KV.CONSISTENCY READ ALL WRITE {level} TIMEOUT"
+    first = nodes.begin(0, f"{levels} 15000", "INCR n")
+    waiters = [nodes.begin(through, f"{levels} 500", *commands) for _ in range(5)]
+    assert nodes[0].locks.waiting == len(waiters)
+    replies = [nodes.finish(waiter) for waiter in waiters]
+    assert count_reads(nodes) == 1
+    assert all(isinstance(reply, ReplyError) for reply in replies)
+    assert nodes.finish(first) == 1 and nodes.ask(1, "INCR n") == 2
+
+
+@WRITE_LEVELS
+def test_a_dropped_waiter_is_told_that_nothing_was_done(nodes, level):
+    hold_reads(nodes)
+    first = nodes.begin(0, "KV.CONSISTENCY READ ALL TIMEOUT 15000", "INCR n")
+    assert is_refusal(nodes.ask(1, f"KV.CONSISTENCY READ ALL WRITE {level}", "INCR n"))
+    assert count_reads(nodes) == 1
+    assert nodes.finish(first) == 1 and nodes.ask(1, "INCR n") == 2
+
+
+@WRITE_LEVELS
+def test_nothing_is_read_for_a_sender_whose_link_has_broken(nodes, level):
+    hold_reads(nodes)
+    nodes[0].stands = lambda link: False
+    assert is_refusal(nodes.ask(1, f"KV.CONSISTENCY READ ALL WRITE {level}", "INCR n"))
+    assert count_reads(nodes) == 0
+
+
+def test_a_read_is_served_after_the_cut_off_while_its_sender_waits(nodes):
+    hold_reads(nodes)
+    pending = nodes.begin(1, "KV.CONSISTENCY READ ALL", "MULTI", "GET n", "EXEC")
+    nodes.wait_ms(1700)
+    assert count_reads(nodes) == 1 and nodes.finish(pending) == [b"0"]
+
+
+def test_a_waiter_keeps_its_attempts_while_a_replica_is_busy(nodes):
+    hold_reads(nodes)
+    commands = [nodes.begin(through, "KV.CONSISTENCY READ ALL", "INCR n") for through in (0, 1)]
+    for _ in range(20_000 // STEP_MS):
+        for number in 0, 1:
+            nodes[number].coordinator.roster.hear_busy(2, 0)
+        nodes.wait_ms(STEP_MS)
+    nodes.lose_frames()
+    answer_reads(nodes)
+    assert list(map(nodes.finish, commands)) == [1, 2]
+
+
+@WRITE_LEVELS
+@pytest.mark.parametrize("through", [0, 1], ids=["local", "forwarded"])
+def test_most_reads_serve_a_command_while_four_times_as_many_arrive(nodes, through, level):
+    """The first waiter that is still wanted always has less time left than a read takes."""
+    hold_reads(nodes)
+    commands, reads = [], 0
+    for _ in range(50):
+        for _ in range(READ_MS // STEP_MS):
+            commands.append(nodes.begin(through, f"KV.CONSISTENCY READ ALL WRITE {level}", "INCR n"))
+            nodes.wait_ms(STEP_MS)
+        reads += answer_reads(nodes)
+    while not all(command.is_done() for command in commands):
+        nodes.wait_ms(READ_MS)
+        reads += answer_reads(nodes)
+    replies = list(map(nodes.finish, commands))
+    served = [reply for reply in replies if isinstance(reply, int)]
+    assert 2 * reads / 3 < len(served) < len(commands) / 2
+    assert len(served) + sum(map(is_refusal, replies)) == len(commands)
+    assert nodes.ask(1, "INCR n") == len(served) + 1

@@ -35,6 +35,7 @@ cdef class Execution(Proposer):
     cdef uint64_t began_ms
     cdef readonly int runs
     cdef bint locked
+    cdef bint may_take_effect          # its writes were handed on, and are not known to have been refused
     cdef readonly Retry retry
     cdef readonly int leader_member
     cdef int prepare(self, Coordinator coordinator, Locks locks, Task task) except -1
@@ -51,6 +52,7 @@ cdef class Execution(Proposer):
     cdef int fail_loading(self, error) except -1
     cpdef step(self)
     cdef run_once(self)
+    cdef int check_may_run(self) except -1
     cdef int prolong_after(self, uint64_t read_ms) except -1
     cdef bint try_run(self) except -1
     cdef bint may_change(self, dict keys) except -1

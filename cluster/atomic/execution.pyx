@@ -20,6 +20,12 @@ overloaded key: the first task in its queue that is still wanted has almost no t
 its read, as does each one after it. So a task that has had its keys in vain takes with it the waiters that
 are about to expire. A task of this node's own client needs no such rule, since it leaves the queue while it
 still has a whole time-out (bus/deadline.pyx).
+
+These invariants are checked, and a broken one halts the node (Environment.halt):
+
+    a task asks for its keys only while it has none, and frees only keys that are locked
+    it runs and commits only while it has its keys
+    once its writes may take effect, it does not run again, and is not said to have done nothing
 """
 
 from cluster.atomic import write_limit
@@ -87,6 +93,8 @@ cdef class Execution(Proposer):
     cpdef start(self):
         if self.task is None or (self.keys and not self.is_its_place()):
             return
+        if self.locked:
+            self.halt("a command asks for its keys while it has them")
         if not self.has_leader():
             return
         self.locked = self.locks.acquire(self.keys)
@@ -254,6 +262,7 @@ cdef class Execution(Proposer):
         cdef uint64_t read_ms = self.coordinator.env.steady_ms() - self.began_ms
         if view.used is not None and view.used.has_loaded:
             read_ms = 0                    # that counts as a long run
+        self.check_may_run()
         if not self.try_run():
             return
         if view.seen_writes is not None and self.failure is None:
@@ -268,6 +277,20 @@ cdef class Execution(Proposer):
             self.end(write_limit.TOO_LARGE)
             return
         self.commit(changes, read_ms)
+
+    cdef int check_may_run(self) except -1:
+        if self.may_take_effect:
+            self.halt("a command runs again although its writes may take effect")
+        if not self.locked or not self.locks.are_held(self.keys):
+            self.halt("a command runs or commits without the locks of its keys")
+        return 0
+
+    def halt(self, str invariant):
+        """Raise BrokenInvariant. The client gets an error that promises nothing."""
+        try:
+            self.coordinator.env.halt(invariant)
+        finally:
+            self.end(BROKEN)
 
     cdef int prolong_after(self, uint64_t read_ms) except -1:
         """Time-outs count from the start of their turn, which a long run has used up. Its writes must not
@@ -478,6 +501,8 @@ cdef class Execution(Proposer):
         cdef Task task = self.task
         if task is None:
             return 0
+        if self.may_take_effect and error is not None and (retry != NO_RETRY or as_failure(error).definite):
+            self.halt(f"a command whose writes may take effect ends with: {error}")
         self.task = self.reader = None
         if retry != NO_RETRY:
             self.retry = retry

@@ -8,6 +8,7 @@ cdef class Locks:
     cdef Py_ssize_t arrivals               # of all that have ever waited
     cdef bint has_timer
     cpdef bint acquire(self, dict keys) except -1
+    cdef bint are_held(self, dict keys) except -1
     cdef bint are_only(self, dict keys) except -1
     cpdef bint wait(self, execution) except -1
     cdef int set_timer(self) except -1

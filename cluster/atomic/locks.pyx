@@ -62,6 +62,14 @@ cdef class Locks:
         self.latest = keys
         return True
 
+    cdef bint are_held(self, dict keys) except -1:
+        """Return whether all of these keys are locked."""
+        if keys is not self.latest:
+            for key in keys:
+                if key not in self.queues and (self.latest is None or key not in self.latest):
+                    return False
+        return True
+
     cdef bint are_only(self, dict keys) except -1:
         """Return whether these keys, which are locked, are all that are."""
         return len(self.queues) + (0 if self.latest is None else len(self.latest)) == len(keys)
@@ -128,6 +136,8 @@ cdef class Locks:
             self.latest = None
             return 0
         self.enter_latest()
+        if not self.are_held(keys):
+            self.env.halt("a key is unlocked that is not locked")
         if not self.waiting:
             for key in keys:
                 del self.queues[key]

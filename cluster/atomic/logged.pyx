@@ -18,7 +18,7 @@ from cluster.bus.roster cimport Roster
 from cluster.bus.wire cimport SOLE, STRICT
 from cluster.bus.work cimport CONFINED, FILTERED
 from cluster.commits.leader cimport (
-    COMMITTED, DEPOSED, UNKNOWN, VERSION_BYTES, Entry, Leader, Outcome, Proposer, propose)
+    COMMITTED, DEPOSED, REFUSED, UNKNOWN, VERSION_BYTES, Entry, Leader, Outcome, Proposer, propose)
 from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, unit_of
 from cluster.quorum.need cimport Need
 from cluster.requests.request cimport Request, Sink
@@ -126,10 +126,6 @@ cdef class LoggedExecution(Execution):
                                         levels.write_timeout_ms, levels.flags)
         return log_seen_writes(self.view)
 
-    def has_own_writes(self):
-        """Return whether what it has proposed is an effect of the task, which then must not run again."""
-        return self.changes is not None and type(self.levels) is not ReadingLevels
-
     cdef bint may_change(self, dict keys) except -1:
         return self.are_free(keys) or Execution.may_change(self, keys)
 
@@ -222,29 +218,32 @@ cdef class LoggedExecution(Execution):
             self.give_up()
             return 0
         self.prolong_after(read_ms)
+        if not self.still_leads(size):
+            return self.restart()
         try:
             need = self.plan.need(self.levels.write, True)
-            if not self.still_leads(size):
-                self.restart()
-            elif not need.possible(0, living):
+            if not need.possible(0, living):
                 self.refuse(outcome.refused_at_once(self.coordinator.roster, self.plan, self.levels.write,
                                                     True), False)
-            else:
-                self.view.end(changes)
-                if self.task.is_noted:
-                    self.task.before_write(self.reply)
-                self.view.drop_states()
-                self.submit(changes, self.levels.write_timeout_ms)
+                return 0
+            self.view.end(changes)
+            if self.task.is_noted:
+                self.task.before_write(self.reply)
+            self.view.drop_states()
         except (WriteRefused, DamagedStore) as error:
             self.step_aside(error, True)
         except (StoreError, BadLevel) as error:
             self.end(refusal_for(error))
+        else:                              # this also runs the next commands, whose errors are no refusal
+            self.submit(changes, self.levels.write_timeout_ms)
         return 0
 
     cdef int submit(self, list changes, uint32_t timeout_ms) except -1:
         """Hand its writes, or None, to the leader, and let the next command have its keys."""
         cdef uint64_t term = self.term
+        self.check_may_run()
         self.changes = changes
+        self.may_take_effect = changes is not None and type(self.levels) is not ReadingLevels
         if self.timer is None and timeout_ms < self.coordinator.defaults.write_timeout_ms:
             self.timer = self.coordinator.env.call_later(timeout_ms, partial(self.run_late, timeout_ms))
         self.hand_over(changes, timeout_ms)
@@ -262,6 +261,7 @@ cdef class LoggedExecution(Execution):
                 entry.is_pop = self.task.is_noted
                 propose([entry], self.levels.write, timeout_ms, self)
         except StoreError as error:
+            self.may_take_effect = False
             self.step_aside(error, self.task is not None and not self.task.is_noted)
         return 0
 
@@ -284,14 +284,14 @@ cdef class LoggedExecution(Execution):
         self.allow_for_entries()
         if self.task is None or not self.deadline.is_over(self.coordinator.roster, self.plan):
             return
-        if self.has_own_writes():
+        if self.may_take_effect:
             self.run_late(self.levels.write_timeout_ms)
         else:
             self.end(outcome.GIVEN_UP)
 
     def run_late(self, timeout_ms):
         """Its client waits less long than an entry may take."""
-        cdef bint writing = self.has_own_writes()
+        cdef bint writing = self.may_take_effect
         self.end(outcome.not_committed(self.coordinator.roster, self.plan, timeout_ms,
                                        self.levels.write if writing else self.levels.read, writing))
 
@@ -299,7 +299,9 @@ cdef class LoggedExecution(Execution):
         cdef list changes = self.changes
         if self.task is None:
             return 0
-        if result == DEPOSED or (result == UNKNOWN and not self.has_own_writes()):
+        if result == DEPOSED or result == REFUSED:
+            self.may_take_effect = False
+        if result == DEPOSED or (result == UNKNOWN and not self.may_take_effect):
             self.changes = None
             if changes is not None and self.task.is_noted:
                 self.end(outcome.MOVED_ON)

@@ -92,10 +92,14 @@ cdef class SpanningExecution(LoggedExecution):
             if written:
                 propose(written, self.levels.write, timeout_ms, self)
         except StoreError:
+            self.may_take_effect = False
             return self.end(NOT_TOGETHER)
         for entry in read:
             if entry.leader.accepts(entry.head.term, 0):
-                entry.leader.confirm(self, self.view.read_staged is not None)
+                try:
+                    entry.leader.confirm(self, self.view.read_staged is not None)
+                except StoreError:         # the entries of the other partitions stand
+                    self.decided(entry.leader, DEPOSED, None)
             else:                          # an earlier entry of it has failed meanwhile
                 self.decided(entry.leader, DEPOSED, None)
         return 0
@@ -103,7 +107,7 @@ cdef class SpanningExecution(LoggedExecution):
     cdef int decided(self, Leader leader, Outcome result, object error) except -1:
         if self.task is None:
             return 0
-        if result == UNKNOWN and self.has_own_writes():
+        if result == UNKNOWN and self.may_take_effect:
             self.open_error = error
         elif result != COMMITTED:
             self.undone = [*(self.undone or ()), leader.log.partition]
@@ -116,6 +120,7 @@ cdef class SpanningExecution(LoggedExecution):
             return LoggedExecution.decided(self, leader, COMMITTED, None)
         plan_for = self.coordinator.roster.plan_for
         if all([plan_for(change.key).partition in self.undone for change in self.changes or ()]):
+            self.may_take_effect = False
             return self.end(NOT_TOGETHER)
         if not self.task.is_divisible():
             return self.end(PARTLY_DONE)

@@ -61,20 +61,24 @@ cdef class UnloggedExecution(Execution):
 
     cdef int write(self, list changes) except -1:
         cdef Write request
+        self.check_may_run()
         self.view.end(changes)
         try:
             if self.task.is_noted:
                 self.task.before_write(self.reply)
+            self.may_take_effect = True
             request = self.coordinator.write_changes(
                 changes, self.levels.write, self.levels.write_timeout_ms, WriteSink(self),
                 self.levels.flags | (SOLE if self.view.builds_on_value else 0))
         except (StoreError, ValueError) as error:
+            self.may_take_effect = False
             return self.end(refusal_for(error))
         # The log would wait for this command's keys, or make a version that its reply does not name.
         request.avoids_log = request.is_blocked() or self.view.late is not None
         return 0 if request.is_blocked() else self.unlock()
 
     cdef int write_done(self, Write request) except -1:
+        self.may_take_effect = False       # the request has checked what its error says (pending.pyx)
         self.view.settle(request.changes)
         if self.view.overruled and request.touched:
             self.coordinator.note_overruled(self.view.overruled)

@@ -18,6 +18,7 @@ cdef class RoutedJob(Task):
     cdef int origin                    # the member of its clients; -1: this one
     cdef int member                    # that runs it
     cdef bint is_answered
+    cdef bint is_executing             # an Execution of it has begun at this node, and not ended
     cdef bint was_declined             # by the member before that one
     cdef bint sends_texts              # of scripts, because the member did not know one
     cdef object survey                 # while it reads without a leader, because disks are full
@@ -28,6 +29,8 @@ cdef class RoutedJob(Task):
     cdef int start(self) except -1
     cdef object run_job(self, View view)
     cdef int answer_with_report(self, list lines, bytes reply) except -1
+    cdef int check_unanswered(self) except -1
+    cdef int check_new_attempt(self) except -1
     cdef int note_answered(self) except -1
     cdef int answer(self, bytes reply, error) except -1
     cdef bint is_plain(self) except -1

@@ -86,9 +86,18 @@ cdef class RoutedJob(Task):
             self.start()
         return 0
 
-    cdef int note_answered(self) except -1:
+    cdef int check_unanswered(self) except -1:
         if self.is_answered:
-            self.coordinator.env.halt("a command is answered twice")
+            self.coordinator.env.halt("a command is answered twice, or runs after its answer")
+        return 0
+
+    cdef int check_new_attempt(self) except -1:
+        if self.is_executing:
+            self.coordinator.env.halt("a command begins an attempt while it still runs at this node")
+        return self.check_unanswered()
+
+    cdef int note_answered(self) except -1:
+        self.check_unanswered()
         self.is_answered = True
         return 0
 
@@ -114,6 +123,7 @@ cdef class RoutedJob(Task):
     cdef bint follow(self, Route route) except -1:
         """Begin an attempt. Return False if its member cannot be reached, and certainly has not got it."""
         cdef Job job = self.job
+        self.check_new_attempt()
         self.member = route.member
         if not self.may_begin():
             self.answer(None, GIVEN_UP)
@@ -291,6 +301,7 @@ cdef class RoutedJob(Task):
         cdef Job job = self.job
         cdef Levels levels = job.levels
         cdef bint spans = job.is_batch and spans_partitions(self.coordinator.roster, locked)
+        self.check_new_attempt()
         if locked and is_left_to_others(self.coordinator, job, locked):
             return self.leave(DISK_FAILED)
         self.leader = leader
@@ -318,6 +329,7 @@ cdef class RoutedJob(Task):
         self.siblings_max = self.router.siblings_max
         cdef Execution execution = new_execution(self.leader is not None, spans)
         execution.prepare(self.coordinator, self.router.locks, self)
+        self.is_executing = True
         execution.start()
         return 0
 
@@ -377,6 +389,7 @@ cdef class RoutedJob(Task):
     cpdef ended(self, finished, reply, error):
         cdef Execution execution = finished
         cdef bint has_sent = bool(self.job.messages)
+        self.is_executing = False
         if self.survey is not None:
             survey, self.survey = self.survey, None
             survey.confirm(partial(self.end_without_leader, execution, reply, error))

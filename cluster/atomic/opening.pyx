@@ -34,7 +34,6 @@ from cluster.quorum.outcome import MOVED_ON
 
 LOOK_MS = 1                        # between two looks at what is staged
 WATCH_MS = 50                      # the same for a Scan or a Fetch, which also tell of their progress
-STRAGGLER_MS = 300                 # for which the last replicas are waited for when the level is met
 TRIES_MAX, STEPPED_TRIES = 20, 3
 STAGED_LOOKS_MAX = 100             # in one try at a key that is not locked, and so may be staged for ever
 ENTRIES_PER_STEP = 500
@@ -228,14 +227,12 @@ cdef class Opening:
         few for the level. Where fallbacks count, the replicas that live have all that was acknowledged."""
         cdef View view = self.view
         cdef Need need = plan.need(view.level, False)
+        fetch.timeout_ms = view.execution.task.levels.read_timeout_ms
+        fetch.suffices = lambda answered: need.met(answered | mine)
         try:
             while fetch.pending and not is_enough():
-                if (fetch.silent_ms() > STRAGGLER_MS if need.met(fetch.answered | mine)
-                        else fetch.has_timed_out(view.execution.task.levels.read_timeout_ms)):
-                    break
                 if fetch.silent_ms() < WATCH_MS:
                     view.execution.note_progress()
-                fetch.ask_again()
                 yield WATCH_MS, fetch
         finally:
             fetch.cancel()

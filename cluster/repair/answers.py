@@ -6,7 +6,7 @@ down.
 
 from cluster.bus.wire import frame_of
 from cluster.errors import StoreError
-from cluster.repair.fetch import has_lost, records_since
+from cluster.repair.fetch import error_of, has_lost, records_since
 from cluster.repair.format import (
     ALL,
     ANSWER,
@@ -174,12 +174,12 @@ class Answers:
         since_hlc, start, end, of_keys = decode_fetch(question.content, question.part.bounds)
         question.is_partial = question.message.status == REFILLING and has_lost(
             self.repairer.store, start, end)
-        gather = records_since(question.part, since_hlc, start, end, of_keys, question.is_partial)
+        gather = records_since(question.part.line_hlc, since_hlc, start, end, of_keys, question.is_partial)
         self.repairer.env.walk(gather, lambda _: self.fetched(question, gather))
 
     def fetched(self, question, gather):
-        if gather.error is not None:
-            question.refuse(str(gather.error))
+        if (error := error_of(gather)) is not None:
+            question.refuse(error)
         elif gather.stopped_at is not None:
             question.answer(STOPPED, encode_stopped(gather.stopped_at, gather.parcel))
         else:

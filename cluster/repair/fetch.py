@@ -1,26 +1,32 @@
-"""Fetching the items of one large collection from its replicas, because a command needs them now.
+"""Fetching a range of records from the replicas of its partition, at once and not at the pace of repair.
 
 A leader does this when its own items do not match the checksum in the head (items/layout.pyx). It asks only
 for what was written since it last had everything, so the cost follows what it has missed. A command that
 reads a collection of another partition fetches all of it, into memory. A replica that is to be scanned
-fetches the recent keys of a partition in the same way (standing/completeness.py).
+fetches the recent keys of a partition (standing/completeness.py), and one with a damaged block fetches what
+that held (mending/refill.py).
+
+A replica that was restored from a backup, or has lost a block, may have records whose tombstones the others
+have purged. So it walks its own records in the range of each answer, a parcel at a time, and buries the old
+ones that the answer lacks. An answer counts only when that walk has reached its end.
 """
 
 from collections.abc import Callable
 from functools import partial
-from typing import Any
+from typing import Any, NamedTuple
 
 from cluster.items.layout import stored_at
 from cluster.items.replica import merge_items
 from cluster.repair.absorption import Absorption, burials
-from cluster.repair.format import FETCH, STOPPED, decode_stopped, encode_fetch
+from cluster.repair.format import ENDLESS, FETCH, REFILLING, STOPPED, decode_stopped, encode_fetch
 from cluster.repair.merkle import Gather
 from cluster.versions.parcels import packed, unpacked
 
 PARCEL_BYTES = 128 << 10
-ENDLESS = 1 << 60
 DAMAGED = " is damaged at byte "    # in the refusal of a replica, also of earlier releases
 PATIENCE_MS = 200                  # a question or its answer is lost when a link breaks
+STRAGGLER_MS = 300                 # for which the last replicas are waited for when the others suffice
+LOOK_MS = 50
 
 
 class Remains(Gather):  # type: ignore[misc]  # a compiled class without a stub
@@ -28,11 +34,11 @@ class Remains(Gather):  # type: ignore[misc]  # a compiled class without a stub
         return True
 
 
-def records_since(part: Any, since_hlc: int, start: bytes, end: bytes, of_keys: bool = False,
+def records_since(line_hlc: int, since_hlc: int, start: bytes, end: bytes, of_keys: bool = False,
                   sees_remains: bool = False) -> Any:
-    """Return the Walk that packs one answer."""
+    """Return the Walk that packs one parcel."""
     gather = (Remains if sees_remains else Gather)(
-        [(start, end)], part.line_hlc, wants_all=True, parcel_bytes_max=PARCEL_BYTES, since_hlc=since_hlc)
+        [(start, end)], line_hlc, wants_all=True, parcel_bytes_max=PARCEL_BYTES, since_hlc=since_hlc)
     gather.sees_items = not of_keys
     return gather
 
@@ -43,129 +49,246 @@ def has_lost(store: Any, start: bytes, end: bytes) -> bool:
         store.has_lost(*keys) for keys in ((start, end), (stored_at(start), stored_at(end))))
 
 
+def error_of(walk: Any) -> str | None:
+    """Return why a Walk has not seen all records up to its `stopped_at` or its end, or None."""
+    if walk.error is not None:
+        return str(walk.error)
+    return "the scan was stopped" if walk.aborted else None
+
+
+class Progress:
+    """How far a Fetch is with one replica, and what the answers have shown of that replica."""
+
+    def __init__(self, position: int, member: int, start: bytes) -> None:
+        self.position = position
+        self.member = member
+        self.start = start                 # all before this key is done
+        self.error: str | None = None      # a sentence that follows the replica's name
+        self.is_asked = False              # a question is open
+        self.is_partial = False            # it has refused, and is asked for what it has left
+        self.is_trusted = True             # it has nothing that was purged here
+        self.has_records = False
+        self.has_proof = False             # it has kept its data of the range, even if it is being refilled
+        self.limit_hlc = ENDLESS
+
+
+class Census(NamedTuple):
+    """The keys that a replica has up to `stop`. It has purged any other that is older than `line_hlc`."""
+
+    keys: frozenset[bytes]
+    stop: bytes
+    line_hlc: int
+
+    def burials_for(self, parcel: bytes) -> bytes:
+        stale = [version for version in unpacked(parcel)
+                 if version.key not in self.keys and version.newest_hlc < self.line_hlc]
+        tombstones: bytes = burials(packed(stale), self.line_hlc)
+        return tombstones
+
+
 class Fetch:
     """Asks the replicas at the positions `wanted` of a Plan for the records with `start` <= key < `end`.
 
-    The records are stored in this node's replica, or else merged into `into`, {key: Version}. Whoever waits
-    looks at the bits of `pending` and `answered`, and may set `wake` to hear of progress.
+    The records are stored in this node's replica, or else merged into `into`, {key: Version}. It `mends` if
+    the range is lost here. If it `takes_remains`, a replica that refuses is asked for what it has left.
+
+    It repeats lost questions, and ends by itself: `pending` is 0 then, and `answered` has the positions that
+    have given all. Whoever waits may set these:
+
+    timeout_ms           for which all replicas may be silent
+    suffices(answered)   whether the others are worth only a short wait
+    wake()               is called after each step, and every LOOK_MS until the end
+    on_silence(ms)       is called before the open questions are repeated
     """
 
     def __init__(self, repairer: Any, plan: Any, wanted: int, since_hlc: int, start: bytes, end: bytes,
-                 into: dict[bytes, Any] | None = None, of_keys: bool = False) -> None:
+                 into: dict[bytes, Any] | None = None, *, of_keys: bool = False, mends: bool = False,
+                 takes_remains: bool = False) -> None:
         self.repairer, self.plan, self.since_hlc, self.end, self.into = repairer, plan, since_hlc, end, into
         self.pending, self.answered, self.bytes, self.of_keys = wanted, 0, 0, of_keys
+        self.mends = mends
+        self.takes_remains = takes_remains
         self.roster = repairer.coordinator.roster
-        self.heard_ms: int = self.roster.running_ms()
+        self.timeout_ms: int = repairer.coordinator.defaults.read_timeout_ms
+        self.suffices: Callable[[int], bool] = lambda answered: False
         self.wake: Callable[[], object] = lambda: None
-        self.unanswered: dict[int, bytes] = {}         # where the open question to each other replica starts
+        self.on_silence: Callable[[int], object] = lambda silent_ms: None
+        self.heard_ms: int = self.roster.running_ms()
         self.patience_ms = PATIENCE_MS
+        self.has_timed_out = False
         self.has_met_full_disk = False                 # this node had no room for some of the records
-        self.has_met_damage = False                    # at another replica, which may soon have mended it
-        for position in range(plan.count):
-            self.ask(position, start)
+        self.has_met_damage = False                    # at a replica, which may soon have mended it
+        self.sources = [Progress(position, member, start) for position, member in enumerate(plan.replicas)
+                        if wanted >> position & 1]
+        for source in self.sources:
+            self.ask(source)
+        self.set_timer()
 
     def silent_ms(self) -> int:
         return int(self.roster.running_ms()) - self.heard_ms
 
-    def has_timed_out(self, timeout_ms: int) -> bool:
-        """As for a request, the time-out begins again while a replica is busy, unless it is a short one."""
-        if self.roster.is_patient(self.plan) and not self.repairer.coordinator.defaults.is_short(timeout_ms):
-            self.heard_ms = self.roster.running_ms()
-        return self.silent_ms() > timeout_ms
-
-    def ask_again(self) -> None:
-        """Repeat the open questions if all has been silent for a while, and wait twice as long next time."""
-        if self.silent_ms() >= self.patience_ms:
-            self.patience_ms *= 2
-            for position, start in list(self.unanswered.items()):
-                self.ask(position, start)
-
     def cancel(self) -> None:
         self.pending = 0
 
-    def ask(self, position: int, start: bytes) -> None:
-        part = self.repairer.parts.get(self.plan.partition)
-        if not self.pending >> position & 1:
-            return
-        if position != self.plan.mine:
-            self.unanswered[position] = start
-            self.repairer.questions.ask_at_once(
-                self.plan.replicas[position], self.plan.partition, FETCH,
-                encode_fetch(self.since_hlc, start, self.end, self.of_keys),
-                partial(self.hear, position, start))
-        elif part is None or part.refilling:
-            self.fail(position)
-        else:
-            self.repairer.env.walk(records_since(part, self.since_hlc, start, self.end), self.walked)
+    def awaits(self, source: Progress) -> bool:
+        return bool(self.pending >> source.position & 1)
 
-    def fail(self, position: int) -> None:
-        self.pending &= ~(1 << position)
+    # -- the timer ----------------------------------------------------------------------------
+
+    def set_timer(self) -> None:
+        if self.pending:
+            self.repairer.env.call_later(LOOK_MS, self.look)
+
+    def look(self) -> None:
+        if not self.pending:
+            return
+        if self.is_overdue():
+            self.time_out()
+        elif self.silent_ms() >= self.patience_ms:
+            self.ask_again()
+        self.set_timer()
         self.wake()
 
-    def walked(self, gather: Any) -> None:
-        if gather.error is not None:
-            self.fail(self.plan.mine)
-        else:
-            self.keep(gather.parcel)
-            self.go_on(self.plan.mine, gather.stopped_at)
+    def is_overdue(self) -> bool:
+        """As for a request, the time-out begins again while a replica is busy, unless it is a short one."""
+        if self.suffices(self.answered):
+            return self.silent_ms() > STRAGGLER_MS
+        is_short = self.repairer.coordinator.defaults.is_short(self.timeout_ms)
+        if self.roster.is_patient(self.plan) and not is_short:
+            self.heard_ms = self.roster.running_ms()
+        return self.silent_ms() > self.timeout_ms
 
-    def hear(self, position: int, start: bytes, message: Any, error: str | None) -> None:
-        if self.unanswered.get(position) != start:
-            return
-        del self.unanswered[position]
-        self.has_met_damage |= DAMAGED in (error or "")
-        if error is not None or not self.pending >> position & 1:
-            self.fail(position)
-            return
-        stop, parcel = None, message.content
-        if message.status == STOPPED:
-            stop, parcel = decode_stopped(parcel, [(start, self.end)])
+    def time_out(self) -> None:
+        """Mending waits for this node's own disk however slow that is, since it could only begin again."""
+        for source in filter(self.awaits, self.sources):
+            if source.is_asked or not self.mends:
+                self.has_timed_out = True
+                self.fail(source, "does not answer")
+
+    def ask_again(self) -> None:
+        self.patience_ms *= 2
+        self.on_silence(self.silent_ms())
+        for source in filter(self.awaits, self.sources):
+            if source.is_asked:
+                self.ask(source)
+
+    # -- one parcel of one replica ------------------------------------------------------------
+
+    def ask(self, source: Progress) -> None:
         part = self.repairer.parts.get(self.plan.partition)
-        if self.into is not None:
-            self.keep(parcel)
-            self.go_on(position, stop)
-        elif part is None:
-            self.fail(position)
-        elif message.verified_hlc < part.line_hlc:
-            self.store(part, position, stop, parcel, False)
-        elif part.refilling and message.line_hlc and not self.since_hlc:
-            own = Gather([(start, stop or self.end)], 0, wants_all=True, parcel_bytes_max=ENDLESS)
-            self.repairer.env.walk(own, lambda _: self.store(
-                part, position, stop, parcel + purged_elsewhere(own.parcel, parcel, message.line_hlc), True))
+        if source.position != self.plan.mine:
+            source.is_asked = True
+            self.repairer.questions.ask_at_once(
+                source.member, self.plan.partition, FETCH,
+                encode_fetch(self.since_hlc, source.start, self.end, self.of_keys),
+                partial(self.hear, source, source.start, source.is_partial),
+                REFILLING if source.is_partial else 0)
+        elif part is None or part.refilling:
+            self.fail(source, "has no complete copy")
         else:
-            self.store(part, position, stop, parcel, True)
+            own = records_since(part.line_hlc, self.since_hlc, source.start, self.end, self.of_keys)
+            self.repairer.env.walk(own, partial(self.walked, source))
 
-    def keep(self, parcel: bytes) -> None:
+    def walked(self, source: Progress, own: Any) -> None:
+        if (error := error_of(own)) is not None:
+            self.fail(source, error)
+        elif self.awaits(source):
+            self.keep(source, own.parcel, own.stopped_at or self.end)
+
+    def hear(self, source: Progress, start: bytes, is_partial: bool, message: Any, error: str | None) -> None:
+        """Only the first answer to a repeated question counts."""
+        is_open = source.is_asked and start == source.start and is_partial == source.is_partial
+        if not is_open or not self.awaits(source):
+            return
+        source.is_asked = False
+        if error is None:
+            try:
+                self.take(source, message)
+            except ValueError as malformed:
+                self.fail(source, f"answers what cannot be: {malformed}")
+        elif message is not None and self.takes_remains and not source.is_partial:
+            source.is_partial = True
+            self.go_on(source, start)
+        else:
+            self.fail(source, error)
+
+    def take(self, source: Progress, message: Any) -> None:
+        stop, parcel = self.end, message.content
+        if message.status == STOPPED:
+            stop, parcel = decode_stopped(parcel, [(source.start, self.end)])
+        if self.into is not None:
+            self.keep(source, parcel, stop)
+            return
+        if (part := self.own_part(source)) is None:
+            return
+        source.has_records |= bool(parcel)
+        source.has_proof = message.verified_hlc > 0
+        source.limit_hlc = min(source.limit_hlc, message.limit_hlc)
+        source.is_trusted &= message.verified_hlc >= part.line_hlc
+        line_hlc = min(message.line_hlc, part.verified_hlc) if self.mends else message.line_hlc
+        if (self.mends or part.refilling) and source.is_trusted and line_hlc and not self.since_hlc:
+            keys = frozenset(version.key for version in unpacked(parcel))
+            self.compare(source, Census(keys, stop, line_hlc), source.start, parcel)
+        else:
+            self.store(source, parcel, partial(self.go_on, source, stop))
+
+    def keep(self, source: Progress, parcel: bytes, stop: bytes) -> None:
         assert self.into is not None
         self.bytes += len(parcel)
         for version in unpacked(parcel):
             known = self.into.get(version.key)
             self.into[version.key] = version if known is None else merge_items(
                 known, version, self.repairer.replica.clock_entries_max)
+        self.go_on(source, stop)
 
-    def store(self, part: Any, position: int, stop: bytes | None, parcel: bytes, is_trusted: bool) -> None:
-        def stored(error: str | None, absorption: Any) -> None:
-            self.has_met_full_disk |= absorption.declined > 0
-            if error is not None or absorption.disbelieved or absorption.declined:
-                self.fail(position)
-            else:
-                self.go_on(position, stop)
+    def compare(self, source: Progress, census: Census, start: bytes, parcel: bytes = b"") -> None:
+        """Store a parcel, and bury what the replica has purged from `start` to the end of its answer."""
+        def bury(own: Any) -> None:
+            if (error := error_of(own)) is not None:
+                self.fail(source, f"cannot be compared with this replica: {error}")
+            elif self.awaits(source):
+                self.store(source, parcel + census.burials_for(own.parcel),
+                           partial(self.compare, source, census, own.stopped_at or census.stop))
 
-        Absorption(self.repairer, part, parcel, 0, is_trusted, stored).go_on()
-
-    def go_on(self, position: int, stop: bytes | None) -> None:
         self.heard_ms = self.roster.running_ms()
-        if stop is not None and stop < self.end:
-            self.ask(position, stop)
+        if start < census.stop:
+            self.repairer.env.walk(records_since(0, 0, start, census.stop, self.of_keys, self.mends), bury)
         else:
-            self.answered |= self.pending & 1 << position
-            self.pending &= ~(1 << position)
+            self.go_on(source, census.stop)
+
+    def store(self, source: Progress, parcel: bytes, then: Callable[[], None]) -> None:
+        def stored(error: str | None, taken: Any) -> None:
+            self.has_met_full_disk |= taken.declined > 0
+            if self.mends:
+                self.repairer.records_in += taken.records
+            if error is not None or taken.declined or taken.disbelieved:
+                why = error or ("the disk is full" if taken.declined else "they come from the future")
+                self.fail(source, f"has sent records that cannot be stored: {why}")
+            elif self.awaits(source):
+                then()
+
+        if (part := self.own_part(source)) is not None:
+            Absorption(self.repairer, part, parcel, 0, source.is_trusted, stored).go_on()
+
+    def own_part(self, source: Progress) -> Any:
+        """Return the Part that takes a replica's records. Without one, that replica fails."""
+        part = self.repairer.parts.get(self.plan.partition)
+        if part is None:
+            self.fail(source, "has sent records of a partition that has left this node")
+        return part
+
+    def go_on(self, source: Progress, start: bytes) -> None:
+        self.heard_ms = self.roster.running_ms()
+        source.start = start
+        if start < self.end:
+            self.ask(source)
+        else:
+            self.answered |= 1 << source.position
+            self.pending &= ~(1 << source.position)
         self.wake()
 
-
-def purged_elsewhere(own: bytes, theirs: bytes, line_hlc: int) -> bytes:
-    """Return tombstones for what a backup has brought back here, and the other replica has long purged."""
-    known = {version.key for version in unpacked(theirs)}
-    stale = [one for one in unpacked(own) if one.key not in known and one.newest_hlc < line_hlc]
-    parcel: bytes = burials(packed(stale), line_hlc)
-    return parcel
+    def fail(self, source: Progress, error: str) -> None:
+        source.error = error
+        self.has_met_damage |= DAMAGED in error
+        self.pending &= ~(1 << source.position)
+        self.wake()

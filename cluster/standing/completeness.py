@@ -34,7 +34,7 @@ FIRST_EPOCH = 1
 RECENT_MS = 60_000             # a fetch of more is left to another replica, or to anti-entropy
 FETCHES_MAX = 16               # at the same time
 TRIES_MAX = 3                  # of a scan whose fetch fails
-LOOK_MS, MENDING_MS = 50, 200
+MENDING_MS = 200
 SILENCE_MS = 800               # of a fetch, after which its sources are asked whether they can still be read
 
 
@@ -245,39 +245,42 @@ class CatchUp:
         self.waiting: dict[int, int] = {}          # partition -> since when
         self.running: dict[Fetch, int] = {}        # -> the positions that it asks
         self.complete, self.has_ended = 0, False
+        self.is_checking_sources = False
 
     def start(self) -> None:
         self.complete = self.completeness.advance(self.finding).complete & self.partitions
         self.waiting = self.completeness.complete_hlcs(self.partitions & ~self.complete)
-        self.env.call_later(0, self.watch)
+        self.go_on_soon()
 
-    def watch(self) -> None:
-        if any(fetch.silent_ms() >= max(fetch.patience_ms, SILENCE_MS) for fetch in self.running):
+    def go_on_soon(self) -> None:
+        self.env.call_later(0, self.go_on)
+
+    def note_silence(self, silent_ms: int) -> None:
+        if silent_ms >= SILENCE_MS and not self.is_checking_sources:
+            self.is_checking_sources = True
             self.completeness.inquiries.ask(self.partitions, self.check_sources)
-        for fetch in list(self.running):
-            if fetch.has_timed_out(self.coordinator.defaults.read_timeout_ms):
-                fetch.cancel()
-                self.waiting.clear()
-            fetch.ask_again()
-        self.go_on()
-        if not self.has_ended:
-            self.env.call_later(LOOK_MS, self.watch)
 
     def check_sources(self, inquiry: Inquiry) -> None:
         """End at once if a source has frozen or lost its disk, and the next try can do without it."""
+        self.is_checking_sources = False
         for fetch in self.running:
             if fetch.pending & ~inquiry.sources(fetch.plan) and inquiry.certain >> fetch.plan.partition & 1:
                 fetch.cancel()
                 self.waiting.clear()
+                self.go_on_soon()
 
     def go_on(self) -> None:
-        while self.waiting and len(self.running) < FETCHES_MAX:
-            self.begin(*self.waiting.popitem())
         for fetch in [fetch for fetch in self.running if not fetch.pending]:
             self.completeness.damaged_fetches += fetch.has_met_damage
+            if fetch.has_timed_out:
+                self.waiting.clear()
             if self.running.pop(fetch) == fetch.answered:
                 self.complete |= 1 << fetch.plan.partition
-        if not self.running and not self.waiting and not self.has_ended:
+        while self.waiting and len(self.running) < FETCHES_MAX:
+            self.begin(*self.waiting.popitem())
+        if not all(fetch.pending for fetch in self.running):       # one had nobody to ask
+            self.go_on_soon()
+        elif not self.running and not self.has_ended:
             self.end()
 
     def begin(self, partition: int, since_hlc: int) -> None:
@@ -288,7 +291,8 @@ class CatchUp:
         wanted = self.finding.inquiry.sources(plan)
         start, end = part.bounds
         fetch = Fetch(self.coordinator.repairer, plan, wanted, since_hlc, start, end, of_keys=True)
-        fetch.wake = partial(self.env.call_later, 0, self.go_on)
+        fetch.wake = self.go_on_soon
+        fetch.on_silence = self.note_silence
         self.running[fetch] = wanted
         self.completeness.fetches += 1
 

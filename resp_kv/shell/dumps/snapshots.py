@@ -20,7 +20,7 @@ from resp_kv.routing.scan.local import partitions_in
 from resp_kv.shell.dumps.protocol import DumpFailed, Part
 from resp_kv.shell.dumps.turns import called_back, turn
 
-FETCH_LOOK_S, ENTRY_LOOK_S = 0.02, 0.001
+ENTRY_LOOK_S = 0.001
 DEPOSED = "the leader of the database has changed"
 INCOMPLETE = "too few replicas answer to be sure of all writes"
 
@@ -177,12 +177,13 @@ class Snapshots:
             with turn(self.driver):
                 fetch = coordinator.replica.fetch_items(
                     plan, others, 0, prefix[:-KIND_BYTES], prefix + b"\xff")
+            woken = asyncio.Event()
+            fetch.wake = woken.set
             try:
-                while fetch.pending and not fetch.has_timed_out(coordinator.defaults.read_timeout_ms):
-                    await asyncio.sleep(FETCH_LOOK_S)
+                while fetch.pending:
+                    await woken.wait()
+                    woken.clear()
                     check()
-                    with turn(self.driver):
-                        fetch.ask_again()
             finally:
                 fetch.cancel()
             if fetch.has_met_full_disk or 2 * (1 + fetch.answered.bit_count()) <= plan.readable:

@@ -51,7 +51,7 @@ class SharedChoices(PeerProtocol):
         if kinds & EVENTS_KIND:
             self.relay.send_one(member, EVENTS_KIND, *self.observers.choices)
 
-    def on_link_lost(self, member: int) -> None:
+    def on_member_lost(self, member: int) -> None:
         self.observers.others_choose(member, "")
 
 
@@ -67,7 +67,7 @@ class Claims(PeerProtocol):
     def repeat(self, member: int) -> None:
         self.masters.tell(member)
 
-    def on_link_lost(self, member: int) -> None:
+    def on_member_lost(self, member: int) -> None:
         self.masters.forget(member)
 
 

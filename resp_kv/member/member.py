@@ -26,7 +26,7 @@ from resp_kv.member.redirected_tracking import RedirectedTracking
 from resp_kv.member.relay import Relay
 from resp_kv.member.retirement import Retirement
 from resp_kv.member.returns import Returns
-from resp_kv.member.tls_ports import TlsPorts
+from resp_kv.member.tls_ports import SharedTlsPorts
 from resp_kv.member.users.sharing import UserSharing
 from resp_kv.node.cluster_view import LiveView
 from resp_kv.node.node import Node
@@ -90,7 +90,7 @@ class LocalMember:
         self.register(RedirectedTracking(node, self.calls))
         self.register(Claims(self.router.redirects.masters))
         self.returns = self.register(Returns(node, self.cluster_node))
-        self.register(TlsPorts(node, self.calls))
+        self.register(SharedTlsPorts(node, self.calls))
         self.pressure = self.register(SharedPressure(self))
         self.heartbeats = self.register(Heartbeats(self))
         self.retirement = self.register(Retirement(self))
@@ -185,17 +185,18 @@ class LocalMember:
     def on_outgoing_down(self, member: int) -> None:
         self.outgoing.pop(member, None)
 
-    def on_incoming_up(self) -> None:
-        """A member has connected, and may have forgotten which keys the clients here wait for."""
+    def on_incoming_up(self, member: int, *, is_only: bool = True) -> None:
+        """A member has connected. If it has an earlier connection, that may have broken unnoticed."""
         self.blocked.renew_soon()
+        if not is_only:
+            self.on_incoming_down(member, was_last=False)
 
     def on_incoming_down(self, member: int, *, was_last: bool = True) -> None:
-        """A connection from a member has ended. The member may have opened the next one already."""
+        """A connection from a member has ended. What a newer one has brought still holds."""
         for protocol in self.protocols:
-            protocol.on_link_lost(member)
-        if was_last:
-            for protocol in self.protocols:
+            if was_last:
                 protocol.on_member_lost(member)
+            protocol.on_link_lost(member)
 
 
 def add_handlers(table: dict[Name, Handler], handlers: Mapping[Name, Handler]) -> None:

@@ -2,7 +2,7 @@
 
 Each node opens one connection to each other node, and sends its messages over that one. A connection keeps
 its frames in order and repeats none. When it breaks, nobody knows which of the last ones have arrived. So a
-protocol tells its state again in `greet`, and forgets what it was told in `on_link_lost`.
+protocol tells its state again in `greet`, and forgets what it was told in `on_member_lost`.
 """
 
 from collections.abc import Callable, Mapping
@@ -64,10 +64,10 @@ class PeerProtocol:
         """Tell a member what is cheap to repeat: with each greeting, and every few seconds."""
 
     def on_link_lost(self, member: int) -> None:
-        """A connection from a member has ended, and frames may be lost with it."""
+        """A connection from a member has ended or been replaced, and frames may be lost with it."""
 
     def on_member_lost(self, member: int) -> None:
-        """That was the last connection from the member."""
+        """The last connection from a member has ended. `on_link_lost` follows."""
 
     # -- kinds of messages that a node gets only if it asks for them (`L` in relay.py) --------
 

@@ -147,11 +147,13 @@ class Relay(PeerProtocol):
         answer = b"".join([protocol.confirmation(new_kinds) for protocol in self.protocols])
         self.send(member, frame_of("L", b"", answer, flags=flags | HEARD))
 
-    def on_link_lost(self, member):
+    def on_member_lost(self, member):
         self.listening.pop(member, None)
         self.known_to.pop(member, None)
         self.channels.elsewhere.forget(member)
         self.arrivals.release()
+
+    def on_link_lost(self, member):
         self.observers.reports.fences.give_up(member)
 
     # -- how many listen ----------------------------------------------------------------------

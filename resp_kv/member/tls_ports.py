@@ -11,7 +11,7 @@ from resp_kv.member.protocol import CallHandler, PeerProtocol
 from resp_kv.node.node import Node
 
 
-class TlsPorts(PeerProtocol):
+class SharedTlsPorts(PeerProtocol):
     def __init__(self, node: Node, peer_calls: PeerCalls) -> None:
         self.node = node
         self.peer_calls = peer_calls

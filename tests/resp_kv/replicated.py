@@ -123,7 +123,7 @@ class Replicated(plain.Nodes):
     def connect(self, source, target):
         """Tell both ends of a new connection."""
         self.nodes[source].member.on_outgoing_up(target, object())
-        self.nodes[target].member.on_incoming_up()
+        self.nodes[target].member.on_incoming_up(source)
 
     def disconnect(self, source, target):
         """Tell both ends that a connection has ended. Only `cut` stops its frames."""

@@ -200,7 +200,7 @@ class Network:
         self.tell(link, True)
         opener, link.acceptor = self.world.machines[link.source].node, peer.node
         opener.deliver(opener.member.on_outgoing_up, link.target, link.epoch)
-        peer.node.deliver(peer.node.member.on_incoming_up)
+        peer.node.deliver(peer.node.member.on_incoming_up, link.source)
 
     def compare_clocks(self, link):
         """Greetings and gossip tell the time of whoever sends them. (No turn of its own, so that histories

@@ -431,7 +431,8 @@ class ClusterShell(Events):
             self.membership.note_contact(link.member)
             self.look_at(link.member)
             if not link.outgoing:
-                self.member.on_incoming_up()
+                count = sum(other.member == link.member and other.ready for other in self.peers.incoming)
+                self.member.on_incoming_up(link.member, is_only=count == 1)
             if self.environment.links[link.member] is None:
                 self.peers.open_now(self.membership.address_of(link.member))
 

@@ -5,7 +5,6 @@ from itertools import count
 import pytest
 
 from cluster.quorum import levels
-from resp_kv.routing.pipeline.faults import Watchdog
 from tests.resp_kv import faulty
 from tests.resp_kv.replicated import WAIT_DISK, WAIT_SHARE, WAIT_TURN, parsed
 from tests.resp_kv.rig import ReplyError, encode
@@ -45,11 +44,6 @@ class Node(faulty.Node):
 class Nodes(faulty.FaultyNodes):
     node_class = Node
     steps_left = 0                   # until the fault
-
-    def __init__(self, *arguments, **options):
-        super().__init__(*arguments, **options)
-        for node in self.nodes:
-            node.rig.node.watchdog = Watchdog(node.router)
 
     def step(self, node):
         self.steps_left -= 1

@@ -37,8 +37,8 @@ class VirtualLoop:
 @pytest.fixture
 def shell():
     shell = object.__new__(ClusterShell)
-    for part in ("coordinator cluster_node node driver environment peers relay caching calls member "
-                 "busy carrier membership router users readiness disk_judge").split():
+    for part in ("coordinator cluster_node node driver environment peers member "
+                 "busy carrier membership readiness disk_judge").split():
         setattr(shell, part, MagicMock())
     shell.peers_ms = shell.environment.monotonic_ms = 0
     shell.loop, shell.member.others = VirtualLoop(), lambda: [1, 2]

@@ -24,6 +24,7 @@
     register  plain SETs beside logged commands of one key: see failover/register.py
     centres   the same in several data centres: see failover/centres.py
     bystanders   blocked clients get each element once while another node fails (waiting/bystanders.py)
+    masters   Sentinels, the slots of a returned node and write pressure, under faults: see masters/
     messages  scripts and transactions publish while their leaders fail: see messages/
     watches   missing keys are watched until tombstones are purged: see watches/
     whole-disk, bank-disk   one disk fails or hangs, or all are slow: see disks/
@@ -73,6 +74,7 @@ from tests.sim.failover.centres import centres
 from tests.sim.failover.register import register
 from tests.sim.failover.scenario import failover
 from tests.sim.faults import Fault, draw_schedule
+from tests.sim.masters.world import masters
 from tests.sim.messages.world import messages
 from tests.sim.rot import rot, whole_rot
 from tests.sim.scans.scenario import scans
@@ -436,7 +438,7 @@ SCENARIOS = {"whole-disk": whole_disk, "bank-disk": bank_disk, "watches": watche
             "astray": astray, "mates": mates, "minority": minority, "frozen": frozen, "untold": untold,
             "elements": elements, "waiting": waiting, "growth": growth, "transactions": transactions,
             "hedged": hedged, "failover": failover, "register": register, "centres": centres,
-            "scans": scans, "whole": whole,
+            "scans": scans, "masters": masters, "whole": whole,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,

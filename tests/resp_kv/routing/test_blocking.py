@@ -295,7 +295,8 @@ def test_an_older_node_does_not_undo_a_pop_that_it_is_asked_about(nodes, monkeyp
         receive(member, kind, {**header, "flags": 0}, key, body)
 
     monkeypatch.setattr(Node, "cluster_version", 1)
-    monkeypatch.setattr(nodes[0].blocked, "receive", receive_without_flags)
+    for letter in "QSP":
+        monkeypatch.setitem(nodes[0].member.handlers, letter, receive_without_flags)
     record_pop(nodes, 0, "BLPOP q 0", [b"q", b"1"])        # its reply takes long
     for _ in range(40):
         nodes.pass_ms(100)

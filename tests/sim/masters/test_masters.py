@@ -1,0 +1,28 @@
+"""Sentinel heartbeats, returns, claims and write pressure outlast faults, and do not with one rule broken."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.sim.masters.world import ENDINGS, masters
+from tests.sim.run import failure_of, world_of
+
+pytestmark = pytest.mark.slow
+
+
+@pytest.mark.parametrize("seed", range(1, len(ENDINGS)))
+def test_a_history_passes(seed):
+    assert failure_of(masters(seed)) is None
+
+
+def test_a_seed_has_one_history():
+    first, second = [world_of(masters(0), keep_trace=True).run().trace.lines for _ in range(2)]
+    assert first and first == second
+
+
+@pytest.mark.parametrize("canary, what", [
+    ("trusting", "no new master"), ("silent", "does not know of a return"), ("lasting", "stays slow"),
+    ("unclaimed", "do not return")])
+def test_a_canary_is_caught(canary, what):
+    failures = (failure_of(replace(masters(seed), canary=canary)) for seed in range(len(ENDINGS)))
+    assert any(what in failure for failure in failures if failure)

@@ -44,8 +44,7 @@ def test_scripts_cannot_write_at_the_leader(clients):
     writer, reader = clients
     sha = reader.run("SCRIPT", "LOAD", WRITING)
     library = "#!lua name=l\nredis.register_function('f', function(keys) redis.call('DEL', keys[1]) end)"
-    for node in writer.nodes:
-        assert writer.nodes.new_client(node.number).run("FUNCTION", "LOAD", library) == b"l"
+    assert writer.run("FUNCTION", "LOAD", library) == b"l"
     for words in ["EVAL", WRITING], ["EVALSHA", sha], ["FCALL", "f"]:
         for reply in reader.run(*words, 1, "key"), *executed(reader, [*words, 1, "key"]):
             assert str(reply).startswith("READONLY ")

@@ -1,5 +1,7 @@
 """Scripts on three nodes: they run at the coordinator of their keys, all or nothing, whoever asks."""
 
+from unittest.mock import patch
+
 import pytest
 
 from cluster.placement.databases import numbers_of
@@ -11,6 +13,12 @@ MOVE = ("local value = redis.call('get', KEYS[1]) redis.call('set', KEYS[2], val
         "redis.call('del', KEYS[1]) return value")
 
 
+def load_at_one_node(client, text):
+    """Load a script of which the other nodes, and so the leader, do not hear. Return its SHA-1."""
+    with patch.object(client.node.member.relay, "send", lambda *_: False):
+        return client.run("SCRIPT", "LOAD", text)
+
+
 def test_through_any_node(nodes):  # noqa: F811
     for number, client in enumerate(nodes.clients):
         assert client.run("SET", "lock", number) == b"OK"
@@ -20,7 +28,7 @@ def test_through_any_node(nodes):  # noqa: F811
 
 
 def test_the_coordinator_need_not_know_the_script(nodes):  # noqa: F811
-    sha = nodes.clients[2].run("SCRIPT", "LOAD", MOVE)
+    sha = load_at_one_node(nodes.clients[2], MOVE)
     nodes.clients[2].run("SET", "{a}1", "x")
     assert nodes.clients[2].run("EVALSHA", sha, 2, "{a}1", "{a}2") == b"x"
     assert nodes.clients[1].run("MGET", "{a}1", "{a}2") == [None, b"x"]
@@ -28,7 +36,7 @@ def test_the_coordinator_need_not_know_the_script(nodes):  # noqa: F811
 
 
 def test_in_a_transaction(nodes):  # noqa: F811
-    sha = nodes.clients[1].run("SCRIPT", "LOAD", "return redis.call('incr', KEYS[1])")
+    sha = load_at_one_node(nodes.clients[1], "return redis.call('incr', KEYS[1])")
     assert nodes.clients[1].pipeline("MULTI", f"EVALSHA {sha.decode()} 1 n", "INCR n", "EXEC")[-1] == [1, 2]
 
 
@@ -62,7 +70,7 @@ def test_it_may_make_up_keys_of_its_slot(nodes):  # noqa: F811
 @pytest.mark.parametrize("form", ["%s", "MULTI|%s|EXEC", "WATCH {q}|MULTI|%s|EXEC"])
 def test_made_up_keys_keep_the_order_of_a_pipeline(nodes, number, form):  # noqa: F811
     client = nodes.clients[number]
-    sha = client.run("SCRIPT", "LOAD", "return redis.call('append', '{q}log', 's')").decode()
+    sha = load_at_one_node(client, "return redis.call('append', '{q}log', 's')").decode()
     script = (form % f"EVALSHA {sha} 1 {{q}}").split("|")
     assert client.pipeline("SET {q}log a", *script, "GET {q}log")[-1] == b"as"
     assert client.pipeline(*script, "MGET {q}log other")[-1] == [b"ass", None]
@@ -76,7 +84,7 @@ def test_all_named_keys_keep_the_order_of_a_pipeline(nodes, database):  # noqa: 
     for node in nodes:
         node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
     client.run("SELECT", database)
-    sha = client.run("SCRIPT", "LOAD", "return redis.call('append', KEYS[2], 's')").decode()
+    sha = load_at_one_node(client, "return redis.call('append', KEYS[2], 's')").decode()
     script = f"EVALSHA {sha} 2 {{q}}first {{q}}log"
     assert client.pipeline("SET {q}log a", script, "GET {q}log") == [b"OK", 2, b"as"]
     assert client.pipeline("GET {q}log", script, "SET {q}log b", "GET {q}log") == [b"as", 3, b"OK", b"b"]
@@ -135,7 +143,7 @@ def test_a_killed_one_leaves_only_the_other_writes_and_messages_of_its_transacti
 def test_an_endless_one_in_a_pipeline_runs_once(nodes, caplog):  # noqa: F811
     client = nodes.clients[0]
     kill_long_scripts(nodes)
-    sha = client.run("SCRIPT", "LOAD", "redis.log(redis.LOG_WARNING, 'begun') repeat until false -- endless")
+    sha = load_at_one_node(client, "redis.log(redis.LOG_WARNING, 'begun') repeat until false -- endless")
     sha = sha.decode()
     count, error = client.pipeline("INCR a", f"EVALSHA {sha} 1 a")
     assert count == 1 and "killed by user" in str(error) and caplog.messages.count("begun") == 1
@@ -162,7 +170,7 @@ def test_the_generator_of_commands_is_seeded_only_for_those_that_draw(nodes, mon
 
 def test_the_text_travels_only_to_a_leader_that_lacks_it(nodes):  # noqa: F811
     text, client = "return redis.call('incr', KEYS[1]) -- marker", nodes.clients[1]
-    sha = client.run("SCRIPT", "LOAD", text)
+    sha = load_at_one_node(client, text)
     deliver, bodies = nodes.deliver, []
 
     def note(source, target, frame):

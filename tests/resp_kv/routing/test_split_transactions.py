@@ -98,7 +98,7 @@ def test_fcall_sees_the_libraries_as_they_are_at_its_place(nodes, number):
     shown = [str(reply) if isinstance(reply, ReplyError) else reply for reply in replies]
     missing = "ERR Function not found"
     assert shown == [missing, b"lib", 1, b"lib", 2, b"OK", missing, b"lib"]
-    assert [len(one.run("FUNCTION", "LIST")) for one in nodes.clients] == [at == number for at in range(3)]
+    assert [len(one.run("FUNCTION", "LIST")) for one in nodes.clients] == [1, 1, 1]
 
 
 @at_any_node

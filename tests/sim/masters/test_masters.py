@@ -21,8 +21,8 @@ def test_a_seed_has_one_history():
 
 
 @pytest.mark.parametrize("canary, what", [
-    ("trusting", "no new master"), ("silent", "does not know of a return"), ("lasting", "stays slow"),
-    ("unclaimed", "do not return")])
+    ("loyal", "no new master"), ("silent", "does not know of a return"), ("lasting", "stays slow"),
+    ("endless", "do not return")])
 def test_a_canary_is_caught(canary, what):
     failures = (failure_of(replace(masters(seed), canary=canary)) for seed in range(len(ENDINGS)))
     assert any(what in failure for failure in failures if failure)

@@ -14,10 +14,10 @@ Then that master retires, or is killed, frozen or cut off, for so long that it i
 
 The canaries:
 
-    trusting     a replica that was heard once counts as heard for ever
+    loyal        no replica claims a database that has had a master
     silent       nobody tells a returned member how long it has to wait
     lasting      a report of pressure never lapses
-    unclaimed    claims are not repeated over a new connection
+    endless      no timer ends the wait of a returned member
 """
 
 from contextlib import nullcontext
@@ -26,7 +26,6 @@ from functools import partial
 from types import SimpleNamespace
 from unittest.mock import patch
 
-from resp_kv.member.adapters import Claims
 from resp_kv.member.pressure import VALID_MS, SharedPressure
 from resp_kv.member.returns import RETURN_MS_MAX, Returns
 from resp_kv.sentinel.monitor import Monitor
@@ -44,13 +43,20 @@ AGREEMENT_MS = 10_000
 ABSENCE_MS = 6000
 RETIRE_MS = 200
 USEC_PER_KIB = 25.0
+claim_if_due = Monitor.claim_if_due
+
+
+def claim_only_first(self, group, *rest):
+    if group.claim is None:
+        claim_if_due(self, group, *rest)
+
 
 CANARIES = {
     "": nullcontext,
-    "trusting": partial(patch.object, Monitor, "is_heard", lambda self, member: member in self.statuses),
+    "loyal": partial(patch.object, Monitor, "claim_if_due", claim_only_first),
     "silent": partial(patch.object, Returns, "repeat", lambda self, member: None),
     "lasting": partial(patch.object, SharedPressure, "let_lapse", lambda self: None),
-    "unclaimed": partial(patch.object, Claims, "repeat", lambda self, member: None),
+    "endless": partial(patch.object, Returns, "update_at", lambda self, at_ms: None),
 }
 
 

@@ -12,7 +12,7 @@ member. Hence what is looked at before anything runs:
     levels      known ones; handlers find as many words as their row promises
 
 Configuration, SHUTDOWN and the like are only for clients of the node itself. Other flushes and the
-commands in shell/cluster/peer_calls.py reach all nodes as frames of their own.
+commands in member/peer_calls.py reach all nodes as frames of their own.
 """
 
 import logging

@@ -22,7 +22,7 @@ cdef class Links(Turns):
     cdef EngineStore store
     cdef object background, loop
     cdef public bint sync_always
-    cdef public bint shares_pressure               # so the brake holds no link (cluster/pressure.py)
+    cdef public bint shares_pressure               # so the brake holds no link (member/pressure.py)
     cdef public Coordinator coordinator            # None: this node is on its own
     cdef public object peers
     cdef int hold(self, object owner, Stream stream) except -1

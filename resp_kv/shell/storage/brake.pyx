@@ -8,7 +8,7 @@ wait that long, as they would wait for room, and their sockets are not read. Rea
 Waiting writers go on by turns, as many at a time as owe a short delay. All of them together could write more
 than the longest delay pays for, and would reach the stop however hard the engine asked.
 
-On a cluster the delay is the greatest that any node asks for (cluster/pressure.py). A node without a replica
+On a cluster the delay is the greatest that any node asks for (member/pressure.py). A node without a replica
 logs nothing, so its clients' write commands count instead.
 
 One value of a megabyte owes as much as thousands of small writes. Its debt is kept apart and paid only by

@@ -132,7 +132,12 @@ class PeerCalls(PeerProtocol):
             if not call.awaited or len(call.replies) == call.enough:
                 self.end(number)
 
+    def on_connected(self, member: int) -> None:
+        self.overdue.discard(member)
+
     def on_link_lost(self, member: int) -> None:
+        """The answer that a member is overdue with ends with either connection, and will never come."""
+        self.overdue.discard(member)
         for number in list(self.pending):
             self.answered(member, number, None)
 

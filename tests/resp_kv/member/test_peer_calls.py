@@ -48,6 +48,19 @@ def test_a_silent_member_is_waited_for_once(calls):
     assert not calls.overdue
 
 
+@pytest.mark.parametrize("link", [(0, 2), (2, 0)])
+def test_a_silent_member_is_waited_for_again_over_a_new_connection(nodes, calls, link):
+    next(ping(calls))
+    answer(calls, 1)
+    calls.timers.pop()()
+    nodes.disconnect(*link)
+    nodes.connect(*link)
+    next(steps := ping(calls))
+    answer(calls, 1)
+    answer(calls, 2)
+    assert replies_of(steps).keys() == {1, 2}
+
+
 def test_a_lost_member_is_not_waited_for(nodes, calls):
     next(steps := ping(calls))
     nodes.disconnect(1, 0)

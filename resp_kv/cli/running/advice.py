@@ -12,6 +12,7 @@ from functools import lru_cache
 from types import MappingProxyType
 from typing import Any, NamedTuple
 
+from cluster.placement.member import IN
 from resp_kv.cli.asking import Connection
 from resp_kv.cli.failure import Failure
 
@@ -61,7 +62,7 @@ class Adviser(NamedTuple):
         return f"{fact}. {self.for_dead(found[2])}".rstrip()
 
     def for_missing_copies(self) -> Iterator[str]:
-        """Say so if some keys have fewer copies than the replication factor asks for, whatever the reason."""
+        """Say so if some keys have fewer copies than the replication factor, except on one server."""
         copies, wanted = self.topology.get("copies", 0), self.topology.get("copies-wanted", 0)
         shortage = self.topology.get("shortage")
         if not shortage:
@@ -69,11 +70,21 @@ class Adviser(NamedTuple):
                 yield f"some keys have {copies} of {wanted} copies until their partitions have moved"
         elif self.topology.get("shared-machines"):
             yield shortage
+        elif self.is_one_server():
+            return
         elif isinstance(self.topology["replication"], dict):
             yield f"{shortage}. Add machines, or lower the replication factor"
         else:
             lowering = self.command(f"cluster replication {copies}")
             yield f"{shortage}. Add machines, or settle for fewer: {lowering}"
+
+    def is_one_server(self) -> bool:
+        """Return whether copies are missing only because all members are the `processes` of one server. Other
+        nodes that share a machine name it in `shared-machines`."""
+        machines = [member.get("server") for member in self.topology.get("members", ())
+                    if member.get("standing") == IN]
+        is_unexplained = self.topology.get("shortage") and self.topology.get("shared-machines") == []
+        return bool(is_unexplained) and len(set(machines)) == 1 < len(machines)
 
     def for_lost_majority(self) -> Iterator[str]:
         if not self.has_lost_majority():

@@ -207,13 +207,17 @@ def _left(shown):
 
 def _say_copies(shown):
     factor, copies = Copies().show(shown["replication"]), shown.get("copies")
-    if copies is None or copies == shown["copies-wanted"]:
+    shortage = shown.get("shortage")
+    if Adviser(topology=shown).is_one_server():
+        say(f"copies of each key: {copies}, because these nodes are the processes of one server")
+        shortage = ""
+    elif copies is None or copies == shown["copies-wanted"]:
         say(f"copies of each key: {factor}")
     else:
         say(f"copies of each key: {copies} (the replication factor is {factor})")
     if shown.get("copies-available", copies) != copies:
         say(f"! some keys have only {shown['copies-available']} available: a node is down or behind")
-    for sentence in filter(None, [shown.get("shortage"), *shown.get("misplaced", ())]):
+    for sentence in filter(None, [shortage, *shown.get("misplaced", ())]):
         say(f"! {escape(sentence)}")
 
 

@@ -94,6 +94,8 @@ def configuration_page():
         "`resp-kv serve my.conf --port 6380 --bind 10.0.0.5 127.0.0.1`. `conf/resp-kv.conf` is a commented "
         "file to copy. Sizes take Redis's units: `1k` is 1000 bytes, and `1kb` is 1024.", "",
         "`CONFIG SET` can change the directives marked *live*, and `CONFIG REWRITE` saves them in the file. "
+        "Both apply to all [`processes`](scale.md#all-cores-of-a-machine), except for directives marked "
+        "*per process*. "
         "Those marked *ours* do not exist in Redis. `make docs` generates this page from "
         "`resp_kv/config/directives.py`.",
     ]
@@ -108,7 +110,8 @@ def configuration_page():
 
 
 def directive_line(row):
-    marks = ", ".join(filter(None, ["live" if row.mutable else "", "ours" if row.ours else ""]))
+    marks = ", ".join(filter(None, ["live" if row.mutable else "", "ours" if row.ours else "",
+                                    "per process" if row.per_process else ""]))
     default = f"`{row.default}`" if row.default else "empty"
     return (f"| `{row.name}` | {escaped(row.kind.form)} | {default} | {marks} | "
             f"{escaped(row.sentence)} |")

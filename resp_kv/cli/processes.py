@@ -7,7 +7,8 @@
 The kernel gives each connection to the shared port to one of them (SO_REUSEPORT), and every node serves every
 key. Each has a port of its own as well, by which cluster clients go to the right one at once. All stand on
 one machine, so no two hold copies of one key. Each is handed its settings as a configuration file on standard
-input: passwords are on no command line, and the file that was named is read once.
+input: passwords are on no command line, and the file that was named is read once. What changes later is in a
+record that all of them share, and that this process keeps open (shell/processes/).
 
 Left out: a changed number of cores is noticed at the next start.
 """
@@ -30,6 +31,7 @@ from resp_kv.cli.signals import Signals, how_it_ended
 from resp_kv.config.addresses import bus_port
 from resp_kv.shell import early_signals, pidfile
 from resp_kv.shell.logs import open_again
+from resp_kv.shell.processes.start import RECORD_VARIABLE, new_record
 from resp_kv.shell.sizing.cgroups import cpu_quota
 from resp_kv.shell.sizing.limits import PROCESSES_VARIABLE
 from resp_kv.shell.tls import FILES
@@ -80,7 +82,8 @@ def run(config, count):
     """Until it is told to stop, or one of them is (SHUTDOWN); the exit status."""
     folder = Path(config.get("dir"))
     wait_until_unused(folder, count)
-    processes = [Process(config, folder, number, count) for number in range(1, count + 1)
+    record = new_record(config, set(changes(config, folder, count, count)))
+    processes = [Process(config, folder, number, count, record) for number in range(1, count + 1)
                  if not has_left(place(folder, number))]
     with Signals(lambda: reopen(processes)) as signals:
         log.info("%d processes share port %d", len(processes), config.get("port"))
@@ -159,10 +162,12 @@ def reopen(processes):
 class Process:
     """One of them. `pidfd` is None while it does not run; `due_s` says from when on it shall."""
 
-    def __init__(self, config, folder, number, count):
+    def __init__(self, config, folder, number, count, record):
         self.number, self.folder = number, place(folder, number)
         self.settings = "\n".join(config.lines(changes(config, folder, number, count))) + "\n"
-        self.environment = os.environ | {PROCESSES_VARIABLE: str(count)}
+        self.record = record
+        self.environment = os.environ | {PROCESSES_VARIABLE: str(count),
+                                         RECORD_VARIABLE: str(record.descriptor)}
         self.child = self.pidfd = None
         self.due_s = self.began_s = 0.0
         self.wait_s = 0.0
@@ -171,7 +176,7 @@ class Process:
     def start(self):
         self.child = subprocess.Popen([*PROGRAM, "-", "--dir", str(self.folder)], stdin=subprocess.PIPE,
                                       env=self.environment, start_new_session=True,
-                                      preexec_fn=prepare_child)
+                                      pass_fds=[self.record.descriptor], preexec_fn=prepare_child)
         with self.child.stdin as settings:
             settings.write(self.settings.encode("utf-8", "surrogateescape"))
         self.pidfd, self.began_s = pidfd_open(self.child.pid), time.monotonic()

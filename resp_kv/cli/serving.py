@@ -14,13 +14,15 @@ from functools import partial
 
 from resp_kv.cli import processes
 from resp_kv.cli.command_line import hide_secrets
+from resp_kv.cli.departure import has_left
 from resp_kv.cli.failure import Failure, told
 from resp_kv.cli.output import say
 from resp_kv.config import config as configuration
-from resp_kv.config.loader import ConfigurationError, standard_input
+from resp_kv.config.loader import ConfigurationError, load, standard_input
 from resp_kv.shell import early_signals, forecast, preflight, rehearsal
 from resp_kv.shell.host import RESTART
 from resp_kv.shell.logs import start_logging
+from resp_kv.shell.processes import start
 from resp_kv.shell.tls import date_problems, needed_certificates
 
 log = logging.getLogger("resp_kv.server")
@@ -42,12 +44,9 @@ def serve(arguments: list[str]) -> None:
     if arguments[:1] == ["-"]:
         piped = standard_input()
         sys.stdin = io.StringIO(piped)
-    try:
-        config = configuration.read(arguments)
-    except ConfigurationError as error:
-        raise Failure(error) from None
+    config, place = _configuration(arguments, is_trial)
     count = processes.wanted(config)
-    run = partial(_server(), piped=piped) if count == 1 else partial(processes.run, count=count)
+    run = partial(processes.run, count=count) if count > 1 else partial(_server(), piped=piped, place=place)
     if is_trial:
         return _try_files(config)
     try:
@@ -72,6 +71,18 @@ def serve(arguments: list[str]) -> None:
         early_signals.prepare_exec()
         os.execv(sys.executable, [sys.executable, *sys.orig_argv[1:]])
     sys.exit(status or 0)
+
+
+def _configuration(arguments, is_trial):
+    """Return the Config, and the start.Place of one of several `processes` or None. A trial is no child of
+    the watching process, so it finds the record only if it has inherited it."""
+    try:
+        path, settings = load(arguments)
+        if start.is_watched(settings) and (not is_trial or start.inherited_descriptors()):
+            return start.join(settings, lambda folder, number: has_left(processes.place(folder, number)))
+        return configuration.from_settings(path, settings), None
+    except (ConfigurationError, OSError) as error:
+        raise Failure(error) from None
 
 
 def _try_files(config):

@@ -7,6 +7,7 @@ single node they return at once.
 from collections.abc import Generator
 from typing import Any
 
+from resp_kv.commands.other_processes import CHANGING, confirm_processes, confirm_queued, kept_open
 from resp_kv.config.directives import DIRECTIVES
 from resp_kv.errors import CommandError
 
@@ -83,28 +84,38 @@ def confirm_users(client: Any, *, saved: bool = False) -> Generator[int, None, N
     shared = client.node.shared_users
     if shared is None or not client.may_wait:
         return
-    # A client that has deleted its own user is closed after the reply, and a closing one is never resumed.
-    is_closing, client.closing = client.closing, False
-    try:
+    with kept_open(client):
         yield from shared.quorum.confirm(client, saved=saved)
-    finally:
-        client.closing |= is_closing
 
 
-def confirm_transaction(client: Any, queued: list[tuple[Any, list[bytes]]], replies: list[Any]) -> Any:
-    """Return the reply of EXEC; or, if it has changed the users of all nodes, a generator that waits for
-    them first. A change that they do not confirm gets the error that it would get by itself."""
+def confirm_change(client: Any, args: list[bytes], shared: Any, *,
+                   saved: bool = False) -> Generator[int, None, None]:
+    """Wait for all whom a command concerns. `shared` is the SharedUsers if it has changed them."""
+    if shared:
+        yield from confirm_users(client, saved=saved)
+    yield from confirm_processes(client, args)
+
+
+def concerns_others(node: Any, queued: list[tuple[Any, list[bytes]]]) -> bool:
+    """Return whether EXEC has to call `confirm_transaction`."""
+    return changes_shared_users(node, queued) or (
+        node.processes is not None and any(row.name in CHANGING for row, _ in queued))
+
+
+def confirm_transaction(client: Any, queued: list[tuple[Any, list[bytes]]],
+                        replies: list[Any]) -> Generator[int, None, list[Any]]:
+    """Return the reply of EXEC, once the other nodes and processes have its changes. A change that they do
+    not confirm gets the error that it would get by itself."""
     changes = {at: row.name for at, (row, args) in enumerate(queued)
                if changes_users(client.node, row.name, args) and not isinstance(replies[at], CommandError)}
-
-    def confirmed() -> Generator[int, None, list[Any]]:
-        try:
+    try:
+        if changes:
             yield from confirm_users(client, saved=not SAVING_USERS.isdisjoint(changes.values()))
-        except CommandError as error:
-            return [error if at in changes else reply for at, reply in enumerate(replies)]
+    except CommandError as error:
+        replies = [error if at in changes else reply for at, reply in enumerate(replies)]
+    if client.node.processes is None:
         return replies
-
-    return confirmed() if changes else replies
+    return (yield from confirm_queued(client, queued, replies))
 
 
 def is_shared(name: bytes) -> bool:
@@ -119,7 +130,9 @@ def share_directives(client: Any, args: list[bytes]) -> Generator[int, None, Non
     pairs = zip(args[2::2], args[3::2], strict=True)
     shared = [word for pair in pairs if is_shared(pair[0]) for word in pair]
     if shared and (calls := calls_of(client)):
-        yield from calls.call(client, [*args[:2], *shared])
+        informed = () if client.node.processes is None else client.node.processes.members()
+        members = [member for member in client.node.relay.others if member not in informed]
+        yield from calls.call(client, [*args[:2], *shared], members)
 
 
 def has_client(client: Any, client_id: int) -> Generator[int, None, bool]:

@@ -35,7 +35,8 @@ class Config:
 
     `notes` are sentences for the log: what stands in the settings and changes nothing. `users` are the
     settings `user`, whose words mean something to resp_kv/users alone. `sources` is {directive: the
-    `Setting.path` of each of its uses}. `sizing` is the node's `budgets.Sizing`.
+    `Setting.path` of each of its uses}. `sizing` is the node's `budgets.Sizing`. `access` are all settings of
+    ACCESS as they were given, and `rewrites` counts how often the file was written.
     """
 
     def __init__(self, settings=(), path=None):
@@ -49,6 +50,7 @@ class Config:
         self.notes, self.users, problems, skipped = [], [], [], []
         self.sources = {}
         self.access = [setting for setting in settings if setting.name in ACCESS]
+        self.rewrites = 0
         self._path_settings = {}     # directive that names a path -> its last setting
         for setting in settings:
             self.sources.setdefault(setting.name, set()).add(setting.path)
@@ -119,9 +121,9 @@ class Config:
         return {name: self.text(name) for name in DIRECTIVES if fnmatch.fnmatchcase(name, folded)} | {
             name: text for name, text in self._unused.items() if fnmatch.fnmatchcase(name, folded)}
 
-    def set(self, changes) -> None:
+    def set(self, changes) -> list[str]:
         """CONFIG SET of {name: text} or of pairs: all of them, or CommandError and none. Directives that a
-        redis.conf may have without a meaning here are taken, and kept to be read."""
+        redis.conf may have without a meaning here are taken, and kept to be read. Returns their names."""
         pairs = changes.items() if isinstance(changes, dict) else changes
         new, unused = {}, {}
         for given, text in pairs:
@@ -131,6 +133,19 @@ class Config:
                 continue
             name = self._settable(_decoded(given), new)
             new[name] = _parsed(name, _decoded(given), _decoded(text), self._values[name])
+        self._change(new, unused)
+        return [*new, *unused]
+
+    def lines_of(self, name) -> list[str]:
+        """Return the entire value of a directive that `set` has named, for `set_lines`. It holds secrets."""
+        return DIRECTIVES[name].kind.lines(self._values[name]) if name in DIRECTIVES else [self._unused[name]]
+
+    def set_lines(self, changes) -> None:
+        """Like `set`, with {name: lines}. Nothing remains of a value that `set` changes only in parts."""
+        self._change({name: _value_of(name, lines) for name, lines in changes.items() if name in DIRECTIVES},
+                     {name: lines[0] for name, lines in changes.items() if name in foreign.SKIPPED})
+
+    def _change(self, new, unused):
         for name, wrong in contradictions(self._values | new):
             if (name, wrong) not in contradictions(self._values):      # an adopted value was not checked
                 raise _failed(name, f"{name} {wrong}")
@@ -163,13 +178,14 @@ class Config:
             f"{name} {line}" for name, row in DIRECTIVES.items() if values[name] != self._defaults[name]
             for line in row.kind.lines(values[name])]]
 
-    def rewrite(self, users=()) -> None:
+    def rewrite(self, users=(), instead=None) -> None:
         """CONFIG REWRITE; `users` are the values of the lines `user`. CommandError when there is no file or
-        it cannot be written."""
+        it cannot be written. `instead` is {name: lines} to write in place of the present values."""
         if self.path is None:
             raise CommandError("ERR The server is running without a config file")
+        values = self._values | {name: _value_of(name, lines) for name, lines in (instead or {}).items()}
         directives = {
-            name: (row.kind.lines(self._values[name]), self._values[name] == self._defaults[name])
+            name: (row.kind.lines(values[name]), values[name] == self._defaults[name])
             for name, row in DIRECTIVES.items()
         }
         self._write(directives | {"user": self._user_lines(users)})
@@ -193,6 +209,7 @@ class Config:
             rewrite.replace_file(self.path, rewrite.rewritten(read_text(self.path), directives))
         except OSError as error:
             raise CommandError(f"ERR Rewriting config file: {error.strerror}") from None
+        self.rewrites += 1
 
     def _start_with(self, setting, skipped):
         """ValueError when the server cannot start with this setting."""
@@ -252,7 +269,10 @@ class Config:
 
 def read(arguments: list[str]) -> Config:
     """From `[FILE] [--directive value ...]`; ConfigurationError names what is wrong and where."""
-    path, settings = loader.load(arguments)
+    return from_settings(*loader.load(arguments))
+
+
+def from_settings(path: str | None, settings: list[Setting]) -> Config:
     config = Config(settings, path)
     if not os.path.isabs(config.get("dir")):
         raise ConfigurationError(f"cannot use {config.get('dir')} (dir): {paths.NO_WORKING_DIRECTORY}")
@@ -272,6 +292,16 @@ def _parsed(name, given, text, current):
         return current
     except ValueError as error:
         raise _failed(given, error) from None
+
+
+def _value_of(name, lines):
+    value = {}
+    try:
+        for line in lines:
+            value = DIRECTIVES[name].kind.parse(split_words(line), value)
+    except ValueError as error:
+        raise _failed(name, error) from None
+    return value
 
 
 def _failed(given, reason):

@@ -60,15 +60,17 @@ class Directive:
     mutable: bool
     ours: bool
     accepted: bool
+    per_process: bool            # with `processes`, CONFIG SET changes only the process that runs it
 
 
 DIRECTIVES: dict[str, Directive] = {}
 
 
 def _group(title):
-    def directive(name, kind, default, sentence, *, mutable=False, ours=False, accepted=False):
+    def directive(name, kind, default, sentence, *, mutable=False, ours=False, accepted=False,
+                  per_process=False):
         DIRECTIVES[name] = Directive(
-            name, title, kind, default, sentence, mutable or accepted, ours, accepted
+            name, title, kind, default, sentence, mutable or accepted, ours, accepted, per_process
         )
 
     return directive
@@ -381,11 +383,12 @@ cluster("cluster-announce-ip", Label(), "",
         mutable=True)
 cluster("cluster-announce-hostname", Label(), "", "Host name that clients are told.", mutable=True)
 cluster("cluster-announce-port", Integer(0, 65535), "0",
-        "Client port that is told; 0: the real one.", mutable=True)
+        "Client port that is told; 0: the real one.", mutable=True, per_process=True)
 cluster("cluster-announce-client-port", Integer(0, 65535), "0",
-        "Port that is told in place of cluster-client-port; 0: the real one.", mutable=True, ours=True)
+        "Port that is told in place of cluster-client-port; 0: the real one.", mutable=True, ours=True,
+        per_process=True)
 cluster("cluster-announce-bus-port", Integer(0, 65535), "0",
-        "Bus port that is told; 0: the real one.", mutable=True)
+        "Bus port that is told; 0: the real one.", mutable=True, per_process=True)
 cluster("cluster-preferred-endpoint-type",
         Enum("ip", "hostname", "unknown-endpoint"), "ip",
         "What CLUSTER SLOTS and SHARDS name first.", mutable=True)

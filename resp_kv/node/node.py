@@ -75,6 +75,7 @@ class Node(Running):
         self.missing_users = MissingUsers(self.users)
         self.user_sharing = None        # on a cluster: member/users/sharing.py
         self.shared_users = None        # once the users are shared: member/users/shared.py
+        self.processes = None           # as one of several `processes`: shell/processes/group.py
         self.own_script = self.remote_scripts = None       # on a cluster: shell/busy/scripts.py
         self.has_busy_database = False  # a script of a whole database is overdue at another node
         self.is_holding_clients = False

@@ -27,7 +27,12 @@ from cluster.placement.databases import is_whole
 from cluster.placement.keys import unit_of
 from cluster.quorum.failure import as_failure
 from resp_kv.commands.connections.transactions import end, in_databases, run_one
-from resp_kv.commands.other_nodes import catch_up_users, changes_shared_users, confirm_transaction
+from resp_kv.commands.other_nodes import (
+    catch_up_users,
+    changes_shared_users,
+    concerns_others,
+    confirm_transaction,
+)
 from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.commands.reply_limit import SHORT_REPLY_BYTES, ReplyBudget, ReplyTooLarge
 from resp_kv.commands.routes import Route
@@ -202,10 +207,9 @@ class SplitTransaction:
         for step in steps:
             replies.append((yield from self.finish(step, elements)))
         self.show_exec()
-        if self.router.node.shared_users is None or client.closed:
+        if client.closed or not concerns_others(client.node, self.job.queued):
             return replies
-        confirmed = confirm_transaction(client, self.job.queued, replies)
-        return confirmed if confirmed is replies else (yield from confirmed)
+        return (yield from confirm_transaction(client, self.job.queued, replies))
 
     def abort(self, reply: bytes | None, error: Any) -> Any:
         """Return the reply of an EXEC whose Job has not run. The connection decides how to report a Failure:

@@ -34,6 +34,7 @@ class ServerHost(Host):
 
     def __init__(self, server):
         self.server, self.targets = server, Targets()
+        self.is_in_script = False
         self.saved_ms = time.monotonic_ns() // 1_000_000
         self.save_began_ms, self.last_save_s = self.saved_ms, -1
         self.saved, self.copying = None, False         # the Token of the last save or flush
@@ -67,7 +68,11 @@ class ServerHost(Host):
         user_file.save_users(self.server.config, text)
 
     def serve_while_busy(self):
-        serve_while_busy(self.server.driver, self.server.node)
+        self.is_in_script = True
+        try:
+            serve_while_busy(self.server.driver, self.server.node)
+        finally:
+            self.is_in_script = False
 
     def ask_server(self, address, greeting, commands, timeout_ms):
         return self.begin(self.targets.ask(address, greeting, commands, timeout_ms, self.server.tls.client))
@@ -86,6 +91,9 @@ class ServerHost(Host):
 
     def refuse_client(self, address):
         """Why this client must not come in, or None."""
+        node = self.server.node
+        if node.processes is not None and not self.is_in_script:
+            node.processes.catch_up()
         return self.refusal(address, len(self.server.node.clients) >= self.server.clients_max)
 
     def refusal(self, address, is_full):

@@ -10,6 +10,7 @@ import sys
 from subprocess import DEVNULL, PIPE
 
 from resp_kv.shell.cluster.handshake import accepted_secrets
+from resp_kv.shell.processes.start import inherited_descriptors
 
 OPTION = "--test-config"
 TIMEOUT_S = 60
@@ -24,6 +25,7 @@ async def rehearse(piped, secrets=()):
     links rest on. Raises OSError, with the reason."""
     trial = await asyncio.create_subprocess_exec(
         sys.executable, *sys.orig_argv[1:], OPTION, stdin=PIPE, stdout=DEVNULL, stderr=PIPE,
+        pass_fds=inherited_descriptors(),
         env=os.environ | {SECRETS_VARIABLE: " ".join(map(digest_of, secrets))})
     try:
         _, said = await asyncio.wait_for(trial.communicate(os.fsencode(piped or "")), TIMEOUT_S)

@@ -88,12 +88,13 @@ CLIENTS_AT = {"cluster-client-port": "cluster clients", "sentinel-read-port": "r
 FRUGAL_LIMIT_BYTES = 1 << 30   # with more, threads are better off with heaps of their own
 
 
-def run(config, piped=None):
+def run(config, piped=None, place=None):
     """Serve until a signal or SHUTDOWN. Returns the exit status; CannotStart says why it is none.
-    `piped`: the text of the configuration, if it came on standard input."""
+    `piped`: the text of the configuration, if it came on standard input. `place`: that of one of several
+    `processes` (processes/start.py)."""
     gc.set_threshold(*GARBAGE_COLLECTION)
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    server = Server(config, piped)
+    server = Server(config, piped, place)
     with asyncio.Runner(loop_factory=uvloop.new_event_loop) as runner:
         status = runner.run(server.serve())
     if status != RESTART:
@@ -105,8 +106,8 @@ def run(config, piped=None):
 class Server:
     """Holds the parts of a running node together; each part knows only what it needs."""
 
-    def __init__(self, config, piped):
-        self.config, self.piped = config, piped
+    def __init__(self, config, piped, place):
+        self.config, self.piped, self.place = config, piped, place
         self.system_limits = SystemLimits()
         config.use_system_limit(self.system_limits.read())
         if self.system_limits.address_bytes or 0 < config.sizing.limit_bytes <= FRUGAL_LIMIT_BYTES:
@@ -143,6 +144,8 @@ class Server:
                               f"it, so {RESTORE}") from None
         except (DocumentError, EngineError, IdentityError, OSError, StoreError) as error:
             raise CannotStart(f"cannot open the data in {self.directory}: {error}") from None
+        if self.node.processes is not None:
+            self.follow_processes()
         self.listen()
         if self.cluster is not None:
             self.cluster.listen()
@@ -236,6 +239,10 @@ class Server:
         self.node = Node(self.config, keyspaces, table, node_id=self.identity.node_id,
                          run_id=secrets.token_hex(20), now_ms=now_ms, host=ServerHost(self),
                          wall_ns=self.wall_ns, monotonic_ms=time.monotonic_ns() // 1_000_000)
+        if self.place is not None:
+            from resp_kv.shell.processes.group import ProcessGroup  # it takes memory
+
+            self.node.processes = ProcessGroup(self.place, self.node)
         self.background = Background(
             self.loop, self.engine, self.clock, self.node,
             reader_threads=self.config.get("reader-threads"),
@@ -313,6 +320,11 @@ class Server:
         self.clients_max = self.file_limit.clients_allowed(
             self.config.get("maxclients"), sum(map(len, self.engine.version.levels)),
             len(document.present) if document is not None else 0)
+
+    def follow_processes(self):
+        group = self.node.processes
+        self.signals.follow([group.changed_signal], lambda _: self.node.host.call_later(0, group.tick))
+        group.begin()
 
     async def share_port(self):
         """When this node is ready: others serve the port meanwhile. Not for ever, if they do not come up."""
@@ -492,6 +504,8 @@ class Server:
     def tick(self, now_ms, clients):
         node = self.node
         node.stats.tick(now_ms)
+        if node.processes is not None:
+            node.processes.tick()
         self.expiry.tick()
         self.census.maintain()
         if node.pause_mode is not None and now_ms >= node.pause_until_ms:
@@ -590,6 +604,8 @@ class Server:
         for client in list(self.node.clients.values()):
             if client not in self.last_clients:
                 self.driver.close(client)
+        if self.node.processes is not None:
+            self.node.processes.end()
         if self.dumps is not None:
             await self.dumps.source.stop()
         self.reclaimer.stop()

@@ -4,7 +4,8 @@ import secrets
 from functools import partial
 
 from resp_kv.commands.help import help_command, wrong_subcommand
-from resp_kv.commands.other_nodes import catch_up_users, confirm_users
+from resp_kv.commands.other_nodes import catch_up_users, confirm_change
+from resp_kv.commands.other_processes import changing
 from resp_kv.commands.parsing import integer
 from resp_kv.commands.permission import described
 from resp_kv.commands.server.introspection import every_row
@@ -99,16 +100,17 @@ def setuser(client, args):
     if has_blanks(args[2]):
         raise CommandError("ERR Usernames can't contain spaces or null characters")
     yield from catch_up_users(client)
-    if shared := client.node.shared_users:
-        shared.quorum.check(client)
-    try:
-        client.node.users.change(args[2], args[3:])
-    except UsersError as error:
-        raise CommandError(f"ERR {error}") from None
-    client.node.missing_users.report()
-    if shared:
-        shared.changed([args[2]])
-        yield from confirm_users(client)
+    with changing(client):
+        if shared := client.node.shared_users:
+            shared.quorum.check(client)
+        try:
+            client.node.users.change(args[2], args[3:])
+        except UsersError as error:
+            raise CommandError(f"ERR {error}") from None
+        client.node.missing_users.report()
+        if shared:
+            shared.changed([args[2]])
+    yield from confirm_change(client, args, shared)
     return OK
 
 
@@ -119,13 +121,14 @@ def deluser(client, args):
     if DEFAULT in args[2:]:
         raise CommandError("ERR The 'default' user cannot be removed")
     yield from catch_up_users(client)
-    if shared := client.node.shared_users:
-        shared.quorum.check(client, only_deletes=True)
-    count = sum([client.node.users.delete(name) for name in args[2:]])
-    client.node.missing_users.report()
-    if shared:
-        shared.deleted(args[2:])
-        yield from confirm_users(client)
+    with changing(client):
+        if shared := client.node.shared_users:
+            shared.quorum.check(client, only_deletes=True)
+        count = sum([client.node.users.delete(name) for name in args[2:]])
+        client.node.missing_users.report()
+        if shared:
+            shared.deleted(args[2:])
+    yield from confirm_change(client, args, shared)
     return count
 
 
@@ -189,20 +192,21 @@ def entry_shown(entry, now_ms):
 def load(client, args):
     check_file(client)
     yield from catch_up_users(client)
-    if shared := client.node.shared_users:
-        shared.quorum.check(client)
-    try:
-        client.node.users.load()
-    except UsersError as error:
-        raise CommandError(f"ERR {error}") from None
-    client.node.missing_users.report()
-    if not is_upgraded(client.node):
-        disconnect_named(client.node.users)
-    if shared:
-        shared.loaded()
-        yield from confirm_users(client, saved=True)
-    elif sharing := client.node.user_sharing:
-        sharing.saved.sources.note_load()
+    with changing(client):
+        if shared := client.node.shared_users:
+            shared.quorum.check(client)
+        try:
+            client.node.users.load()
+        except UsersError as error:
+            raise CommandError(f"ERR {error}") from None
+        client.node.missing_users.report()
+        if not is_upgraded(client.node):
+            disconnect_named(client.node.users)
+        if shared:
+            shared.loaded()
+        elif sharing := client.node.user_sharing:
+            sharing.saved.sources.note_load()
+    yield from confirm_change(client, args, shared, saved=True)
     return OK
 
 
@@ -211,12 +215,13 @@ def load(client, args):
 def save(client, args):
     check_file(client)
     yield from catch_up_users(client)
-    client.node.host.save_users(client.node.users.as_file)
-    if shared := client.node.shared_users:
-        shared.save(users=True, requirepass=False)
-        yield from confirm_users(client, saved=True)
-    elif sharing := client.node.user_sharing:
-        sharing.saved.sources.note_save()
+    with changing(client):
+        client.node.host.save_users(client.node.users.as_file)
+        if shared := client.node.shared_users:
+            shared.save(users=True, requirepass=False)
+        elif sharing := client.node.user_sharing:
+            sharing.saved.sources.note_save()
+    yield from confirm_change(client, args, shared, saved=True)
     return OK
 
 

@@ -18,7 +18,12 @@ from functools import partial
 from cluster.errors import NeedsDisk
 from cluster.placement.keys import KEY_BYTES_MAX, stored_key, unit_of
 from resp_kv.commands.connections.queue import Transaction
-from resp_kv.commands.other_nodes import catch_up_users, changes_shared_users, confirm_transaction
+from resp_kv.commands.other_nodes import (
+    catch_up_users,
+    changes_shared_users,
+    concerns_others,
+    confirm_transaction,
+)
 from resp_kv.commands.parsing import integer_or_none
 from resp_kv.commands.portions import portions
 from resp_kv.commands.reply_limit import run_within_limit
@@ -117,17 +122,16 @@ def execute(client, args):
         raise CommandError("CROSSSLOT Keys in request don't hash to the same slot")
     preload(client, transaction.queued)
     end(client)
-    if changes_shared_users(client.node, transaction.queued):
+    if concerns_others(client.node, transaction.queued):
         return run_with_other_nodes(client, transaction.queued)
     return run(client, transaction.queued)
 
 
 def run_with_other_nodes(client, queued):
     """A transaction with keys does not come here on a cluster, so no key can change during the first wait."""
-    yield from catch_up_users(client)
-    replies = run(client, queued)
-    confirmed = confirm_transaction(client, queued, replies)
-    return confirmed if confirmed is replies else (yield from confirmed)
+    if changes_shared_users(client.node, queued):
+        yield from catch_up_users(client)
+    return (yield from confirm_transaction(client, queued, run(client, queued)))
 
 
 def end(client):

@@ -5,11 +5,12 @@ from functools import partial
 from resp_kv.commands.help import help_command
 from resp_kv.commands.other_nodes import (
     catch_up_users,
-    confirm_users,
+    confirm_change,
     propagate,
     sets_users,
     share_directives,
 )
+from resp_kv.commands.other_processes import changing, confirm_processes
 from resp_kv.commands.server.introspection import every_row
 from resp_kv.commands.table import arg, command, container
 from resp_kv.errors import SyntaxFault
@@ -51,18 +52,22 @@ def config_get(client, args):
 def config_set(client, args):
     if len(args) % 2:
         raise SyntaxFault()
-    if shared := client.node.shared_users if sets_users(client.node, args) else None:
+    if sets_users(client.node, args):
         yield from catch_up_users(client)
-        shared.quorum.check(client)
-    client.node.config.set(list(zip(args[2::2], args[3::2], strict=True)))
-    client.node.missing_users.report()
-    if shared:
-        shared.configured(args)
+    with changing(client):
+        if shared := client.node.shared_users if sets_users(client.node, args) else None:
+            shared.quorum.check(client)
+        if client.node.processes is None:
+            client.node.config.set(list(zip(args[2::2], args[3::2], strict=True)))
+        else:
+            client.node.processes.set(client, args)
+        client.node.missing_users.report()
+        if shared:
+            shared.configured(args)
     yield from share_directives(client, args)
     if b"notify-keyspace-events" in map(bytes.lower, args[2::2]):
         yield from propagate(client)
-    if shared:
-        yield from confirm_users(client)
+    yield from confirm_change(client, args, shared)
     return OK
 
 
@@ -70,12 +75,20 @@ def config_set(client, args):
                 tips=("request_policy:all_nodes", "response_policy:all_succeeded"),
                 summary="Sets the counters that INFO shows back to zero.")
 def resetstat(client, args):
-    client.node.stats.reset()
-    if client.node.meter is not None:
-        client.node.meter.reset()
-    for row in every_row(client.node.commands):
-        row.reset_stats()
+    with changing(client):
+        reset_statistics(client.node)
+        if client.node.processes is not None:
+            client.node.processes.note_reset()
+    yield from confirm_processes(client, args)
     return OK
+
+
+def reset_statistics(node):
+    node.stats.reset()
+    if node.meter is not None:
+        node.meter.reset()
+    for row in every_row(node.commands):
+        row.reset_stats()
 
 
 @config_command("config|rewrite", arity=2, since="2.8.0",
@@ -83,13 +96,15 @@ def resetstat(client, args):
                 summary="Writes the present values into the configuration file.")
 def config_rewrite(client, args):
     yield from catch_up_users(client)
-    client.node.users.check_rewritable()
-    client.node.config.rewrite(client.node.users.for_configuration)
-    if sharing := client.node.user_sharing:
-        sharing.saved.sources.note_rewrite()
-    if shared := client.node.shared_users:
-        shared.save(users=not client.node.config.get("aclfile"), requirepass=True)
-        yield from confirm_users(client, saved=True)
+    with changing(client):
+        client.node.users.check_rewritable()
+        group = client.node.processes
+        client.node.config.rewrite(client.node.users.for_configuration, group and group.server_lines())
+        if sharing := client.node.user_sharing:
+            sharing.saved.sources.note_rewrite()
+        if shared := client.node.shared_users:
+            shared.save(users=not client.node.config.get("aclfile"), requirepass=True)
+    yield from confirm_change(client, args, shared, saved=True)
     return OK
 
 

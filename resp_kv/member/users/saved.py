@@ -80,6 +80,8 @@ class SavedUsers:
             if self.has_levels:
                 values |= level_values(self.node.config.get(DIRECTIVE))
             edited = differing(values, {key: entry.rules for key, entry in self.known.items()})
+            if self.node.processes is not None:
+                edited = self.node.processes.users.edits_among(edited, values)
             self.user_set.merge(Update(True, saved={
                 key: Entry(max(self.sources.edited_ms(key), self.known.get(key, NO_ENTRY).at_ms + 1),
                            values.get(key, ())) for key in edited}))
@@ -150,8 +152,19 @@ class SavedUsers:
         self.problem = problem
 
     def write_sources(self) -> None:
+        """The `processes` of a server have the same files, so each first takes what the others have saved."""
+        if self.node.processes is None:
+            self.write_due_sources()
+        elif self.node.shared_users is not None and self.due_saves():
+            with self.node.processes.changing():
+                self.write_due_sources()
+
+    def due_saves(self) -> dict[str, int]:
         saves = {key: self.user_set.saved.get(key, NO_ENTRY).at_ms for key in (SAVE_USERS, SAVE_REQUIREPASS)}
-        due = [key for key, at_ms in saves.items() if at_ms > self.written.get(key, 0)]
+        return {key: at_ms for key, at_ms in saves.items() if at_ms > self.written.get(key, 0)}
+
+    def write_due_sources(self) -> None:
+        due = self.due_saves()
         if not due:
             return
         levels = levels_with(levels_in(self.sources.values()), self.user_set.saved)
@@ -160,7 +173,7 @@ class SavedUsers:
                                users=SAVE_USERS in due, requirepass=SAVE_REQUIREPASS in due)
         finally:
             self.note_sources()
-        self.written = saves
+        self.written |= due
 
     def write_own(self) -> None:
         if self.user_set.is_settled:

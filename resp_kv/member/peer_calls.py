@@ -60,6 +60,7 @@ class PeerCalls(PeerProtocol):
         self.pending: dict[int, Call] = {}
         self.number = node.now_ms << 16          # answers to the last run's calls may still arrive
         self.overdue: set[int] = set()
+        self.unanswered: set[int] = set()              # members to which an answer could not be sent
         self.barriers: list[Any] = []                  # that wait for the end of this batch of commands
 
     def messages(self) -> Mapping[int, MessageHandler]:
@@ -118,8 +119,10 @@ class PeerCalls(PeerProtocol):
             call.then()
 
     def time_out(self, number: int) -> None:
-        if number in self.pending:
-            self.overdue |= self.pending[number].awaited
+        """The silent members are called once more, since only their answer may have been lost."""
+        if call := self.pending.get(number):
+            self.overdue |= call.awaited
+            self.send(Call(call.then), [b"PING"], sorted(call.awaited), 0)
             self.end(number)
 
     def answered(self, member: int, number: int, reply: bytes | None) -> None:
@@ -133,7 +136,10 @@ class PeerCalls(PeerProtocol):
                 self.end(number)
 
     def on_connected(self, member: int) -> None:
+        """An answer to no call tells a member that this node answers again."""
         self.overdue.discard(member)
+        if member in self.unanswered and self.relay.send_one(member, CALL_KIND, b"!0", b":1\r\n"):
+            self.unanswered.remove(member)
 
     def on_link_lost(self, member: int) -> None:
         """The answer that a member is overdue with ends with either connection, and will never come."""
@@ -166,8 +172,9 @@ class PeerCalls(PeerProtocol):
             raise BadFrame(f"a damaged call: {error}") from None
 
     def answer(self, member: int, number: int, value: Any) -> None:
-        if number:
-            self.relay.send_one(member, CALL_KIND, b"!%d" % number, encoded_reply(value, False))
+        key = b"!%d" % number
+        if number and not self.relay.send_one(member, CALL_KIND, key, encoded_reply(value, False)):
+            self.unanswered.add(member)
 
     def run(self, member: int, args: list[bytes], answer: Callable[[Any], None]) -> None:
         match args:

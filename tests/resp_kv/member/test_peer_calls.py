@@ -61,6 +61,22 @@ def test_a_silent_member_is_waited_for_again_over_a_new_connection(nodes, calls,
     assert replies_of(steps).keys() == {1, 2}
 
 
+def test_a_silent_member_is_called_once_more(calls):
+    next(ping(calls))
+    answer(calls, 1)
+    calls.sent.clear()
+    calls.timers.pop()()
+    assert calls.sent == [(2, b"?%d" % calls.number, encoded_commands([[b"PING"]]))]
+
+
+def test_a_member_that_could_not_answer_says_when_it_can(calls):
+    calls.relay.is_up = False
+    calls.receive(1, b"?7", b"PING\r\n")
+    calls.relay.is_up = True
+    calls.on_connected(1)
+    assert calls.sent[-1] == (1, b"!0", b":1\r\n")
+
+
 def test_a_lost_member_is_not_waited_for(nodes, calls):
     next(steps := ping(calls))
     nodes.disconnect(1, 0)

@@ -3,6 +3,7 @@
 from collections.abc import Mapping
 from dataclasses import dataclass
 
+from cluster.placement.document import Document
 from resp_kv.commands.scripts.shelf import Shelf
 from resp_kv.member.protocol import FrameHandler, MessageHandler, PeerProtocol
 from resp_kv.member.relay import Relay
@@ -52,7 +53,11 @@ class SharedChoices(PeerProtocol):
             self.relay.send_one(member, EVENTS_KIND, *self.observers.choices)
 
     def on_member_lost(self, member: int) -> None:
-        self.observers.others_choose(member, "")
+        self.observers.member_is_away(member)
+
+    def on_document(self, document: Document) -> None:
+        self.observers.away_for_expiry.intersection_update(document.present)
+        self.observers.update()
 
 
 @dataclass

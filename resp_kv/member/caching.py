@@ -9,12 +9,14 @@ stored. A note that no announcement covers within GRACE_MS takes the place of on
 
     for writes that went through no commit log, or came by repair: no node knows when all readers see them
     for clients that read below a majority: the replica that they ask may get the write last
+    if they come late where fallbacks may count: such a quorum may have missed the write
 
 Writes from before a node began to listen were announced to nobody, though their notes may still come. In a
-whole database every later read sees them, so notes up to the clocks of that moment count as covered.
+whole database every later read sees them, so notes up to its leader's clock at that moment are covered.
 
-Nobody knows what a broken or full connection has dropped, so all keys count as changed then.
-A key that expires is changed by nobody. Its replicas tell of that separately (member/expiry_votes.py).
+Nobody knows what a broken or full connection has dropped, so all keys count as changed when a connection of
+either direction breaks, and again when it returns.
+A key that expires is changed by nobody. Its replicas tell of that separately (expired_copies.py).
 
     L   with CACHED_KIND (relay.py): clients of the sender keep copies of what they read. The first answer has
         the clock of its sender as its body, in digits
@@ -24,13 +26,16 @@ A key that expires is changed by nobody. Its replicas tell of that separately (m
 """
 
 from collections.abc import Iterator, Mapping
+from functools import partial
 from struct import Struct
 from typing import Any
 
 from cluster.bus.wire import BadFrame
 from cluster.placement.databases import is_whole
-from cluster.placement.keys import named_in
+from cluster.placement.keys import named_in, stored_key
+from cluster.quorum.levels import QUORUM
 from cluster.storage.changed_keys import EVERYTHING
+from cluster.versions.hlc import first_timestamp, wall_ms
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import CACHED_KIND
 from resp_kv.messages.observers import DATABASE_AT
@@ -61,7 +66,11 @@ class Caching(PeerProtocol):
         self.unannounced: dict[Name, tuple[int, int]] = {}     # the same of notes, since the last check
         self.unannounced_before: dict[Name, tuple[int, int]] = {}
         self.has_timer = self.was_wanted = False
-        self.began_hlc = 0                 # the latest clock of a node when it heard that this one listens
+        self.roster = coordinator.roster
+        self.served: set[int] = set()      # members that listened when their connection last stood
+        self.began_hlc: dict[int, int] = {}        # member -> its clock when it heard that this node listens
+        self.voted_from_ms = 0             # keys with an earlier deadline may have expired without a vote
+        self.early_readers: set[Any] = set()       # clients that have read before that time
         observers.caching = self
 
     def messages(self) -> Mapping[int, MessageHandler]:
@@ -77,11 +86,12 @@ class Caching(PeerProtocol):
 
     def on_listeners_changed(self) -> None:
         """Somebody begins to listen, or listens no more."""
-        self.observers.others_track = bool(self.listeners())
+        self.served = set(self.listeners())
+        self.observers.others_track = bool(self.served)
         self.observers.update()
         self.replica.watch(self.is_wanted or self.observers.others_track)
         if self.is_wanted and not self.was_wanted:
-            self.began_hlc = max(self.began_hlc, self.clock.last)
+            self.began_hlc[self.roster.me] = self.clock.last
         elif not self.is_wanted and not self.relay.told & CACHED_KIND:
             self.covered, self.covered_before = {}, {}
         self.was_wanted = self.is_wanted
@@ -91,10 +101,10 @@ class Caching(PeerProtocol):
 
     # -- what has changed here ----------------------------------------------------------------
 
-    def announce(self, lines: list[Line], origin: int = -1) -> int:
+    def announce(self, lines: list[Line], origin: int = -1, stamp: int = 0) -> int:
         """Announce the changes in a report to all nodes but its `origin`, which is -1 for this one. Return
-        the stamp that covers them."""
-        stamp: int = self.clock.last
+        the stamp that covers them: the present one, unless it is given."""
+        stamp = stamp or self.clock.last
         changes = [change for line in lines for change in changes_in(line, stamp)]
         self.send([member for member in self.listeners() if member != origin], ANNOUNCED, changes)
         if origin >= 0:
@@ -160,13 +170,41 @@ class Caching(PeerProtocol):
         if not self.is_wanted:
             return
         has_weak_readers = self.tracking.has_weak_readers()
+        late_hlc = first_timestamp(self.clock.now_ms - self.clock.drift_ms_max)
         for hlc, deadline_ms, database, form, key in notes:
             name = database, None if form == DATABASE else key
-            if has_weak_readers or not hlc:
-                self.invalidate(name, weak_readers_only=bool(hlc))
-            if hlc and not self.is_covered(name, hlc, deadline_ms):
+            may_wait = hlc > (0 if is_whole(database) or not self.has_fallbacks else late_hlc)
+            if has_weak_readers or not may_wait:
+                self.invalidate(name, weak_readers_only=may_wait)
+            if may_wait and not self.is_covered(name, hlc, deadline_ms) and not self.is_old(database, hlc):
                 self.unannounced[name] = max(self.unannounced.get(name, (0, 0)), (hlc, deadline_ms))
         self.set_timer()
+
+    @property
+    def has_fallbacks(self) -> bool:
+        """Whether there are more nodes than replicas."""
+        return bool(self.roster.plans) and len(self.relay.others) >= self.roster.plans[0].readable
+
+    def is_old(self, database: int, hlc: int) -> bool:
+        """Return whether a write of a whole database is from before this node began to listen."""
+        if not is_whole(database) or not self.roster.plans or hlc > max(self.began_hlc.values(), default=0):
+            return False
+        leader = self.roster.preferred(self.roster.plan_for(stored_key(database, b"")), QUORUM)
+        return hlc <= self.began_hlc.get(leader, 0)
+
+    def will_send(self, client: Any) -> None:
+        """A tracking client sends a command. A node whose clock is behind may show it a key that had expired
+        at all replicas when they began to vote. Then all keys count as changed once it has caught up."""
+        behind_ms = self.voted_from_ms - self.clock.now_ms
+        if behind_ms > 0 and client not in self.early_readers and self.has_fallbacks and (
+                self.tracking.trackers[client].reads_weakly or not is_whole(client.keyspace.database)):
+            self.early_readers.add(client)
+            self.observers.node.host.call_later(behind_ms + 1, partial(self.flush_early_reader, client))
+
+    def flush_early_reader(self, client: Any) -> None:
+        self.early_readers.discard(client)
+        if (tracker := self.tracking.trackers.get(client)) is not None:
+            self.tracking.invalidate(client, tracker, None)
 
     def invalidate(self, name: Name, weak_readers_only: bool) -> None:
         if name[1] is None:
@@ -188,7 +226,7 @@ class Caching(PeerProtocol):
     def is_covered(self, name: Name, hlc: int, deadline_ms: int) -> bool:
         """A flush covers the keys of its database. A new deadline leaves the timestamp of a version alone."""
         flushed_hlc, _ = self.told_of((name[0], None))
-        if hlc <= max(self.began_hlc, flushed_hlc) and is_whole(name[0]):
+        if hlc <= flushed_hlc and is_whole(name[0]):
             return True
         told_hlc, told_deadline_ms = self.told_of(name)
         return hlc < told_hlc or (hlc == told_hlc and told_deadline_ms in (ANY_DEADLINE, deadline_ms))
@@ -219,20 +257,40 @@ class Caching(PeerProtocol):
 
     # -- connections --------------------------------------------------------------------------
 
+    def on_connected(self, member: int) -> None:
+        """The last connection may have lost changes after the member had noticed its end, and also the news
+        that this node listens."""
+        if self.is_wanted:
+            self.doubted.add(member)
+        if member in self.listeners():
+            self.send([member], ALL, [])
+
+    def inform(self, member: int, kinds: int) -> None:
+        """A member that listens from its first word on has done so while this node told it nothing."""
+        if kinds & CACHED_KIND and member not in self.relay.listening:
+            self.send([member], ALL, [])
+
+    def on_member_lost(self, member: int) -> None:
+        """The member is told of no change from now on, and may not know that."""
+        if member in self.served:
+            self.send([member], ALL, [])
+
     def on_link_lost(self, member: int) -> None:
-        """There is no connection from it any more."""
         if self.is_wanted:
             self.doubted.add(member)
             self.tracking.flushed()
 
     def confirmation(self, new_kinds: int) -> bytes:
-        return b"%d" % self.clock.last if new_kinds & CACHED_KIND else b""
+        return b"%d" % self.clock.stamp() if new_kinds & CACHED_KIND and self.clock.agreed else b""
 
     def on_confirmed(self, member: int, kinds: int, body: bytes) -> None:
         """It tells this node of changes from now on. `body` is its clock, unless it has done so before."""
         if not kinds & CACHED_KIND:
             return
-        self.began_hlc = max(self.began_hlc, int(body or 0))
+        if body:
+            self.began_hlc[member] = int(body)
+            began_ms = min(wall_ms(int(body)), self.clock.now_ms + 2 * self.clock.drift_ms_max)
+            self.voted_from_ms = max(self.voted_from_ms, began_ms)
         if member in self.doubted:
             self.doubted.discard(member)
             self.tracking.flushed()

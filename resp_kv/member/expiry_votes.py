@@ -2,38 +2,44 @@
 
 No node is in charge. Each replica that sees a key expire sends a *vote* to all nodes, and each node tells its
 own listeners when a majority of the key's replicas has voted. So the event does not wait for a failed node,
-and a replica that has missed a later EXPIRE cannot announce a key that still lives.
+and a replica that has missed a later EXPIRE cannot announce a key that still lives. Only replicas that may
+answer reads count, since a former one or one that is being refilled may have missed it too.
 
 A replica whose vote finds no majority reads the key as a client would. If it has indeed expired, the replica
 sends a *verdict*, which counts as a majority. It also sends one if a live replica's vote stays missing: that
 one may be cut off from the key's writer, and so hear too few votes. Nodes remember what they have announced,
 so late votes and verdicts repeat nothing unless they are older than that memory.
 
+A node repeats its recent votes over each new connection. The receiver ignores those from before its own
+start, which the process before it may have announced.
+
     B   with EXPIRED_KIND (relay.py), key: b"" or "verdict", body: (deadline_ms:u64 size:u32 stored key)*
+        From cluster version 4 on, "again" in front of the key marks a repetition.
 """
 
 from collections import deque
-from collections.abc import Iterator, Mapping
-from functools import partial
+from collections.abc import Iterator, Mapping, Sequence
 from struct import Struct
 from typing import Any
 
 from cluster.bus.wire import BadFrame
+from cluster.placement.cluster_version import REPEATED_EXPIRY_VOTES
+from cluster.placement.document import Document
 from cluster.placement.keys import PREFIX_BYTES, is_sound
 from cluster.quorum.levels import BadLevel
 from cluster.requests.request import Sink
 from resp_kv.commands.portions import portions
+from resp_kv.member.expired_copies import ExpiredCopies, Expiry
 from resp_kv.member.protocol import MessageHandler, PeerProtocol
 from resp_kv.messages.channels import EXPIRED_KIND
 
-Expiry = tuple[bytes, int]     # stored key, deadline_ms
-
-VERDICT = b"verdict"
+VOTE, VERDICT, AGAIN = b"", b"verdict", b"again"
 HEADER = Struct("<QI")
 ANNOUNCED = 1                  # in a ballot; the higher bits stand for the members that have voted
 WAIT_MS = 2000                 # for the other replicas' votes
 WAITING_MAX = 20_000           # own votes; keeps the replicas in step when very many keys expire
 BALLOTS_MAX, BALLOTS_MS = 80_000, 600_000          # of one generation; two are remembered
+REPEATED_MAX = 10_000          # of the last expiries, over a new connection
 DOUBTS_MAX = 100_000
 READS_MAX = 128                # under way
 RETRY_MS = 1000                # after a read has failed
@@ -53,6 +59,11 @@ class ExpiryVotes(PeerProtocol):
         self.waiting: deque[tuple[int, Expiry]] = deque()
         self.doubts: deque[Expiry] = deque(maxlen=DOUBTS_MAX)
         self.verdicts: list[Expiry] = []
+        self.ballots_made = 0
+        self.sent: deque[tuple[int, int, Expiry]] = deque()    # with the time, and `ballots_made` by then
+        self.may_repeat = False
+        self.joined_monotonic_ms = 0
+        self.copies = ExpiredCopies(relay, observers, coordinator)
         observers.expiry_votes = self
 
     def messages(self) -> Mapping[int, MessageHandler]:
@@ -67,8 +78,9 @@ class ExpiryVotes(PeerProtocol):
         if not self.roster.plans:
             return
         now_ms = self.env.monotonic_ms
-        self.send(b"", expired)
-        self.waiting.extend([(now_ms + WAIT_MS, expiry) for expiry in expired])
+        self.copies.check_clock()
+        self.forget_sent()
+        self.cast(expired)
         self.check_waiting(now_ms)
         self.read_doubts()
         verdicts, self.verdicts = self.verdicts, []
@@ -76,57 +88,101 @@ class ExpiryVotes(PeerProtocol):
         if now_ms >= self.rotated_ms + BALLOTS_MS:
             self.rotate()
 
+    def cast(self, expired: list[Expiry]) -> None:
+        replica = self.coordinator.replica
+        votes = []
+        for expiry in expired:
+            if replica.refilling_count and replica.is_refilling(self.roster.plan_for(expiry[0]).partition):
+                self.doubts.append(expiry)
+            else:
+                votes.append(expiry)
+        self.send(VOTE, votes)
+        self.waiting.extend([(self.env.monotonic_ms + WAIT_MS, expiry) for expiry in votes])
+
     def send(self, kind: bytes, expired: list[Expiry]) -> None:
+        if expired:
+            self.send_to(self.relay.others, kind, expired)
+            self.count(self.roster.me, kind, expired)
+            self.sent.extend([(self.env.monotonic_ms, self.ballots_made, expiry) for expiry in expired])
+
+    def send_to(self, members: Sequence[int], kind: bytes, expired: list[Expiry]) -> None:
         for some in portions(expired, SENT_AT_ONCE):
             body = b"".join([HEADER.pack(due_ms, len(stored)) + stored for stored, due_ms in some])
-            for member in self.relay.others:
+            for member in members:
                 self.relay.send_one(member, EXPIRED_KIND, kind, body)
-            self.count(self.roster.me, kind, some)
 
     def heard(self, member: int, kind: bytes, body: bytes) -> None:
         """Take the votes or verdicts of another node. Raises BadFrame."""
-        if self.roster.plans:
-            self.count(member, kind, list(decode(body)))
+        if not self.roster.plans:
+            return
+        expired = list(decode(body))
+        if kind.startswith(AGAIN):
+            joined_ms = self.coordinator.clock.now_ms - (self.env.monotonic_ms - self.joined_monotonic_ms)
+            expired = [expiry for expiry in expired if expiry[1] > joined_ms]
+        self.count(member, kind.removeprefix(AGAIN), expired)
 
     def count(self, member: int, kind: bytes, expired: list[Expiry]) -> None:
-        first_heard, decided = [], []
+        news, decided = [], []
         for expiry in expired:
             before = self.ballot_of(expiry)
             ballot = before | 2 << member
-            if not before:
-                first_heard.append(expiry[0])
-            if not ballot & ANNOUNCED and (
-                    kind == VERDICT or 2 * ballot.bit_count() > len(self.replicas_of(expiry))):
+            self.ballots_made += not before
+            if kind == VOTE or not before:
+                news.append(expiry)
+            if not ballot & ANNOUNCED and (kind == VERDICT or self.has_majority(expiry, ballot)):
                 ballot |= ANNOUNCED
                 decided.append(expiry[0])
             self.ballots[hash(expiry)] = ballot
         if len(self.ballots) >= BALLOTS_MAX:
             self.rotate()
-        if first_heard and self.observers.tracking.trackers and (lead_ms := self.lead_ms(member)):
-            self.env.call_later(lead_ms, partial(self.observers.invalidate_expired, first_heard))
-        else:
-            self.observers.invalidate_expired(first_heard)
+        if self.copies.is_needed(news):
+            agreed = dict.fromkeys(filter(self.have_all_voted, news))
+            self.copies.invalidate(list(agreed))
+            self.copies.await_votes(member, [expiry for expiry in news if expiry not in agreed])
         self.observers.announce_expired(decided)
 
-    def lead_ms(self, member: int) -> int:
-        """Return how far a member's clock is ahead of the slowest one. Until then a client that is told of
-        an expiry could read the key again, and keep it for ever."""
-        keeper = self.coordinator.remote.timekeeper
-        if keeper is None:
-            return 0
-        ahead = {other: keeper.ahead_ms(other, self.coordinator.clock.now_ms, self.env.monotonic_ms)
-                 for other in self.relay.others}
-        return int(ahead.get(member, 0) - min([0, *ahead.values()]))
+    def has_majority(self, expiry: Expiry, ballot: int) -> bool:
+        replicas = self.replicas_of(expiry)
+        return 2 * sum([bool(ballot & 2 << member) for member in replicas]) > len(replicas)
+
+    def have_all_voted(self, expiry: Expiry) -> bool:
+        """Return whether no living replica's vote is missing."""
+        ballot = self.ballot_of(expiry)
+        return all(ballot & 2 << member or not self.roster.is_alive(member)
+                   for member in self.replicas_of(expiry))
 
     def ballot_of(self, expiry: Expiry) -> int:
         name = hash(expiry)
         return self.ballots.get(name) or self.older_ballots.get(name, 0)
 
     def replicas_of(self, expiry: Expiry) -> Any:
-        return self.roster.plan_for(expiry[0]).replicas
+        plan = self.roster.plan_for(expiry[0])
+        return plan.replicas[:plan.readable]
 
     def rotate(self) -> None:
         self.older_ballots, self.ballots, self.rotated_ms = self.ballots, {}, self.env.monotonic_ms
+
+    # -- votes that a connection may have lost ------------------------------------------------
+
+    def on_joined(self) -> None:
+        self.joined_monotonic_ms = self.env.monotonic_ms
+
+    def on_document(self, document: Document) -> None:
+        self.may_repeat = document.cluster_version >= REPEATED_EXPIRY_VOTES
+
+    def on_connected(self, member: int) -> None:
+        if not self.may_repeat:
+            return
+        self.forget_sent()
+        is_decided = {expiry: self.ballot_of(expiry) & ANNOUNCED for _, _, expiry in self.sent}
+        self.send_to([member], AGAIN + VERDICT, [expiry for expiry in is_decided if is_decided[expiry]])
+        self.send_to([member], AGAIN + VOTE, [expiry for expiry in is_decided if not is_decided[expiry]])
+
+    def forget_sent(self) -> None:
+        """Keep only what the other nodes still remember, if they have announced it."""
+        while self.sent and (self.sent[0][0] < self.env.monotonic_ms - BALLOTS_MS // 2
+                             or self.sent[0][1] < self.ballots_made - REPEATED_MAX):
+            self.sent.popleft()
 
     # -- votes without a majority -------------------------------------------------------------
 
@@ -135,8 +191,7 @@ class ExpiryVotes(PeerProtocol):
         for _ in range(min(len(self.waiting), CHECKED_AT_ONCE)):
             until_ms, expiry = self.waiting[0]
             ballot = self.ballot_of(expiry)
-            is_known = ballot & ANNOUNCED and all(ballot & 2 << member or not self.roster.is_alive(member)
-                                                  for member in self.replicas_of(expiry))
+            is_known = ballot & ANNOUNCED and self.have_all_voted(expiry)
             if now_ms < until_ms and not is_known:
                 return
             self.waiting.popleft()

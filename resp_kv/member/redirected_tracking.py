@@ -41,6 +41,11 @@ class RedirectedTracking(PeerProtocol):
         for client_id in unsent:
             self.invalidate(client_id, None)
 
+    def on_connected(self, member: int) -> None:
+        """The last connection may have taken invalidations after the member had noticed its end."""
+        self.unsent.update(tracker.redirect for tracker in self.tracking.trackers.values()
+                           if self.peer_calls.member_of(tracker.redirect) == member)
+
     def on_gone(self, member: int, args: list[bytes]) -> None:
         [client_id] = map(int, args)
         self.tracking.redirect_gone(client_id)

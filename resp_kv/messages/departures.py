@@ -33,6 +33,7 @@ class Departures:
             may_name_level = row.demand is not None and not row.is_write
             self.tracking.trackers[client].reads_weakly |= may_name_level or reads_weakly(client)
             self.tracking.will_send(client, commands)
+            self.node.observers.caching.will_send(client)
         if not self.monitors.clients:
             return []
         self.monitors.show_postponed(client, [])       # of a command that has ended without a job

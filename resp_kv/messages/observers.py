@@ -44,6 +44,7 @@ class Observers:
         self.events, self.chosen_here, self.chosen_elsewhere = Events(self.key_events.publish), "", {}
         self.monitors = Monitors(node)
         self.monitored_elsewhere = set()           # members
+        self.away_for_expiry = set()               # members that wanted `expired` when they were last heard
         self.tracking = Tracking(node.clients)
         self.field_events = None         # set by the handler that runs: see events_of
         self.expiry = node.keyspaces[0].shared.store.expiry        # shell/expiry/tracker.pyx
@@ -78,11 +79,20 @@ class Observers:
     def others_choose(self, member, chosen, is_monitored=False):
         """The same of another node; "" when it is gone."""
         self.chosen_elsewhere[member] = chosen
+        self.away_for_expiry.discard(member)
         if is_monitored:
             self.monitored_elsewhere.add(member)
         else:
             self.monitored_elsewhere.discard(member)
         self.unite_events()
+
+    def member_is_away(self, member):
+        """Forget what a member has chosen, but go on collecting expired keys for its return."""
+        wants_expiry = "x" in self.chosen_elsewhere.get(member, "") or member in self.away_for_expiry
+        self.others_choose(member, "")
+        if wants_expiry:
+            self.away_for_expiry.add(member)
+            self.update()
 
     def unite_events(self):
         self.events.chosen = "".join(sorted({*self.chosen_here, *"".join(self.chosen_elsewhere.values())}))
@@ -100,7 +110,8 @@ class Observers:
         if self.report is not None:      # a client was served while a job's script is busy
             self.node.traffic.observed = max(self.node.traffic.observed, before)
         self.expects_reports = bool(self.tracking.trackers or self.monitors.clients)
-        self.expiry.keeps_keys = (self.events.wanted and "x" in self.events.chosen) or self.is_tracked
+        wants_expired = self.events.wanted and "x" in self.events.chosen
+        self.expiry.keeps_keys = wants_expired or self.is_tracked or bool(self.away_for_expiry)
 
     @property
     def is_cluster(self):
@@ -283,6 +294,7 @@ class Observers:
     def note_change(self, client, db, key, is_visible):
         report = self.report_of(client)
         if report is not None:
+            self.reports.unstamped = report
             report.add(CHANGED if is_visible else REWRITTEN, [b"%d" % self.node.keyspaces[db].database, key],
                        not getattr(client, "serves_other", False))
         elif is_visible:
@@ -302,6 +314,7 @@ class Observers:
             self.when_stored(self.tracking.flushed)
         elif not client.may_wait:
             keyspaces = self.node.keyspaces if row.name == "flushall" else [client.keyspace]
+            self.reports.unstamped = report
             report.add(FLUSHED, [b"%d" % keyspace.database for keyspace in keyspaces])
 
     def flush_ended(self, databases):

@@ -50,14 +50,24 @@ class Reports:
     def __init__(self, node: Any, observers: Any) -> None:
         self.node, self.observers = node, observers
         self.fences = Fences(node)
+        self.unstamped: Any = None                 # the Report of the last run, if that has changed keys
 
     # -- at the node that has run the job -----------------------------------------------------
+
+    def stamp_last_run(self) -> None:
+        """Another run begins. The stamp of the last one must not cover its writes, which are committed later
+        and may never be announced."""
+        report, self.unstamped = self.unstamped, None
+        if report is not None and self.observers.caching is not None:
+            report.add_lines([[STAMP, b"%d" % self.observers.caching.clock.last]])
 
     def committed(self, lines: list[Line], origin: int, needs_fence: bool) -> list[Line]:
         """Tell the nodes other than the `origin` of the job's changes, and return the lines for that one."""
         changes = [line for line in lines if line[0] in CHANGES]
         if changes and self.observers.caching is not None:
-            lines = [[STAMP, b"%d" % self.observers.caching.announce(changes, origin)], *lines]
+            stamp = next((int(line[1]) for line in lines if line[0] == STAMP), 0)
+            lines = [[STAMP, b"%d" % self.observers.caching.announce(changes, origin, stamp)],
+                     *[line for line in lines if line[0] != STAMP]]
         if lines:
             lines = within_limit(lines)
         if needs_fence:
@@ -82,6 +92,9 @@ class Reports:
         for position, (client, row, args) in timed.items():
             if client is not None and row.name != "flushdb":           # which may be a part of a FLUSHALL
                 self.node.note_time_at_leader(row, times[position], args, client)
+        if lines and lines[0][0] == STAMP and not self.observers.tracking.trackers and (
+                self.node.relay.told & CACHED_KIND):
+            self.track(lines, [])                      # late notes must not reach the next client that tracks
         if not senders:
             return
         clients = [client for client, commands in senders for _ in commands]

@@ -27,6 +27,7 @@ cdef Report begin_report(node, bint is_logged):
     report.observers.report = report
     if report.observers.observed_in_jobs:
         report.is_observed = True
+        report.observers.reports.stamp_last_run()
         node.traffic.observed = report.observers.observed_in_jobs
     return report
 

@@ -19,6 +19,8 @@ keys.
 from cluster.placement.keys cimport SLOTS
 from cluster.storage.replica cimport slot_of
 from cluster.versions.head cimport HEAD_VERSION
+from cluster.versions.hlc cimport LOGICAL_BITS
+from cluster.versions.row cimport LOG_ACTOR
 from cluster.versions.summary cimport SUMMARIZED
 from engine.coding.murmur cimport key_hash
 from engine.entries.entry cimport ABSENT, FOUND, NEEDS_DISK, PUT
@@ -139,7 +141,7 @@ cdef class ExpiryTracker:
         timer = self.queue.find(e.key, e.key_bytes, hash)
         if timer != NULL and timer.deadline_ms == e.deadline_ms and e.kind == PUT:
             return 0
-        if timer != NULL and timer.deadline_ms <= self.clock.now_ms:
+        if timer != NULL and timer.deadline_ms <= self.clock.now_ms and not ran_before(e, timer.deadline_ms):
             # The last chance to check this timer, and rare enough to wait for the disk.
             while (answer := self.look_up(e.key, e.key_bytes, &old)) == NEEDS_DISK:
                 self.engine.load_now()
@@ -301,6 +303,13 @@ cdef class ExpiryTracker:
         if not found.count:
             self.complete, self.scanning, self.merging = self.queue.limit, None, False
         return 0
+
+
+cdef bint ran_before(const Entry* e, uint64_t deadline_ms) noexcept:
+    """Return whether the entry is of a command that found its key alive, however late it arrives here."""
+    if e.annotation and not e.actor & 1:
+        return e.annotation >> LOGICAL_BITS < deadline_ms
+    return e.actor & LOG_ACTOR != 0 and e.hlc >> LOGICAL_BITS < deadline_ms
 
 
 cdef bint ends_with_fields(const Entry* e) except -1:

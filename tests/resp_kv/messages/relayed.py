@@ -13,9 +13,9 @@ from tests.resp_kv.replicated import ROUNDS_MAX, Replicated, parsed
 class Relayed(Replicated):
     """Databases 0 to 8 are whole."""
 
-    def __init__(self, folder):
+    def __init__(self, folder, count=3, replicas=None):
         self.messages, self.holds_messages = [], False
-        super().__init__(folder)
+        super().__init__(folder, count, replicas)
         for node in self.nodes:
             shown = node.rig.node
             for keyspace, number in zip(shown.keyspaces, numbers_of(range(9), 1), strict=False):

@@ -187,6 +187,7 @@ def test_a_script_whose_reads_are_unknown_invalidates_everything(nodes):
     client = tracker(nodes, FOLLOWER)
     nodes[LEADER].member.on_incoming_down(FOLLOWER)
     nodes[LEADER].member.caching.on_listeners_changed()
+    assert invalidated(heard(client)) == [None]
     assert parsed(client.raw(encode("EVAL", READ_UNDECLARED, "0"))) == [None, [b"invalidate", None]]
 
 
@@ -242,7 +243,7 @@ def test_an_expiry_is_told_when_the_slowest_clock_has_reached_it(nodes):
     client = tracker(nodes, FOLLOWER)
     client.pipeline("SET k 1 PX 50", "GET k")
     votes = nodes[FOLLOWER].rig.node.observers.expiry_votes
-    votes.lead_ms = lambda member: 200
+    votes.copies.lead_ms = lambda member: 200
     nodes.pass_ms(100)
     nodes[OTHER].rig.expire_keys()
     assert heard(client) == []
@@ -254,13 +255,20 @@ def test_a_write_from_before_the_tracking_is_not_told(nodes, has_tracked):
     nodes.clients[LEADER].run("SET", "k", "0")
     if has_tracked:
         tracker(nodes, FOLLOWER).run("CLIENT", "TRACKING", "off")
-    deliver, late = nodes.deliver, []
-    nodes.deliver = lambda *frame: late.append(frame) if frame[1] == FOLLOWER else deliver(*frame)
+    nodes.hold(LEADER, FOLLOWER)
     assert nodes.clients[LEADER].run_patiently("SET", "k", "1") == b"OK"
-    nodes.deliver = deliver
     client = tracker(nodes, FOLLOWER, "BCAST")
-    for frame in late:
-        deliver(*frame)
+    nodes.let_go()
+    assert told(nodes, client) == []
+
+
+def test_a_write_through_this_node_between_two_trackings_is_not_told(nodes):
+    nodes.clients[LEADER].run("SET", "k", "0")
+    tracker(nodes, FOLLOWER).run("CLIENT", "TRACKING", "off")
+    nodes.hold(LEADER, OTHER)
+    assert nodes.clients[FOLLOWER].run_patiently("SET", "k", "1") == b"OK"
+    client = tracker(nodes, FOLLOWER, "BCAST")
+    nodes.let_go()
     assert told(nodes, client) == []
 
 

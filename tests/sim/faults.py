@@ -36,7 +36,8 @@ def draw_schedule(random, nodes, kinds, count, from_ms, to_ms, fault_ms):
 
 def draw_fault(random, nodes, kind, at_ms, fault_ms):
     order = random.sample(range(nodes), nodes)
-    count = {"split": random.randint(1, nodes // 2), "divorce": 2, "one way": 2, "slow": 2, "outage": nodes}
+    count = {"split": random.randint(1, nodes // 2), "divorce": 2, "one way": 2, "slow": 2, "outage": nodes,
+             "reset": 2}
     duration_ms = int(min(3500, fault_ms * random.lognormvariate(0, 0.9)))
     return Fault(at_ms, kind, tuple(order[:count.get(kind, 1)]), duration_ms)
 
@@ -90,6 +91,11 @@ class Faults:
 
     def do_one_way(self, fault):
         self.cut(fault, [fault.nodes])
+
+    def do_reset(self, fault):
+        """The connection that one node has opened to another breaks, and the opposite one stands."""
+        if opened := self.world.network.link(*fault.nodes):
+            self.world.network.close(opened[0])
 
     def do_divorce(self, fault):
         """The first two replicas of a key do not hear each other, while all others hear both: it has

@@ -27,6 +27,7 @@
     masters   Sentinels, the slots of a returned node and write pressure, under faults: see masters/
     messages  scripts and transactions publish while their leaders fail: see messages/
     watches   missing keys are watched until tombstones are purged: see watches/
+    tracking, expiry   clients keep copies of keys, or listen for their expiry: see listeners/
     whole-disk, bank-disk   one disk fails or hangs, or all are slow: see disks/
     twins     two coordinators of a key do not hear each other, their clocks show the same in steps of 50 ms,
               and clients give the same versions deadlines at both: at times in the same moment
@@ -74,6 +75,7 @@ from tests.sim.failover.centres import centres
 from tests.sim.failover.register import register
 from tests.sim.failover.scenario import failover
 from tests.sim.faults import Fault, draw_schedule
+from tests.sim.listeners.scenario import listeners
 from tests.sim.masters.world import masters
 from tests.sim.messages.world import messages
 from tests.sim.rot import rot, whole_rot
@@ -444,6 +446,7 @@ SCENARIOS = {"whole-disk": whole_disk, "bank-disk": bank_disk, "watches": watche
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,
              "rot": partial(rot, begin=begin), "whole-rot": partial(whole_rot, whole=whole),
              "shipped": shipped, "tempest": tempest, "whole-full": whole_full, "bystanders": bystanders}
+SCENARIOS |= {name: partial(listeners, name) for name in ("tracking", "expiry")}
 SCENARIOS["mixed"] = partial(mixed, draw_options)
 SCENARIOS |= {f"mixed-{name}": partial(mixed, SCENARIOS[name])
               for name in ("tempest", "register", "failover", "whole", "transactions", "waiting")}

@@ -24,6 +24,8 @@ from tests.sim.checkers import Violation
 from tests.sim.disks.world import BankDiskWorld, WholeDiskWorld
 from tests.sim.failover.world import FailoverWorld
 from tests.sim.fixed import FIXED
+from tests.sim.listeners.caches import TrackingWorld
+from tests.sim.listeners.subscribers import ExpiryWorld
 from tests.sim.masters.world import MasterWorld
 from tests.sim.messages.world import MessageWorld
 from tests.sim.named import SCENARIOS
@@ -41,7 +43,7 @@ from tests.sim.world import World
 
 WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": FailoverWorld, "scans": ScanWorld,
           "whole": WholeWorld, "whole-full": WholeWorld, "register": FailoverWorld,
-          "centres": FailoverWorld, "masters": MasterWorld,
+          "centres": FailoverWorld, "masters": MasterWorld, "tracking": TrackingWorld, "expiry": ExpiryWorld,
           "whole-rot": WholeWorld, "bystanders": BystanderWorld, "whole-disk": WholeDiskWorld,
           "bank-disk": BankDiskWorld, "watches": WatchWorld, "messages": MessageWorld}
 AROUND_MS = 400

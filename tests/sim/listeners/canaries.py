@@ -1,0 +1,68 @@
+"""Flaws in the product that the checkers have to catch: `--scenario tracking --canary no-notes`.
+
+Of `tracking`:
+
+    no-notes         replicas do not tell what they store
+    no-stand-in      no note takes the place of an announcement that is lost
+    no-flush         nobody is told that all keys have changed
+    first-vote       clients are told of an expiry by the fastest clock
+    no-redirection   invalidations for a client of another node are dropped
+    no-cover         an announcement covers no note
+
+Of `expiry`:
+
+    no-memory        a node forgets that it has announced an expiry
+    ahead            timers fire a second early
+    one-vote         the vote of one replica is enough
+    only-verdicts    votes make no majority
+    no-repetition    votes that a connection has lost are not repeated
+"""
+
+from contextlib import nullcontext
+from functools import partial
+from unittest.mock import patch
+
+from resp_kv.member import expiry_votes
+from resp_kv.member.caching import Caching
+from resp_kv.member.expiry_votes import ExpiryVotes
+from resp_kv.member.redirected_tracking import RedirectedTracking
+from resp_kv.messages.observers import Observers
+from resp_kv.messages.tracking import Tracking
+
+AHEAD_MS = 1000
+count, expire_keys = ExpiryVotes.count, Observers.expire_keys
+
+
+def count_and_invalidate_first(votes, member, kind, expired):
+    votes.observers.invalidate_expired([expiry[0] for expiry in expired if not votes.ballot_of(expiry)])
+    votes.copies.is_needed = lambda _: False
+    count(votes, member, kind, expired)
+
+
+def expire_keys_ahead(observers, limit):
+    clock = observers.caching.clock
+    clock.now_ms += AHEAD_MS
+    has_more = expire_keys(observers, limit)
+    clock.now_ms -= AHEAD_MS
+    return has_more
+
+
+def answering(owner, method, answer=None):
+    """Return a canary in which a method does nothing but return `answer`."""
+    return partial(patch.object, owner, method, lambda *_: answer)
+
+
+CANARIES = {
+    "": nullcontext,
+    "no-notes": answering(Caching, "take_notes"),
+    "no-stand-in": answering(Caching, "is_covered", True),
+    "no-flush": answering(Tracking, "flushed"),
+    "first-vote": partial(patch.object, ExpiryVotes, "count", count_and_invalidate_first),
+    "no-redirection": answering(RedirectedTracking, "on_invalidate"),
+    "no-cover": answering(Caching, "cover"),
+    "no-memory": partial(patch.object, expiry_votes, "ANNOUNCED", 0),
+    "ahead": partial(patch.object, Observers, "expire_keys", expire_keys_ahead),
+    "one-vote": answering(ExpiryVotes, "has_majority", True),
+    "only-verdicts": answering(ExpiryVotes, "has_majority", False),
+    "no-repetition": answering(ExpiryVotes, "on_connected"),
+}

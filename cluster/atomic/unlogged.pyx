@@ -80,7 +80,7 @@ cdef class UnloggedExecution(Execution):
     cdef int write_done(self, Write request) except -1:
         self.may_take_effect = False       # the request has checked what its error says (pending.pyx)
         self.view.settle(request.changes)
-        if self.view.overruled and request.touched:
+        if self.view.overruled and request.may_take_effect:
             self.coordinator.note_overruled(self.view.overruled)
         if request.result == SUCCESS:
             return self.end(None)

@@ -36,7 +36,7 @@ from cluster.quorum.need cimport bits
 from cluster.quorum.tally cimport Tally
 from cluster.requests.coordinator cimport Coordinator
 from cluster.requests.request cimport Sink
-from cluster.requests.write cimport LOGGED_STAMP
+from cluster.requests.write cimport LOGGED_STAMP, PERHAPS_STORED
 from cluster.storage.flush_records cimport flushed_database, is_flush_key
 from cluster.versions.row cimport Row
 from cluster.versions.state cimport state_of
@@ -472,7 +472,8 @@ cdef class Entry(Course):
             return self.choose()
         if tally.open:
             return 0
-        tally.acks, request.touched = self.counted, self.exposed
+        tally.acks = self.counted
+        request.note_sent(self.exposed)
         failure = (outcome.no_quorum(writes.roster, request, True, self.level) if self.exposed
                    else outcome.not_logged(writes.roster, request, self.level))
         return writes.requests.finish(request, NO_QUORUM, failure)
@@ -518,7 +519,8 @@ cdef class Entry(Course):
             leader.lease_ms = max(leader.lease_ms, self.began_ms + HELD_MS)
         if not self.size:
             return leader.writes.requests.finish(self.request, SUCCESS, None)
-        self.request.touched = self.exposed
+        if self.exposed:
+            self.request.expose(PERHAPS_STORED)
         return leader.writes.apply_chosen(self.request)
 
     cdef int check_level(self) except -1:

@@ -7,7 +7,7 @@ lets the lease end, or has its fence judge the leader (commits/fence.py), and ac
 from cluster.bus.wire cimport INSISTS
 from cluster.quorum.tally cimport Tally
 from cluster.requests.lease_waits cimport heard_by
-from cluster.requests.write cimport Write, is_plain
+from cluster.requests.write cimport PERHAPS_STORED, Write, is_plain
 from cluster.requests.writes cimport was_seen_here
 from cluster.storage.replica cimport UNSEEN
 from libc.stdint cimport uint32_t
@@ -30,7 +30,7 @@ cdef int ask_again(Writes writes, Write request) except -1:
     it. A replica that cannot be asked counts no more, because it may have renewed the lease meanwhile."""
     cdef Tally tally = request.tally
     cdef uint32_t bound = tally.bound, silent
-    cdef uint32_t unheard = request.plan.everywhere & ~heard_by(tally) & ~request.had
+    cdef uint32_t unheard = request.plan.everywhere & ~heard_by(tally) & ~request.taken_by
     cdef bytes frame = None
     cdef int i
     writes.leases.waits += 1
@@ -50,7 +50,8 @@ cdef int ask_again(Writes writes, Write request) except -1:
         if frame is None:
             frame = writes.frame_of(request, INSISTS, silent | NOBODY, unheard)
         tally.acks &= ~(1 << i)
-        request.had |= 1 << i
+        request.taken_by |= 1 << i
+        request.expose(PERHAPS_STORED)
         if writes.env.send(request.plan.members[i], frame):
             tally.ask(1 << i)
     return writes.judge(request)

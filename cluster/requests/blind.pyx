@@ -18,7 +18,7 @@ the usual time, or whose coordinator is lost, can be coordinated here (takeover.
 coordinator, one that a frozen process finds in its socket half a minute later would come out as the newest.)
 A coordinator that meets something newer answers OVERTAKEN, and only the first node stamps again. It does not
 if enough replicas for the level had nothing newer after the write began: then the stamp is *final*
-(`is_final`).
+(write.pyx).
 
 The coordinator of a *delegated* write (overtaking.pyx) may stamp it again until its time-out is over. It is
 not taken over from then on, and neither are the writes of its key that follow it in a pipeline.
@@ -35,12 +35,14 @@ from cluster.leases.leases cimport Round
 from cluster.requests.request cimport database_in
 from cluster.requests.successors cimport note_successor
 from cluster.requests.write cimport (
-    AT_COORDINATOR, AT_DELEGATE, DELEGATED_STAMP, MISSED_AT_COORDINATOR, NEWER_AT_COORDINATOR, SENDERS_STAMP)
+    AT_COORDINATOR, AT_DELEGATE, DELEGATED_STAMP, FINAL, MISSED_AT_COORDINATOR, NEWER_AT_COORDINATOR,
+    PERHAPS_STORED, RESTAMPED, SENDERS_STAMP, yields)
 from cluster.storage.replica cimport TAKEN, Replica
 from cluster.storage.store cimport ABSENT, FOUND
 from cluster.versions.row cimport Row
 from cpython.bytes cimport PyBytes_AS_STRING, PyBytes_GET_SIZE
 
+from cluster.branches import reached
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import Failure, of_stored_write
 from cluster.versions.state import DamagedState
@@ -64,18 +66,13 @@ cdef class RemoteSink(Sink):
         header.request, header.sent_hlc = self.request_id, self.env.clock.last
         header.status, header.hlc, header.actor = request.result, self.hlc, request.actor
         header.newest_hlc, header.since = request.newest_hlc, request.plan.since
-        header.taken_by, header.may_be_stored = request.tally.acks | request.had, may_be_stored(request)
+        header.taken_by = request.tally.acks | request.taken_by
+        header.may_be_stored = request.exposure >= RESTAMPED
         header.flags = self.flags | WAS_MISSED * request.was_missed | (
             DEFINITE if request.text and request.text.definite else 0)
         self.env.answer(self.link, make_frame(
             OUTCOME, <Header*>&header, b"", 0, PyBytes_AS_STRING(text), PyBytes_GET_SIZE(text)))
         return 0
-
-
-cdef bint may_be_stored(Write request) noexcept:
-    """Whether a replica may have taken it. The coordinator's own has either counted or refused."""
-    cdef uint32_t mine = 1 << request.plan.mine if request.plan.mine >= 0 else 0
-    return request.was_sent_before or request.tally.acks != 0 or request.touched & ~mine != 0
 
 
 cdef class BlindWrites(Course):
@@ -110,14 +107,15 @@ cdef class BlindWrites(Course):
         cdef ForwardHeader header
         clear_header(&header)
         self.writes.hand_over(request)
-        request.state, request.course, request.target = state, self, member
+        request.enter(state, self.env)
+        request.course, request.target = self, member
         header.request, header.sent_hlc, header.level = request.id, self.clock.last, request.level
         header.hlc, header.actor = request.hlc, request.actor
         header.deadline_ms, header.timeout_ms = request.deadline_ms, request.timeout_ms
         header.flags = self.roster.flags_to_send(request.plan, database_in(request), request.level,
                                                  request.level, request.flags)
         header.flags |= TOMBSTONE * request.tombstone | DELEGATED * (state == AT_DELEGATE)
-        header.yields = request.yields
+        header.yields = yields(request)
         request.tally.need = request.plan.need(request.level, True)
         request.was_newest = request.plan.mine >= 0 and self.is_newest_here(request)
         if request.was_newest and state == AT_COORDINATOR and self.may_pair(request, member):
@@ -128,7 +126,7 @@ cdef class BlindWrites(Course):
             return self.take_back(request)
         self.roster.silence.asked(member, self.env.monotonic_ms)
         self.forwards += 1
-        request.was_sent_before = True
+        request.note_forwarded()
         return self.requests.await_hedge(request)
 
     cdef int take_over(self, Write request) except -1:
@@ -158,20 +156,21 @@ cdef class BlindWrites(Course):
             return 0               # of an earlier round: an outcome names the stamp, too
         if status == PAIRED:
             return self.go_on_paired(request, frame)
-        request.touched = header.may_be_stored != 0
-        request.yields |= request.touched
+        request.note_outcome(header.may_be_stored != 0)
         if status == OVERTAKEN:
             return self.receive_overtaken(request, &header)
         if status == NO_QUORUM and request.result == OPEN and request.state != AT_DELEGATE and (
                 self.reaches_enough(request)):
             # More than the coordinator does: that has just been started, or is cut off.
-            return self.target_lost(request) if request.touched else self.take_back(request)
+            if request.exposure >= PERHAPS_STORED:
+                return self.target_lost(request)
+            return self.take_back(request)
         if request.far and status == SUCCESS:
             self.requests.learn_usual(request)     # where nobody reads across, writes tell how far it is
         if not frame.body_bytes:
             return self.requests.finish(request, status, None)
         failure = Failure(complaint_in(frame), header.flags & DEFINITE != 0)
-        if request.yields or request.had:
+        if request.exposure >= RESTAMPED:
             failure = of_stored_write(failure)
         return self.requests.finish(request, status, failure)
 
@@ -182,10 +181,13 @@ cdef class BlindWrites(Course):
             self.writes.arbiter.meet(request, MISSED_AT_COORDINATOR, header.newest_hlc)
             return 0
         if request.state == AT_DELEGATE:
-            request.state = AT_COORDINATOR
-        if request.is_final or was_taken_by_enough(request, self.roster.plan_of(<bytes>request.key), header):
-            request.is_final = True
+            request.enter(AT_COORDINATOR, self.env)
+        if was_taken_by_enough(request, self.roster.plan_of(<bytes>request.key), header):
+            request.expose(FINAL)
+        if request.exposure == FINAL:
             return self.take_over(request)
+        if request.was_hedged and yields(request) and request.successor is None and not header.may_be_stored:
+            reached("a hedged write was stored only in an earlier round")
         self.writes.arbiter.meet(request, NEWER_AT_COORDINATOR, header.newest_hlc)
         return 0
 
@@ -243,8 +245,8 @@ cdef class BlindWrites(Course):
     cdef int go_on_paired(self, Write request, const Frame* frame) except -1:
         cdef AckHeader ack
         take_header(&ack, frame)
-        request.is_final = request.was_newest
-        if request.is_final and self.writes.has_newest_plan(request):
+        request.expose(FINAL if request.was_newest else PERHAPS_STORED)
+        if request.was_newest and self.writes.has_newest_plan(request):
             self.ended(request)
             return self.writes.go_on_after(request, request.plan.position(request.target), &ack)
         return self.take_over(request)
@@ -268,7 +270,7 @@ cdef class BlindWrites(Course):
         request.value = frame.body[:frame.body_bytes]
         request.hlc, request.actor = header.hlc, header.actor
         request.owner = DELEGATED_STAMP if sink.flags != 0 and self.env.stands(link) else SENDERS_STAMP
-        request.yields = header.yields != 0
+        request.is_told_to_yield = header.yields != 0
         request.deadline_ms = header.deadline_ms
         request.tombstone = header.flags & TOMBSTONE != 0
         request.flags = header.flags & (STRICT | SLOPPY)

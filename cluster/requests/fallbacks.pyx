@@ -35,6 +35,7 @@ cdef class Fallbacks:
             header.hlc, header.since, body = request.hlc, request.plan.since, bundle_body(versions)
             if self.roster.env.send(member, make_frame(HINT, &header, b"", 0, body, len(body))):
                 request.tally.hint_open |= 1 << position
+        request.note_sent(request.tally.hint_open)
         return self.commits.add(request) if request.tally.own_hints else 0
 
     def own_hint_kept(self, Write request, hlc, position, kept):
@@ -47,6 +48,7 @@ cdef class Fallbacks:
             self.commits.add(request)
         else:
             request.tally.hint_open &= ~bit
+            request.note_refused(bit)
             request.course.judge(request)
 
     cdef int receive(self, Write request, uint32_t bit, int status) except -1:
@@ -56,6 +58,8 @@ cdef class Fallbacks:
         request.tally.hint_open &= ~bit
         if status == APPLIED:
             request.tally.hinted |= bit
+        else:
+            request.note_refused(bit)
         return request.course.judge(request)
 
     cdef int keep_for(self, Write request, uint32_t positions) except -1:

@@ -14,7 +14,7 @@ from functools import partial
 
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.bus.wire cimport Frame
-from cluster.requests.write cimport IN_LOG, is_stamped_elsewhere
+from cluster.requests.write cimport IN_LOG, UNSENT, is_stamped_elsewhere
 
 from cluster.quorum.failure import as_failure, of_stored_write
 
@@ -36,7 +36,7 @@ cdef class LoggedWrites(Course):
     cdef bint decides(self, Write request) except -1:
         """Return whether a superseded write goes on in the log, instead of being stamped again. One that has
         begun again, at other replicas or at this node, may have been stored before."""
-        return request.has_left() and self.accepts(request) and self.log.may_have_seen(request)
+        return request.exposure != UNSENT and self.accepts(request) and self.log.may_have_seen(request)
 
     cdef int take(self, Write request, uint64_t yields_above, bint is_in_doubt, go_on) except -1:
         """Hand a write to the log, where its Deadline alone ends it. Any blind write with a stamp above
@@ -46,7 +46,8 @@ cdef class LoggedWrites(Course):
             self.requests.env.halt("a plain write enters the commit log " + (
                 "again" if request.result == OPEN else "after it has ended"))
         request.tally.begin()
-        request.state, request.course, request.target = IN_LOG, self, -1
+        request.enter(IN_LOG, self.requests.env)
+        request.course, request.target = self, -1
         request.queue.remove(request)
         self.followers[request.id] = []
         self.log.write(request, yields_above, is_in_doubt, partial(self.has_ended, request, go_on))

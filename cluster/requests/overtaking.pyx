@@ -24,10 +24,10 @@ from cluster.requests.logged_writes cimport NEVER_YIELDS, LoggedWrites
 from cluster.requests.successors cimport end_with_successor
 from cluster.requests.takeover cimport HedgedWrites
 from cluster.requests.write cimport (
-    AT_COORDINATOR, AT_DELEGATE, DELEGATED_STAMP, LOGGED_STAMP, MISSED_AT_REPLICA,
-    NEWER_AT_COORDINATOR, NEWER_AT_REPLICAS, NEWER_HERE, NEWER_IN_PROBE, OWN_STAMP, REFUSED_BY_LOG,
-    SENDERS_STAMP, STORING, Arbiter, Conflict, Write, is_plain, is_stamped_elsewhere, may_restamp,
-    restampable)
+    AT_COORDINATOR, AT_DELEGATE, DELEGATED_STAMP, FINAL, LOGGED_STAMP, MISSED_AT_REPLICA,
+    NEWER_AT_COORDINATOR, NEWER_AT_REPLICAS, NEWER_HERE, NEWER_IN_PROBE, OWN_STAMP, PERHAPS_STORED,
+    REFUSED_BY_LOG, SENDERS_STAMP, STORING, UNSENT, Arbiter, Conflict, Write, is_plain, is_stamped_elsewhere,
+    may_restamp, restampable, yields)
 from cluster.requests.writes cimport Writes
 from cluster.versions.hlc cimport LOGICAL_BITS, Clock
 from libc.stdint cimport uint64_t
@@ -70,16 +70,18 @@ cdef class Overtaking(Arbiter):
             self.forwarded.ended(write)
         if step >= STAMP:
             if conflict == MISSED_AT_REPLICA:              # so neither a final stamp nor another node's holds
-                write.state, write.owner, write.is_final = STORING, OWN_STAMP, False
+                write.enter(STORING, self.writes.env)
+                write.give_up_stamp()
+                write.owner = OWN_STAMP
             self.stamp_again(write, newest_hlc)
             self.restamps += step != STAMP
         self.take_step(write, step, conflict, newest_hlc)
         return step != KEEP_STAMP
 
     cdef int stamp_again(self, Write write, uint64_t newest_hlc) except -1:
-        if write.is_final or write.owner != OWN_STAMP:
+        if write.exposure == FINAL or write.owner != OWN_STAMP:
             self.writes.env.halt("a write is stamped again, although its stamp is " + (
-                "final" if write.is_final else "logged" if write.owner == LOGGED_STAMP
+                "final" if write.exposure == FINAL else "logged" if write.owner == LOGGED_STAMP
                 else "that of another node"))
         write.rounds += 1
         self.clock.follow(newest_hlc)
@@ -109,7 +111,7 @@ cdef class Overtaking(Arbiter):
         if may_restamp(write) and restampable(write) and self.may_pass(write, newest_hlc) and (
                 not self.is_in_doubt(write)):
             return STAMP
-        if restampable(write) and write.was_sent_before and not write.touched:
+        if restampable(write) and write.exposure != UNSENT and (write.was_forwarded or not write.rounds):
             reached("a write that has begun again is overtaken here")
         return KEEP_STAMP
 
@@ -140,16 +142,14 @@ cdef class Overtaking(Arbiter):
         return ASK_LOG if is_in_doubt else STAMP_AND_STORE
 
     cdef Step after_coordinator(self, Write write, uint64_t newest_hlc) except *:
-        """`touched` says that the coordinator has stored the write before it met something newer. A hedged
-        write that `yields` was stored in an earlier round, so it is just as much in doubt.
+        """A hedged write that may have been stored, in whichever attempt, is in doubt.
 
         A key that is written more often than the coordinator answers would overtake a write for ever. So one
         that is overtaken again and again, and that nobody has stored, goes on from here after a read."""
-        if write.was_hedged and write.yields and write.successor is None:
-            if not write.touched:
-                reached("a hedged write was stored only in an earlier round")
+        if write.was_hedged and yields(write) and write.successor is None:
             return AWAIT_PROBE
-        cdef bint is_free = not write.touched and self.may_pass(write, newest_hlc)
+        cdef bint may_be_stored = write.exposure >= PERHAPS_STORED
+        cdef bint is_free = not may_be_stored and self.may_pass(write, newest_hlc)
         cdef bint is_last = is_free and write.rounds == ROUNDS_FORWARDED - 1 and not write.was_hedged
         if is_last and not self.logged.accepts(write):
             return HAND_ON
@@ -161,7 +161,7 @@ cdef class Overtaking(Arbiter):
             return FAIL
         if not self.clock.believes(newest_hlc):
             return TAKE_OVER
-        return ASK_LOG if write.touched and self.logged.decides(write) else STAMP_AND_FORWARD
+        return ASK_LOG if may_be_stored and self.logged.decides(write) else STAMP_AND_FORWARD
 
     cdef bint may_pass(self, Write write, uint64_t newest_hlc) except -1:
         return write.successor is None and self.clock.believes(newest_hlc)
@@ -204,11 +204,10 @@ cdef class Overtaking(Arbiter):
         """Let the leader, or else a member, stamp a write again."""
         self.writes.hand_over(write)
         if self.logged.accepts(write):
-            self.leave_to_leader(write, write.hlc if write.is_final else NEVER_YIELDS)
+            self.leave_to_leader(write, write.hlc if write.exposure == FINAL else NEVER_YIELDS)
             return
         self.forwarded.ended(write)
         write.tally.begin()
-        write.yields |= write.touched != 0
         write.rounds += 1
         self.forwarded.forward(write, member, AT_DELEGATE)
 

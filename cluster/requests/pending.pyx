@@ -14,7 +14,7 @@ from cluster.bus.transfer cimport transfer_ms
 from cluster.bus.wire cimport CONSULTED, HINTED, OUTCOME, REPLY, STALE
 from cluster.quorum.plan cimport EVERYONE
 from cluster.quorum.tally cimport Tally
-from cluster.requests.write cimport LOGGED_STAMP, StampedRequest, Write
+from cluster.requests.write cimport LOGGED_STAMP, TURNED_DOWN, UNSENT, Exposure, StampedRequest, Write
 from cluster.storage.store cimport prefetch_line
 from cpython.bytes cimport PyBytes_AS_STRING
 from cpython.list cimport PyList_GET_ITEM
@@ -148,7 +148,8 @@ cdef class Requests:
         if result == SUCCESS and self.env.broken_invariant is not None:
             return self.end_halted(request)
         failure = None if text is None else as_failure(text)
-        if failure is not None and failure.definite and request.may_be_held():
+        if failure is not None and failure.definite and exposure_of(request) > (
+                TURNED_DOWN if request.target >= 0 else UNSENT):
             self.env.halt(f"a write that a replica may hold ends with: {failure}")
         request.result, request.text = result, failure
         drop_successor(request)
@@ -166,7 +167,7 @@ cdef class Requests:
         """Fail a request because this node has halted. An entry is in its leader's log from the start."""
         is_entry = type(request) is Write and (<Write>request).owner == LOGGED_STAMP
         return self.finish(request, NO_QUORUM, of_stored_write(outcome.HALTED)
-                           if is_entry or request.may_be_held() else outcome.HALTED)
+                           if is_entry or exposure_of(request) != UNSENT else outcome.HALTED)
 
     cdef int forget(self, Request request) except -1:
         """Nothing more is expected of it."""
@@ -205,7 +206,7 @@ cdef class Requests:
             return 0
         if frame.kind == OUTCOME or frame.kind == REPLY or frame.kind == CONSULTED:
             if request.target == member or (
-                    frame.kind == OUTCOME and type(request) is Write and (<Write>request).was_sent_before):
+                    frame.kind == OUTCOME and type(request) is Write and (<Write>request).was_forwarded):
                 return request.course.receive(request, -1, frame)
             return 0
         if request.target >= 0 or frame.header.since != request.plan.since:
@@ -384,7 +385,7 @@ cdef class Requests:
             self.await_expiry(request, heard_until_ms - now_ms)
         else:
             request.tally.open = request.tally.hint_open = 0
-            request.unblock()
+            request.unblock(self.env)
             self.forget(request)
         if text is not None:
             self.finish(request, TIMED_OUT, text)
@@ -424,6 +425,10 @@ cdef class Requests:
             return False
         self.await_timeout(request)
         return True
+
+
+cdef inline Exposure exposure_of(Request request) noexcept:
+    return (<StampedRequest>request).exposure if isinstance(request, StampedRequest) else UNSENT
 
 
 cdef inline void drop_successor(Request request) noexcept:

@@ -47,13 +47,15 @@ cdef enum:
 cdef class Read(Request):
     """In either state a time-out ends it with an error, unless its level is met already."""
 
-    cdef bint has_left(self) noexcept:
-        return self.asked != 0
+    @property
+    def not_begun(self):
+        """Whether it ended before anybody was asked, since too few replicas live."""
+        return self.result == NO_QUORUM and not self.asked | self.tally.refused
 
     cdef bint is_blocked(self) noexcept:
         return self.plan.mine >= 0 and self.loading >> self.plan.mine & 1
 
-    cdef int unblock(self) except -1:
+    cdef int unblock(self, Environment env) except -1:
         self.loading = 0
         return 0
 

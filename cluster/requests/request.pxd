@@ -1,5 +1,6 @@
 from cluster.bus.deadline cimport Deadline
 from cluster.bus.wire cimport Frame
+from cluster.environment cimport Environment
 from cluster.placement.keys cimport DATABASE_AT, owner_of
 from cluster.quorum.plan cimport Plan
 from cluster.quorum.tally cimport Tally
@@ -51,10 +52,8 @@ cdef class Request:
     # its place in the queue of time-outs
     cdef Request earlier, later
     cdef Queue queue
-    cdef bint has_left(self) noexcept
-    cdef bint may_be_held(self) noexcept
     cdef bint is_blocked(self) noexcept
-    cdef int unblock(self) except -1
+    cdef int unblock(self, Environment env) except -1
     cdef Py_ssize_t value_bytes(self) except -1
 
 

@@ -8,7 +8,7 @@ and ForwardedJob (remote.pyx). Its Course says how it goes on, and knows its typ
 """
 
 cimport cython
-from cluster.bus.results cimport DECLINED, NO_QUORUM, OVERTAKEN, SUCCESS
+from cluster.bus.results cimport DECLINED, OVERTAKEN, SUCCESS
 
 
 cdef class Sink:
@@ -80,26 +80,11 @@ cdef class Request:
     def was_declined(self):
         return self.result == DECLINED
 
-    @property
-    def not_begun(self):
-        """Whether it ended before anybody was asked, since too few replicas live: nothing was done."""
-        cdef Tally tally = self.tally
-        return self.result == NO_QUORUM and not (
-            self.has_left() or tally.refused | tally.older | tally.hinted)
-
-    cdef bint has_left(self) noexcept:
-        """Return whether a replica was asked."""
-        return False
-
-    cdef bint may_be_held(self) noexcept:
-        """Return whether it is a write that a replica or a fallback may have."""
-        return False
-
     cdef bint is_blocked(self) noexcept:
         """Return whether this node's own replica has yet to do its part."""
         return False
 
-    cdef int unblock(self) except -1:
+    cdef int unblock(self, Environment env) except -1:
         """Stop waiting for this node's own store."""
         return 0
 

@@ -31,7 +31,7 @@ from cluster.quorum.need cimport REPLICAS_MAX
 from cluster.quorum.plan cimport EVERYONE
 from cluster.quorum.tally cimport Tally
 from cluster.requests.request cimport Sink
-from cluster.requests.write cimport may_restamp
+from cluster.requests.write cimport UNSENT, may_restamp
 from cpython.bytes cimport PyBytes_AS_STRING
 from libc.stdint cimport uint8_t, uint32_t
 
@@ -126,8 +126,8 @@ cdef class Sweeps(Course):
         if not request.tally.need.possible(0, self.roster.living(request.plan)):
             text = (f"NOQUORUM deleting a whole database needs write level {levels.text_of(request.level)} "
                     f"for every key, and {self.missing()} cannot be reached")
-            return self.requests.finish(
-                request, NO_QUORUM, f"{text}; it may still take effect" if request.touched else refusal(text))
+            return self.requests.finish(request, NO_QUORUM, (
+                refusal(text) if request.exposure == UNSENT else f"{text}; it may still take effect"))
         if request.hlc == 0:
             self.stamp(request)
         return self.send_round(request)
@@ -169,7 +169,7 @@ cdef class Sweeps(Course):
         for position, member in enumerate(request.plan.replicas):
             if member != self.roster.me and self.env.send(member, frame):
                 tally.ask(<uint32_t>1 << <int>position)
-        request.touched |= tally.open
+        request.note_sent(tally.open)
         return self.judge(request)
 
     cdef int receive(self, Request any_request, int position, const Frame* frame) except -1:

@@ -26,7 +26,8 @@ from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
 from cluster.requests.reads cimport Read, lend
 from cluster.requests.request cimport Request, Sink
 from cluster.requests.successors cimport end_with_successor
-from cluster.requests.write cimport AT_COORDINATOR, AT_DELEGATE, IN_DOUBT, NEWER_IN_PROBE, PROBING
+from cluster.requests.write cimport (
+    AT_COORDINATOR, AT_DELEGATE, FINAL, IN_DOUBT, NEWER_IN_PROBE, PROBING, yields)
 from cluster.requests.writes cimport Writes
 from cluster.versions.row cimport LOG_ACTOR, Row
 from cluster.versions.state cimport is_built_on, state_of
@@ -87,7 +88,8 @@ cdef class HedgedWrites(BlindWrites):
     cdef int take_back(self, Write request) except -1:
         """A hedged write gets its final stamp before any replica can show it. A delegated one that
         yields may have been shown already."""
-        if not request.was_hedged or request.is_final or (request.state == AT_DELEGATE and request.yields):
+        if not request.was_hedged or request.exposure == FINAL or (
+                request.state == AT_DELEGATE and yields(request)):
             return self.take_over(request)
         self.ended(request)
         return self.probe_unsent(request)
@@ -99,14 +101,15 @@ cdef class HedgedWrites(BlindWrites):
             if not self.doubted[request.key]:
                 del self.doubted[request.key]
         if request.probe is not None:
-            request.state, request.probe = AT_COORDINATOR, None
+            request.enter(AT_COORDINATOR, self.env)
+            request.probe = None
         return 0
 
     cdef int probe(self, Write request, bint is_orphan) except -1:
         """`is_orphan`: the coordinator has nothing more to tell."""
         cdef Probe probe = request.probe
         if request.level == levels.ANY:    # it promises no order
-            request.is_final = True
+            request.expose(FINAL)
             return self.take_over(request)
         if probe is not None:
             return probe.lose_coordinator(request) if is_orphan else 0
@@ -120,7 +123,8 @@ cdef class HedgedWrites(BlindWrites):
     cdef int read_key(self, Write request, probe) except -1:
         cdef uint64_t read_id = self.requests.next_id + 1
         cdef Read read
-        request.state, request.probe = PROBING, probe
+        request.enter(PROBING, self.env)
+        request.probe = probe
         try:
             self.reads.read(request.key, request.level, request.timeout_ms, probe, request.flags)
         except levels.BadLevel:            # the key has other replicas now
@@ -164,23 +168,24 @@ cdef class Probe(Sink):
             self.has_met_newer = not is_built_on(&row, request.hlc, request.actor)
             if read.actor & 1 and request.hlc in [one.hlc for one in state_of(&row).siblings]:
                 reached("a hedged write finds itself as an older sibling")
-        if not self.was_sent and not request.is_final and read.result == SUCCESS and (
+        if not self.was_sent and request.exposure != FINAL and read.result == SUCCESS and (
                 request.successor is None and self.course.clock.believes(read.hlc)):
             if read.found and read.actor & LOG_ACTOR and self.course.writes.logged.accepts(request):
                 return self.course.writes.arbiter.leave_to_leader(request, read.hlc)
             if self.has_met_newer:
                 self.course.writes.arbiter.meet(request, NEWER_IN_PROBE, read.hlc)
-            request.is_final = not read.actor & 1
+            if not read.actor & 1:
+                request.expose(FINAL)
             return self.course.take_over(request)
         if read.result != SUCCESS or self.has_met_newer:
             return self.doubt(request)
-        request.is_final = True
+        request.expose(FINAL)
         return self.course.take_over(request)
 
     cdef int doubt(self, Write request) except -1:
         if self.has_met_newer and request.successor is not None:
             return end_with_successor(self.course.requests, request)
-        request.state = IN_DOUBT
+        request.enter(IN_DOUBT, self.course.env)
         self.course.doubted.setdefault(request.key, []).append(self)
         if self.has_met_newer:
             self.course.env.call_later(LOOK_MS, self.look_at_coordinator)

@@ -1,3 +1,4 @@
+from cluster.environment cimport Environment
 from cluster.quorum.need cimport REPLICAS_MAX
 from cluster.requests.request cimport Request
 from cluster.versions.version cimport Version
@@ -13,6 +14,14 @@ cpdef enum WriteState:
     STORING
     BLOCKED
     IN_LOG
+
+
+cpdef enum Exposure:           # whether a replica may have it; the order matters (write.pyx)
+    UNSENT
+    TURNED_DOWN
+    RESTAMPED
+    PERHAPS_STORED
+    FINAL
 
 
 cpdef enum StampOwner:
@@ -40,8 +49,14 @@ cdef class StampedRequest(Request):
     cdef readonly uint64_t hlc, actor
     cdef readonly uint64_t newest_hlc      # of what it has met
     cdef readonly int rounds               # how often it was overtaken, and went on
-    cdef readonly uint32_t touched         # replicas that may have taken it, in any round
     cdef readonly uint64_t heard_until_ms  # answers count until then, though its client has been told
+    cdef readonly Exposure exposure
+    cdef Exposure exposure_if_refused      # by all who were sent the current attempt
+    cdef uint32_t recipients               # the replicas of that attempt that have not refused it
+    cpdef int expose(self, Exposure exposure) noexcept
+    cpdef int begin_attempt(self) noexcept
+    cpdef int note_sent(self, uint32_t positions) noexcept
+    cpdef int note_refused(self, uint32_t positions) noexcept
 
 
 cdef class Write(StampedRequest):
@@ -53,15 +68,15 @@ cdef class Write(StampedRequest):
     cdef readonly list changes
     # its current stamp
     cdef readonly StampOwner owner
-    cdef bint is_final                     # enough replicas had nothing newer after the write began
     cdef bint was_newest                   # at this node's replica, when the write was forwarded
     cdef bint is_at_holder                 # this node has stored it while it held the read lease
-    cdef uint32_t had                      # replicas that took it, whether or not they count now
+    cdef uint32_t taken_by                 # replicas that took it, whether or not they count now
     # what it has been through
-    cdef readonly bint was_sent_before     # to a coordinator, or under an earlier plan
+    cdef bint was_forwarded                # so an OUTCOME may come, even after it was taken over
     cdef readonly bint was_hedged
     cdef bint was_missed                   # it is OVERTAKEN by a logged command that has not seen it
-    cdef bint yields                       # delegated, it is not stamped past another blind write
+    cdef bint was_blocked
+    cdef bint is_told_to_yield             # by the node that has sent it: see `yields`
     cdef bint avoids_log                   # it must not go on in the commit log
     cdef object probe                      # while PROBING and IN_DOUBT
     cdef Write successor                   # its client's next blind write of the key
@@ -72,6 +87,10 @@ cdef class Write(StampedRequest):
     cdef uint16_t[REPLICAS_MAX] named      # who has to hear of it, by the replicas that count only then
     cdef uint32_t lease_left_ms            # for so long at most
     cdef uint64_t ask_again_ms             # when these replicas are asked again; 0: they are not
+    cpdef int enter(self, WriteState state, Environment env) except -1
+    cpdef int note_forwarded(self) noexcept
+    cpdef int note_outcome(self, bint may_be_stored) noexcept
+    cpdef int give_up_stamp(self) noexcept
 
 
 cdef class Arbiter:
@@ -87,13 +106,19 @@ cdef inline bint is_stamped_elsewhere(Write write) noexcept:
 cdef inline bint restampable(Write write) noexcept:
     """Blind writes may be stamped again, by the node that stamped them; a causal state or an
     annotation is what it is."""
-    if write.owner != OWN_STAMP or write.is_final:
+    if write.owner != OWN_STAMP or write.exposure == FINAL:
         return False
     cdef Version first
     if write.changes is None:
         return True
     first = write.changes[0]
     return not first.actor & 1 and not first.annotation
+
+
+cdef inline bint yields(Write write) noexcept:
+    """Return whether a delegate must not stamp it past another blind write. A read may have shown it already,
+    or it has waited, and its client's next write may have come meanwhile."""
+    return write.exposure >= RESTAMPED or write.was_blocked or write.is_told_to_yield
 
 
 cdef inline bint is_one_blind(Write write) noexcept:

@@ -9,14 +9,28 @@
     BLOCKED          this node's replica waits for its disk, or for a staged command       writes.pyx
     IN_LOG           it was overtaken, and the leader decides whether to write it anew     logged_writes.pyx
 
-    STAMPED --> AT_COORDINATOR --slow--> PROBING --> IN_DOUBT
-       |           |      |                 |           |
-       |      paired    overtaken      nothing newer    |
-       v           v      +--> AT_DELEGATE  |           v
-    STORING <------+------------------------+        IN_LOG <-- overtaken, from any state
-     ^   |
-     |   v
-    BLOCKED
+`Write.enter` alone changes the state, and halts the node at any transition but these:
+
+    STAMPED --------+--> STORING          this node coordinates it
+                    +--> AT_COORDINATOR   another node does
+                    +--> AT_DELEGATE      its client's previous write of the key is there
+    AT_COORDINATOR -+--> STORING          it is paired, or taken over
+                    +--> PROBING          that node is slow or lost, or the write is overtaken again and again
+                    +--> IN_LOG           a command has missed it, or may have seen it
+                    +--> AT_DELEGATE      it is overtaken, and no log takes it
+    AT_DELEGATE ----+--> AT_COORDINATOR   it has yielded there, so this node decides again
+                    +--> STORING          that node cannot be reached
+                    +--> PROBING          the same, for a hedged write that nobody has stored
+    PROBING --------+--> IN_DOUBT         the read has failed, or has found something newer
+                    +--> AT_COORDINATOR   the probe is over, and the write goes on or ends at once
+    IN_DOUBT -------+--> AT_COORDINATOR   the same
+    STORING --------+--> BLOCKED          this node's replica cannot answer yet
+                    +--> IN_LOG           a command has missed it, or may have seen it
+                    +--> AT_DELEGATE      a command has missed it, and no log takes it
+    BLOCKED --------+--> STORING          the wait is over
+                    +--> IN_LOG           as from STORING, if a new plan has begun a round during the wait
+                    +--> AT_DELEGATE      the same
+    IN_LOG ---------+--> STORING          the log has refused it
 
 overtaking.pyx decides where a write goes that has met something newer. One that is AT_DELEGATE waits for
 that node however slow it is, and its outcome is unknown if that node is lost.
@@ -26,9 +40,33 @@ BLOCKED from the start. In every state but IN_LOG a time-out tells the client th
 the write is not stamped again afterwards. It begins again instead while a replica is busy, or while only a
 lease holder or a leader has yet to hear of the write (pending.pyx). IN_LOG it is a job, which ends by the
 same Deadline.
+
+In every state, `exposure` says whether a replica, or a fallback, may have the write:
+
+    UNSENT           no: nobody was sent it, or all who were have refused it
+    TURNED_DOWN      its coordinator has not taken it. That node may still have merged it into a causal
+                     version, so only that node can say that nothing was done
+    RESTAMPED        only under an earlier stamp
+    PERHAPS_STORED   under its current stamp, which may be too low
+    FINAL            the same, but enough replicas had nothing newer after the write began
+
+An *attempt* is one round to the replicas, or one frame to a coordinator. A refusal speaks only for its own
+attempt, so it never takes back what an earlier one may have stored. Until an entry of a commit log is chosen
+or has failed, its leader keeps that account (`Entry.exposed`).
 """
 
 cimport cython
+from cluster.bus.results cimport NO_QUORUM
+
+cdef uint32_t[8] NEXT_STATES               # a bit for each WriteState
+NEXT_STATES[<int>STAMPED] = 1 << STORING | 1 << AT_COORDINATOR | 1 << AT_DELEGATE
+NEXT_STATES[<int>AT_COORDINATOR] = 1 << STORING | 1 << PROBING | 1 << IN_LOG | 1 << AT_DELEGATE
+NEXT_STATES[<int>AT_DELEGATE] = 1 << AT_COORDINATOR | 1 << STORING | 1 << PROBING
+NEXT_STATES[<int>PROBING] = 1 << IN_DOUBT | 1 << AT_COORDINATOR
+NEXT_STATES[<int>IN_DOUBT] = 1 << AT_COORDINATOR
+NEXT_STATES[<int>STORING] = 1 << BLOCKED | 1 << IN_LOG | 1 << AT_DELEGATE
+NEXT_STATES[<int>BLOCKED] = 1 << STORING | 1 << IN_LOG | 1 << AT_DELEGATE
+NEXT_STATES[<int>IN_LOG] = 1 << STORING
 
 
 @cython.no_gc
@@ -37,33 +75,73 @@ cdef class StampedRequest(Request):
 
     @property
     def may_take_effect(self):
-        return self.has_left()
+        return self.exposure != UNSENT
 
-    cdef bint has_left(self) noexcept:
-        return self.touched != 0
+    @property
+    def not_begun(self):
+        """Whether it ended before anybody was asked, since too few replicas live: nothing was done."""
+        return self.result == NO_QUORUM and self.exposure == UNSENT and not self.tally.refused
 
-    cdef bint may_be_held(self) noexcept:
-        return self.touched | self.tally.acks | self.tally.hinted != 0
+    cpdef int expose(self, Exposure exposure) noexcept:
+        """Raise the exposure to at least this one, which no refusal takes back."""
+        self.exposure = max(self.exposure, exposure)
+        self.exposure_if_refused = max(self.exposure_if_refused, exposure)
+        return 0
+
+    cpdef int begin_attempt(self) noexcept:
+        self.exposure_if_refused = self.exposure
+        self.recipients = 0
+        return 0
+
+    cpdef int note_sent(self, uint32_t positions) noexcept:
+        """Note that these replicas, or their fallbacks, were sent the current attempt."""
+        if positions:
+            self.recipients |= positions
+            self.exposure = max(self.exposure, PERHAPS_STORED)
+        return 0
+
+    cpdef int note_refused(self, uint32_t positions) noexcept:
+        """Note that these replicas, or their fallbacks, have stored nothing of the current attempt."""
+        if self.recipients == positions:
+            self.exposure = self.exposure_if_refused
+        self.recipients &= ~positions
+        return 0
 
 
 @cython.no_gc
 cdef class Write(StampedRequest):
-    cdef bint has_left(self) noexcept:
-        return self.touched != 0 or self.was_sent_before
+    cpdef int enter(self, WriteState state, Environment env) except -1:
+        """Go to a state, or stay in it. Halts the node if the table has no such transition."""
+        if state != self.state and not NEXT_STATES[<int>self.state] >> state & 1:
+            env.halt(f"a write goes from {WriteState(self.state).name} to {WriteState(state).name}")
+        self.state = state
+        return 0
 
-    cdef bint may_be_held(self) noexcept:
-        """The node that it was forwarded to answers for its own attempt, and a leader takes its own copy of
-        an entry back (Leader.fail)."""
-        if self.touched or self.had or (self.was_sent_before and self.target < 0):
-            return True
-        return self.owner != LOGGED_STAMP and StampedRequest.may_be_held(self)
+    cpdef int note_forwarded(self) noexcept:
+        """Begin an attempt at another node, which coordinates it."""
+        self.begin_attempt()
+        self.exposure = max(self.exposure, PERHAPS_STORED)
+        self.was_forwarded = True
+        return 0
+
+    cpdef int note_outcome(self, bint may_be_stored) noexcept:
+        """Take what that node says of its attempt."""
+        self.exposure = self.exposure_if_refused
+        return self.expose(PERHAPS_STORED if may_be_stored else TURNED_DOWN)
+
+    cpdef int give_up_stamp(self) noexcept:
+        """Forget what is known of the current stamp, since the write is about to get another."""
+        self.exposure = min(self.exposure, RESTAMPED)
+        self.was_newest = self.is_at_holder = False
+        self.taken_by = 0
+        return self.begin_attempt()
 
     cdef bint is_blocked(self) noexcept:
         return self.state == BLOCKED
 
-    cdef int unblock(self) except -1:
+    cdef int unblock(self, Environment env) except -1:
         if self.state == BLOCKED:
-            self.state = STORING
+            self.enter(STORING, env)
         return 0
 
     cdef Py_ssize_t value_bytes(self) except -1:

@@ -29,8 +29,9 @@ from cluster.quorum.tally cimport Tally
 from cluster.requests.lease_waits cimport hold_ack, release_acks
 from cluster.requests.request cimport Sink, database_in
 from cluster.requests.write cimport (
-    BLOCKED, DELEGATED_STAMP, LOGGED_STAMP, MISSED_AT_REPLICA, NEWER_AT_REPLICAS, NEWER_HERE, SENDERS_STAMP,
-    STORING, is_one_blind, is_plain, is_stamped_elsewhere, may_restamp, restampable)
+    BLOCKED, DELEGATED_STAMP, FINAL, LOGGED_STAMP, MISSED_AT_REPLICA, NEWER_AT_REPLICAS, NEWER_HERE,
+    PERHAPS_STORED, SENDERS_STAMP, STORING, TURNED_DOWN, UNSENT, is_one_blind, is_plain, is_stamped_elsewhere,
+    may_restamp, restampable, yields)
 from cluster.storage.missed_writes cimport missed_in
 from cluster.storage.replica cimport COLD, OLDER, STAGED, STAGED_LOOK_MS, TAKEN, UNSEEN
 from cluster.versions.row cimport Row
@@ -101,7 +102,8 @@ cdef class Writes(Course):
         return self.begin(request)
 
     cdef int take_charge(self, Write request) except -1:
-        request.state, request.course, request.target = STORING, self, -1
+        request.enter(STORING, self.env)
+        request.course, request.target = self, -1
         return 0
 
     cdef int begin(self, Write request) except -1:
@@ -117,7 +119,7 @@ cdef class Writes(Course):
                 return 0
             # Forwarded before, and taken over since: somebody may have it.
             return self.requests.finish(request, NO_QUORUM, (
-                outcome.no_quorum(self.roster, request, True) if request.has_left()
+                outcome.no_quorum(self.roster, request, True) if request.exposure != UNSENT
                 else outcome.refused_at_once(self.roster, request.plan, request.level, True)))
         if request.hlc == 0:
             self.stamp(request)
@@ -127,24 +129,23 @@ cdef class Writes(Course):
         """It keeps its dot, and its replicas may have it already."""
         cdef Write request = <Write>any_request
         cdef Plan former = request.plan
-        cdef uint32_t taken = request.tally.acks | request.had
+        cdef uint32_t taken = request.tally.acks | request.taken_by
         request.plan = self.roster.plan_of(PyBytes_AS_STRING(request.key))
-        request.was_sent_before = request.has_left()
-        if request.changes is None and not request.is_final and request.tally.need.met(taken):
+        if request.changes is None and request.exposure != FINAL and request.tally.need.met(taken):
             reached("a stamp becomes final as its write begins again")
-        request.is_final |= request.changes is None and request.tally.need.met(taken)
-        request.had = positions_in(request.plan, former, taken)
-        if request.changes is None and request.had:
+            request.expose(FINAL)
+        request.taken_by = positions_in(request.plan, former, taken)
+        if request.changes is None and request.taken_by:
             reached("a stored write begins again")
-        request.touched, request.text = 0, None
+        request.text = None
         request.tally.begin()
         return self.begin(request)
 
     cdef int stamp(self, Write request) except -1:
         """A new dot, greater than all seen."""
         cdef Version change
-        request.hlc, request.was_newest, request.is_at_holder = self.clock.tick(), False, False
-        request.had = 0
+        request.give_up_stamp()
+        request.hlc = self.clock.tick()
         if request.changes is None:
             request.actor = self.roster.actor
             return 0
@@ -156,6 +157,7 @@ cdef class Writes(Course):
         if not self.has_newest_plan(request) and not must_be_stored(request):
             return self.requests.begin_again(request)
         request.tally.begin()
+        request.begin_attempt()
         request.beat, request.ask_again_ms, request.lease_left_ms = self.leases.beat, 0, 0
         if not request.is_counted and request.plan.partition >= 0:
             self.count(request, 1)
@@ -200,7 +202,6 @@ cdef class Writes(Course):
         on it already, so something newer anywhere is no reason to stamp again."""
         self.begun += 1
         self.take_charge(request)
-        request.touched = 1 << first
         request.sloppy = is_sloppy(self.roster, request)
         request.tally.take(1 << first)
         if ack.named:
@@ -210,7 +211,8 @@ cdef class Writes(Course):
     cdef int apply_chosen(self, Write request) except -1:
         """Apply a chosen entry of a commit log (commits/leader.pyx) here, and at the replicas that are not
         about to answer for it."""
-        request.state, request.beat = STORING, self.leases.beat
+        request.enter(STORING, self.env)
+        request.beat = self.leases.beat
         if not self.has_newest_plan(request):
             return self.requests.begin_again(request)
         return self.send_to_rest(request)
@@ -227,14 +229,15 @@ cdef class Writes(Course):
                 return 0
             if answer == UNSEEN or answer == STAGED or (answer == OLDER and self.has_precedence(request)):
                 return self.follow_command(request, self.replica.newest_hlc)
-            if answer == OLDER and is_stamped_elsewhere(request) and request.changes is None:
+            if answer == OLDER and is_forwarded_here(request):
                 request.newest_hlc = self.replica.newest_hlc       # however far ahead: who stamps shall know
                 return self.requests.finish(request, OVERTAKEN, None)
-            if answer == REFUSED_HERE and must_be_stored(request) and not request.has_left():
+            if answer == REFUSED_HERE and must_be_stored(request) and request.exposure == UNSENT:
                 return self.requests.finish(request, FAILED, Failure(request.text, True))
-            if answer == TAKEN and not request.is_final and request.changes is None:
+            if answer == TAKEN and request.exposure != FINAL and request.changes is None:
                 request.is_at_holder = has_all(self.leases, plan, request.key)
-                request.is_final = request.is_at_holder and request.level == QUORUM
+                if request.is_at_holder and request.level == QUORUM:
+                    request.expose(FINAL)
             if answer == TAKEN and tally.acks and self.requests.under_way >= BUSY_REQUESTS:
                 release_acks(request)
                 is_spare = not tally.bound
@@ -256,8 +259,7 @@ cdef class Writes(Course):
                         else self.env.send(plan.members[i], frame)):
                     self.roster.silence.asked(plan.members[i], self.env.monotonic_ms)
                     request.tally.ask(1 << i)
-        request.touched |= request.tally.open
-        return 0
+        return request.note_sent(request.tally.open)
 
     # -- this node's own replica --------------------------------------------------------------
 
@@ -266,9 +268,10 @@ cdef class Writes(Course):
         cdef int answer
         try:
             answer = self.apply_changes(request)
-            if answer == OLDER and (request.was_newest or request.is_final or request.owner == LOGGED_STAMP):
+            if answer == OLDER and (
+                    request.was_newest or request.exposure == FINAL or request.owner == LOGGED_STAMP):
                 answer = TAKEN
-            while (answer == OLDER or (answer == STAGED and not request.has_left())) and (
+            while (answer == OLDER or (answer == STAGED and request.exposure == UNSENT)) and (
                     self.arbiter.meet(request, NEWER_HERE, self.replica.newest_hlc)):
                 answer = self.apply_changes(request)
             if answer == COLD and request.state != BLOCKED:
@@ -284,24 +287,27 @@ cdef class Writes(Course):
             self.env.call_later(STAGED_LOOK_MS, partial(self.go_on, request))
             answer = COLD
         if answer == COLD:
-            request.state, request.yields = BLOCKED, True
+            request.enter(BLOCKED, self.env)
+            request.was_blocked = True
         elif answer == TAKEN and request.flags & SOLE and self.replica.beside:
             request.tally.beside |= bit
-            request.touched |= bit
+            request.expose(PERHAPS_STORED)
         elif answer == TAKEN:
-            request.had |= bit
+            request.expose(PERHAPS_STORED)
+            request.taken_by |= bit
             request.tally.ask(bit)
             self.waits.hold_own_ack(request, 0, 0)
             self.commits.add(request)
         elif answer == OLDER:
             self.meet_newer(request, bit, self.replica.newest_hlc)
-            request.touched |= bit         # merged, if a causal version is there
+            # It is merged if a causal version is there.
+            request.expose(TURNED_DOWN if is_forwarded_here(request) else PERHAPS_STORED)
         return answer
 
     def go_on(self, Write request):
         """The blocks are there that it waited for, or a staged command may have been decided."""
         if request.state == BLOCKED:       # and was not given up meanwhile
-            request.state = STORING
+            request.enter(STORING, self.env)
             if request.result == OPEN:
                 self.send_round(request)
 
@@ -368,9 +374,9 @@ cdef class Writes(Course):
             return self.follow_command(request, ack.newest_hlc)
         if ack.named:
             hold_ack(request, position, ack.named, ack.lease_left_ms)
-        if (request.had & bit or request.owner == LOGGED_STAMP) and status in (SUPERSEDED, BESIDE):
+        if (request.taken_by & bit or request.owner == LOGGED_STAMP) and status in (SUPERSEDED, BESIDE):
             status = APPLIED               # something newer has come since
-        elif status == SUPERSEDED and (request.is_final or self.is_replaced_here(request)):
+        elif status == SUPERSEDED and (request.exposure == FINAL or self.is_replaced_here(request)):
             status, request.beat = APPLIED, 0      # no mark: that replica has something that this one lacks
         if status == APPLIED or (status == BESIDE and not request.flags & SOLE):
             tally.take(bit)
@@ -383,8 +389,8 @@ cdef class Writes(Course):
             self.meet_newer(request, bit, ack.newest_hlc)
         else:
             tally.refuse(bit)
-            if request.rounds == 0 and not request.had & bit:
-                request.touched &= ~bit
+            if request.rounds == 0:        # otherwise this node's replica may have merged an earlier stamp
+                request.note_refused(bit)
             request.text = complaint_in(frame)
         return self.judge(request)
 
@@ -408,9 +414,8 @@ cdef class Writes(Course):
         return 0
 
     cdef bint has_precedence(self, Write request) except -1:
-        """Return whether a delegated write may be stamped past another blind write. It yields if a read may
-        have shown it already, and after a wait, since its client's next write may have come meanwhile."""
-        return (request.owner == DELEGATED_STAMP and not request.yields and self.clock.believes(
+        """Return whether a delegated write may be stamped past another blind write."""
+        return (request.owner == DELEGATED_STAMP and not yields(request) and self.clock.believes(
             self.replica.newest_hlc) and has_all(self.leases, request.plan, request.key))
 
     cdef bint is_replaced_here(self, Write request) except -1:
@@ -467,7 +472,7 @@ cdef class Writes(Course):
         cdef Write request = <Write>any_request
         cdef uint32_t missed
         self.stop_counting(request)
-        if request.result != SUCCESS and request.has_left():
+        if request.result != SUCCESS and request.exposure != UNSENT:
             note_unsettled(self, request)
         if request.plan.partition < 0 or not request.tally.acks | request.tally.beside:
             return 0
@@ -479,6 +484,10 @@ cdef class Writes(Course):
 
 cdef inline bint is_sloppy(Roster roster, Write request) except -1:
     return roster.is_sloppy(request.plan, database_in(request), request.level, request.flags)
+
+
+cdef inline bint is_forwarded_here(Write request) noexcept:
+    return is_stamped_elsewhere(request) and request.changes is None
 
 
 cdef inline int count_key(Writes writes, const char* key, int change) except -1:

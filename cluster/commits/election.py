@@ -16,6 +16,7 @@ from collections.abc import Callable
 from typing import Any, NamedTuple, Protocol
 
 from cluster.commits.entries import tail_versions
+from cluster.commits.invariants import check_victory
 from cluster.commits.survey import Survey
 from cluster.commits.votes import (
     MEMBER_BITS,
@@ -383,7 +384,9 @@ class Election:
                    if ballot.counts or not are_enough)
 
     def take_office(self, plan: Any) -> None:
-        term, tail = self.term, tail_versions(self.best_ballot(plan).tail)
+        best = self.best_ballot(plan)
+        check_victory(self, plan, best)
+        term, tail = self.term, tail_versions(best.tail)
         self.term, self.ballots = 0, {}
         if any(version.newest_hlc >> 16 > self.env.clock.now_ms + WRONG_CLOCK_MS for version in tail):
             tail = []                      # no replica would take it, so it would block the log

@@ -12,6 +12,7 @@ absence. It is sent to a current replica. That lasts only a moment, since the ot
 from typing import Any
 
 from cluster.commits.election import HEAD_START_MS, LOOK_AGAIN_MS, Election
+from cluster.commits.invariants import check_vote
 from cluster.commits.survey import STATE, state_of
 from cluster.commits.votes import NO_ROOM, SURVEY_SINCE, Role, Vote, member_in, vote_frame
 from cluster.errors import StoreError
@@ -84,6 +85,7 @@ class Voter:
         except StoreError as error:
             self.send(Vote.UNABLE, error.text.encode())
             return
+        check_vote(self.election, self.member, self.term)
         if (tail := self.tail_to_send()) is not None:
             self.send(Vote.GRANTED if self.log.may_vote else Vote.ABSTAINED, tail,
                       known_term=self.log.accepted, last_index=self.log.last, flags=NO_ROOM * self.is_full())

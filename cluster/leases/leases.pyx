@@ -109,7 +109,7 @@ cdef class Leases:
         if silent:
             self.bar(plan, silent)
         if self.free_ms == 0 and given.shared_ms == 0 and (given.holder < 0 or given.holder == member):
-            return 0
+            return checked_name(self, partition, member, 0)
         now_ms = self.env.steady_ms()
         if self.free_ms:
             if now_ms < self.free_ms:
@@ -125,7 +125,7 @@ cdef class Leases:
                 named = given.holder + 1
         if given.shared_ms:
             named = self.named_beside(given, member, named, now_ms, left_ms)
-        return named
+        return checked_name(self, partition, member, named)
 
     cdef int named_for(self, const char* key, Py_ssize_t key_bytes, Round write, uint32_t* left_ms) except -1:
         """`named` for a write of a stored key. A plain one may also meet an intent, unless it comes again:
@@ -215,6 +215,8 @@ cdef class Leases:
         given.barred, given.barred_ms = given.holder, now_ms + BARRED_MS if given.ends else 0
         given.ends = False
         given.holder = -1
+        if now_ms >= given.until_ms:       # a lease that was ended too soon is left for the checks to find
+            given.until_ms = 0
         return 0
 
     cdef bint may_give(self, Plan plan, uint32_t since, int member, uint64_t now_ms) noexcept:
@@ -234,9 +236,11 @@ cdef class Leases:
             self.end(given, now_ms)
         if given.holder < 0 and given.barred == member and now_ms < given.barred_ms:
             return 0
-        if given.holder < 0:
+        if given.holder != member:
+            check_vacant(self, partition, member)
             given.holder, given.number = member, self.next_number()
         given.until_ms, given.since = now_ms + LEASE_MS, since
+        check_starts(self, partition)
         self.env.clock.tick()
         return given.number
 
@@ -261,6 +265,7 @@ cdef class Leases:
             share.member, share.number = member, self.next_number()
         share.until_ms = given.shared_ms = now_ms + LEASE_MS
         share.since = since
+        check_starts(self, partition)
         return share.number
 
     def is_given(self, int partition, before=ENDLESS):
@@ -295,6 +300,7 @@ cdef class Leases:
                 if self.given[partition].shares[i].member == member:
                     self.given[partition].shares[i].until_ms = 0
             if self.given[partition].holder == member:
+                self.given[partition].until_ms = 0
                 self.end(&self.given[partition], 0)
 
     # -- the holder ---------------------------------------------------------------------------
@@ -311,6 +317,7 @@ cdef class Leases:
             self.unasked_reads += held.asked_ms + RENEW_MS < now_ms and (
                 self.roster.preferred(plan, QUORUM) == self.roster.me or self.is_worth_sharing(plan))
             return False
+        check_epoch(self, plan)
         self.reads += 1
         return True
 
@@ -664,3 +671,46 @@ cdef bint waits_for_holder(Plan plan, int level) except -1:
 
 cdef inline bint is_among(int member, uint32_t positions, Plan plan) noexcept:
     return positions != 0 and plan.position(member) >= 0 and positions >> plan.position(member) & 1
+
+
+# -- invariants: none reads a clock, since `until_ms` is 0 once a lease was seen to be over ---
+
+cdef int check_vacant(Leases leases, int partition, int member) except -1:
+    """A replica gives the lease of a partition to one holder at a time."""
+    if leases.given[partition].until_ms:
+        leases.env.halt(f"member {member} gets the lease of partition {partition} before the last is over")
+    return 0
+
+
+cdef int check_starts(Leases leases, int partition) except -1:
+    """A replica gives no lease while one may run that it has forgotten in a restart."""
+    cdef Given* given = &leases.given[partition]
+    cdef uint64_t earliest_end_ms = leases.free_ms + LEASE_MS
+    if 0 < given.until_ms < earliest_end_ms or 0 < given.shared_ms < earliest_end_ms:
+        leases.env.halt(f"a lease of partition {partition} was given too soon after the start")
+    return 0
+
+
+cdef inline int checked_name(Leases leases, int partition, int coordinator, int named) except -1:
+    """Return `named`. An acknowledgement names all who may read alone, unless they know of the write."""
+    cdef Given* given = &leases.given[partition]
+    cdef int i
+    if given.until_ms and is_left_out(given.holder, coordinator, named) and given.holder != leases.roster.me:
+        leases.env.halt(f"an acknowledgement leaves out the lease holder of partition {partition}")
+    for i in range(SHARES_MAX):
+        if given.shares[i].until_ms and is_left_out(given.shares[i].member, coordinator, named):
+            leases.env.halt(f"an acknowledgement leaves out who shares the lease of partition {partition}")
+    return named
+
+
+cdef inline bint is_left_out(int reader, int coordinator, int named) noexcept:
+    return reader != coordinator and named != ANYBODY and not 0 != named == reader + 1
+
+
+cdef inline int check_epoch(Leases leases, Plan plan) except -1:
+    """A holder keeps no promise across a change of replicas. A request may still have an older plan."""
+    cdef uint32_t since = leases.held[plan.partition].since
+    if since != plan.since and plan is leases.roster.plans[plan.partition]:
+        leases.env.halt(f"partition {plan.partition} is read alone in epoch {plan.since}, by promises of "
+                        f"epoch {since}")
+    return 0

@@ -19,9 +19,10 @@ ABOUT_THE_MACHINE = ("sysctl", "open file limit", "of its disk left")
 
 
 class Production(contextlib.ExitStack):
-    """`guide` is told how to reach the cluster. Each node runs `program` with `options`."""
+    """`guide` is told how to reach the cluster. Each node runs `program` with `options`. The lines
+    `without` are left out of the configuration."""
 
-    def __init__(self, guide, *options, program=forking.PROGRAM):
+    def __init__(self, guide, *options, program=forking.PROGRAM, without=()):
         super().__init__()
         self.options, self.program, self.nodes = options, program, {}
         self.port = guide.port = free_port()
@@ -29,6 +30,7 @@ class Production(contextlib.ExitStack):
         setup = guide if guide.page == page else Guide(page, self.port)
         setup.names |= {"16379": self.port + 10_000, "26379": free_port(), "9479": free_port(),
                         "/etc/resp-kv": "$PWD/$node", "/var/lib/resp-kv": "$PWD/data-$node", "2gb": "256mb"}
+        setup.names |= dict.fromkeys(without, "")
         for words in "make-cert", "resp-kv.conf", "export":
             setup.run_script(words)
         if setup is not guide:

@@ -126,8 +126,9 @@ def test_production(guide, produce):
         eventually(visits)
 
 
-def test_security(guide, produce):
-    cluster = produce(*FEW_PARTITIONS)
+@pytest.mark.parametrize("standalone", ["yes", pytest.param("no", marks=pytest.mark.long)])
+def test_security(guide, produce, standalone):
+    cluster = produce(*FEW_PARTITIONS, "--cluster-standalone", standalone)
     guide.names["/etc/resp-kv"] = folder = cluster.nodes[1].folder
     guide.run_script("make-cert")
     guide.run_the_rest()
@@ -242,7 +243,7 @@ def test_troubleshoot(guide, three):
 def test_upgrading(guide, produce, tmp_path):
     installed = tmp_path / "installed"
     installed.symlink_to(checkout_of(BEFORE))
-    cluster = produce(*FEW_PARTITIONS,
+    cluster = produce(*FEW_PARTITIONS, without=["cluster-shared-users yes"],
                       program=["env", f"PYTHONPATH={installed}", sys.executable, "-P", "-m", "resp_kv"])
     cluster.client().set("kept", "1")
     guide.names["/backup/"] = "./"

@@ -310,10 +310,13 @@ def cluster(node):
     if coordinator.repairer is not None:
         lines += [(f"repair_{name}", number) for name, number in coordinator.repairer.progress().items()]
         lines += transfers(node.cluster)
-    lines.append(("broken_invariant", coordinator.env.broken_invariant or ""))
+    return [*lines, ("broken_invariant", coordinator.env.broken_invariant or ""), *user_sharing(node)]
+
+
+def user_sharing(node):
     if sharing := node.user_sharing:
-        lines += [("shared_users", sharing.state), ("shared_users_obstacle", sharing.why_waiting())]
-    return lines
+        yield "shared_users", sharing.state
+        yield "shared_users_obstacle", sharing.why_waiting()
 
 
 def transfers(view):

@@ -101,6 +101,7 @@ class UserSharing(PeerProtocol):
 
     def on_joined(self) -> None:
         membership = self.local.membership
+        assert membership.document is not None
         has_lost_disk = membership.generation != self.first_generation
         is_founder = (self.is_new and not has_lost_disk
                       and membership.document.standings[membership.index].joined == 1)

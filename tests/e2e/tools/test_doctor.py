@@ -76,12 +76,13 @@ def test_the_quick_start_with_users_and_levels_in_any_order(tmp_path, mode):
         for number, step in (1, 1), (2, -1), (3, 1):
             client = cluster.client(number)
             client.execute_command("ACL SETUSER reports on", *">a >b ~a:* ~b:* +get +set".split()[::step])
+            client.execute_command("ACL SETUSER audit")
             for levels in ["reports READ ONE WRITE ALL", "audit READ ALL"][::step]:
                 client.config_set("user-consistency", levels)
         findings, advice = doctor(cluster.port)
         assert not findings and "read" not in advice.lower()
         client.config_set("user-consistency", "audit READ QUORUM")
-        assert "user-consistency differs" in doctor(cluster.port)[0]
+        assert ("user-consistency differs" in doctor(cluster.port)[0]) == (mode == "--no-standalone")
 
 
 def test_the_sample_files(tmp_path, monkeypatch):
@@ -111,7 +112,8 @@ def test_several_processes(tmp_path):
 
 def test_two_data_centres_at_local_levels(tmp_path):
     settings = ("replication-factor a:2,b:1", "read-consistency LOCAL_QUORUM", "cluster-partitions 8",
-                "write-consistency LOCAL_QUORUM", "user-consistency app READ SERIAL WRITE SERIAL")
+                "write-consistency LOCAL_QUORUM", "user-consistency app READ SERIAL WRITE SERIAL",
+                "user app off")
     options = [f"--set={setting}" for setting in settings]
     with LocalCluster(tmp_path, "--standalone", "--dc", "a:2,b:1", *options) as cluster:
         eventually(lambda: run("status", "--at", f"127.0.0.1:{cluster.port}")[0] == 0)

@@ -56,15 +56,15 @@ def test_a_new_cluster_shares_at_once_and_with_nodes_that_bring_old_files(tmp_pa
         revoke(cluster.admin(0))
         assert logins(cluster[1]) == AFTER
 
-        cluster.conf = BEFORE + BOB                        # without the directive
         cluster.nodes.append(newcomer := cluster.newcomer("node2"))
-        for _ in "joins", "has lost its disk":
+        for directive in DIRECTIVE, "":                    # it joins, and then it has lost its disk
+            (newcomer.folder / "conf").write_text(BEFORE + BOB + directive)
             newcomer.start()
             eventually(lambda: is_refused(newcomer.client(**APP)))
             cluster.wait_for("ok")
             assert [logins(node) for node in cluster.nodes] == [AFTER] * 3
             assert levels(cluster.admin(2)) == "admin READ ONE"
-            assert "cluster-shared-users is not set" in newcomer.log
+            assert ("cluster-shared-users is not set" in newcomer.log) == (not directive)
             cluster.lose(2)
             shutil.rmtree(newcomer.data)
 

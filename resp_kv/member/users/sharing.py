@@ -70,8 +70,8 @@ class UserSharing(PeerProtocol):
         if self.is_standalone or self.saved.is_permanent:
             self.saved.resume(is_permanent=self.is_wanted or not self.is_standalone)
             self.share()
-        elif config.get("shared-port"):
-            self.hold_clients(True)                # its clients cannot choose a process that is a member
+        elif self.is_wanted:
+            self.hold_clients(True)                # also while it joins, since its files may be old
 
     @property
     def state(self) -> str:

@@ -129,6 +129,7 @@ class Fetch:
 
     def cancel(self) -> None:
         self.pending = 0
+        self.suffices = lambda answered: True          # a closure of the waiter would keep both in memory
 
     def awaits(self, source: Progress) -> bool:
         return bool(self.pending >> source.position & 1)
@@ -150,11 +151,12 @@ class Fetch:
         self.wake()
 
     def is_overdue(self) -> bool:
-        """As for a request, the time-out begins again while a replica is busy, unless it is a short one."""
+        """As for a request, the time-out begins again while a replica is busy, unless it is a short one.
+        Mending may be able to do without that replica."""
         if self.suffices(self.answered):
             return self.silent_ms() > STRAGGLER_MS
         is_short = self.repairer.coordinator.defaults.is_short(self.timeout_ms)
-        if self.roster.is_patient(self.plan) and not is_short:
+        if self.roster.is_patient(self.plan) and not is_short and not self.mends:
             self.heard_ms = self.roster.running_ms()
         return self.silent_ms() > self.timeout_ms
 

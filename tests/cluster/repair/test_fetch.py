@@ -167,3 +167,14 @@ def test_mending_outlasts_a_walk_that_is_slower_than_the_time_out(cluster):
     lose_all_keys(cluster)
     cluster.run(lambda: not node.engine.losses, limit_ms=2 * slow_ms)
     assert keys_here(cluster) == STORED
+
+
+def test_mending_does_without_a_replica_that_stays_busy(cluster):
+    def is_mended():
+        cluster.nodes[0].coordinator.roster.hear_busy(2, 0)
+        return not cluster.nodes[0].engine.losses
+
+    cluster.lose_frame = lambda sender, target, frame: target == 2
+    lose_all_keys(cluster)
+    cluster.run(is_mended, limit_ms=10_000)
+    assert keys_here(cluster) == STORED

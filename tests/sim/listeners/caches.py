@@ -3,7 +3,8 @@
 They track in the default mode or with BCAST, some with NOLOOP or with REDIRECT to any node, and some read one
 replica. A client whose connection breaks drops its copies, and connects again. Whatever fails:
 
-    a copy that is out of date is dropped within TOLD_MS, if its node hears most replicas of the key
+    a copy that is out of date is dropped within TOLD_MS, if its node hears most replicas of the key, or
+        else right behind the replies that its connection is owed
     when the replicas agree again, every copy that is left is right
 
 Where nothing fails, in the whole database:
@@ -155,7 +156,7 @@ class Cache:
             self.connect()
         elif self.since_ms < inf and not self.is_tracking:
             self.disconnect()
-        elif not self.reads_one:
+        elif self.copies and not self.reads_one and not self.inbox.awaited:
             self.check_told(self.world.now_ms - TOLD_MS)
 
     def check_told(self, since_ms):

@@ -8,6 +8,8 @@ Of `tracking`:
     first-vote       clients are told of an expiry by the fastest clock
     no-redirection   invalidations for a client of another node are dropped
     no-cover         an announcement covers no note
+    no-weak-readers  clients that read below a majority are told nothing
+    no-writer        a node forgets which of its clients has made a change
 
 Of `expiry`:
 
@@ -31,6 +33,16 @@ from resp_kv.messages.tracking import Tracking
 
 AHEAD_MS = 1000
 count, expire_keys = ExpiryVotes.count, Observers.expire_keys
+apply, invalidate = Caching.apply, Tracking.invalidate
+
+
+def apply_without_writer(caching, line, stamp, writer):
+    apply(caching, line, stamp, None)
+
+
+def invalidate_unless_weak(tracking, client, tracker, keys):
+    if not tracker.reads_weakly:
+        invalidate(tracking, client, tracker, keys)
 
 
 def count_and_invalidate_first(votes, member, kind, expired):
@@ -60,6 +72,8 @@ CANARIES = {
     "first-vote": partial(patch.object, ExpiryVotes, "count", count_and_invalidate_first),
     "no-redirection": answering(RedirectedTracking, "on_invalidate"),
     "no-cover": answering(Caching, "cover"),
+    "no-weak-readers": partial(patch.object, Tracking, "invalidate", invalidate_unless_weak),
+    "no-writer": partial(patch.object, Caching, "apply", apply_without_writer),
     "no-memory": partial(patch.object, expiry_votes, "ANNOUNCED", 0),
     "ahead": partial(patch.object, Observers, "expire_keys", expire_keys_ahead),
     "one-vote": answering(ExpiryVotes, "has_majority", True),

@@ -4,7 +4,8 @@ Its messages are calls between nodes (member/peer_calls.py). An update is an Upd
 
     USERS ASK update      all that the sender knows. Sent over each new connection, and answered with ALL
     USERS ALL update      the same, also sent to a member whose connection has dropped a message
-    USERS NEW update      a change that was made just now
+    USERS NEW update      a change that was made just now. From cluster version 4 on, the members follow
+                          that its reply does not wait for: for them it is LATE
     USERS LATE update     a change that the sender had missed, so the receiver may have missed it too
     USERS CONFIRM         a barrier: each side has applied all that the other knew before (quorum.py)
     USERS CONFIRM SAVED   the same, and an error unless its files have all that is saved
@@ -16,7 +17,7 @@ it once confirmed, so a majority is not enough: it waits for every member that i
 """
 
 import logging
-from collections.abc import Container, Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping, Sequence
 from typing import Any
 
 from cluster.placement.cluster_version import SHARED_USERS
@@ -116,7 +117,10 @@ class SharedUsers(PeerProtocol):
         self.saved.store()
 
     def publish(self, values: Values) -> None:
-        self.spread(b"NEW", self.user_set.change(values, self.node.now_ms))
+        is_alive = self.local.coordinator.roster.is_alive
+        absent = [member for member in self.local.others() if not is_alive(member)]
+        self.spread(b"NEW", self.user_set.change(values, self.node.now_ms),
+                    absent=absent if self.node.cluster_version >= SHARED_USERS else ())
 
     # -- messages -----------------------------------------------------------------------------
 
@@ -133,10 +137,10 @@ class SharedUsers(PeerProtocol):
                 if kind == b"ASK":
                     self.send_all(member, b"ALL")
                 self.look_at_progress()
-            case [b"NEW" | b"LATE" as kind, text]:
+            case [b"NEW" | b"LATE" as kind, text, *absent]:
                 update = decoded_update(text)
                 is_old = any(entry.at_ms < self.node.now_ms - LATE_MS for entry in update.live.values())
-                self.merge(member, update, is_late=kind == b"LATE" or is_old)
+                self.merge(member, update, is_late=kind == b"LATE" or is_old, absent=list(map(int, absent)))
             case [b"LOGOUT"]:
                 receive_logout(self)
             case [b"CONFIRM", *words]:
@@ -150,24 +154,24 @@ class SharedUsers(PeerProtocol):
                 raise ValueError("an unknown message about users")
         return 1
 
-    def merge(self, sender: int, update: Update, *, is_late: bool) -> None:
+    def merge(self, sender: int, update: Update, *, is_late: bool, absent: Sequence[int] = ()) -> None:
         news = self.user_set.merge(update)
         if news.baseline is not None:
             self.apply_all()
             self.owed.update(self.local.others())
         else:
-            self.apply(news.live, is_late=is_late)
-            self.spread(b"LATE" if is_late else b"NEW", news, but=sender)
+            self.apply(news.live, is_late=is_late or self.local.membership.index in absent)
+            self.spread(b"LATE" if is_late else b"NEW", news, but=sender, absent=absent)
             if is_late and (names := names_in(news.live)):
                 log.warning("this node has caught up with changes of the users %s", listed(names))
         if news.saved or news.baseline is not None:
             self.saved.store()
 
-    def spread(self, kind: bytes, update: Update, but: int = -1) -> None:
+    def spread(self, kind: bytes, update: Update, but: int = -1, absent: Sequence[int] = ()) -> None:
         text = update.encoded()
         for member in self.local.others() if update else ():
             if member != but:
-                self.send(member, kind, text)
+                self.send(member, kind, text, *[b"%d" % each for each in absent])
 
     def send_all(self, member: int, kind: bytes) -> None:
         self.owed.discard(member)

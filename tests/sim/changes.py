@@ -74,7 +74,8 @@ class Changes:
 
     def pause(self):
         if self.left:
-            self.loop.call_later(self.random.uniform(100, PAUSE_MS_MAX), self.begin, self.left[0])
+            wait_ms = max(0, self.world.options.changes_from_ms - self.loop.now_ms)
+            self.loop.call_later(wait_ms + self.random.uniform(100, PAUSE_MS_MAX), self.begin, self.left[0])
 
     def begin(self, change):
         self.world.trace.note("faults", str(change))

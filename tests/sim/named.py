@@ -25,6 +25,7 @@
     centres   the same in several data centres: see failover/centres.py
     bystanders   blocked clients get each element once while another node fails (waiting/bystanders.py)
     masters   Sentinels, the slots of a returned node and write pressure, under faults: see masters/
+    revoked   users and passwords are revoked under faults, and stay so: see revoked/
     messages  scripts and transactions publish while their leaders fail: see messages/
     watches   missing keys are watched until tombstones are purged: see watches/
     tracking, expiry   clients keep copies of keys, or listen for their expiry: see listeners/
@@ -78,6 +79,7 @@ from tests.sim.faults import Fault, draw_schedule
 from tests.sim.listeners.scenario import listeners
 from tests.sim.masters.world import masters
 from tests.sim.messages.world import messages
+from tests.sim.revoked.world import revoked
 from tests.sim.rot import rot, whole_rot
 from tests.sim.scans.scenario import scans
 from tests.sim.scenario import KINDS_OF, PARTITIONS, draw_options
@@ -440,7 +442,7 @@ SCENARIOS = {"whole-disk": whole_disk, "bank-disk": bank_disk, "watches": watche
             "astray": astray, "mates": mates, "minority": minority, "frozen": frozen, "untold": untold,
             "elements": elements, "waiting": waiting, "growth": growth, "transactions": transactions,
             "hedged": hedged, "failover": failover, "register": register, "centres": centres,
-            "scans": scans, "masters": masters, "whole": whole,
+            "scans": scans, "masters": masters, "revoked": revoked, "whole": whole,
             "twins": twins, "skewed": skewed, "dawn": dawn, "grow": grow, "shrink": shrink, "swap": swap,
             "return": returning, "leaver": leaver, "receiver": receiver, "sleeper": sleeper,
             "swept": swept, "serial": serial, "sharer": sharer, "truant": truant, "churn": churn,

@@ -29,6 +29,7 @@ from tests.sim.listeners.subscribers import ExpiryWorld
 from tests.sim.masters.world import MasterWorld
 from tests.sim.messages.world import MessageWorld
 from tests.sim.named import SCENARIOS
+from tests.sim.revoked.world import RevokedWorld
 from tests.sim.rot import mix_in
 from tests.sim.scans.world import ScanWorld
 from tests.sim.scenario import draw_options, fast_clock
@@ -45,7 +46,8 @@ WORLDS = {"waiting": WaitingWorld, "transactions": BankWorld, "failover": Failov
           "whole": WholeWorld, "whole-full": WholeWorld, "register": FailoverWorld,
           "centres": FailoverWorld, "masters": MasterWorld, "tracking": TrackingWorld, "expiry": ExpiryWorld,
           "whole-rot": WholeWorld, "bystanders": BystanderWorld, "whole-disk": WholeDiskWorld,
-          "bank-disk": BankDiskWorld, "watches": WatchWorld, "messages": MessageWorld}
+          "bank-disk": BankDiskWorld, "watches": WatchWorld, "messages": MessageWorld,
+          "revoked": RevokedWorld}
 AROUND_MS = 400
 TASKS_A_PROCESS = 64            # of eight seeds; now and then a crashed node is still not freed
 # Hash trees are megabytes of zeros that a run hardly touches. Left to itself glibc clears them byte by byte.

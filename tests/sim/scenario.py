@@ -78,6 +78,7 @@ class Options:
     handovers: int = 0                     # claims to be the favoured node, see handovers.py
     moves: tuple = ()                      # (ms, where partitions shall be from then on), see moves.py
     changes: tuple = ()                    # of members, weights and copies, see changes.py
+    changes_from_ms: int = 0               # none begins earlier
     first_version: int = NEWEST            # the cluster version, until it is raised: see upgrade.py
     trials: bool = False                   # new replicas are cut off at the worst moment
     drop_delay_ms: int = 1000              # until a node forgets a partition that is elsewhere

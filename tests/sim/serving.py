@@ -42,21 +42,25 @@ class SimulatedHost(Host):
 
 class ServingNode(Node):
     __slots__ = ("front", "traffic", "member", "router", "sockets", "member_tick_ms")
+    host_class = SimulatedHost
 
     def build(self):
         with self.world.canary.building():
             super().build()
-        config = Config(self.settings())
+        config = self.new_config()
         shared = Shared(self.store, self.clock, self.coordinator.roster.actor, config.get("max-pair-bytes"))
         node_id = self.world.members[self.number].node_id
         self.front = ServerNode(config, self.keyspaces(shared), command_table()[0], node_id=node_id,
                                 run_id=node_id, now_ms=self.clock.now_ms, monotonic_ms=self.monotonic_ms,
-                                host=SimulatedHost(self))
+                                host=self.host_class(self))
         self.traffic, self.sockets, self.member_tick_ms = self.front.traffic, {}, 0
         self.member = LocalMember(self.front, self.whole, self.new_host())
         self.router = self.member.router
         if self.whole.document is not None:
             self.member.on_document(self.whole.document)
+
+    def new_config(self):
+        return Config(self.settings())
 
     def settings(self):
         """Return the node's directives."""
@@ -140,7 +144,7 @@ class ServingNode(Node):
             traffic.woken.pop(0).resume_line()
         if traffic.told:
             self.send_messages(traffic.told)
-        for connection in self.sockets.values():
+        for connection in list(self.sockets.values()):
             if connection.waiting in RESUMED or (connection.waiting == WAIT_PAUSE and not traffic.paused):
                 self.store.load()
                 connection.resume()

@@ -31,7 +31,7 @@ slow = partial(pytest.param, marks=pytest.mark.slow)
 long = partial(pytest.param, marks=pytest.mark.long)
 # These have tests of their own, which run several seeds.
 ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
-             "whole-full", "masters", "watches", "messages")
+             "whole-full", "masters", "revoked", "watches", "messages")
 # Few seeds catch these canaries, so their search begins at one that is known to.
 CATCHING = {"hurried": 5, "lenient": 21, "offhand": 233, "hasty": 9}
 # Each failed before its repair: cold hints, hints of deletes that were purged, late siblings.

@@ -49,14 +49,16 @@ class Upgrade:
         return max(first_ms, self.random.choice(faults_ms) - self.random.choice(BEFORE_FAULT_MS))
 
     def ask(self):
+        if self.epoch is None and not self.world.faults.healed:
+            self.ask_once()
+            self.loop.call_later(AGAIN_MS, self.ask)
+
+    def ask_once(self):
         world = self.world
-        if self.epoch is not None or world.faults.healed:
-            return
         if able := [machine for machine in world.in_service if machine.running and machine.node.members]:
             promisers = [member.node_id for member in world.members]
             world.epochs.want(self.random.choice(able),
                               partial(upgraded, version=NEWEST, promisers=promisers))
-        self.loop.call_later(AGAIN_MS, self.ask)
 
     def note(self, document):
         """The first node has learnt of a document."""

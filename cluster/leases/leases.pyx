@@ -109,7 +109,7 @@ cdef class Leases:
         if silent:
             self.bar(plan, silent)
         if self.free_ms == 0 and given.shared_ms == 0 and (given.holder < 0 or given.holder == member):
-            return checked_name(self, partition, member, 0)
+            return 0 if is_only_reader(given, member) else checked_name(self, partition, member, 0)
         now_ms = self.env.steady_ms()
         if self.free_ms:
             if now_ms < self.free_ms:
@@ -691,7 +691,7 @@ cdef int check_starts(Leases leases, int partition) except -1:
     return 0
 
 
-cdef inline int checked_name(Leases leases, int partition, int coordinator, int named) except -1:
+cdef int checked_name(Leases leases, int partition, int coordinator, int named) except -1:
     """Return `named`. An acknowledgement names all who may read alone, unless they know of the write."""
     cdef Given* given = &leases.given[partition]
     cdef int i
@@ -701,6 +701,15 @@ cdef inline int checked_name(Leases leases, int partition, int coordinator, int 
         if given.shares[i].until_ms and is_left_out(given.shares[i].member, coordinator, named):
             leases.env.halt(f"an acknowledgement leaves out who shares the lease of partition {partition}")
     return named
+
+
+cdef inline bint is_only_reader(const Given* given, int member) noexcept:
+    """The usual case of `checked_name`, which spares a call."""
+    cdef int i
+    for i in range(SHARES_MAX):
+        if given.shares[i].until_ms:
+            return False
+    return given.holder == member or not given.until_ms
 
 
 cdef inline bint is_left_out(int reader, int coordinator, int named) noexcept:

@@ -113,7 +113,7 @@ cdef class Write(StampedRequest):
     cpdef int enter(self, WriteState state, Environment env) except -1:
         """Go to a state, or stay in it. Halts the node if the table has no such transition."""
         if state != self.state and not NEXT_STATES[<int>self.state] >> state & 1:
-            env.halt(f"a write goes from {WriteState(self.state).name} to {WriteState(state).name}")
+            refuse_transition(env, self.state, state)
         self.state = state
         return 0
 
@@ -161,3 +161,8 @@ cdef class Arbiter:
     cdef int leave_to_leader(self, Write write, uint64_t yields_above) except -1:
         """Have a write that no command has seen go on in the log: see `LoggedWrites.take`."""
         raise NotImplementedError
+
+
+cdef int refuse_transition(Environment env, WriteState source, WriteState target) except -1:
+    env.halt(f"a write goes from {WriteState(source).name} to {WriteState(target).name}")
+    return 0

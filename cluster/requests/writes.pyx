@@ -144,7 +144,8 @@ cdef class Writes(Course):
     cdef int stamp(self, Write request) except -1:
         """A new dot, greater than all seen."""
         cdef Version change
-        request.give_up_stamp()
+        if request.hlc:
+            request.give_up_stamp()
         request.hlc = self.clock.tick()
         if request.changes is None:
             request.actor = self.roster.actor
@@ -259,7 +260,7 @@ cdef class Writes(Course):
                         else self.env.send(plan.members[i], frame)):
                     self.roster.silence.asked(plan.members[i], self.env.monotonic_ms)
                     request.tally.ask(1 << i)
-        return request.note_sent(request.tally.open)
+        return 0 if request.exposure == FINAL else request.note_sent(request.tally.open)
 
     # -- this node's own replica --------------------------------------------------------------
 

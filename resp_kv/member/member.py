@@ -90,7 +90,7 @@ class LocalMember:
         self.register(RedirectedTracking(node, self.calls))
         self.register(Claims(self.router.redirects.masters))
         self.returns = self.register(Returns(node, self.cluster_node))
-        self.register(SharedTlsPorts(node, self.calls))
+        self.tls_ports = self.register(SharedTlsPorts(node, self.calls))
         self.pressure = self.register(SharedPressure(self))
         self.heartbeats = self.register(Heartbeats(self))
         self.retirement = self.register(Retirement(self))
@@ -140,7 +140,8 @@ class LocalMember:
             protocol.on_document(document)
 
     def join(self) -> None:
-        self.node.cluster = LiveView(self.cluster_node, self.router.shared, self.host.peers)
+        self.view = self.node.cluster = LiveView(self.cluster_node, self.router.shared, self.host.peers)
+        self.view.tls_ports = self.tls_ports.ports
         self.router.masters_changed()
         self.node.use_router(self.router, True)
         for protocol in self.protocols:
@@ -152,9 +153,9 @@ class LocalMember:
         self.refresh_masters()
 
     def refresh_masters(self) -> None:
-        before = self.node.cluster.masters
-        self.node.cluster.refresh()
-        if self.node.cluster.masters != before:
+        before = self.view.masters
+        self.view.refresh()
+        if self.view.masters != before:
             self.router.masters_changed()
 
     def on_clock_changed(self) -> None:

@@ -9,7 +9,7 @@ from collections.abc import Callable, Mapping
 
 from cluster.placement.document import Document
 
-Header = Mapping[str, int]
+Header = dict[str, int]
 # Handlers get the sender's number first. They raise BadFrame or ValueError, which ends the connection.
 FrameHandler = Callable[[int, str, Header, bytes, bytes], None]        # letter, header, key, body
 MessageHandler = Callable[[int, bytes, bytes], None]                   # key, body

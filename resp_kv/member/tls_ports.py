@@ -16,12 +16,13 @@ class SharedTlsPorts(PeerProtocol):
         self.node = node
         self.peer_calls = peer_calls
         self.own_port: int = announced_tls_port(node.config.get)
+        self.ports: dict[str, int] = {}        # by node id, that of this node included
 
     def calls(self) -> Mapping[bytes, CallHandler]:
         return {b"TLS-PORT": self.receive}
 
     def on_joined(self) -> None:
-        self.node.cluster.tls_ports[self.node.node_id] = self.own_port
+        self.ports[self.node.node_id] = self.own_port
 
     def repeat(self, member: int) -> None:
         if self.own_port:
@@ -30,6 +31,6 @@ class SharedTlsPorts(PeerProtocol):
     def receive(self, member: int, args: list[bytes]) -> object:
         match args:
             case [node_id, port] if 0 < int(port) < 1 << 16:
-                self.node.cluster.tls_ports[node_id.decode()] = int(port)
+                self.ports[node_id.decode()] = int(port)
                 return 1
         return refusal()

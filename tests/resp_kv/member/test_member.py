@@ -69,3 +69,11 @@ def test_a_second_connection_means_that_the_first_may_have_lost_an_invalidation(
     heard(client)
     nodes[0].member.on_incoming_up(1, is_only=False)
     assert heard(client) == [[b"invalidate", None]]
+
+
+def test_a_greeting_brings_the_tls_port(nodes):
+    nodes[1].rig.node.node_id = nodes.document.members[1].node_id
+    nodes[1].member.tls_ports.own_port = 6380
+    nodes.connect(1, 0)
+    nodes.run()
+    assert [line.tls_port for line in nodes[0].rig.node.cluster.lines()] == [0, 6380, 0]

@@ -3,7 +3,6 @@
 Node 0 leads. While `holds_messages` is set, the frames about clients stay in `messages`.
 """
 
-
 import pytest
 
 from cluster.placement.databases import numbers_of
@@ -34,7 +33,7 @@ class Relayed(Replicated):
             super().run()
             if self.holds_messages or not self.messages:
                 return self
-            self.deliver(*self.messages.pop(0))
+            super().deliver(*self.messages.pop(0))
         raise AssertionError("it never ends")
 
     def settle(self):

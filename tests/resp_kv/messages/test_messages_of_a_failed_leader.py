@@ -1,6 +1,5 @@
 """Whoever gets the reply of a script or transaction has had its messages published, once. Node 0 leads."""
 
-
 import pytest
 
 from cluster.bus.wire import BadFrame

@@ -125,9 +125,10 @@ def test_every_master_takes_a_change_of_a_library_once(nodes, masters, is_parall
     def fan_out(*words):
         if is_parallel:
             nodes.holding |= {(source, target) for source in range(NODES) for target in range(NODES)}
-        replies = everywhere(masters, "FUNCTION", *words)
+        outputs = [master.send("FUNCTION", *words) for master in masters]
         nodes.let_go()
-        return set(replies)
+        replies = [parsed(output + master.output()) for master, output in zip(masters, outputs, strict=True)]
+        return {str(reply) if isinstance(reply, Exception) else reply for [reply] in replies}
 
     for _ in range(2):
         assert fan_out("LOAD", LIBRARY) == {b"one"}

@@ -1,6 +1,5 @@
 """Lua code that all nodes have, whichever one it was given to."""
 
-
 from contextlib import closing
 from functools import partial
 from itertools import permutations

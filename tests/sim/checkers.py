@@ -13,9 +13,7 @@ covers it. A replica that may have forgotten is not read until it has caught up.
                that ended in TIMEOUT or NOQUORUM with acknowledgements may take effect at any time
     follows    a causal write to a majority that began after another write was acknowledged, quorums
                overlapping, has the greater dot: that write neither covers it nor is shown before it
-    once       a SET that a read of a majority has shown is not stamped again afterwards, which would bring it
-               back over later writes. Demanded of one that was hedged or taken over, and of one that a
-               replica of three has forwarded at QUORUM; not where the network doubles frames
+    once       a SET that a read of a majority has shown is not stamped again afterwards (once.py)
     counted    a counter shows as many INCRs as it has seen, on whichever side of a cut, each once
     bags       a hash has each field that was added and not taken out, and none that was taken out; and counts
                what was added, on whichever side of a cut
@@ -83,7 +81,6 @@ def check_key(key):
             check_siblings(key, read)
             check_found(key, read, acknowledged)
             check_order(key, read, acknowledged)
-            check_once(key, read)
             check_deadlines(key, read)
             check_counted(key, read)
 
@@ -182,15 +179,6 @@ def check_follows(key, acknowledged):
             if old.dot > write.dot and is_read_by(key, old, write):
                 raise Violation("a causal write is stamped before an acknowledged one", key, [old, write],
                                 write.end_us)
-
-
-def check_once(key, read):
-    options = key.options
-    if not read.siblings or options.doubles or options.has_fallbacks or read.need < quorum_of(key):
-        return
-    _, write = read.siblings[0]
-    if write.is_once and read.end_us < write.restamped_us:
-        raise Violation("a write that was read takes effect again", key, [write, read], write.restamped_us)
 
 
 def annotations_found(key, read):

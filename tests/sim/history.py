@@ -11,6 +11,7 @@ latest is in force. Which ones may be, and so when a version may have expired, i
 """
 
 from cluster.repair.absorption import BURIER
+from tests.sim.stamps import Stamps
 
 OPEN, OK, NO, UNKNOWN = "open", "ok", "no", "unknown"
 NOWHERE = (0, 0)
@@ -37,7 +38,7 @@ class Operation:
                  "value", "dots", "dot", "siblings", "node", "generation", "start_us", "end_us",
                  "result", "text", "tombstone", "reply", "taken", "deadline_ms", "final", "annotation",
                  "deadlines", "others", "shown", "item", "items", "shows_nothing", "at_former_replica",
-                 "asked_deadline_ms", "life_ms", "seen", "answered_ms", "restamped_us", "is_once",
+                 "asked_deadline_ms", "life_ms", "seen", "answered_ms", "stamps", "is_logged",
                  "late_us")
 
     def __init__(self, client, number, kind, key, level, need, timeout_ms):
@@ -51,8 +52,8 @@ class Operation:
         self.life_ms = 0                   # of a SET with PX, whose deadline goes by its node's clock
         self.seen = None                   # of a read: the State that it met, if that was observed
         self.late_us = None                # when its answer came, after its client had given up
-        self.restamped_us = 0              # of a plain SET: when it was last stamped again
-        self.is_once = False               # and whether nobody may have read it before that
+        self.stamps = Stamps() if kind == "SET" else None
+        self.is_logged = level == "SERIAL"         # of a read: it went through the commit log
         self.final = False                 # a read after everything was healed
         self.annotation = 0                # of an EXPIRE or PERSIST: its hlc; its `dot` is what it saw
         self.deadlines = {}                # of a read: dot -> (deadline as stored, annotation)
@@ -130,6 +131,7 @@ class Key:
         self.writes, self.reads, self.annotations = [], [], []
         self.judged = 0                      # so many of the reads
         self.grown_us = []                   # when all fields of a hash were written anew, as records
+        self.logged_runs = []                # (timestamp, the State that it was shown) of logged commands
         self.rewritten = []                  # by which commands, of the other collections
         self.ran = {}                        # their commands -> a number that grows with each run
         self.endings = []                    # the DELs, EXPIREs and PERSISTs among them

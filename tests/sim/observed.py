@@ -11,20 +11,23 @@ from contextlib import contextmanager
 from functools import partial
 from unittest.mock import patch
 
+from cluster.bus.wire import split_frame
 from cluster.placement.keys import DATABASE_AT, RECEIPTS
 from cluster.requests.write import StampOwner, Write
 from cluster.storage.keyspace import Keyspace
 from cluster.versions.state import State, from_record, winner
-from resp_kv.routing.execute.plain_writes import PlainWriteJob
+from resp_kv.routing.execute.plain_writes import PlainWriteJob, PlainWriteLog
 from tests.sim.checkers import check_alive
 from tests.sim.clock import EPOCH_MS
 from tests.sim.elements import observed as elements
-from tests.sim.history import NO, OK
+from tests.sim.history import NO, OK, OPEN
 from tests.sim.requests import is_plain_get
 from tests.sim.serving import ServingNode, command_table
+from tests.sim.stamps import LOG_ACTORS, Restamp
 from tests.sim.stored import record_of, state_of
 
 OPERATIONS_MAX = 4096
+COMMIT_US = 5_000_000              # for so long an entry is looked for at the replicas
 EVERYONE = -1                      # the partition of a sweep
 WATCHED = (b"kv.get", b"kv.set", b"kv.del", b"set", b"getset", b"del", b"incr", b"pexpireat", b"persist",
            b"hset", b"hincrby", b"hdel", *elements.WATCHED)
@@ -108,6 +111,8 @@ class ObservedNode(ServingNode):
                 self.expected.append(operation)
 
     def note_turn(self):
+        if self.world.uncommitted:
+            self.note_commits()
         if self.expected:
             self.find_requests()
         for operation, request in list(self.writing.items()):
@@ -139,16 +144,32 @@ class ObservedNode(ServingNode):
         if operation.dots and request.hlc < operation.dot[0]:      # the leader has stamped it since
             return
         if operation.kind == "SET" and operation.dots and request.hlc != operation.dot[0]:
-            operation.restamped_us = self.loop.now_us
+            operation.stamps.restamps.append(Restamp((request.hlc, request.actor), self.loop.now_us))
         if operation.kind == "SET" and request.rounds == 0:
             is_pair = request.plan.mine >= 0 and request.plan.count == 3 and operation.level == "QUORUM"
-            operation.is_once |= request.was_hedged or (request.target >= 0 and is_pair)
+            operation.stamps.is_hedged_or_paired |= request.was_hedged or (request.target >= 0 and is_pair)
         is_bundle = isinstance(request, Write) and request.changes
         operation.stamped(request.hlc, request.changes[0].actor if is_bundle else request.actor)
 
     def frame_arrives(self, member, link, frame):
         self.note_ended_reads()
+        if frame[8:9] in b"FO":
+            self.note_forwarding(frame)
         super().frame_arrives(member, link, frame)
+
+    def note_forwarding(self, frame):
+        """A SET arrives at its coordinator, or that one's answer at the node of its client."""
+        _, kind, header, _, _ = split_frame(frame)
+        if stamps := self.world.stamps_of((header["hlc"], header["actor"])):
+            (stamps.forwarded if kind == "F" else stamps.answered).add(header["hlc"])
+
+    def note_commits(self):
+        """Note which of the stamps that runs in the log have given this replica has stored."""
+        for key, restamp in list(self.world.uncommitted):
+            state = state_of(record_of(self.store, key.stored))
+            restamp.is_stored = restamp.dot in [(one.hlc, one.actor) for one in state.siblings]
+            if restamp.is_stored or self.loop.now_us > restamp.at_us + COMMIT_US:
+                self.world.uncommitted.remove((key, restamp))
 
     def loaded(self):
         self.note_ended_reads()
@@ -217,9 +238,10 @@ class Witness:
         handlers = [row.handler for row in rows]
         for row in rows:
             row.handler = partial(self.run, row, row.handler)
-        run_for = PlainWriteJob.run_for
+        run_for, write = PlainWriteJob.run_for, PlainWriteLog.write
         try:
-            with patch.object(PlainWriteJob, "run_for", lambda *words: self.write_anew(run_for, *words)):
+            with (patch.object(PlainWriteJob, "run_for", lambda *words: self.write_anew(run_for, *words)),
+                  patch.object(PlainWriteLog, "write", lambda *words: self.enter_log(write, *words))):
                 yield
         finally:
             for row, handler in zip(rows, handlers):
@@ -234,10 +256,16 @@ class Witness:
             return elements.observe(operation, self.world.running, client, call)
         if operation.kind == "GET":
             operation.seen = keyspace.state(args[1])
+            operation.is_logged = hasattr(keyspace, "view") and bool(keyspace.view.actor & LOG_ACTORS)
             return call()
         if operation.key.mode == "bag":
             return self.change_hash(operation, keyspace.view, call)
         return self.write_string(operation, keyspace.view, call)
+
+    def enter_log(self, write, log, request, *rest):
+        if stamps := self.world.stamps_of((request.hlc, request.actor)):
+            stamps.enter_log(request.hlc)
+        write(log, request, *rest)
 
     def write_anew(self, run_for, job, context, view):
         """Note the dot that the log gives to a plain write."""
@@ -245,10 +273,19 @@ class Witness:
         operation = next((one for one in self.world.operations if first in one.dots), None)
         if operation is not None and not view.unread:
             written = view.written_state(job.stored[0])
-            operation.stamped(*(first if written is None else (winner(written).hlc, winner(written).actor)))
-            if operation.kind == "SET":
-                operation.restamped_us = 0 if written is None else self.world.loop.now_us
+            dot = None if written is None else (winner(written).hlc, winner(written).actor)
+            operation.stamped(*(dot or first))
+            if operation.kind == "SET" and (restamp := operation.stamps.run_in_log(
+                    first, dot, self.world.loop.now_us, operation.result == OPEN, operation.key.logged_runs)):
+                self.world.uncommitted.append((operation.key, restamp))
         return reply
+
+    def note_logged_run(self, key, view, written):
+        """A command that has not had to read other replicas was shown the version of its own."""
+        seen = view.states.get(key.stored)
+        if seen is None:
+            seen = state_of(record_of(self.world.running.store, key.stored))
+        key.logged_runs.append((max(written.hlc, written.annotation), seen))
 
     def change_hash(self, operation, view, call):
         before = view.state(operation.key.stored).head
@@ -270,6 +307,8 @@ class Witness:
         if key.stored not in view.written:
             return reply
         first = winner(view.written_state(key.stored))
+        if view.actor & LOG_ACTORS and not view.unread and key.mode not in ("counter", "serial"):
+            self.note_logged_run(key, view, first)
         if operation.annotates:
             self.note_annotation(operation, seen, first, view.clock.last)
             return reply

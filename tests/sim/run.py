@@ -14,7 +14,9 @@ import os
 import sys
 import time
 import traceback
+from collections import Counter
 from copy import copy
+from dataclasses import replace
 from functools import partial
 from multiprocessing import get_context
 
@@ -29,6 +31,7 @@ from tests.sim.listeners.subscribers import ExpiryWorld
 from tests.sim.masters.world import MasterWorld
 from tests.sim.messages.world import MessageWorld
 from tests.sim.named import SCENARIOS
+from tests.sim.once import summary
 from tests.sim.revoked.world import RevokedWorld
 from tests.sim.rot import mix_in
 from tests.sim.scans.world import ScanWorld
@@ -56,7 +59,7 @@ MALLOC = {"MALLOC_MMAP_THRESHOLD_": str(1 << 20), "MALLOC_TRIM_THRESHOLD_": str(
 
 def options_of(seed, arguments):
     if arguments.fast_clock:
-        return fast_clock(seed)
+        return replace(fast_clock(seed), timing=arguments.timing)
     if arguments.fixed:
         options = FIXED[arguments.fixed]()
     elif arguments.scenario:
@@ -65,6 +68,7 @@ def options_of(seed, arguments):
         options = draw_options(seed, nodes=arguments.nodes)
     options.canary, options.tables = arguments.canary, options.tables or arguments.tables
     options.first_version = arguments.upgrade_from or options.first_version
+    options.timing = arguments.timing
     if not (arguments.fixed or arguments.no_rot):
         mix_in(options)
     without = arguments.without or ()
@@ -82,6 +86,7 @@ def command_of(options):
         return f".venv/bin/python -m tests.sim --fixed {options.fixed}"
     return (f".venv/bin/python -m tests.sim --seed {options.seed}"
             + (f" --scenario {options.scenario}" if options.scenario else "")
+            + (f" --timing {options.timing}" if options.timing else "")
             + (" --tables" if options.tables and options.scenario != "shipped" else "")
             + (" --no-rot" if not options.rots and mix_in(copy(options)).rots else "")
             + (f" --upgrade-from {options.first_version}" if options.first_version < NEWEST else "")
@@ -91,13 +96,18 @@ def command_of(options):
 
 def failure_of(options):
     """None, or the sentence about what is wrong and how to see it again."""
+    return outcome_of(options)[0]
+
+
+def outcome_of(options):
+    """Return (None, the World after its run), or (the failure, None)."""
     try:
-        world_of(options).run()
+        return None, world_of(options).run()
     except Violation as violation:
-        return f"{violation}\n  {options}\n  replay: {command_of(options)}"
+        what = str(violation)
     except (Exception, Hang) as error:
-        return f"{type(error).__name__}: {error}\n  {options}\n  replay: {command_of(options)}"
-    return None
+        what = f"{type(error).__name__}: {error}"
+    return f"{what}\n  {options}\n  replay: {command_of(options)}", None
 
 
 def digest_of(options):
@@ -112,23 +122,39 @@ def options_of_seed(scenario, seed, canary=""):
 
 
 def failure_of_seed(scenario, canary, seed, tables=False, first_version=None):
+    return run_seed(scenario, canary, seed, tables, first_version)[0]
+
+
+def run_seed(scenario, canary, seed, tables=False, first_version=None):
+    """Return its failure or None, and the counts of `check_once`."""
     options = options_of_seed(scenario, seed, canary)
     options.tables = options.tables or tables
     options.first_version = first_version or options.first_version
-    return failure_of(options)
+    failure, world = outcome_of(options)
+    return failure, Counter() if failure else world.once_counts
 
 
 def run_many(first, count, scenario="", processes=2, canary="", tables=False, first_version=None):
-    """Yields the failures of many seeds. One process alone is this one: whoever tests side by side has
-    threads, and what is forked beside them may hang."""
-    run = partial(failure_of_seed, scenario, canary, tables=tables, first_version=first_version)
-    seeds = range(first, first + count)
+    """Yield the failures of many seeds, and then print what `check_once` has made of the others."""
+    run = partial(run_seed, scenario, canary, tables=tables, first_version=first_version)
+    total = Counter()
+    for failure, counts in map_seeds(run, range(first, first + count), processes):
+        total += counts
+        if failure:
+            yield failure
+    if total:
+        print(summary(total))
+
+
+def map_seeds(run, seeds, processes):
+    """One process alone is this one: whoever tests side by side has threads, and what is forked beside them
+    may hang."""
     if processes == 1:
-        yield from filter(None, map(run, seeds))
+        yield from map(run, seeds)
         return
     os.environ.update(MALLOC)
     with get_context("forkserver").Pool(processes, begin_worker, (), TASKS_A_PROCESS) as pool:
-        yield from filter(None, pool.imap_unordered(partial(run_and_collect, run), seeds, 8))
+        yield from pool.imap_unordered(partial(run_and_collect, run), seeds, 8)
 
 
 def begin_worker():
@@ -138,9 +164,9 @@ def begin_worker():
 
 
 def run_and_collect(run, seed):
-    failure = run(seed)
+    result = run(seed)
     gc.collect()
-    return failure
+    return result
 
 
 def replay(options, arguments):
@@ -170,6 +196,8 @@ def replay(options, arguments):
         for operation in violation.operations:
             print(f"  {operation.start_us / 1000:.3f}-{(operation.end_us or 0) / 1000:.3f} {operation}")
         return 1
+    if world.once_counts:
+        print(summary(world.once_counts))
     print("nothing is wrong")
     return 0
 
@@ -180,6 +208,7 @@ def main():
     parser.add_argument("--seed", type=int, default=1)
     parser.add_argument("--seeds", type=int, help="so many, from --seed on")
     parser.add_argument("--processes", type=int, default=os.cpu_count())
+    parser.add_argument("--timing", type=int, default=0, help="replay a seed with other delays of frames")
     parser.add_argument("--nodes", type=int)
     parser.add_argument("--without", type=int, nargs="*", help="numbers of faults to leave out")
     parser.add_argument("--canary", default="")

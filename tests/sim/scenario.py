@@ -104,6 +104,7 @@ class Options:
     rots: tuple = ()                       # flipped bits, see rot.py
     loses_own_records: bool = False        # to these
     ambushes: tuple = ()                   # faults that wait for a pop, see waiting/ambush.py
+    timing: int = 0                        # draws other delays and losses of frames for the same seed
     canary: str = ""
     scenario: str = ""                     # see named.py
     fixed: str = ""                        # see fixed.py

@@ -3,6 +3,7 @@
 import os
 import shutil
 import tempfile
+from collections import Counter
 from dataclasses import replace
 from functools import partial
 from unittest.mock import patch
@@ -45,6 +46,7 @@ from tests.sim.machine import Machine, disk_name
 from tests.sim.moves import Moves
 from tests.sim.network import Network
 from tests.sim.observed import ObservedNode, Witness
+from tests.sim.once import check_once
 from tests.sim.rot import Rot
 from tests.sim.scenario import PARTITIONS
 from tests.sim.trace import Trace
@@ -75,6 +77,8 @@ class World:
                          for i in range(options.nodes)]
         self.network = Network(self)
         self.operations = []
+        self.uncommitted = []              # (Key, Restamp) of runs in the log that no replica has stored yet
+        self.once_counts = Counter()
         self.running = None                # the node whose turn it is
         self.keys = [self.draw_key(i) for i in range(options.key_count)]
         self.clients = [self.new_client(i) for i in range(options.clients)]
@@ -92,6 +96,8 @@ class World:
         return (ElementClient if self.options.elements_max else Client)(self, number)
 
     def stream(self, purpose):
+        if purpose == "network" and self.options.timing:
+            purpose = f"network {self.options.timing}"
         return stream(self.options.seed, purpose)
 
     def draw_clock(self, number):
@@ -164,6 +170,10 @@ class World:
             if outcome[0] == OK and operation.dot != NOWHERE and not self.has_robbed(operation):
                 need = self.need(operation.level, self.epochs.copies_min)
                 check_taken(operation.key, operation, need, self.machines, self.loop.now_us)
+
+    def stamps_of(self, dot):
+        """Return the Stamps of the SET that has had this dot, or None."""
+        return next((key.owners[dot].stamps for key in self.keys if key.owners.get(dot)), None)
 
     def has_robbed(self, operation):
         """Whether `heal` has thrown all hints away while it was under way, those that counted for it too."""
@@ -255,6 +265,7 @@ class World:
     def judge(self):
         check_answered(self.operations, self.machines)
         self.check_converged()
+        self.once_counts = sum(map(check_once, self.keys), Counter())
         usual = check_elements if self.options.elements_max else check_key
         for key in self.keys:
             {"bag": check_bag, "serial": check_serial}.get(key.mode, usual)(key)

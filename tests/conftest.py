@@ -33,6 +33,7 @@ TESTS = Path(__file__).parent
 # and those of real processes.
 IN_MEMORY = ("cluster", "resp_kv", "property", "fuzz")
 MEMORY, MEMORY_BYTES_MIN = Path("/dev/shm"), 1 << 30
+SEARCH_SECONDS = 1800              # for a test whose recorded seed has lost its case (sim/search.py)
 ONE_BY_ONE = ("sim", "soak", "release", "upgrade")
 # The share of the run over which the tests of a folder are spread, if not all of it.
 SPREAD = {"soak": 0.5, "tidy": 0.5, "e2e": 0.75, "property": 0.9, "fuzz": 0.9, "sim": 0.9}
@@ -56,6 +57,8 @@ def group_of(item):
 
 def pytest_addoption(parser):
     parser.addoption("--level", choices=levels.LEVELS, help="run one level of tests/levels.py")
+    parser.addoption("--refresh-seeds", action="store_true",
+                     help="run only the tests that search for a seed, and record what they find")
 
 
 def pytest_configure(config):
@@ -74,6 +77,11 @@ def pytest_collection():
 
 
 def pytest_collection_modifyitems(config, items):
+    searching = [item for item in items if folder_of(item) == "sim" and "search" in item.fixturenames]
+    for item in searching:
+        item.add_marker(pytest.mark.timeout(SEARCH_SECONDS))
+    if config.option.refresh_seeds:
+        items[:] = searching
     if config.option.level:
         if missing := levels.missing_entries(items):
             raise pytest.UsageError(f"tests/levels.py names tests that are gone or long: {missing}")

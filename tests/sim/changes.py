@@ -11,6 +11,9 @@
 
 Each is asked for until the document shows it. The next one does not wait for the data to move. Machines join
 one after the other, so a machine's number is also its number as a member.
+
+A write is lost if one of its two holders forgets it and the other is given up. So a machine dies or vanishes
+only when the others have caught up, and from then until its removal they forget nothing (machine.py).
 """
 
 from functools import partial
@@ -70,6 +73,7 @@ class Changes:
     def __init__(self, world):
         self.world, self.loop, self.random = world, world.loop, world.stream("changes")
         self.left, self.ask_ms = list(world.options.changes), 0
+        self.is_giving_up = False          # a machine has died or vanished, and is still a member
         self.pause()
 
     def pause(self):
@@ -78,6 +82,11 @@ class Changes:
             self.loop.call_later(wait_ms + self.random.uniform(100, PAUSE_MS_MAX), self.begin, self.left[0])
 
     def begin(self, change):
+        if change.kind in ("die", "vanish"):
+            if self.is_needed(change.node):
+                self.loop.call_later(LOOK_MS, self.begin, change)
+                return
+            self.is_giving_up = True
         self.world.trace.note("faults", str(change))
         machine = self.world.machines[change.node]
         if change.kind == "join":
@@ -92,8 +101,17 @@ class Changes:
         self.ask_ms = 0
         self.pursue(change)
 
+    def is_needed(self, number):
+        """Return whether another machine may have forgotten a write that it has yet to get from this one."""
+        others = [machine for machine in self.world.in_service if machine.number != number]
+        for machine in others:
+            machine.look_at_recovery()
+        return any(machine.is_recovering for machine in others)
+
     def pursue(self, change):
         if is_made(change, self.world.epochs.newest):
+            if change.kind in ("remove", "replace"):
+                self.is_giving_up = False
             del self.left[0]
             self.pause()
             return

@@ -160,8 +160,8 @@ class Machine:
         of no use where keys have only one copy."""
         if self.world.epochs.newest.replication == 1:
             return False
-        if any(change.kind in ("remove", "replace") for change in self.world.changes.left):
-            return False                   # a node is about to be given up, with all that only it has
+        if self.world.changes.is_giving_up:
+            return False                   # a write may be left on this machine alone
         others = [machine for machine in self.world.machines if machine is not self]
         for machine in others:
             machine.look_at_recovery()

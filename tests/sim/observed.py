@@ -11,12 +11,14 @@ from contextlib import contextmanager
 from functools import partial
 from unittest.mock import patch
 
-from cluster.bus.wire import split_frame
+from cluster.bus.wire import QUIET, SUPERSEDED, split_frame
 from cluster.placement.keys import DATABASE_AT, RECEIPTS
+from cluster.quorum.failure import as_failure
 from cluster.requests.write import StampOwner, Write
 from cluster.storage.keyspace import Keyspace
 from cluster.versions.state import State, from_record, winner
 from resp_kv.routing.execute.plain_writes import PlainWriteJob, PlainWriteLog
+from tests.sim.canaries import STATUS_AT
 from tests.sim.checkers import check_alive
 from tests.sim.clock import EPOCH_MS
 from tests.sim.elements import observed as elements
@@ -153,15 +155,29 @@ class ObservedNode(ServingNode):
 
     def frame_arrives(self, member, link, frame):
         self.note_ended_reads()
-        if frame[8:9] in b"FO":
-            self.note_forwarding(frame)
+        if frame[8:9] in b"FWO":
+            self.note_write_frame(frame)
+        elif frame[8:9] == b"A" and frame[STATUS_AT] == SUPERSEDED:
+            self.note_superseded(split_frame(frame)[2])
         super().frame_arrives(member, link, frame)
 
-    def note_forwarding(self, frame):
-        """A SET arrives at its coordinator, or that one's answer at the node of its client."""
+    def note_write_frame(self, frame):
+        """A SET arrives at its coordinator or a replica, or the coordinator's answer at the client's node."""
         _, kind, header, _, _ = split_frame(frame)
-        if stamps := self.world.stamps_of((header["hlc"], header["actor"])):
-            (stamps.forwarded if kind == "F" else stamps.answered).add(header["hlc"])
+        stamps = self.world.stamps_of((header["hlc"], header["actor"]))
+        if stamps is None:
+            return
+        if kind == "O":
+            stamps.answered.add(header["hlc"])
+        elif not header["flags"] & QUIET:
+            stamps.arrivals[self.number, frame] += 1
+        if kind == "F":
+            stamps.forwarded.add(header["hlc"])
+
+    def note_superseded(self, header):
+        request = self.coordinator.requests.pending.get(header["request"])
+        if isinstance(request, Write) and (stamps := self.world.stamps_of((header["hlc"], request.actor))):
+            stamps.was_superseded = True
 
     def note_commits(self):
         """Note which of the stamps that runs in the log have given this replica has stored."""
@@ -238,9 +254,10 @@ class Witness:
         handlers = [row.handler for row in rows]
         for row in rows:
             row.handler = partial(self.run, row, row.handler)
-        run_for, write = PlainWriteJob.run_for, PlainWriteLog.write
+        run_for, accepts, write = PlainWriteJob.run_for, PlainWriteLog.accepts, PlainWriteLog.write
         try:
             with (patch.object(PlainWriteJob, "run_for", lambda *words: self.write_anew(run_for, *words)),
+                  patch.object(PlainWriteLog, "accepts", lambda *words: self.ask_log(accepts, *words)),
                   patch.object(PlainWriteLog, "write", lambda *words: self.enter_log(write, *words))):
                 yield
         finally:
@@ -262,10 +279,20 @@ class Witness:
             return self.change_hash(operation, keyspace.view, call)
         return self.write_string(operation, keyspace.view, call)
 
-    def enter_log(self, write, log, request, *rest):
+    def ask_log(self, accepts, log, request):
+        is_accepted = accepts(log, request)
+        if stamps := self.world.stamps_of((request.hlc, request.actor)):
+            stamps.had_no_leader |= not is_accepted
+        return is_accepted
+
+    def enter_log(self, write, log, request, yields_above, is_in_doubt, then):
+        def ended(error):
+            stamps.had_no_leader |= error is not None and as_failure(error).definite
+            then(error)
+
         if stamps := self.world.stamps_of((request.hlc, request.actor)):
             stamps.enter_log(request.hlc)
-        write(log, request, *rest)
+        write(log, request, yields_above, is_in_doubt, ended if stamps else then)
 
     def write_anew(self, run_for, job, context, view):
         """Note the dot that the log gives to a plain write."""
@@ -275,9 +302,10 @@ class Witness:
             written = view.written_state(job.stored[0])
             dot = None if written is None else (winner(written).hlc, winner(written).actor)
             operation.stamped(*(dot or first))
+            key, now_us = operation.key, self.world.loop.now_us
             if operation.kind == "SET" and (restamp := operation.stamps.run_in_log(
-                    first, dot, self.world.loop.now_us, operation.result == OPEN, operation.key.logged_runs)):
-                self.world.uncommitted.append((operation.key, restamp))
+                    first, dot, now_us, operation.result == OPEN, key.logged_runs)):
+                self.world.uncommitted.append((key, restamp))
         return reply
 
     def note_logged_run(self, key, view, written):

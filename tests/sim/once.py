@@ -1,4 +1,4 @@
-"""A SET that a read of a majority has shown is not stamped again, which would bring it back over later writes.
+"""A SET that a read of a majority has shown gets no new stamp, which would bring it back over later writes.
 
 docs/decisions/0061-plain-writes.md allows one exception. A second stamp is excused only if all of these hold:
 
@@ -22,7 +22,8 @@ UNANSWERED, MISSED = "excused as unanswered", "excused as missed"
 def check_once(key):
     """Return the Counter of what became of the key's SETs. Raises Violation."""
     counts = Counter()
-    reads = [read for read in key.reads if read.result == OK and read.siblings and read.need >= quorum_of(key)]
+    reads = [read for read in key.reads
+             if read.result == OK and read.siblings and read.need >= quorum_of(key)]
     for write in [write for write in key.writes if write.kind == "SET" and write.dots]:
         if reason := reason_to_skip(key, write):
             counts[f"skipped {reason}"] += 1
@@ -35,11 +36,20 @@ def check_once(key):
 
 
 def reason_to_skip(key, write):
-    if key.options.has_fallbacks:
+    """Return which condition of docs/guarantees.md does not hold for a SET, or None. One that was hedged, or
+    that a replica of three has forwarded at QUORUM, keeps its stamp without a leader's help."""
+    options, stamps = key.options, write.stamps
+    if options.has_fallbacks:
         return "with fallbacks"
-    if write.level != "QUORUM" and not write.stamps.is_hedged_or_paired:
+    if options.doubles and any(count > 1 for count in stamps.arrivals.values()):
+        return "with a doubled frame"
+    if stamps.is_hedged_or_paired:
+        return None
+    if write.level != "QUORUM":
         return "at other levels"
-    return None
+    if not options.lease_reads:
+        return "without read leases"
+    return "without a leader" if stamps.had_no_leader else None
 
 
 def check_read(key, write, read):
@@ -57,13 +67,15 @@ def check_read(key, write, read):
         fault = "in two entries"
     elif write.result == OK and last.at_us >= write.end_us:
         fault = "after its acknowledgement"
-    elif not (last.was_missed or last.was_unanswered):
-        fault = "although no answer was outstanding and no command had missed it"
-    else:
+    elif last.was_missed or last.was_unanswered:
         return MISSED if last.was_missed else UNANSWERED
+    elif write.stamps.was_superseded:
+        fault = "although a replica had only superseded it"
+    else:
+        fault = "although no answer was outstanding and no command had missed it"
     raise Violation(f"a write that was read takes effect again, {fault}", key, [write, read], last.at_us)
 
 
 def summary(counts):
     counts = {JUDGED: 0, UNANSWERED: 0, MISSED: 0, **dict(sorted(counts.items()))}
-    return "SETs that take effect once: " + ", ".join(f"{count} {what}" for what, count in counts.items())
+    return "SETs in check_once: " + ", ".join(f"{count} {what}" for what, count in counts.items())

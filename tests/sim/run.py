@@ -121,10 +121,6 @@ def options_of_seed(scenario, seed, canary=""):
     return mix_in(options)
 
 
-def failure_of_seed(scenario, canary, seed, tables=False, first_version=None):
-    return run_seed(scenario, canary, seed, tables, first_version)[0]
-
-
 def run_seed(scenario, canary, seed, tables=False, first_version=None):
     """Return its failure or None, and the counts of `check_once`."""
     options = options_of_seed(scenario, seed, canary)

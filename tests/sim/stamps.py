@@ -4,6 +4,7 @@ Why a write went on in the log is taken from the frames that arrived and from wh
 flags of its request would repeat the product's own mistakes.
 """
 
+from collections import Counter
 from dataclasses import dataclass, field
 
 LOG_ACTORS = 3 << 30           # LOG_ACTOR and LOCAL_LOG_ACTOR of cluster/versions/row.pxd
@@ -24,11 +25,13 @@ class Stamps:
     """Of one SET. The sets hold timestamps that it has had."""
 
     restamps: list = field(default_factory=list)
-    last_run: Restamp | None = None        # of PlainWriteJob while the client waited; None if it wrote nothing
+    last_run: Restamp | None = None        # of PlainWriteJob while the client waited, if it has written
     forwarded: set = field(default_factory=set)        # a coordinator has received it
     answered: set = field(default_factory=set)         # its node has received that one's answer
     unanswered: set = field(default_factory=set)       # it has entered the log between the two
-    was_doubled: bool = False              # the network has sent one of its requests twice
+    arrivals: Counter = field(default_factory=Counter)         # (node, frame) of its requests
+    was_superseded: bool = False           # a replica has answered that it has something newer
+    had_no_leader: bool = False            # it was to go on in the log, which could not take it
     is_hedged_or_paired: bool = False
 
     def enter_log(self, hlc):

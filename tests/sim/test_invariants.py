@@ -4,9 +4,8 @@ from dataclasses import replace
 
 import pytest
 
-from tests.sim.run import failure_of
 from tests.sim.whole.scenario import whole
-from tests.sim.whole.test_whole import SEEDS, struck
+from tests.sim.whole.test_whole import struck
 
 
 @pytest.mark.parametrize("canary, invariant", [
@@ -15,12 +14,7 @@ from tests.sim.whole.test_whole import SEEDS, struck
     ("false-refusal", "a write that a replica may hold ends with"),
     ("answered-twice", "a command is answered twice"),
 ])
-def test_a_canary_breaks_its_invariant(canary, invariant):
-    """The same seed passes without it."""
-    for seed in range(SEEDS):
-        options = replace(whole(seed, "clean"), **struck("isolate", 600, break_ms=(100, 200)))
-        if (failure := failure_of(replace(options, canary=canary))) is not None:
-            assert failure.startswith("BrokenInvariant") and invariant in failure
-            assert failure_of(options) is None
-            return
-    pytest.fail(f"{SEEDS} seeds did not catch it")
+def test_a_canary_breaks_its_invariant(search, canary, invariant):
+    changes = struck("isolate", 600, break_ms=(100, 200))
+    search.catch_alone(lambda seed: replace(whole(seed, "clean"), **changes), canary,
+                       f"^BrokenInvariant.*{invariant}")

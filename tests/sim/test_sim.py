@@ -9,9 +9,11 @@ import os
 import subprocess
 import sys
 import weakref
+from dataclasses import replace
 from functools import partial
 from itertools import islice
 from pathlib import Path
+from unittest.mock import patch
 
 import pytest
 
@@ -19,7 +21,7 @@ from cluster.bus import roster
 from tests.sim.changes import KINDS, is_made
 from tests.sim.faults import Fault
 from tests.sim.named import SCENARIOS
-from tests.sim.run import digest_of, failure_of, failure_of_seed, options_of_seed, run_many
+from tests.sim.run import command_of, digest_of, failure_of, options_of_seed, run_many
 from tests.sim.scenario import draw_options, fast_clock
 from tests.sim.world import World
 
@@ -32,11 +34,6 @@ long = partial(pytest.param, marks=pytest.mark.long)
 # These have tests of their own, which run several seeds.
 ELSEWHERE = ("tempest", "churn", "elements", "growth", "waiting", "transactions", "scans", "whole",
              "whole-full", "masters", "revoked", "watches", "messages")
-# Few seeds catch these canaries, so their search begins at one that is known to.
-CATCHING = {"hurried": 5, "lenient": 21, "offhand": 233, "hasty": 9}
-# Each failed before its repair: cold hints, hints of deletes that were purged, late siblings.
-REGRESSIONS = [("lonely", 1), long("lonely", 4), ("heir", 1), long("heir", 4),
-               ("keeper", 3), long("keeper", 10)]
 
 
 @pytest.mark.timeout(3600)
@@ -57,15 +54,6 @@ def test_nothing_is_lost_and_nothing_is_made_up(scenario, first, count):
 def test_a_named_scenario(name, first, count):
     failures = list(run_many(FIRST + first, count, name, 1))
     assert not failures, "\n\n".join(failures[:5])
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("name, seed", REGRESSIONS)
-def test_what_was_found_once(name, seed):
-    options = SCENARIOS[name](seed)
-    options.annotating = 0.0              # the histories that failed had no EXPIRE
-    failure = failure_of(options)
-    assert failure is None, failure
 
 
 @pytest.mark.slow
@@ -91,57 +79,8 @@ def test_a_node_that_crashes_with_requests_under_way_is_freed():
 
 
 @pytest.mark.slow
-def test_no_stand_in_counts_at_level_serial():
-    """One confirmed a write that most replicas never had: it was read, and vanished."""
-    assert failure_of(SCENARIOS["tempest"](4751)) is None
-
-
-@pytest.mark.slow
-def test_a_node_that_is_replaced_before_it_has_kept_a_document_stays_outside():
-    assert failure_of(SCENARIOS["tempest"](201042)) is None
-
-
-@pytest.mark.slow
-def test_a_member_that_was_declared_dead_and_still_runs_ends_its_move():
-    assert failure_of(SCENARIOS["tempest"](2000430)) is None
-
-
-@pytest.mark.slow
-def test_a_delete_whose_connection_broke_may_explain_a_later_nil():
-    assert failure_of(SCENARIOS["tempest"](21003503)) is None
-
-
-@pytest.mark.slow
-def test_a_get_is_not_judged_by_the_forwarded_reads_of_other_clients():
-    assert failure_of(SCENARIOS["hedged"](37)) is None
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", [64001209, long(67001028), long(67000095)])
-def test_a_set_that_was_read_is_not_written_again(seed):
-    assert failure_of(draw_options(seed)) is None
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", [64000866, long(64000137), long(63000597)])
-def test_a_series_of_faults_does_not_keep_a_client_waiting(seed):
-    assert failure_of(draw_options(seed)) is None
-
-
-@pytest.mark.slow
-def test_a_hedged_set_is_not_acknowledged_as_the_older_sibling_of_an_earlier_write():
-    assert failure_of(SCENARIOS["tempest"](3002605)) is None
-
-
-@pytest.mark.slow
-def test_the_only_copy_of_a_serial_key_is_not_made_to_forget():
-    assert failure_of(SCENARIOS["tempest"](726410643)) is None
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("seed", [0, 1, 35, *map(long, range(2, 12))])
+@pytest.mark.parametrize("seed", [0, 1, *map(long, range(2, 12))])
 def test_a_clock_ten_seconds_ahead_poisons_nothing(seed):
-    """With seed 35 an EXPIRE once took that clock's time over."""
     failure = failure_of(fast_clock(seed))
     assert failure is None, failure
 
@@ -168,131 +107,75 @@ def test_a_seed_is_a_history(name, seed):
     ("rash", "dawn"), ("nostalgic", "return"), ("lenient", "skewed"), ("careless", "shipped"),
     ("oblivious", "rot"), ("hurried", "rot"), ("oblivious", "whole-rot"),
 ])
-def test_a_canary_of_a_scenario_is_caught(canary, scenario):
-    """Every change to the cluster gives seeds other histories. About one in four catches the rarest."""
-    failure = next(run_many(CATCHING.get(canary, 0), 48, scenario, 1, canary), "48 seeds did not catch it")
-    assert f"--scenario {scenario} --canary {canary}" in failure
-
-
-def test_a_leader_waits_for_followers_that_are_both_damaged_around_a_collection():
-    assert failure_of_seed("whole-rot", "", 73000144) is None
-
-
-def test_a_later_set_replaces_none_while_a_staged_command_has_missed_both():
-    assert failure_of_seed("register", "", 84001575, first_version=2) is None
+def test_a_canary_of_a_scenario_is_caught(search, canary, scenario):
+    search.catch(SCENARIOS[scenario], canary, f"--scenario {scenario}")
 
 
 @pytest.mark.slow
-def test_a_leader_leaves_a_receipt_for_its_own_clients_set_that_has_gone_on_in_the_log():
-    assert failure_of_seed("register", "", 85001838, first_version=2) is None
+def test_serial_commands_without_the_log_are_caught(search):
+    search.catch(in_weather(("islands",), SCENARIOS["serial"]), "offhand", "no order explains")
+
+
+def test_a_causal_write_that_reads_only_its_own_replica_is_caught(search):
+    search.catch(in_weather(("network", "islands"), modes=("causal",), sloppy=False),
+                 patch("resp_kv.routing.causal_write.stamping_level", lambda *_: 1), "is stamped before")
 
 
 @pytest.mark.slow
-def test_a_stream_that_is_made_again_may_repeat_an_id():
-    assert failure_of_seed("elements", "", 83002700) is None
-
-
-def test_a_guess_shows_a_large_collection_that_is_only_staged():
-    assert failure_of_seed("whole", "", 75000257) is None
+def test_acknowledgements_that_name_no_sharer_are_caught(search):
+    search.catch(SCENARIOS["sharer"], "silent", "write is not found")
 
 
 @pytest.mark.slow
-def test_a_hedged_set_that_its_delegate_has_let_yield_is_not_stamped_again():
-    assert failure_of_seed("", "", 235291895) is None
+@pytest.mark.parametrize("first", [2, 3, 8])
+def test_a_hedged_write_that_takes_effect_twice_is_caught(search, first):
+    search.catch(SCENARIOS["hedged"], "repeating", "takes effect again", first)
+
+
+def test_replicas_that_deny_their_gaps_are_caught(search):
+    search.catch(SCENARIOS["truant"], "complacent", "write is not found")
 
 
 @pytest.mark.slow
-def test_an_expire_that_has_waited_in_a_frozen_node_may_end_a_later_value():
-    assert failure_of_seed("sleeper", "", 235295496) is None
-
-
-def test_a_read_that_another_replica_has_answered_is_judged_without_its_own_late_disk():
-    assert failure_of_seed("rot", "", 235295821) is None
-
-
-@pytest.mark.slow
-def test_serial_commands_without_the_log_are_caught():
-    failures = (failure_of_seed("serial", "offhand", seed)
-                for seed in seeds_of(("islands",), 64, CATCHING["offhand"]))
-    assert any("no order explains" in failure for failure in failures if failure)
-
-
-def test_a_causal_write_that_reads_only_its_own_replica_is_caught(monkeypatch):
-    monkeypatch.setattr("resp_kv.routing.causal_write.stamping_level", lambda *_: 1)
-    failures = (failure_of(draw_options(seed, modes=("causal",), sloppy=False))
-                for seed in seeds_of(("network", "islands"), 48, 33))
-    assert any("is stamped before" in failure for failure in failures if failure)
-
-
-@pytest.mark.slow
-def test_acknowledgements_that_name_no_sharer_are_caught():
-    assert any("write is not found" in failure for failure in run_many(0, 12, "sharer", 1, "silent"))
-
-
-@pytest.mark.slow
-def test_a_hedged_write_that_takes_effect_twice_is_caught():
-    assert any("takes effect again" in failure for failure in run_many(0, 12, "hedged", 1, "repeating"))
-
-
-def test_replicas_that_deny_their_gaps_are_caught():
-    assert any("write is not found" in failure for failure in run_many(0, 16, "truant", 1, "complacent"))
-
-
-@pytest.mark.slow
-def test_a_node_that_stands_in_for_two_is_caught(monkeypatch):
+@pytest.mark.parametrize("scenario", ["lonely", "mates"])
+def test_a_node_that_stands_in_for_two_is_caught(search, scenario):
     """The last one of three took writes at QUORUM, with hints for both others in its own store."""
     def choose(plan, healthy, servers, dcs):
         members = [member for member in (*plan.fallbacks, *plan.replicas) if healthy(member)]
         down = [position for position, member in enumerate(plan.replicas) if not healthy(member)]
         return {position: members[i % len(members)] for i, position in enumerate(down)}
 
-    monkeypatch.setattr(roster, "choose", choose)
-    for scenario in ("lonely", "mates"):
-        failures = (failure_of(SCENARIOS[scenario](seed)) for seed in range(1, 8, 2))
-        assert any("only 1 servers have taken it" in failure for failure in failures if failure), scenario
+    search.catch(SCENARIOS[scenario], patch.object(roster, "choose", choose), "only 1 servers have taken it")
 
 
 @pytest.mark.slow
 def test_counters_of_two_coordinators():
     """Where two of them hear no word of each other, and the third node hears both. Without the commit log,
     as with fallbacks, the replicas' own checks and the merge keep a counter right."""
-    for canary, what in (("", None), ("offhand", None), ("sociable", "did not see each other"),
-                         ("selfish", "a counter shows")):
-        failures = counter_failures(canary, 2 if what is None else 12)
-        if what is None:
-            assert not any(failures)
-        else:
-            assert any(what in failure for failure in failures if failure), canary
-
-
-def counter_failures(canary, count):
-    for seed in seeds_of(("islands",), count):
-        options = draw_options(seed, modes=("counter",), sloppy=False, annotating=0.0)
-        options.canary = canary
-        yield failure_of(options)
+    for canary in ("", "offhand"):
+        for options in islice(filter(None, map(divided_counters(canary), range(1000))), 2):
+            assert failure_of(options) is None
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [153, long(272), long(333)])
-def test_hashes(seed):
-    """Up to some hundred fields, so that they become large; each seed once found a fault."""
-    assert failure_of(draw_options(seed, modes=("bag",), annotating=0.0)) is None
+@pytest.mark.parametrize("canary, what", [("sociable", "did not see each other"),
+                                          ("selfish", "a counter shows")])
+def test_a_canary_of_counters_is_caught(search, canary, what):
+    search.catch(divided_counters(), canary, what)
+
+
+def divided_counters(canary=""):
+    return in_weather(("islands",), modes=("counter",), sloppy=False, annotating=0.0, canary=canary)
 
 
 @pytest.mark.slow
-def test_a_hash_that_replaces_what_others_add_is_caught():
-    for seed in range(4):
-        options = draw_options(seed, modes=("bag",), annotating=0.0)
-        options.canary = "wholesale"
-        if "is not found" in (failure_of(options) or ""):
-            return
-    pytest.fail("4 seeds did not catch it")
+def test_a_hash_that_replaces_what_others_add_is_caught(search):
+    search.catch(partial(draw_options, modes=("bag",), annotating=0.0), "wholesale", "is not found")
 
 
-def seeds_of(weathers, count, first=0):
-    """The first seeds with such weather."""
-    seeds = range(first, 10_000)
-    return list(islice((seed for seed in seeds if draw_options(seed).weather in weathers), count))
+def in_weather(weathers, options_of=draw_options, **changes):
+    """Return a function from a seed to its options, or to None if it has another weather."""
+    return lambda seed: options_of(seed, **changes) if draw_options(seed).weather in weathers else None
 
 
 OUTAGES = [Fault(at_ms, "outage", (0, 1, 2), 50) for at_ms in (1000, 2000)]
@@ -311,14 +194,7 @@ FORGETTING = [Fault(600, "kill", (1,), 700), Fault(1200, "power", (0,), 100)]
     ("stubborn", ("calm",), {"annotating": 0.5}, "have taken it"),
     ("restless", ("islands", "storm"), {"documents": 10}, "a client was forgotten"),
 ], ids=lambda value: value if isinstance(value, str) else "")
-def test_a_canary_is_caught(canary, weathers, changes, what):
-    caught = []
-    for seed in seeds_of(weathers, 24, CATCHING.get(canary, 0)):
-        options = draw_options(seed, canary=canary, nodes=3, heal_ms=3000, burial=False, **changes)
-        failure = failure_of(options)
-        if failure is not None:
-            caught.append(failure)
-            assert f"--seed {seed} --canary {canary}" in failure
-        if any(what in failure for failure in caught):
-            return
-    pytest.fail(f"24 seeds did not catch it: {caught}")
+def test_a_canary_is_caught(search, canary, weathers, changes, what):
+    options = search.catch(in_weather(weathers, nodes=3, heal_ms=3000, burial=False, **changes), canary, what)
+    replay = command_of(replace(options, canary=canary))
+    assert f"--seed {options.seed} " in replay and replay.endswith(f"--canary {canary}")

@@ -6,8 +6,6 @@ from types import SimpleNamespace
 import pytest
 
 from cluster.atomic.locks import PASSES_MAX, WAITERS_MAX, Locks
-from tests.sim.named import SCENARIOS
-from tests.sim.run import failure_of
 
 
 class Command:
@@ -147,8 +145,3 @@ def test_no_deadlock_no_shared_key_and_no_long_wait(locks, seed):
     while locks.running:
         next(iter(locks.running)).end()
     assert locks.held == {} and locks.waiting == 0
-
-
-@pytest.mark.slow
-def test_a_transaction_on_busy_keys_of_a_calm_cluster_does_not_time_out():
-    assert failure_of(SCENARIOS["watches"](726411711)) is None

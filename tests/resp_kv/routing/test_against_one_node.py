@@ -4,6 +4,7 @@ Leaves are tiny here, so that a few commands take a collection through all its f
 """
 
 from contextlib import closing
+from itertools import combinations
 from random import Random
 
 import pytest
@@ -12,6 +13,7 @@ from tests.resp_kv.large import forget, purge, repair
 from tests.resp_kv.replicated import Replicated
 from tests.resp_kv.rig import Rig
 from tests.sim.elements.growth import tiny_pages
+from tests.sim.search import reaching
 
 KEYS, NAMES = ("{a}1", "{a}2"), 16
 # K and O: the two keys; N: a number; ID: a growing one; SOME, PAIRS, ALL: several numbers.
@@ -30,14 +32,36 @@ EVENTS = {"repair": 2, "purge": 1, "wait": 3, "forget": 14}
 FAILURES = {"lose 0": 8, "lose 1": 5, "lose 2": 5, "heal": 4}
 
 
-@pytest.mark.parametrize("seed", [*range(4), 32, 217, 289, 294])
+@pytest.mark.parametrize("seed", range(4))
 def test_any_history(tmp_path, seed):
     assert difference(tmp_path, history(seed, EVENTS)) is None
 
 
-@pytest.mark.parametrize("seed", [0, 1, 126, 293])
+@pytest.mark.parametrize("seed", [0, 1])
 def test_with_one_node_away_at_a_time(tmp_path, seed):
     assert difference(tmp_path, history(seed, EVENTS | FAILURES)) is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [126, 293])
+def test_a_string_that_follows_a_collection_covers_the_strings_before_it(tmp_path, seed):
+    with reaching("a string follows a collection"):
+        assert difference(tmp_path, history(seed, EVENTS | FAILURES)) is None
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize("seed", [32, 217, 289, 294])
+def test_a_transaction_deletes_or_replaces_a_collection_that_it_has_changed(tmp_path, seed):
+    steps = list(history(seed, EVENTS))
+    assert any(map(replaces_what_it_has_changed, steps))
+    assert difference(tmp_path, steps) is None
+
+
+def replaces_what_it_has_changed(step):
+    changing = {form.split()[0] for forms in OF_TYPES.values() for form in forms}
+    commands = [] if isinstance(step, str) else map(str.split, step)
+    return any(first[0] in changing and later[0] in ("DEL", "SET", "RENAME") and first[1] in later
+               for first, later in combinations(commands, 2))
 
 
 def difference(folder, steps):

@@ -5,8 +5,6 @@ import pytest
 from cluster.placement.cluster_version import NEWEST
 from resp_kv.routing import route
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes, parsed
-from tests.sim.named import SCENARIOS
-from tests.sim.run import failure_of
 
 SILENT_MS = 250                # after so long new writes go to the next replica
 
@@ -336,15 +334,3 @@ def test_a_command_that_is_reading_sees_a_set_with_the_same_timestamp_as_the_one
     nodes.lose_frames()
     deliver_lost(nodes)
     assert nodes.finish(appending) == 2 and shown(nodes) == {b"bc"}
-
-
-@pytest.mark.slow
-def test_a_leader_that_has_completed_no_entry_waits_for_no_other_candidate():
-    """It ranks behind the write's coordinator, which has no reason to campaign."""
-    assert failure_of(SCENARIOS["mates"](589651091)) is None
-
-
-@pytest.mark.slow
-def test_a_write_asks_a_leader_that_has_completed_no_entry_again_as_soon_as_that_wants():
-    """The coordinator's own replica has named the leader before, which sets a longer wait."""
-    assert failure_of(SCENARIOS["mates"](281856286)) is None

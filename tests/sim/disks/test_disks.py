@@ -1,16 +1,13 @@
 """Bad disks: histories pass, and fail with one rule broken."""
 
-from dataclasses import replace
 
 import pytest
 
 from tests.sim.disks.scenario import LAYOUTS, bank_disk, whole_disk
 from tests.sim.history import OK
-from tests.sim.run import failure_of, world_of
+from tests.sim.run import world_of
 
 pytestmark = pytest.mark.slow
-
-SEEDS = 20
 
 
 @pytest.mark.parametrize("scenario", [whole_disk, bank_disk])
@@ -24,11 +21,5 @@ def test_a_history_passes(scenario, layout):
     ("no-verdict", "failing reads", ""), ("no-verdict", "hanging reads", "keeps a lead"),
     ("keeps-commands", "hanging reads", "error"), ("no-comparison", "slow reads", "all disks are slow"),
     ("no-return", "bad sectors", "does not return")])
-def test_a_canary_is_caught(canary, layout, what):
-    """The same seed passes without it."""
-    for seed in range(1, 1 + SEEDS):
-        options = whole_disk(seed, layout)
-        if (failure := failure_of(replace(options, canary=canary))) is not None:
-            assert what in str(failure) and failure_of(options) is None
-            return
-    pytest.fail(f"{SEEDS} seeds did not catch it")
+def test_a_canary_is_caught(search, canary, layout, what):
+    search.catch_alone(lambda seed: whole_disk(seed, layout), canary, what)

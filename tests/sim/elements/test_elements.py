@@ -4,37 +4,32 @@ from functools import partial
 
 import pytest
 
-from tests.sim.checkers import Violation
 from tests.sim.elements.growth import growth
 from tests.sim.elements.scenario import elements
 from tests.sim.faults import Fault
-from tests.sim.run import failure_of
 from tests.sim.scenario import Options
-from tests.sim.world import World
+from tests.sim.search import shows
 
 long = partial(pytest.param, marks=pytest.mark.long)
 SPLIT = {"weather": "islands", "schedule": [Fault(250, "divorce", (0, 1), 1200)]}
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [12, 30, 109, 165, *map(long, (55, 532, 1853, 5005, 5252))])
-def test_no_element_is_lost(seed):
-    assert failure_of(elements(seed)) is None
+@pytest.mark.parametrize("first", [12, 30, 109, 165, long(532), long(1853)])
+def test_no_element_is_lost(search, first):
+    search.reach(elements, shows(has_delivered), first)
 
 
-def violation_of(seed, mode, canary, **changes):
-    """A short run on one key. In a SPLIT both sides write at level ONE."""
-    world = World(Options(seed, **{
+def has_delivered(world):
+    return sum(one.kind in ("GET", "POP") and bool(one.reply) for one in world.operations) > 5
+
+
+def short_run(mode, **changes):
+    """Return a function from a seed to a short run on one key. In a SPLIT both sides write at level ONE."""
+    return partial(Options, **{
         "modes": (mode,), "key_count": 1, "elements_max": 1, "clients": 4, "operations": 40, "think_ms": 40,
         "offset_ms": 0, "break_ms": (20, 60), "heal_ms": 1500, "roaming": 1.0, "burial": False,
-        "log_bytes": 32 << 10, "canary": canary, **changes}))
-    if world.options.schedule:
-        world.keys[0].write_levels = ("ONE",)
-    try:
-        world.run()
-    except Violation as violation:
-        return violation.what
-    return ""
+        "log_bytes": 32 << 10, "writes_at_one": "schedule" in changes, **changes})
 
 
 @pytest.mark.slow
@@ -49,20 +44,15 @@ def violation_of(seed, mode, canary, **changes):
     ("sticky", "set", {"packed_items": 4, "elements_max": 6, "clients": 1, "operations": 6,
                        "script": ("ADD",) * 4 + ("LIMIT", "KEEP")}, "is lost"),
 ], ids=lambda value: value if isinstance(value, str) else "")
-def test_a_canary_is_caught(canary, mode, changes, what):
-    """The same seed passes without it."""
-    for seed in range(24):
-        if what in violation_of(seed, mode, canary, **changes):
-            assert not violation_of(seed, mode, "", **changes)
-            return
-    pytest.fail("24 seeds did not catch it")
+def test_a_canary_is_caught(search, canary, mode, changes, what):
+    search.catch_alone(short_run(mode, **changes), canary, what)
 
 
-def test_an_element_that_is_delivered_twice_is_caught():
-    assert any("delivered twice" in violation_of(seed, "jobs", "peeking") for seed in range(8))
+def test_an_element_that_is_delivered_twice_is_caught(search):
+    search.catch(short_run("jobs"), "peeking", "delivered twice")
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [1, 2, long(5)])
-def test_nothing_is_lost_or_comes_back_at_a_new_level(seed):
-    assert failure_of(growth(seed)) is None
+@pytest.mark.parametrize("first", [1, 2, long(5)])
+def test_nothing_is_lost_or_comes_back_at_a_new_level(search, first):
+    search.reach(growth, shows(lambda world: world.keys[0].rewritten or world.keys[0].grown_us), first)

@@ -6,12 +6,10 @@ import pytest
 
 from tests.sim.failover.scenario import LAYOUTS, failover
 from tests.sim.history import OK
-from tests.sim.run import failure_of, world_of
+from tests.sim.run import world_of
 from tests.sim.transactions.leaders import Ambush
 
 pytestmark = pytest.mark.slow
-
-SEEDS = 40
 
 
 def struck(kind, duration_ms):
@@ -26,10 +24,6 @@ def test_a_history_passes(layout):
     assert sum(operation.result == OK for operation in world.operations) > 20
 
 
-def test_followers_wait_for_a_busy_leader_instead_of_relaying_to_each_other():
-    assert failure_of(failover(1097)) is None
-
-
 @pytest.mark.parametrize("canary, layout, changes, what", [
     ("no-tickets", "clean", struck("pause", 600), ""),
     ("no-cancelling", "clean", struck("pause", 500), "twice"),
@@ -37,12 +31,5 @@ def test_followers_wait_for_a_busy_leader_instead_of_relaying_to_each_other():
     ("no-fence", "sets", {}, "a SET was lost"),
     ("no-signal", "busy", {}, "was replaced"),
 ], ids=lambda value: value if isinstance(value, str) and value.startswith("no-") else "")
-def test_a_canary_is_caught(canary, layout, changes, what):
-    """The same seed passes without it."""
-    first = 9 if canary == "no-fence" else 1           # few seeds catch that one, and this is known to
-    for seed in range(first, first + SEEDS):
-        options = replace(failover(seed, layout), **changes)
-        if (failure := failure_of(replace(options, canary=canary))) is not None:
-            assert what in str(failure) and failure_of(options) is None
-            return
-    pytest.fail(f"{SEEDS} seeds did not catch it")
+def test_a_canary_is_caught(search, canary, layout, changes, what):
+    search.catch_alone(lambda seed: replace(failover(seed, layout), **changes), canary, what)

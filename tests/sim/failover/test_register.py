@@ -7,10 +7,8 @@ import pytest
 from tests.sim.failover.register import LAYOUTS, register
 from tests.sim.failover.scenario import LONG, failover
 from tests.sim.history import OK
-from tests.sim.run import failure_of, world_of
+from tests.sim.run import world_of
 from tests.sim.transactions.leaders import Ambush
-
-SEEDS = 200
 
 
 def struck(ambush, **changes):
@@ -35,23 +33,11 @@ def test_a_history_passes(layout):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [19, 1085], ids=["it only seems missed", "it has begun again"])
-def test_a_set_that_a_command_has_seen_gets_no_second_stamp(seed):
-    assert failure_of(register(seed, "moves")) is None
-
-
-@pytest.mark.slow
 @pytest.mark.parametrize("canary, options_of, first_seed, what", [
     ("delegated", KILLED, 7, "gets an error"),
     ("always-anew", UNHEARD, 29, "built on the same value"),
     ("seen-not-logged", CUT_OFF, 118, "an older value came back"),
     ("empty-filter", with_long_commands, 258, "a SET was lost"),
 ], ids=["delegated", "always-anew", "seen-not-logged", "empty-filter"])
-def test_a_canary_is_caught(canary, options_of, first_seed, what):
-    """Few seeds catch it, so the search begins at one that is known to. The same seed passes without it."""
-    for seed in range(first_seed, first_seed + SEEDS):
-        options = options_of(seed)
-        if what in (failure_of(replace(options, canary=canary)) or ""):
-            assert failure_of(options) is None
-            return
-    pytest.fail(f"{SEEDS} seeds did not catch it")
+def test_a_canary_is_caught(search, canary, options_of, first_seed, what):
+    search.catch_alone(options_of, canary, what, first_seed)

@@ -3,19 +3,12 @@
 The canary `restart-unseen` needs a rare history, scripted in tests/resp_kv/routing/test_replicas_behind.py.
 """
 
-from dataclasses import replace
-from functools import cache
 
 import pytest
 
-from tests.sim.run import failure_of, world_of
+from tests.sim.run import world_of
 from tests.sim.scans.client import NEVER
 from tests.sim.scans.scenario import scans
-
-
-@cache
-def honest_failure(seed, layout):
-    return failure_of(scans(seed, layout))
 
 
 @pytest.mark.slow
@@ -30,10 +23,5 @@ def test_scans_succeed_beside_lost_frames():
     ("hints-untold", "return", 1), ("no-demotion", "return", 1), ("writes-uncounted", "return", 3),
     ("drops-untold", "forgetful", 3), ("no-slowness", "stalling", 0), ("one-accuser", "sluggish", 1),
     ("no-comparison", "sluggish", 0)])
-def test_a_canary_is_caught(canary, layout, first_seed):
-    """The same seed passes without it."""
-    for seed in range(first_seed, first_seed + 40):
-        if failure_of(replace(scans(seed, layout), canary=canary)) is not None:
-            assert honest_failure(seed, layout) is None
-            return
-    pytest.fail("40 seeds did not catch it")
+def test_a_canary_is_caught(search, canary, layout, first_seed):
+    search.catch_alone(lambda seed: scans(seed, layout), canary, "", first_seed)

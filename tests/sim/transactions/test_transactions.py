@@ -5,6 +5,7 @@ tests/cluster/commits/test_rules.py scripts every rule, also those that random s
 
 from dataclasses import replace
 from itertools import count
+from unittest.mock import patch
 
 import pytest
 
@@ -52,14 +53,8 @@ def test_a_history_is_strictly_serializable(layout):
     ("gap", "three", [one for at_ms in MOMENTS_MS for one in lost_entry(at_ms)], {}),
     ("hidden-entries", "five", [one for at_ms in MOMENTS_MS for one in uninformed_successor(at_ms)], {}),
 ], ids=lambda value: value if isinstance(value, str) else "")
-def test_a_canary_is_caught(canary, layout, ambushes, changes):
-    """The same seed passes without it."""
-    for seed in range(48):
-        options = staged(seed, layout, ambushes, **changes)
-        if failure_of(replace(options, canary=canary)) is not None:
-            assert failure_of(options) is None
-            return
-    pytest.fail("48 seeds did not catch it")
+def test_a_canary_is_caught(search, canary, layout, ambushes, changes):
+    search.catch_alone(lambda seed: staged(seed, layout, ambushes, **changes), canary)
 
 
 @pytest.mark.slow
@@ -76,24 +71,9 @@ def test_batches_span_partitions(monkeypatch):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("seed", [1162, 1999])
-def test_two_data_centres_do_not_compete_to_settle_a_move(seed):
-    """Their candidates for the log over all replicas once split the votes for ever."""
-    assert failure_of(transactions(seed)) is None
-
-
-@pytest.mark.slow
-def test_entries_that_do_not_hold_the_line_back_are_caught(monkeypatch):
-    """The same seed passes with the rule."""
-    for seed in range(21, 69):
-        options = staged(seed, "three", [], recovers_late=True)
-        with monkeypatch.context() as patch:
-            patch.setattr(ClusterNode, "oldest_undelivered", lambda node, partition: 0)
-            is_caught = failure_of(options) is not None
-        if is_caught:
-            assert failure_of(options) is None
-            return
-    pytest.fail("48 seeds did not catch it")
+def test_entries_that_do_not_hold_the_line_back_are_caught(search):
+    search.catch_alone(lambda seed: staged(seed, "three", [], recovers_late=True),
+                       patch.object(ClusterNode, "oldest_undelivered", lambda node, partition: 0))
 
 
 @pytest.mark.slow

@@ -1,11 +1,13 @@
 """Blocked clients of healthy nodes get each element once, and do not with a rule broken."""
 
+from unittest.mock import patch
+
 import pytest
 
 from resp_kv.routing.blocking import pending_pops
 from resp_kv.routing.blocking.messages import Message
 from resp_kv.routing.blocking.own_pops import OwnPops
-from tests.sim.run import digest_of, failure_of
+from tests.sim.run import digest_of
 from tests.sim.waiting.bystanders import bystanders, outages
 
 
@@ -18,22 +20,16 @@ def no_witnesses(roster, key, origin):
     (pending_pops, "whom_to_ask", no_witnesses, "link", {}, 1),
     (pending_pops, "whom_to_ask", no_witnesses, "link", {"whole_database": True}, 5),
     (OwnPops, "answer_about", lambda *_: Message.RETURNED, "kill", {"first_version": 2}, 1)])
-def test_a_run_passes_and_fails_with_a_canary(monkeypatch, owner, name, broken, kind, changes, first):
-    def failure(seed):
-        return failure_of(bystanders(seed, kind, **{"whole_database": False, "modes": ("queue",), **changes}))
-
-    with monkeypatch.context() as patched:
-        patched.setattr(owner, name, broken)
-        seed = next(seed for seed in range(first, first + 20) if "delivered twice" in (failure(seed) or ""))
-    assert failure(seed) is None
+def test_a_run_passes_and_fails_with_a_canary(search, owner, name, broken, kind, changes, first):
+    changes = {"whole_database": False, "modes": ("queue",), **changes}
+    search.catch_alone(lambda seed: bystanders(seed, kind, **changes), patch.object(owner, name, broken),
+                       "delivered twice", first)
 
 
 @pytest.mark.slow
-def test_only_the_receipt_tells_whether_a_pop_has_outlasted_an_outage(monkeypatch):
-    with monkeypatch.context() as patched:
-        patched.setattr(pending_pops, "may_leave_receipt", lambda *_: False)
-        seed = next(seed for seed in range(20) if "delivered twice" in (failure_of(outages(seed)) or ""))
-    assert failure_of(outages(seed)) is None
+def test_only_the_receipt_tells_whether_a_pop_has_outlasted_an_outage(search):
+    canary = patch.object(pending_pops, "may_leave_receipt", lambda *_: False)
+    search.catch_alone(outages, canary, "delivered twice", 0)
 
 
 @pytest.mark.long

@@ -7,12 +7,10 @@ import pytest
 from tests.sim.failover.scenario import LONG
 from tests.sim.faults import Fault
 from tests.sim.history import OK
-from tests.sim.run import digest_of, failure_of, run_many, world_of
+from tests.sim.run import digest_of, run_many, world_of
 from tests.sim.scenario import PARTITIONS
 from tests.sim.transactions.leaders import Ambush
-from tests.sim.whole.scenario import LAYOUTS, whole, whole_full
-
-SEEDS = 40
+from tests.sim.whole.scenario import LAYOUTS, whole
 
 
 def struck(kind, duration_ms, **changes):
@@ -26,30 +24,6 @@ def struck(kind, duration_ms, **changes):
 def test_a_history_is_linearizable(layout):
     world = world_of(whole(LAYOUTS.index(layout))).run()
     assert sum(operation.result == OK for operation in world.operations) > 40
-
-
-@pytest.mark.parametrize("seed", [2234, 54002176])
-def test_a_command_goes_on_elsewhere_when_its_leader_has_been_cut_off(seed):
-    """In the first history that node is demoted meanwhile. In the second it is reading the command's key."""
-    assert failure_of(whole(seed)) is None
-
-
-@pytest.mark.slow
-def test_no_read_goes_around_the_log_where_a_moving_partition_has_only_a_read_quorum():
-    options = whole(54003428)
-    assert failure_of(replace(options, ambushes=options.ambushes[:1])) is None
-
-
-@pytest.mark.parametrize("seed", [26, 27])
-def test_reads_go_on_beside_writes_that_full_disks_refuse(seed):
-    """In the first history they share a batch with such a write. In the second the leader steps aside."""
-    assert failure_of(whole_full(seed)) is None
-
-
-@pytest.mark.slow
-def test_a_node_without_a_majority_does_not_read_alone_while_another_one_leads():
-    """It has the read lease, and the leader has renamed a key just before that expired."""
-    assert failure_of(whole(56003847)) is None
 
 
 @pytest.mark.long
@@ -69,14 +43,8 @@ def test_many_histories_are():
     *[("fallbacks-count", struck("fallback", 1200, layout="three", nodes=nodes, servers=(), hints=True,
                                  break_ms=(50, 150))) for nodes in (4, 5)],
 ], ids=lambda value: value if isinstance(value, str) else "")
-def test_a_canary_is_caught(canary, changes):
-    """The same seed passes without it."""
-    for seed in range(SEEDS):
-        options = replace(whole(seed, "clean"), **changes)
-        if (failure := failure_of(replace(options, canary=canary))) is not None:
-            assert failure.startswith("no order explains") and failure_of(options) is None
-            return
-    pytest.fail(f"{SEEDS} seeds did not catch it")
+def test_a_canary_is_caught(search, canary, changes):
+    search.catch_alone(lambda seed: replace(whole(seed, "clean"), **changes), canary, "^no order explains")
 
 
 def test_a_seed_is_a_history():

@@ -1,0 +1,59 @@
+"""Rare turns of blocking pops, each of which has once lost or repeated an element."""
+
+from functools import partial
+
+import pytest
+
+from resp_kv.routing.blocking.at_leader import jobs
+from resp_kv.routing.blocking.at_leader.leader_queues import LeaderQueues
+from resp_kv.routing.blocking.pending_pops import PendingPops, State
+from resp_kv.routing.blocking.plain_undo import TURN_MS
+from tests.sim.search import calls
+from tests.sim.waiting.scenario import waiting
+
+pytestmark = pytest.mark.slow
+
+
+def ambushed(ambush, **changes):
+    """The database is spread and begins at cluster version 2, where pops have no receipt."""
+    return partial(waiting, modes=("queue",), ambushes=(ambush,) * 3, weather="crashes", schedule=[], nodes=3,
+                   whole_database=False, first_version=2, gossip=False, think_ms=60, **changes)
+
+
+def test_a_pop_is_put_back_once_though_that_takes_long(search):
+    """The next replica once took the first one for dead, and did it again."""
+    def is_slow_to_undo(pops):
+        return any(pop.state is State.UNDOING and pop.undo is not None
+                   and pop.due_ms + TURN_MS // 2 <= pops.env.monotonic_ms
+                   and not pops.own.is_returning(pop.ticket) for pop in pops.pops.values())
+
+    search.reach(ambushed(("kill", "taker", 0), delay_ms=40),
+                 calls(PendingPops, "tick", is_slow_to_undo), 6052)
+
+
+def test_a_waiter_that_came_after_its_leader_had_resigned_is_not_served_in_a_later_term(search):
+    search.reach(partial(waiting, whole_database=True),
+                 calls(LeaderQueues, "follow_term", lambda queues, leader: not leader.term), 57100269)
+
+
+def test_a_pop_is_undone_although_its_node_has_lost_the_last_answers_of_the_others(search):
+    def finds_the_living_silent(pops, pop):
+        roster = pops.roster
+        return all(roster.is_alive(member) and roster.is_silent(member)
+                   for member in roster.plan_for(pop.key).replicas if member != roster.me)
+
+    search.reach(ambushed(("isolate", "coordinator", 0), resent=0, break_ms=(3000, 4000)),
+                 calls(PendingPops, "is_away", finds_the_living_silent), 58000096)
+
+
+def test_a_repeated_pop_does_not_wait_again_while_its_receipt_is_being_read(search):
+    search.reach(partial(waiting, whole_database=True),
+                 calls(jobs, "refuse_guesses", lambda view: view.unread), 59000199)
+
+
+def test_a_pop_is_put_back_although_its_leader_has_lost_power_and_the_followers_are_killed_later(search):
+    """The followers store a pop whose end is overdue."""
+    def has_lost_a_replica(pops, pop):
+        return not all(map(pops.roster.is_alive, pops.roster.plan_for(pop.key).replicas))
+
+    search.reach(waiting, calls(PendingPops, "store", has_lost_a_replica), 91000026)

@@ -1,6 +1,5 @@
 """Sentinel heartbeats, returns, claims and write pressure outlast faults, and do not with one rule broken."""
 
-from dataclasses import replace
 
 import pytest
 
@@ -23,6 +22,5 @@ def test_a_seed_has_one_history():
 @pytest.mark.parametrize("canary, what", [
     ("loyal", "no new master"), ("silent", "does not know of a return"), ("lasting", "stays slow"),
     ("endless", "do not return")])
-def test_a_canary_is_caught(canary, what):
-    failures = (failure_of(replace(masters(seed), canary=canary)) for seed in range(len(ENDINGS)))
-    assert any(what in failure for failure in failures if failure)
+def test_a_canary_is_caught(search, canary, what):
+    search.catch(masters, canary, what, 0)

@@ -52,7 +52,7 @@ def test_a_command_does_not_wait_for_its_key_without_end():
         world.hold(lambda source, target, kind: kind == "R")
         increments = [world.begin("INCR", 0) for _ in world.clients]
         world.wait_until(lambda: all(client.done for client in world.clients))
-        assert any(increment.text.startswith(STUCK) for increment in increments)
+        assert any(increment.text.startswith(STUCK) for increment in increments), str(increments)
 
     ScriptedWorld(script, modes=("counter",), clients=8, lease_reads=False).run()
 
@@ -118,12 +118,12 @@ def test_a_node_without_a_majority_does_not_read_alone_while_another_one_may_lea
         for node in nodes:
             node.rig.node.keyspaces[1].database = numbers_of([1], 1)[1]
         for _ in range(30):
-            assert nodes.ask(0, "SELECT 1", "SET k v", *["GET k"] * 20) == b"v"
+            assert nodes.ask(0, *["GET spread"] * 20, "SELECT 1", "SET k v", "GET k") == b"v"
             nodes.wait_ms(STEP_MS)
         for leader in nodes[0].whole.logs.full_disks.leaders.values():
             leader.resign()
         nodes.split([0], [1, 2])
-        assert nodes[0].coordinator.leases.covers_partitions((0,))
+        assert nodes.ask(0, "GET spread") is None          # the lease still answers in a spread database
         assert str(nodes.ask(0, "SELECT 1", "GET k")).startswith("NOQUORUM")
 
 

@@ -6,7 +6,6 @@ from functools import partial
 
 import pytest
 
-from cluster.atomic.execution import STUCK
 from cluster.bus.wire import STRICT
 from cluster.commits.election import Election
 from cluster.commits.full_disks import FullDisks
@@ -52,7 +51,7 @@ def test_a_command_does_not_wait_for_its_key_without_end():
         world.hold(lambda source, target, kind: kind == "R")
         increments = [world.begin("INCR", 0) for _ in world.clients]
         world.wait_until(lambda: all(client.done for client in world.clients))
-        assert any(increment.text.startswith(STUCK) for increment in increments), str(increments)
+        assert any("earlier commands of this key still wait" in increment.text for increment in increments)
 
     ScriptedWorld(script, modes=("counter",), clients=8, lease_reads=False).run()
 

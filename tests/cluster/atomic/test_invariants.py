@@ -4,10 +4,11 @@ The bugs are made from outside, to a command at node 0 whose frames are held.
 """
 
 from contextlib import suppress
+from unittest.mock import Mock
 
 import pytest
 
-from cluster.errors import BrokenInvariant
+from cluster.errors import BrokenInvariant, StoreError, WriteRefused
 from tests.resp_kv.faulty import nodes
 from tests.resp_kv.rig import ReplyError
 
@@ -88,3 +89,15 @@ def test_a_bug_after_the_proposal_halts_the_node_and_denies_nothing(nodes, bug, 
     assert invariant in nodes[0].broken_invariant
     assert str(nodes.finish(pending)).startswith("ERR internal error")
     broken_invariants.clear()
+
+
+@pytest.mark.parametrize("error", [StoreError, WriteRefused])
+def test_a_store_error_of_the_next_command_neither_denies_nor_repeats_a_proposal(nodes, error):
+    """The next command begins within the commit of this one, as soon as the keys are free."""
+    pending, execution = held_command(nodes, "READ ALL", "R")
+    resume = Mock(side_effect=error("IOERR of the next command"))
+    nodes[0].locks.wait(Mock(keys=execution.keys, task=Mock(waited_ms=0), resume=resume))
+    with suppress(StoreError):
+        nodes.deliver_late(nodes.lost)
+    assert resume.called and str(nodes.finish(pending)).startswith("ERR internal error")
+    assert nodes[0].broken_invariant is None and nodes.ask(1, "INCR n") == 3

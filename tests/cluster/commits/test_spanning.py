@@ -11,6 +11,7 @@ import pytest
 
 from cluster.bus.wire import BadFrame, frame_of, split_frame
 from cluster.commits.entries import join_entries, split_entries, tail_versions
+from cluster.errors import StoreError
 from cluster.placement.databases import numbers_of
 from cluster.placement.keys import slot_of
 from cluster.placement.partitions import partition_of
@@ -94,6 +95,20 @@ def test_a_read_is_not_answered_by_a_deposed_leader(nodes):
     term = nodes[0].logs.leaders[2].term
     assert replies(nodes, 0, f"INCR {A}", f"SETNX {B} 7") == [2, 0]
     assert nodes[0].logs.leaders[2].term > term
+
+
+def test_a_store_error_in_a_log_that_was_only_read_does_not_deny_the_writes(nodes):
+    """An empty entry needs no disk, so the error comes from the look at the lease that precedes it."""
+    errors = [StoreError("IOERR after the proposal")]
+
+    def steady_ms():
+        if errors and sum(frame[8:9] == b"a" for *_, frame in nodes.queue) == 2:
+            raise errors.pop()
+        return nodes[0].monotonic_ms
+
+    nodes[0].steady_ms = steady_ms
+    assert replies(nodes, 0, f"INCR {A}", f"SETNX {B} 7") == [2, 0]
+    assert not errors and replies(nodes, 1, *INCRS) == [3, 2, 2]
 
 
 def test_a_message_is_not_published_for_a_command_that_runs_again(nodes):

@@ -478,7 +478,8 @@ cdef class Execution(Proposer):
 
     cdef bint drop_if_unwanted(self) except -1:
         """End the task if nobody waits for it, and return whether it has ended."""
-        if self.task is not None and not self.task.is_wanted() and not self.task.is_read_wanted():
+        if self.task is not None and not self.task.is_wanted() and not self.task.is_read_wanted(
+                self.runs > 0 or self.reader is not None):
             self.give_up()
         return self.task is None
 

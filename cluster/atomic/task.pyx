@@ -49,8 +49,9 @@ cdef class Task(Sink):
         """Return whether somebody still waits for the reply. If not, nothing is read or written."""
         return True
 
-    def is_read_wanted(self):
-        """Return whether it only reads, and is worth a run although it may no longer write."""
+    def is_read_wanted(self, has_begun):
+        """Return whether it is worth a run although it may no longer write. One that `has_begun` to read or
+        to run may turn out to write nothing."""
         return False
 
     def expires_within(self, span_ms):

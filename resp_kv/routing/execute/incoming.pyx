@@ -89,8 +89,13 @@ cdef class IncomingJob(RoutedJob):
     cpdef bint is_wanted(self) except -1:
         return self.command.may_write()
 
-    def is_read_wanted(self):
-        return not self.job.has_effects() and self.command.is_wanted()
+    def is_read_wanted(self, has_begun):
+        """The sender waits beyond the cut-off, and for a whole time-out after this node was last busy."""
+        cdef Roster roster = self.coordinator.roster
+        if self.command.is_wanted():
+            return has_begun or not self.job.has_effects()
+        return has_begun and roster.env.stands(self.command.link) and roster.silence.was_busy_within(
+            roster.me, self.command.timeout_ms, roster.env.monotonic_ms)
 
     def expires_within(self, span_ms):
         return self.coordinator.env.monotonic_ms + span_ms > self.command.cut_off_ms

@@ -75,6 +75,23 @@ def test_a_read_is_served_after_the_cut_off_while_its_sender_waits(nodes):
     assert count_reads(nodes) == 1 and nodes.finish(pending) == [b"0"]
 
 
+@pytest.mark.parametrize("busy_ms, read_ms", [(0, 1700), (2500, 1000)], ids=["slow read", "after a long run"])
+@pytest.mark.parametrize("command, reply", [
+    (("EVAL", "return redis.call('get', KEYS[1])", 1, "n"), b"0"),
+    ("SETNX n 1", 0),
+    (("EVAL_RO", "return redis.call('get', KEYS[1])", 1, "n"), b"0"),
+], ids=["script", "no change", "read"])
+def test_what_writes_nothing_keeps_its_read_while_its_sender_waits(nodes, command, reply, busy_ms, read_ms):
+    hold_reads(nodes)
+    pending = nodes.begin(1, "KV.CONSISTENCY READ ALL", command)
+    for _ in range(busy_ms // STEP_MS):
+        nodes[0].coordinator.roster.was_busy()
+        nodes[1].coordinator.roster.hear_busy(0, 0)
+        nodes.wait_ms(STEP_MS)
+    nodes.wait_ms(read_ms)
+    assert count_reads(nodes) and pending.is_done() and nodes.finish(pending) == reply
+
+
 def test_a_waiter_keeps_its_attempts_while_a_replica_is_busy(nodes):
     hold_reads(nodes)
     commands = [nodes.begin(through, "KV.CONSISTENCY READ ALL", "INCR n") for through in (0, 1)]

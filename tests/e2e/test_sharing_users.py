@@ -130,3 +130,25 @@ def test_levels_of_a_user_that_does_not_exist_are_reported(tmp_path, capsys):
             assert node.log.count(f"names the user {name},") == said.count(f"names the user {name},") == 1
         client.config_set("user-consistency", "")
         assert "user-consistency" not in findings(node, capsys)
+
+
+def test_acl_load_saves_neither_requirepass_nor_levels(tmp_path):
+    with Default(tmp_path, "requirepass old\n" + DIRECTIVE, USERS, nodes=1) as cluster:
+        admin, before = cluster.admin(0), logins(cluster[0])
+        admin.config_set("requirepass", "", "user-consistency", "app READ ONE")
+        admin.acl_load()
+        assert "default:anything" in logins(cluster[0])
+        admin.config_set("requirepass", "old")
+        cluster[0].restart()
+        assert logins(cluster[0]) == before and not levels(cluster.admin(0))
+
+
+def test_a_rewrite_does_not_hide_the_edit_of_an_included_file(tmp_path):
+    included = tmp_path / "included"
+    included.write_text(BOB)
+    with Default(tmp_path, f"{BEFORE}{DIRECTIVE}include {included}\n", nodes=1) as cluster:
+        included.write_text("user-consistency app READ ONE\n")
+        cluster.admin(0).config_rewrite()
+        assert "bob:b" in logins(cluster[0])
+        cluster[0].restart()
+        assert "bob:b" not in logins(cluster[0]) and levels(cluster.admin(0)) == "app READ ONE"

@@ -124,10 +124,6 @@ class SavedUsers:
 
     # -- saving -------------------------------------------------------------------------------
 
-    def note_load(self) -> None:
-        self.sources.note_load()
-        self.note_sources()
-
     def note_sources(self) -> None:
         """Raises UsersError."""
         values, saved = self.sources.values(), self.user_set.saved

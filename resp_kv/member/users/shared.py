@@ -30,7 +30,7 @@ from resp_kv.member.users.saved import SavedUsers
 from resp_kv.printable import printable
 from resp_kv.users.levels import level_keys
 from resp_kv.users.rules import RuleError, shown
-from resp_kv.users.users import DEFAULT
+from resp_kv.users.users import DEFAULT, give_password
 from resp_kv.users.versions import (
     DEFAULT_LOGIN,
     LOGIN,
@@ -97,10 +97,26 @@ class SharedUsers(PeerProtocol):
     def loaded(self) -> None:
         """ACL LOAD has replaced the users here. They count as saved, but no other node's file is written."""
         self.changed([*self.users.by_name, *map(as_bytes, names_in(self.user_set.values()))])
-        self.spread(b"NEW", self.user_set.save(self.user_set.live.keys() - {REQUIREPASS}))
+        self.saved.sources.note_load()
+        keys = [key for key in self.user_set.live if key.startswith((LOGIN, RIGHTS))]
+        if self.saved.sources.values()[DEFAULT_LOGIN] != self.user_set.rules_of(DEFAULT_LOGIN):
+            self.save_default_without_line()
+            keys.remove(DEFAULT_LOGIN)
+        self.spread(b"NEW", self.user_set.save(keys))
         send_logout(self)
-        self.saved.note_load()
+        self.saved.note_sources()
         self.saved.store()
+
+    def save_default_without_line(self) -> None:
+        """The loaded file leaves the login of `default` to requirepass. It keeps the present one, and is
+        saved with the saved one: a password that was only removed for a while must return at a restart."""
+        user_set, default = self.user_set, self.users.first_default()
+        present = user_set.rules_of(DEFAULT_LOGIN)
+        give_password(default, "".join(user_set.saved_values().get(REQUIREPASS, ())))
+        user_set.change({DEFAULT_LOGIN: tuple(map(shown, default.login_rules))}, self.node.now_ms)
+        update = user_set.save([DEFAULT_LOGIN])
+        update.live = user_set.change({DEFAULT_LOGIN: present}, self.node.now_ms).live
+        self.spread(b"NEW", update)
 
     def save(self, *, users: bool, requirepass: bool) -> None:
         """Have all nodes save the users, the directive requirepass, or both. Either saves the levels."""

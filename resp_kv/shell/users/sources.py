@@ -110,7 +110,7 @@ class UserSources:
     def read_configuration(self) -> None:
         """The command line and included files may override what was written. Raises UsersError."""
         try:
-            found = [one for one in loader.read_file(self.config.path) if one.name in DIRECTIVES]
+            found = [one for one in self.read_main_file() if one.name in DIRECTIVES]
             config = Config(found)
         except ConfigurationError as error:
             raise UsersError(str(error)) from None
@@ -124,12 +124,25 @@ class UserSources:
         levels: Levels = {}
         arguments = [one for one in self.config.access if one.is_argument]
         try:
-            for setting in [*loader.read_file(self.config.path), *arguments]:
+            for setting in [*self.read_main_file(), *arguments]:
                 if setting.name == DIRECTIVE:
                     levels = UserChoices().parse(setting.words, levels)
         except (ConfigurationError, ValueError) as error:
             raise UsersError(str(error)) from None
         self.levels = levels
+
+    def read_main_file(self) -> list[Setting]:
+        """Return its settings, with included files as they were at the start: no save writes those, so any
+        difference is an edit. Raises ConfigurationError."""
+        path, found = self.config.path, []
+        included = user_lines.included(self.config.access, path)
+        for setting in loader.read_file(path):
+            if setting.path == path:
+                found.append(setting)
+            else:
+                found += [one for one in included if one.path == setting.path]
+                included = [one for one in included if one.path != setting.path]
+        return [*included, *found]
 
 
 def directives_of(key: str) -> tuple[str, ...]:

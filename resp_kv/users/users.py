@@ -4,6 +4,8 @@ They come from the lines `user` of the configuration, or from the file that `acl
 belong to the user `default`, who always exists; the directive requirepass is its password.
 """
 
+from collections import deque
+
 from resp_kv.config import user_lines
 from resp_kv.errors import CommandError
 from resp_kv.messages.channels import PATTERN
@@ -12,10 +14,11 @@ from resp_kv.users.catalogue import Catalogue
 from resp_kv.users.files import UsersError
 from resp_kv.users.refusals import Refusals
 from resp_kv.users.rules import RuleError, merged, shown
-from resp_kv.users.user import User, digest_of
+from resp_kv.users.user import User, digest_in, digest_of
 
 DEFAULT = b"default"
 FOREIGN_MAX = 100
+REMOVALS_MAX = 10_000
 TWO_PLACES = ("users are defined in the configuration (user) and in a file of their own (aclfile): decide on "
               "one of both")
 
@@ -28,6 +31,7 @@ class Users:
         self.config, self.clients, self.read = config, clients, read
         self.catalogue, self.refusals = Catalogue(commands), Refusals(config)
         self.foreign = {}               # of other nodes: text -> User
+        self.removed_elsewhere = deque(maxlen=REMOVALS_MAX)        # (name, hash of a password)
         self.loaded_text = b""          # of the aclfile, when it was last loaded
         self.default = self.first_default()
         self.by_name = {DEFAULT: self.default}
@@ -113,15 +117,29 @@ class Users:
             rules = merged(rules)
         except RuleError as error:
             raise UsersError(str(error)) from None
+        repeated = set()
         for rule in rules:
             try:
-                wanted.apply(rule)
+                if self.repeats_removal(wanted, rule):
+                    repeated.add((name, digest_in(rule)))
+                else:
+                    wanted.apply(rule)
             except RuleError as error:
                 raise UsersError(f"Error in ACL SETUSER modifier '{shown(rule)}': {error}") from None
+        for removal in repeated:
+            self.removed_elsewhere.remove(removal)
         if user is None:
             self.by_name[name] = wanted
         else:
             self.become(user, wanted)
+
+    def repeats_removal(self, user: User, rule: bytes) -> bool:
+        """Return whether a rule removes a password that another node has removed already. That is no error,
+        because a program for Redis Cluster sends each change to every node. Raises RuleError."""
+        if rule[:1] not in (b"<", b"!") or self.config.get("cluster-standalone"):
+            return False
+        digest = digest_in(rule)
+        return digest not in user.passwords and (user.name, digest) in self.removed_elsewhere
 
     def define(self, name, rules, *, is_late=False):
         """Make a user out of these rules alone. `is_late`: they have been in force elsewhere for a while, so
@@ -131,6 +149,7 @@ class Users:
             wanted.apply(rule)
         user = self.by_name.setdefault(name, wanted)
         if user is not wanted:
+            self.removed_elsewhere += [(name, one) for one in user.passwords if one not in wanted.passwords]
             if is_late and not wanted.accepts_all_of(user):
                 self.revoke_logins(user)
             self.become(user, wanted)

@@ -67,6 +67,19 @@ def test_a_transaction_reaches_all(group):
     assert group.values("hz") == ["12"] * 2
 
 
+def test_a_program_may_still_remove_a_password_at_each_process(group):
+    assert group.own(1).execute_command("ACL SETUSER shop on >first >second >third")
+    for client in group.each():
+        with pytest.raises(redis.ResponseError, match="'<typo'.* does not exist"):
+            client.execute_command("ACL SETUSER shop <first <typo")
+        assert client.execute_command("ACL SETUSER shop <first")
+        assert client.execute_command("ACL SETUSER shop <second")
+    for client in group.each():
+        assert len(client.acl_getuser("shop")["passwords"]) == 1
+        with pytest.raises(redis.ResponseError, match="does not exist"):
+            client.execute_command("ACL SETUSER shop <first")
+
+
 def test_resetstat_reaches_all(group):
     one, other = group.each()
     other.echo("counted")
@@ -78,6 +91,18 @@ def test_resetstat_reaches_all(group):
 def test_one_copy_is_no_shortage(group):
     shown = group.tool("cluster", "status")
     assert "copies of each key: 1, because these nodes are the processes" in shown and "!" not in shown
+
+
+def test_a_dead_process_does_not_fail_a_change(group):
+    one, killed = group.own(1), group.pids()[1]
+    os.kill(group.process.pid, signal.SIGSTOP)             # so it is not started again yet
+    try:
+        os.kill(killed, signal.SIGKILL)
+        assert one.execute_command("ACL SETUSER meanwhile") and one.config_rewrite()
+    finally:
+        os.kill(group.process.pid, signal.SIGCONT)
+    group.visit_both(b"", but=[killed])
+    assert "meanwhile" in group.own(2).acl_users()
 
 
 @pytest.mark.parametrize("sharing, has_aclfile", [

@@ -7,6 +7,9 @@
 A change replaces a user's entire login or rights. So a node that has missed a revocation would write the
 revoked password again, with a later timestamp. Its failure detector does not prevent that, since it notices a
 split late. But each half of the nodes includes one of the majority that has confirmed the revocation.
+
+A cluster of one server's `processes` needs neither round trip. Each reads their common record when it starts
+and before a change, and the reply waits for those that run (shell/processes/group.py).
 """
 
 from collections.abc import Generator
@@ -28,7 +31,7 @@ class UserQuorum:
 
     def catch_up(self, client: Any) -> Generator[int, None, None]:
         """Pause a client's command until half of the nodes have answered, or no more of them will."""
-        wanted = len(self.local.others()) // 2
+        wanted = len(self.members_to_ask()) // 2
         call = Call(partial(self.node.traffic.woken.append, client), enough=wanted)
         if wanted:
             self.local.calls.send(call, [b"USERS", b"CONFIRM"], sorted(self.shared.heard),
@@ -53,7 +56,7 @@ class UserQuorum:
         majority has them, including each node that is taken for alive."""
         for member in list(self.shared.owed):
             self.shared.send_all(member, b"ALL")
-        others, missed = self.local.others(), set(self.shared.owed)
+        others, missed = self.members_to_ask(), set(self.shared.owed)
         replies = yield from self.local.calls.call(
             client, [b"USERS", b"CONFIRM", *[b"SAVED"] * saved], others,
             timeout_ms=self.node.config.get("write-request-timeout"))
@@ -69,3 +72,7 @@ class UserQuorum:
                                "up when they can")
         if client.id in self.shortfalls:
             raise CommandError("ERR done on this node, but before it had caught up with others; repeat it")
+
+    def members_to_ask(self) -> list[int]:
+        others, group = list(self.local.others()), self.node.processes
+        return [] if group is not None and set(others) <= set(group.members()) else others

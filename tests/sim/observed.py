@@ -53,6 +53,9 @@ class ObservedNode(ServingNode):
 
     def request_arrives(self, call):
         operation = call.operation
+        if self.front.is_holding_clients:      # a read can be observed only if it runs as it arrives
+            self.call_later(1, lambda: self.request_arrives(call))
+            return
         self.world.trace.note(f"node {self.number}", "client:", operation)
         if not self.members:
             self.replies.append((operation, (NO, "CLUSTERDOWN the cluster is not formed yet", None)))

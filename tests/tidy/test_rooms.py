@@ -9,8 +9,8 @@ from tests.tidy.test_arrows import ROOT, imports_of, sources
 
 FLOORS = {
     "cluster": (
-        "errors branches", "versions", "placement quorum collections", "paging", "storage", "items", "environment",
-        "members", "topology", "bus", "leases", "requests", "commits", "atomic", "repair",
+        "errors branches", "versions", "placement quorum collections", "paging", "storage", "items",
+        "environment", "members", "topology", "bus", "leases", "requests", "commits", "atomic", "repair",
         "mending shipping standing", "node",
     ),
     "engine": (

@@ -170,3 +170,28 @@ def test_two_machines_share_users_and_encodings_only(tmp_path):
         second.check_revoked("bob")
         assert first.own(1).config_rewrite()
         assert "bob" not in second.file.read_text()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("version", [3, 4])
+def test_a_missed_save_is_no_edit_but_that_of_an_operator_is(tmp_path, version):
+    file = tmp_path / "users.acl"
+    file.write_text(BOB)
+    with Group(tmp_path, f"aclfile {file}", f"cluster-version {version}") as group:
+        one, killed = group.own(1), group.pids()[1]
+        assert one.config_set("user-consistency", "bob READ ONE")
+        os.kill(killed, signal.SIGSTOP)
+        queued = one.pipeline()
+        for line in "ACL SETUSER eve on >pw", "ACL SAVE", "ACL DELUSER eve":
+            queued.execute_command(*line.split())
+        assert all(NOT_CONFIRMED in str(reply) for reply in queued.execute(raise_on_error=False))
+        file.write_text(file.read_text() + "user ann on >pw +@all\n")
+        os.kill(killed, signal.SIGKILL)
+        group.visit_both(b"", but=[killed])
+        eventually(lambda: [each.acl_users() for each in group.each()] == [["ann", "bob", "default"]] * 2)
+        assert group.values("user-consistency") == ["bob READ ONE"] * 2
+
+        assert group.client(username="ann", password="pw").acl_deluser("ann") == 1
+        file.write_text("user cat off")
+        assert one.acl_load()
+        assert group.own(2).acl_users() == ["cat", "default"]

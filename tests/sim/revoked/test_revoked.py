@@ -1,0 +1,36 @@
+"""Revoked logins stay revoked under faults, and do not with one rule broken."""
+
+from collections import Counter
+
+import pytest
+
+from tests.sim.revoked.canaries import CANARIES
+from tests.sim.revoked.world import LAYOUTS, revoked
+from tests.sim.run import digest_of, world_of
+
+pytestmark = pytest.mark.slow
+
+PROMISES = {"confirmed", "saved", "kept", "restarted", "own files", "healed", "disconnected"}
+CAUGHT = {"unconfirmed": r"logs in .*\(confirmed\)", "changes-while-behind": "logs in",
+          "serves-at-once": r"logs in .*\(restarted\)", "stays-connected": "is still connected",
+          "late-login-stays": "is still connected", "relayed-is-not-late": "is still connected",
+          "never-catches-up": r"logs in .*\(caught up\)", "old-file-wins": "logs in",
+          "never-saves": r"logs in .*\(saved\)", "unequal-beginning": r"logs in .*\(own files\)"}
+
+
+def test_histories_pass_and_judge_every_promise():
+    judged, excused = Counter(), Counter()
+    for seed in range(2 * len(LAYOUTS)):
+        checker = world_of(revoked(seed)).run().checker
+        judged += checker.judged
+        excused += checker.excused
+    assert judged.keys() >= PROMISES and judged.total() > 3 * excused.total()
+
+
+def test_a_seed_has_one_history():
+    assert digest_of(revoked(2)) == digest_of(revoked(2))
+
+
+@pytest.mark.parametrize("canary", [name for name in CANARIES if name])
+def test_a_canary_is_caught(search, canary):
+    search.catch_alone(revoked, canary, CAUGHT[canary], first=223 if canary == "relayed-is-not-late" else 0)

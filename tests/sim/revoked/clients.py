@@ -78,16 +78,18 @@ class Operators:
         self.passwords |= dict.fromkeys(given, user)
         self.checker.changes.append(change)
         commands = [("MULTI",), command, ("EXEC",)] if self.random.random() < 0.15 else [command]
-        self.send(node, commands, partial(self.changed, change, given))
+        self.send(node, commands, partial(self.changed, change, given, kinds == KINDS))
 
-    def changed(self, change, given):
+    def changed(self, change, given, may_follow):
+        """Try the revoked password everywhere, and change the user again at nodes that have missed this."""
+        may_follow = may_follow and not self.world.faults.healed
         self.checker.acknowledged(change)
         kept = [password for password in self.granted[change.user] if password not in change.revoked]
         self.granted[change.user] = kept + given
         for node in self.checker.nodes() if change.revoked else ():
             self.world.visitors.log_in(node, change.revoked[0])
             has_missed = node.members and node.front.shared_users and node not in change.holders
-            if has_missed and not self.world.faults.healed and self.random.random() < 0.5:
+            if has_missed and may_follow and self.random.random() < 0.5:
                 self.change(node, change.user, ("add", "add", "delete"))
 
     def sweep(self):

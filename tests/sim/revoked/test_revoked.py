@@ -14,7 +14,7 @@ PROMISES = {"confirmed", "saved", "kept", "restarted", "own files", "healed", "d
 CAUGHT = {"unconfirmed": r"logs in .*\(confirmed\)", "changes-while-behind": "logs in",
           "serves-at-once": r"logs in .*\(restarted\)", "stays-connected": "is still connected",
           "late-login-stays": "is still connected", "relayed-is-not-late": "is still connected",
-          "never-catches-up": r"logs in .*\(caught up\)", "old-file-wins": "logs in",
+          "never-catches-up": "revoked password", "old-file-wins": "logs in",
           "never-saves": r"logs in .*\(saved\)", "unequal-beginning": r"logs in .*\(own files\)"}
 
 

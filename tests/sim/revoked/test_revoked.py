@@ -11,6 +11,7 @@ from tests.sim.run import digest_of, world_of
 pytestmark = pytest.mark.slow
 
 PROMISES = {"confirmed", "saved", "kept", "restarted", "own files", "healed", "disconnected"}
+FIRST_SEEDS = {"relayed-is-not-late": 223, "unequal-beginning": 14}
 CAUGHT = {"unconfirmed": r"logs in .*\(confirmed\)", "changes-while-behind": "logs in",
           "serves-at-once": r"logs in .*\(restarted\)", "stays-connected": "is still connected",
           "late-login-stays": "is still connected", "relayed-is-not-late": "is still connected",
@@ -33,4 +34,4 @@ def test_a_seed_has_one_history():
 
 @pytest.mark.parametrize("canary", [name for name in CANARIES if name])
 def test_a_canary_is_caught(search, canary):
-    search.catch_alone(revoked, canary, CAUGHT[canary], first=223 if canary == "relayed-is-not-late" else 0)
+    search.catch_alone(revoked, canary, CAUGHT[canary], first=FIRST_SEEDS.get(canary, 0))

@@ -1,5 +1,6 @@
 """Plain SETs and logged commands of one busy key: histories pass, and fail with one rule broken."""
 
+from contextlib import closing
 from dataclasses import replace
 
 import pytest
@@ -18,7 +19,17 @@ def struck(ambush, **changes):
 def with_long_commands(seed):
     options = failover(seed, "sets")
     ambushes = tuple(ambush._replace(kind=LONG, duration_ms=550) for ambush in options.ambushes)
-    return replace(options, ambushes=ambushes)
+    return if_exposed(replace(options, ambushes=ambushes))
+
+
+def if_exposed(options):
+    """Return a run of the layout `sets` if it is likely to show a lost SET, or else None. The leader's clock
+    has to be ahead, and the clients slow, since each later SET hides the loss."""
+    if options.think_ms < 150 or options.clients > 4:
+        return None
+    with closing(world_of(options)) as world:
+        leader, *followers = [machine.offset_ms for machine in world.machines[:3]]
+    return options if leader > max(followers) else None
 
 
 KILLED = struck(Ambush(800, "kill", 0, 300, b"a"), heal_ms=1100, think_ms=10, clients=8, set_share=0.5)

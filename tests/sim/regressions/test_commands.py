@@ -9,18 +9,21 @@ import pytest
 from cluster.bus.wire import STRICT
 from cluster.commits.election import Election
 from cluster.commits.full_disks import FullDisks
+from cluster.errors import DamagedStore
 from cluster.placement.databases import numbers_of
 from cluster.quorum import outcome
 from cluster.quorum.levels import QUORUM
+from cluster.repair.format import FETCH
 from tests.resp_kv.faulty import STEP_MS, FaultyNodes
 from tests.sim.client import Client
+from tests.sim.elements.growth import tiny_pages
 from tests.sim.failover.scenario import failover
 from tests.sim.fixed import late_increment
 from tests.sim.history import NO, OK
 from tests.sim.named import SCENARIOS
 from tests.sim.scenario import draw_options
 from tests.sim.scripted import ScriptedWorld
-from tests.sim.search import calls, marks, shows
+from tests.sim.search import calls, marks, reaching, shows
 from tests.sim.whole.scenario import whole, whole_full
 
 pytestmark = pytest.mark.slow
@@ -67,8 +70,24 @@ def test_a_transaction_on_busy_keys_of_a_calm_cluster_does_not_time_out(search):
     search.reach(lambda seed: SCENARIOS["watches"](seed, "calm"), marks("a waiter reserves a key"), 726411711)
 
 
-def test_a_leader_waits_for_followers_that_are_both_damaged_around_a_collection(search):
-    search.reach(SCENARIOS["whole-rot"], marks("a leader waits for damaged followers"), 73000144)
+def test_a_leader_waits_for_followers_that_are_both_damaged_around_a_collection(tmp_path, monkeypatch):
+    def refuse(question):
+        raise DamagedStore("IOERR 000004.sst is damaged at byte 0")
+
+    with tiny_pages(2), closing(FaultyNodes(tmp_path)) as nodes:
+        assert nodes.ask(0, "SADD s a b c d") == 4
+        nodes.split([0], [1, 2])
+        assert nodes.ask(1, "SADD s e f") == 2
+        nodes.wait_ms(1000)
+        nodes.lose_frames(lambda frame: frame.target == 0 and frame.kind in "WTa")
+        with monkeypatch.context() as patch, reaching("a leader waits for damaged followers"):
+            for number in (1, 2):
+                patch.setitem(nodes[number].whole.repairer.answers.steps, FETCH, refuse)
+            nodes.split([0, 1, 2])
+            removal = nodes.begin(0, "SREM s a e")
+            nodes.wait_ms(600)
+        assert not removal.is_done()
+        assert nodes.finish(removal) == 2
 
 
 def test_a_guess_shows_a_large_collection_that_is_only_staged(search):

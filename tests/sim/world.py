@@ -283,6 +283,8 @@ class World:
             if machine.node is not None:
                 machine.node.stop()
                 machine.node = None
+            for link in self.network.links[machine.number]:
+                link.acceptor = None
         self.running = None
         self.loop.heap.clear()
         shutil.rmtree(self.folder, ignore_errors=True)

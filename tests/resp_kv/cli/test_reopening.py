@@ -6,11 +6,12 @@ import subprocess
 from resp_kv.cli import processes
 from resp_kv.cli.pidfd import pidfd_open
 from resp_kv.config.config import Config
+from resp_kv.shell.processes.record import Record
 
 
 def test_it_may_come_while_a_node_that_has_ended_is_reaped(tmp_path, monkeypatch):
     monkeypatch.setattr(processes, "open_again", lambda: "opened again")
-    process = processes.Process(Config(), tmp_path, 1, 2)
+    process = processes.Process(Config(), tmp_path, 1, 2, Record(-1))
     child = process.child = subprocess.Popen(["sh", "-c", "exit 3"])
     process.pidfd = pidfd_open(child.pid)
 

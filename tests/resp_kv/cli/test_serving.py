@@ -31,7 +31,7 @@ def _log_as_before():
 def started(monkeypatch):
     """Configurations that would have been run."""
     configs = []
-    monkeypatch.setattr(serving, "_server", lambda: lambda config, piped: configs.append(config))
+    monkeypatch.setattr(serving, "_server", lambda: lambda config, piped, place: configs.append(config))
     return configs
 
 
@@ -133,7 +133,7 @@ def test_unknown_directive(started):
 
 
 def test_a_refusal_of_the_server_is_one_line(monkeypatch, tmp_path):
-    def run(config, piped):
+    def run(config, piped, place):
         raise CannotStart("another process uses it")
 
     monkeypatch.setattr(serving, "_server", lambda: run)

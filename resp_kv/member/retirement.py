@@ -4,17 +4,16 @@
 """
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import Any
 
 from cluster.bus.wire import frame_of
 from resp_kv.member.protocol import FrameHandler, PeerProtocol
 
-if TYPE_CHECKING:
-    from resp_kv.member.member import LocalMember
-
 
 class Retirement(PeerProtocol):
-    def __init__(self, local: "LocalMember") -> None:
+    """`local` is the LocalMember."""
+
+    def __init__(self, local: Any) -> None:
         self.local = local
         self.coordinator = local.coordinator
 

@@ -8,7 +8,7 @@ entries only if all members have the same, or if it founds the cluster, so that 
 
 import json
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import Any
 
 from cluster.placement.cluster_version import SHARED_LEVELS
 from cluster.placement.document import Document
@@ -18,12 +18,11 @@ from resp_kv.member.protocol import CallHandler, PeerProtocol
 from resp_kv.users.levels import DIRECTIVE, NO_LEVELS, level_keys, level_values, levels_with
 from resp_kv.users.versions import EARLIEST_MS, Entry, Update, Values, decoded, values_in
 
-if TYPE_CHECKING:
-    from resp_kv.member.users.shared import SharedUsers
-
 
 class SharedLevels(PeerProtocol):
-    def __init__(self, shared: "SharedUsers") -> None:
+    """`shared` is the SharedUsers."""
+
+    def __init__(self, shared: Any) -> None:
         self.shared, self.local, self.node = shared, shared.local, shared.node
         self.is_founder = False
         self.reports: dict[int, Values] = {}

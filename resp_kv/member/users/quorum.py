@@ -14,18 +14,17 @@ and before a change, and the reply waits for those that run (shell/processes/gro
 
 from collections.abc import Generator
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from resp_kv.commands.portions import UNTIL_WOKEN
 from resp_kv.errors import CommandError
 from resp_kv.member.peer_calls import TIMEOUT_MS, Call
 
-if TYPE_CHECKING:
-    from resp_kv.member.users.shared import SharedUsers
-
 
 class UserQuorum:
-    def __init__(self, shared: "SharedUsers") -> None:
+    """`shared` is the SharedUsers."""
+
+    def __init__(self, shared: Any) -> None:
         self.shared, self.local, self.node = shared, shared.local, shared.node
         self.shortfalls: dict[int, int] = {}       # client id -> nodes that its catch_up reached, if too few
 

@@ -20,7 +20,7 @@ with an empty folder, holds back its clients until it knows whether the cluster 
 import json
 import logging
 from collections.abc import Mapping
-from typing import TYPE_CHECKING
+from typing import Any
 
 from cluster.placement.cluster_version import SHARED_USERS
 from resp_kv.member.protocol import CallHandler, PeerProtocol
@@ -44,16 +44,13 @@ from resp_kv.users.versions import (
     values_of,
 )
 
-if TYPE_CHECKING:
-    from resp_kv.member.member import LocalMember
-
 log = logging.getLogger("resp_kv.users")
 
 
 class UserSharing(PeerProtocol):
-    """Sets `node.shared_users` when sharing begins. Raises OSError."""
+    """Sets `node.shared_users` when sharing begins. `local` is the LocalMember. Raises OSError."""
 
-    def __init__(self, local: "LocalMember") -> None:
+    def __init__(self, local: Any) -> None:
         self.local, self.node = local, local.node
         config = self.node.config
         self.saved = SavedUsers(self.node, local.host.users_file(), local.host.user_sources(self.node))
@@ -191,7 +188,7 @@ class UserSharing(PeerProtocol):
                 self.send(member, b"PROPOSE", json.dumps(self.proposal).encode())
 
     def send(self, member: int, *args: bytes) -> bool:
-        return self.local.calls.notify(member, [b"SHARING", *args])
+        return bool(self.local.calls.notify(member, [b"SHARING", *args]))
 
     # -- agreeing -----------------------------------------------------------------------------
 
@@ -251,7 +248,8 @@ class UserSharing(PeerProtocol):
         if not (self.is_wanted or self.is_standalone):
             log.warning("cluster-shared-users is not set, but this node shares its users, because its "
                         "cluster has begun to (docs/internals/shared-users.md)")
-        shared = self.node.shared_users = self.local.register(SharedUsers(self.local, self.saved))
+        shared = self.node.shared_users = SharedUsers(self.local, self.saved)
+        self.local.register(shared)
         self.local.register(shared.levels)
         return shared
 

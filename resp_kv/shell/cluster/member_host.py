@@ -3,7 +3,7 @@
 import os
 from collections.abc import Callable
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import Any
 
 from cluster.members.membership import Membership
 from resp_kv.member.users.saved import FILE as USERS_FILE
@@ -13,13 +13,10 @@ from resp_kv.shell.durable_file import read_file, replace_file
 from resp_kv.shell.periodic import until_next
 from resp_kv.shell.users.sources import UserSources
 
-if TYPE_CHECKING:
-    from resp_kv.shell.server import Server
-
 
 @dataclass
 class ShellMemberHost:
-    server: "Server"
+    server: Any
     peers: Peers
     membership: Membership
 

@@ -2,18 +2,15 @@
 
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import TYPE_CHECKING
+from typing import Any
 
 from resp_kv.member.protocol import PeerProtocol, Service
 from resp_kv.shell.dumps.protocol import DUMP_REQUEST
 
-if TYPE_CHECKING:
-    from resp_kv.shell.server import Server
-
 
 @dataclass
 class DumpRequests(PeerProtocol):
-    server: "Server"
+    server: Any
 
     def services(self) -> Mapping[bytes, Service]:
         return {DUMP_REQUEST: lambda body, then, _: self.server.open_dumps().source.answer(body, then)}

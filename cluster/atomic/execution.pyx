@@ -167,6 +167,8 @@ cdef class Execution(Proposer):
         if self.defers_reading():
             return
         view.look_ahead(self.task.reads)
+        if self.task.runs_script and lacks_lease(self) and not self.task.defers_reads():
+            view.look_ahead(self.task.further_reads())     # or a long script would run in vain
         if view.lacks():
             self.read_wanted()             # at first, or what it came to before others were in its way
         else:
@@ -555,3 +557,9 @@ cdef Py_ssize_t bytes_in(list changes) except -1:
     for change in changes:
         total += PyBytes_GET_SIZE(change.key) + PyBytes_GET_SIZE(change.value)
     return total
+
+
+cdef bint lacks_lease(Execution execution) except -1:
+    """Return whether a logged task may have to ask other replicas for some of its keys."""
+    return execution.leader is not None and not execution.coordinator.leases.covers_partitions(
+        execution.partitions())

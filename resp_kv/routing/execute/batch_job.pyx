@@ -8,7 +8,8 @@ The leader parses the text once, and calls each command's body with its words wh
 to one buffer, which is sent when the batch's entry is complete.
 
 A batch expects to find its keys at hand, so it reads none ahead, and in a whole database it locks only those
-that it writes. If it has to wait for one after all, it asks for all that it names, and runs again.
+that it writes. If it has to wait for one after all, it asks for all that it names, and runs again. Without
+the read lease, a batch with a script asks for those before its first run.
 
 In a whole database a batch may end early, because its replies or its writes have become long. Its sender then
 sends the rest. Any other batch is refused instead, and its sender divides it.

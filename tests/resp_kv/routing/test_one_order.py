@@ -90,6 +90,19 @@ def test_a_slow_script_on_cold_keys_runs_once(nodes, monkeypatch, through, idle_
     assert nodes.ask(2, WHOLE, "EXISTS job:0 job:59 job:60") == 1
 
 
+@pytest.mark.parametrize("database", [0, 1])
+@pytest.mark.parametrize("through", [0, 1])
+def test_a_script_that_names_its_keys_runs_once_without_the_read_lease(nodes, monkeypatch, through, database):
+    runs = []
+    for node in nodes:
+        node.whole.coordinator.leases.wanted = False
+    monkeypatch.setattr(load()[b"echo"], "handler", lambda client, args: runs.append(args) or b"")
+    script = "redis.call('echo', '') return redis.call('incr', KEYS[1]) + redis.call('incr', KEYS[2])"
+    for count in (1, 2):
+        assert nodes.ask(through, f"SELECT {database}", ("EVAL", script, 2, "{k}a", "{k}b")) == 2 * count
+        assert len(runs) == count
+
+
 def test_a_script_behind_a_slow_one_runs_once(nodes, monkeypatch):
     runs = []
 

@@ -4,14 +4,16 @@
 import pytest
 
 from tests.sim.messages.world import messages
-from tests.sim.run import world_of
+from tests.sim.search import shows
 
 pytestmark = pytest.mark.slow
 
 
 @pytest.mark.parametrize("seed", range(4))
-def test_a_history_passes(seed):
-    assert sum(len(subscriber.replies) for subscriber in world_of(messages(seed)).run().subscribers) > 100
+def test_a_history_passes(search, seed):
+    """A subscriber ends with its node, so some histories have few messages."""
+    search.reach(messages, shows(lambda world: sum(len(one.replies) for one in world.subscribers) > 100),
+                 seed)
 
 
 @pytest.mark.parametrize("canary, what", [("no-copies", "instead of"), ("no-names", "twice")])

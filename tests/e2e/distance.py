@@ -3,6 +3,7 @@
     with Network(4) as network, Distance(network, "aabb", 60) as distance:
         ...                         nodes 0 and 1 are in a, 2 and 3 in b; there and back takes 60 ms
         distance.cut()              packets between them vanish; distance.heal()
+        distance.bytes_to("b")      what has crossed to that centre, with the headers of IP and TCP
 
 Each namespace has a TUN device beside its cable, and routes to the nodes of other data centres through it.
 What goes into one is read here, by a process of its own, and written into that of the receiver half a round
@@ -12,7 +13,11 @@ modules are often missing. Clients are near all nodes.
 
 import contextlib
 import fcntl
+import heapq
+import itertools
+import mmap
 import os
+import random
 import select
 import signal
 import socket
@@ -20,7 +25,6 @@ import struct
 import subprocess
 import sys
 import time
-from collections import deque
 from pathlib import Path
 
 from tests.e2e.network import ip
@@ -32,20 +36,25 @@ ROOT = Path(__file__).parents[2]
 
 
 class Distance:
-    """`dcs`: the data centre of each node of the network; `round_trip_ms` between two of them."""
+    """`dcs`: the data centre of each node of the network; `round_trip_ms` between two of them. Up to the
+    share `jitter` of that comes on top, and the packets between two nodes keep their order."""
 
-    def __init__(self, network, dcs, round_trip_ms):
+    def __init__(self, network, dcs, round_trip_ms, jitter=0):
         self.network, self.dcs, self.delay_ms = network, dcs, round_trip_ms / 2
-        self.files, self.carrier = [], None
+        self.files, self.carrier, self.jitter = [], None, jitter
 
     def __enter__(self):
+        self.count_file = os.memfd_create("bytes by receiver")
         try:
+            os.ftruncate(self.count_file, 8 * self.network.count)
+            self.counts = counts_in(self.count_file)
             for place in range(self.network.count):
                 self.files.append(self.dig(place))
             self.carrier = subprocess.Popen(
                 [sys.executable, "-c", "from tests.e2e.distance import carry; carry()", str(self.delay_ms),
+                 str(self.jitter), str(self.count_file),
                  *[f"{self.network.address(place)}={file}" for place, file in enumerate(self.files)]],
-                pass_fds=self.files, cwd=ROOT)
+                pass_fds=[self.count_file, *self.files], cwd=ROOT)
         except BaseException:
             self.__exit__()
             raise
@@ -57,6 +66,11 @@ class Distance:
             self.carrier.wait()
         for file in self.files:
             os.close(file)                                 # and the device is gone
+        os.close(self.count_file)
+
+    def bytes_to(self, dc=None):
+        """Return how many bytes have arrived in a data centre, or in any, from the others."""
+        return sum(count for count, place in zip(self.counts, self.dcs) if dc in (None, place))
 
     def dig(self, place):
         """A device in a node's namespace, and the routes through it; the other end of it."""
@@ -83,12 +97,18 @@ class Distance:
         self.carrier.send_signal(signal.SIGCONT)
 
 
+def counts_in(file):
+    return memoryview(mmap.mmap(file, 0)).cast("Q")
+
+
 def carry():
     """What the process does, until it is killed."""
-    delay_s = float(sys.argv[1]) / 1000
-    ends = dict(word.split("=") for word in sys.argv[2:])
+    delay_s, jitter, counts = float(sys.argv[1]) / 1000, float(sys.argv[2]), counts_in(int(sys.argv[3]))
+    ends = dict(word.split("=") for word in sys.argv[4:])
     files = {socket.inet_aton(address): int(file) for address, file in ends.items()}
-    poll, under_way = select.poll(), deque()
+    places = {address: place for place, address in enumerate(files)}
+    under_way, numbers, last_due = [], itertools.count(), {}
+    poll = select.poll()
     for file in files.values():
         poll.register(file, select.POLLIN)
     while True:
@@ -96,9 +116,12 @@ def carry():
         for file, _ in poll.poll(wait_ms):
             with contextlib.suppress(BlockingIOError):
                 while len(under_way) < PACKETS_MAX:
-                    under_way.append((time.monotonic() + delay_s, os.read(file, MTU)))
+                    packet = os.read(file, MTU)
+                    pair, due = packet[12:20], time.monotonic() + delay_s * (1 + jitter * random.random())
+                    last_due[pair] = max(due, last_due.get(pair, 0))
+                    heapq.heappush(under_way, (last_due[pair], next(numbers), packet))
         while under_way and under_way[0][0] <= time.monotonic():
-            packet = under_way.popleft()[1]
-            if packet[16:20] in files:                     # else it is not for a node, or no IPv4
+            packet = heapq.heappop(under_way)[2]
+            if (receiver := packet[16:20]) in files:       # else it is not for a node, or no IPv4
                 with contextlib.suppress(OSError):         # full, as a router may be
-                    os.write(files[packet[16:20]], packet)
+                    counts[places[receiver]] += os.write(files[receiver], packet)

@@ -114,8 +114,8 @@ class Machine:
         for name in sorted(os.listdir(self.root)):
             with open(f"{self.root}/{name}", "rb") as file:
                 self.power.begin_with(f"{self.root}/{name}", file.read())
-        engine = Engine.open(self.root, replace(ENGINE, log_bytes_max=self.world.options.log_bytes),
-                             disk=self.disk)
+        options = replace(self.world.engine_options, log_bytes_max=self.world.options.log_bytes)
+        engine = Engine.open(self.root, options, disk=self.disk)
         self.synced_us = self.world.loop.now_us
         self.powerless = False
         self.node = self.world.node_class(self.world, self, engine)

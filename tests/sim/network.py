@@ -21,6 +21,7 @@ when it ends. The end that accepted it hears late if no reset can reach it, but 
 from math import log
 
 from cluster.bus.wire import DEFINITE, DELEGATED, split_frame
+from tests.sim.traffic import GOSSIP_FRAME_BYTES
 
 WATCH_MS = 80
 CLOCKS_MS = 2000                # between two comparisons of clocks that are right
@@ -48,6 +49,8 @@ class Network:
     def __init__(self, world):
         self.world, self.options, self.loop = world, world.options, world.loop
         self.random = world.stream("network")
+        self.jittering = world.stream("jitter")
+        self.traffic = None                # a Traffic, while a test counts
         self.count = count = world.options.nodes
         self.links = [[Link(a, b) for b in range(count)] for a in range(count)]
         self.cut = [[0] * count for _ in range(count)]        # how many faults cut this direction
@@ -71,6 +74,8 @@ class Network:
         if not link.open or link.epoch != epoch:
             return
         one, other = (link.target, link.source) if back else (link.source, link.target)
+        if self.traffic is not None:
+            self.traffic.note(one, other, chr(frame[8]), len(frame))
         if link.doubled and frame[8:9] == b"O":
             header = split_frame(frame)[2]
             if header["flags"] & DEFINITE and header["request"] in link.doubled:
@@ -100,13 +105,19 @@ class Network:
         if self.lossy and self.random.random() < self.options.stragglers:
             delay_ms += self.random.uniform(10, self.options.straggler_ms)
         delay_ms *= self.slow[one][other]
-        if self.options.dcs and self.options.dcs[one] != self.options.dcs[other]:
-            delay_ms += self.options.distance_ms
+        delay_ms += self.distance_ms(one, other)
         if self.options.ordered or frame[8] in STREAMED:
             due_us = max(link.last_us[back] + 1, self.loop.now_us + int(delay_ms * 1000))
             link.last_us[back] = due_us
             delay_ms = (due_us - self.loop.now_us) / 1000
         self.loop.call_later(delay_ms, self.arrive, link, epoch, back, frame)
+
+    def distance_ms(self, one, other):
+        """Draw how much longer a frame takes because it leaves its data centre."""
+        options = self.options
+        if not options.dcs or options.dcs[one] == options.dcs[other]:
+            return 0
+        return options.distance_ms * (1 + options.jitter * self.jittering.random())
 
     def arrive(self, link, epoch, back, frame):
         if not link.open or link.epoch != epoch:
@@ -122,10 +133,12 @@ class Network:
     def gossip(self, node, target, payload):
         """A message of the membership, on a connection of its own."""
         one, number = node.number, self.random.random()
+        if self.traffic is not None:
+            self.traffic.note(one, target, "G", GOSSIP_FRAME_BYTES + len(payload))
         if not self.cut[one][target] and not (self.lossy and number < self.options.loss):
             delay_ms = self.options.delay_ms * self.random.expovariate(1.0) + 0.05
-            self.loop.call_later(delay_ms * self.slow[one][target], self.gossip_arrives, node, target,
-                                 payload)
+            delay_ms = delay_ms * self.slow[one][target] + self.distance_ms(one, target)
+            self.loop.call_later(delay_ms, self.gossip_arrives, node, target, payload)
 
     def gossip_arrives(self, sender, target, payload):
         machine = self.world.machines[target]

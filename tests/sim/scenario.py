@@ -48,6 +48,7 @@ class Options:
     delay_ms: float = 1.0                  # mean
     dcs: tuple = ()                        # the data centre of each node, if there are several
     distance_ms: float = 0                 # that a frame takes longer between two of them
+    jitter: float = 0                      # up to this share of the distance comes on top
     loss: float = 0.0
     doubles: float = 0.0
     stragglers: float = 0.0

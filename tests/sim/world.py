@@ -42,7 +42,7 @@ from tests.sim.faults import Faults
 from tests.sim.handovers import Handovers
 from tests.sim.history import NOWHERE, OK, Key, Operation
 from tests.sim.logged import no_logged_exception
-from tests.sim.machine import Machine, disk_name
+from tests.sim.machine import ENGINE, Machine, disk_name
 from tests.sim.moves import Moves
 from tests.sim.network import Network
 from tests.sim.observed import ObservedNode, Witness
@@ -61,6 +61,7 @@ MEMORY = "/dev/shm"
 
 class World:
     node_class = ObservedNode
+    engine_options = ENGINE
 
     def __init__(self, options, keep_trace=False):
         self.options, self.loop = options, Loop()
@@ -69,7 +70,8 @@ class World:
         self.random = self.stream("world")
         self.servers = options.servers or tuple(range(options.nodes))
         self.places = options.places or [self.draw_places() for _ in range(PARTITIONS)]
-        self.members = [member_of(i, server=f"server{server}", disk=disk_name(i, 0))
+        dcs = options.dcs or ("dc1",) * options.nodes
+        self.members = [member_of(i, dcs[i], server=f"server{server}", disk=disk_name(i, 0))
                         for i, server in enumerate(self.servers)]
         self.numbers = {(member.ip, member.bus_port): i for i, member in enumerate(self.members)}
         self.document = self.first_document()

@@ -5,7 +5,6 @@ from dataclasses import replace
 
 from tests.sim.call_world import CallWorld
 from tests.sim.checkers import check_converged
-from tests.sim.epochs import Epochs
 from tests.sim.history import OK
 from tests.sim.transactions.bank import Bank, as_transaction
 from tests.sim.transactions.canaries import CANARIES
@@ -37,12 +36,6 @@ class BankWorld(CallWorld):
             bank.has_one_order |= bank.database == 1 and not options.dcs
         self.keys = [self.key_named(bank.database, bank.key(name), "bag" if name in ("h", "l") else "plain")
                      for bank in self.banks for name in bank.names]
-        if options.dcs:
-            self.members = [member._replace(dc=dc) for member, dc in zip(self.members, options.dcs)]
-            self.document = self.first_document()
-            self.epochs = Epochs(self)
-            for machine in self.machines:
-                machine.document = self.document
 
     def new_client(self, number):
         return Client(self, number)

@@ -12,6 +12,7 @@ from tests.sim.requests import Call, commands_of, is_plain_get
 
 PATIENCE_MS = 3000             # behind others of the same key, each of which may take its time-out
 HURRY_MS = 20
+TIMEOUTS_MS, DISTANT_TIMEOUTS_MS = (100, 300, 1000), (300, 2000, 2000)
 LIVES_MS = (-1, 200, 1000, 1000, 4000, 4000, 60_000)      # what an EXPIRE gives; in the past it deletes
 
 
@@ -77,7 +78,7 @@ class Client:
         levels = key.read_levels if kind == "GET" else key.write_levels
         level = self.random.choice(levels)
         operation = Operation(self.number, len(self.world.operations), kind, key, level,
-                              self.world.need(level), self.random.choice((100, 300, 1000)))
+                              self.world.need(level), self.draw_timeout_ms(self.random))
         if kind in ("ADD", "TAKE"):
             operation.item = (b"%d" % operation.number if kind == "ADD"
                               else self.random.choice(self.met[key.name]))
@@ -92,6 +93,9 @@ class Client:
             known = self.contexts.get(key.name, [(b"", Past())])
             operation.context, operation.past = self.random.choice(known[-2:])
         return operation
+
+    def draw_timeout_ms(self, random):
+        return random.choice(DISTANT_TIMEOUTS_MS if self.world.options.is_distant else TIMEOUTS_MS)
 
     def draw_act(self, key):
         """Of a hash: a field that is new, or one that this client has met before."""
@@ -123,7 +127,7 @@ class Client:
         random = self.annotating
         kind, level = random.choice(("EXPIRE", "EXPIRE", "PERSIST")), random.choice(key.write_levels)
         operation = Operation(self.number, len(self.world.operations), kind, key, level,
-                              self.world.need(level), random.choice((100, 300, 1000)))
+                              self.world.need(level), self.draw_timeout_ms(random))
         if kind == "EXPIRE":
             operation.deadline_ms = max(1, self.world.loop.now_ms + random.choice(LIVES_MS))
         return operation

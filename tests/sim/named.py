@@ -61,6 +61,7 @@
     tempest   every third seed is that of churn; in the others partitions move among fixed members
     mixed     the default scenario, while the cluster version is raised (upgrade.py). mixed-tempest,
               -register, -failover, -whole, -transactions and -waiting do the same with those scenarios
+    distant   one of the others, in data centres that are up to 300 ms apart (distance.py)
 
 `python -m tests.sim --scenario away --seed 3`
 """
@@ -70,6 +71,7 @@ from functools import partial
 from tests.sim.changes import draw_changes
 from tests.sim.clock import stream
 from tests.sim.disks.scenario import bank_disk, whole_disk
+from tests.sim.distance import distant
 from tests.sim.elements.growth import growth
 from tests.sim.elements.scenario import elements
 from tests.sim.failover.centres import centres
@@ -452,3 +454,4 @@ SCENARIOS |= {name: partial(listeners, name) for name in ("tracking", "expiry")}
 SCENARIOS["mixed"] = partial(mixed, draw_options)
 SCENARIOS |= {f"mixed-{name}": partial(mixed, SCENARIOS[name])
               for name in ("tempest", "register", "failover", "whole", "transactions", "waiting")}
+SCENARIOS["distant"] = partial(distant, SCENARIOS | {"": draw_options})

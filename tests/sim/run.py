@@ -24,6 +24,7 @@ from cluster.placement.cluster_version import NEWEST
 from tests.sim.bound import Hang
 from tests.sim.checkers import Violation
 from tests.sim.disks.world import BankDiskWorld, WholeDiskWorld
+from tests.sim.distance import make_distant
 from tests.sim.failover.world import FailoverWorld
 from tests.sim.fixed import FIXED
 from tests.sim.listeners.caches import TrackingWorld
@@ -69,6 +70,8 @@ def options_of(seed, arguments):
     options.canary, options.tables = arguments.canary, options.tables or arguments.tables
     options.first_version = arguments.upgrade_from or options.first_version
     options.timing = arguments.timing
+    if arguments.distant:
+        make_distant(options)
     if not (arguments.fixed or arguments.no_rot):
         mix_in(options)
     without = arguments.without or ()
@@ -86,6 +89,7 @@ def command_of(options):
         return f".venv/bin/python -m tests.sim --fixed {options.fixed}"
     return (f".venv/bin/python -m tests.sim --seed {options.seed}"
             + (f" --scenario {options.scenario}" if options.scenario else "")
+            + (" --distant" if options.is_distant else "")
             + (f" --timing {options.timing}" if options.timing else "")
             + (" --tables" if options.tables and options.scenario != "shipped" else "")
             + (" --no-rot" if not options.rots and mix_in(copy(options)).rots else "")
@@ -115,24 +119,26 @@ def digest_of(options):
     return world_of(options, keep_trace=True).run().trace.digest()
 
 
-def options_of_seed(scenario, seed, canary=""):
+def options_of_seed(scenario, seed, canary="", is_distant=False):
     options = SCENARIOS[scenario](seed) if scenario else draw_options(seed)
     options.canary = canary
-    return mix_in(options)
+    return mix_in(make_distant(options) if is_distant else options)
 
 
-def run_seed(scenario, canary, seed, tables=False, first_version=None):
+def run_seed(scenario, canary, seed, tables=False, first_version=None, is_distant=False):
     """Return its failure or None, and the counts of `check_once`."""
-    options = options_of_seed(scenario, seed, canary)
+    options = options_of_seed(scenario, seed, canary, is_distant)
     options.tables = options.tables or tables
     options.first_version = first_version or options.first_version
     failure, world = outcome_of(options)
     return failure, Counter() if failure else world.once_counts
 
 
-def run_many(first, count, scenario="", processes=2, canary="", tables=False, first_version=None):
+def run_many(first, count, scenario="", processes=2, canary="", tables=False, first_version=None,
+             is_distant=False):
     """Yield the failures of many seeds, and then print what `check_once` has made of the others."""
-    run = partial(run_seed, scenario, canary, tables=tables, first_version=first_version)
+    run = partial(run_seed, scenario, canary, tables=tables, first_version=first_version,
+                  is_distant=is_distant)
     total = Counter()
     for failure, counts in map_seeds(run, range(first, first + count), processes):
         total += counts
@@ -214,6 +220,7 @@ def main():
     parser.add_argument("--tables", action="store_true", help="copy partitions as tables, in any scenario")
     parser.add_argument("--upgrade-from", type=int, choices=OLDER_VERSIONS,
                         help="begin at this cluster version, and raise it during the run, in any scenario")
+    parser.add_argument("--distant", action="store_true", help="add distant data centres to any scenario")
     parser.add_argument("--no-rot", action="store_true", help="replay a seed without its flipped bits")
     parser.add_argument("--search-states", type=int, default=checker.STATES_MAX,
                         help="replay a seed of `whole` with a longer search, if that has found no order")
@@ -229,7 +236,7 @@ def main():
         return replay(options_of(arguments.seed, arguments), arguments)
     began, failures = time.monotonic(), 0
     for failure in run_many(arguments.seed, arguments.seeds, arguments.scenario, arguments.processes,
-                            arguments.canary, arguments.tables, arguments.upgrade_from):
+                            arguments.canary, arguments.tables, arguments.upgrade_from, arguments.distant):
         failures += 1
         print(failure, flush=True)
     took = time.monotonic() - began

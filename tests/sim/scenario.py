@@ -49,6 +49,7 @@ class Options:
     dcs: tuple = ()                        # the data centre of each node, if there are several
     distance_ms: float = 0                 # that a frame takes longer between two of them
     jitter: float = 0                      # up to this share of the distance comes on top
+    is_distant: bool = False               # these three were drawn by distance.py
     loss: float = 0.0
     doubles: float = 0.0
     stragglers: float = 0.0
@@ -137,6 +138,8 @@ class Options:
     def __str__(self):
         name = f" of {self.scenario}" if self.scenario else ""
         name += f", from cluster version {self.first_version}" * (self.first_version < NEWEST)
+        if self.dcs:
+            name += f", centres {' '.join(self.dcs)} at {2 * self.distance_ms:g} ms, jitter {self.jitter}"
         return (f"seed {self.seed}{name}: {self.nodes} nodes, {self.replicas} replicas, {self.weather}, "
                 f"{'sloppy' if self.sloppy else 'strict'}, {'hints' if self.hints else 'no hints'}, "
                 f"final {self.final}, appendfsync {'always' if self.always else 'everysec'}, "

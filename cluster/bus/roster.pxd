@@ -30,6 +30,7 @@ cdef class Roster:
     cdef readonly Work work                  # of this node
     cdef uint32_t[SLOTS] demoted             # by partition: the positions that rank last
     cdef readonly uint64_t demotions         # how often those have changed
+    cdef public object centre_relay          # passes long frames on within other data centres
     cdef dict standing                       # partition -> who stands in for replicas that are down
     cdef int scope_of(self, bytes stored) except -1
     cdef int wide_scope_of(self, bytes stored, int level) except? -1

@@ -15,6 +15,8 @@ cdef enum Kind:
     BUNDLE = 84            # T   store several versions as one         -> A
     SWEEP = 68             # D   drop a database below a dot           -> A
     GOSSIP = 71            # G   membership                            -> G
+    RELAYED = 111          # o   a frame that crosses to a centre once -> x
+    RELAY_REPORT = 120     # x   (centre_relay/format.py)
     COMPARE = 77           # M   anti-entropy (repair/format.py)      -> N
     COMPARED = 78          # N
     LEASE = 108            # l   let the sender answer reads alone         -> g

@@ -164,7 +164,7 @@ class ClusterNode(membership.Events):
             document, me, self.told if me == self.coordinator.roster.me else None, self.plans)
         self.told = document
         self.connected += [False] * (count - len(self.connected))
-        self.timekeeper.use_members(count, me, len(document.present))
+        self.timekeeper.use_members(count, me, {*document.surviving, me})
         self.know_time()
         self.coordinator.leases.gaps.is_new = (
             self.membership.generation == 1 and not self.membership.founding.has_data)

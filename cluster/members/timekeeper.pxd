@@ -6,6 +6,7 @@ cdef class Timekeeper:
     cdef readonly bint agreed              # a majority has been near each other since the start
     cdef readonly uint64_t jumps           # how often the system clock was set
     cdef int members, me
+    cdef frozenset witnesses               # the members whose clocks count
     cdef int64_t drift_ms_max
     cdef int64_t offset_ms                 # system clock - monotonic clock, in the last turn
     cdef bint began

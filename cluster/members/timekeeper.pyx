@@ -18,6 +18,7 @@ At the start nobody has been heard yet, and a clock that is an hour ahead looks 
 is `agreed` only when a majority, this node included, is near each other for the first time; until then this
 node stamps nothing, and stores nothing that somebody has stamped (hlc.pyx). Two members agree only if both
 are near; one is its own majority. Where most members stay down an operator may `trust` the system clock.
+Members that were declared dead do not count, neither among all nor among those who agree.
 
 What the others show is their corrected time. So when all have gone astray together, each has the others for
 a witness that its own clock is wrong. A correction therefore goes back slowly, as far as the others allow.
@@ -43,13 +44,15 @@ cdef class Timekeeper:
 
     def __init__(self, int members, int me, int64_t drift_ms_max):
         self.members, self.me, self.drift_ms_max = members, me, drift_ms_max
+        self.witnesses = frozenset(range(members))
         self.agreed = members == 1
         self.heard_of, self.heard_lately = [None] * members, {}
 
-    def use_members(self, int numbers, int me, int present):
-        """So many numbers are given out, and so many have members now. Each keeps what was heard of it."""
-        self.members, self.me = present, me
-        self.agreed = self.agreed or present == 1
+    def use_members(self, int numbers, int me, witnesses):
+        """So many numbers are given out. The majority is one of `witnesses`, which include this node. Each of
+        them keeps what was heard of it."""
+        self.members, self.me, self.witnesses = len(witnesses), me, frozenset(witnesses)
+        self.agreed = self.agreed or self.members == 1
         self.heard_of += [None] * (numbers - len(self.heard_of))
 
     cdef uint64_t time(self, uint64_t wall_ms, uint64_t monotonic_ms) noexcept:
@@ -113,7 +116,8 @@ cdef class Timekeeper:
         return entry[1] >= max(self.jumped_ms, monotonic_ms - OLD_MS)
 
     def judge(self, wall_ms, monotonic_ms):
-        theirs = sorted([clock_ms for clock_ms in self.shown(monotonic_ms) if clock_ms is not None])
+        theirs = sorted([clock_ms for member, clock_ms in enumerate(self.shown(monotonic_ms))
+                         if clock_ms is not None and member in self.witnesses])
         before = (self.correction_ms, self.agreed)
         if 2 * (self.near(theirs, wall_ms) + 1) > self.members:
             self.correction_ms, self.agreed = 0, True

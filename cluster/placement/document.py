@@ -119,6 +119,11 @@ class Document:
         """The numbers of those that are members still, and never come back."""
         return tuple([number for number, standing in enumerate(self.standings) if standing.state == DEAD])
 
+    @cached_property
+    def surviving(self):
+        """The numbers of the members that were not declared dead. Only these count, or are waited for."""
+        return tuple([number for number in self.present if self.standings[number].state != DEAD])
+
     def at(self, address):
         """The member whose address was (host, bus port) when it joined, or None."""
         for number in self.present:

@@ -8,7 +8,7 @@ from cluster.bus.key_filter cimport filter_of
 from cluster.bus.wire cimport SLOPPY, STRICT
 from cluster.bus.work cimport CONFINED, FILTERED, NO_WORK
 from cluster.placement.keys cimport RECEIPTS, SLOTS, WHOLE, stored_key, unit_of
-from cluster.quorum.plan cimport readable
+from cluster.quorum.plan cimport EVERYONE, readable
 from cpython.bytes cimport PyBytes_AS_STRING
 from cpython.list cimport PyList_GET_ITEM
 from libc.stdint cimport int32_t
@@ -141,6 +141,9 @@ cdef class Roster:
         """Return whether time-outs are put off, because this node or a replica was busy a moment ago."""
         cdef uint64_t span_ms = max(BUSY_MS, self.defaults.write_timeout_ms // 2)
         cdef int i
+        if plan.partition == EVERYONE:
+            return any([self.silence.was_busy_within(i, span_ms, self.env.monotonic_ms)
+                        for i in range(len(self.members))])
         for i in range(plan.count):
             if self.silence.was_busy_within(plan.members[i], span_ms, self.env.monotonic_ms):
                 return True

@@ -58,6 +58,13 @@ cdef class Plan:
         """How many replicas there are, and how many there will be."""
         return [members.bit_count() for members in self.sets]
 
+    def replica_sets(self):
+        """Return the members that are its replicas and, if those are others, the ones that will be."""
+        if self.sets[0] == self.sets[len(self.sets) - 1]:
+            return [self.replicas]
+        return [tuple([member for position, member in enumerate(self.replicas) if members >> position & 1])
+                for members in self.sets]
+
     def has_replicas_of(self, Plan other):
         """Return whether the two have the same replicas, in whichever order."""
         return set(self.replicas) == set(other.replicas)

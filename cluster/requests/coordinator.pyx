@@ -135,7 +135,7 @@ cdef class Coordinator:
         self.writes.write_to(plan, versions, timeout_ms, sink, level)
 
     def sweep(self, int database, Sink sink, uint32_t timeout_ms, int level=levels.QUORUM):
-        """Delete everything of a physical database that is older than now. Raises StoreError."""
+        """Delete everything of a physical database that is older than now."""
         self.sweeps.sweep(database, sink, timeout_ms, level)
 
     cpdef bint execute(self, int member, bytes key, bytes body, int level, uint32_t timeout_ms,

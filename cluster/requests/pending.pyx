@@ -213,7 +213,7 @@ cdef class Requests:
             return 0               # to what was asked before, or under an older plan
         position = request.plan.position(frame.header.member if frame.header.flags & HINTED else member)
         if position < 0:
-            return 0
+            return request.course.receive_outside(request, member, frame)
         if frame.header.status == STALE and request.tally.open & (1 << position):
             request.tally.lose(1 << position)
             request.tally.fenced |= 1 << position
@@ -234,7 +234,9 @@ cdef class Requests:
                     request.course.target_lost(request)
                 continue
             position = request.plan.position(member)
-            if position >= 0 and request.tally.open & (1 << position):
+            if position < 0:
+                request.course.outsider_lost(request, member)
+            elif request.tally.open & (1 << position):
                 request.tally.lose(1 << position)
                 if request.result == OPEN:
                     request.course.judge(request)

@@ -22,6 +22,8 @@ cdef class Sink:
 
 cdef class Course:
     cdef int receive(self, Request request, int position, const Frame* frame) except -1
+    cdef int receive_outside(self, Request request, int member, const Frame* frame) except -1
+    cdef int outsider_lost(self, Request request, int member) except -1
     cdef int judge(self, Request request) except -1
     cdef int begin_again(self, Request request) except -1
     cdef int hedge(self, Request request) except -1

@@ -41,6 +41,14 @@ cdef class Course:
         """An answer of the replica at this position, or of `target` (then the position is -1)."""
         raise NotImplementedError
 
+    cdef int receive_outside(self, Request request, int member, const Frame* frame) except -1:
+        """Take an answer of a member that is not in the request's plan. Only a sweep asks such members."""
+        return 0
+
+    cdef int outsider_lost(self, Request request, int member) except -1:
+        """A member that is not in the request's plan will not answer."""
+        return 0
+
     cdef int judge(self, Request request) except -1:
         """Its tally has changed: end it, ask others, or wait."""
         raise NotImplementedError

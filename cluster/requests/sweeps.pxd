@@ -1,8 +1,6 @@
 from cluster.bus.roster cimport Roster
 from cluster.environment cimport Environment
 from cluster.leases.leases cimport Leases
-from cluster.quorum.need cimport Need
-from cluster.quorum.plan cimport Plan
 from cluster.requests.commits cimport Commits
 from cluster.requests.pending cimport Requests
 from cluster.requests.request cimport Course, Request
@@ -18,6 +16,7 @@ cdef enum SweepState:
 
 cdef class Sweep(StampedRequest):
     cdef SweepState state
+    cdef object answers                    # its SweepTally
     cdef bint has_missed_command           # a logged command has a later stamp than this round
     cdef uint64_t wait_until_ms            # for those who have not answered; 0: it does not wait yet
 
@@ -54,4 +53,3 @@ cdef class Sweeps(Course):
     cdef int finish(self, Sweep request, int result, failure) except -1
     cdef int release(self, Sweep request) except -1
     cdef bint waits_for_leases(self, Sweep request) except -1
-    cdef Need need_of_all(self, Plan everyone, int level)

@@ -3,8 +3,9 @@
 This is the way of spread databases and of the lower levels. Otherwise the leader of a whole database logs the
 flush (storage/flush_records.pxd).
 
-All who hold something are asked as if they were the replicas of one key. It takes so many of them that each
-key has the replicas of its level there; who misses it hears of it as of any other write.
+All who hold something are asked. It takes so many of them that each key has the replicas of its level there;
+who misses it hears of it as of any other write. A Plan has no room for them all, so a SweepTally counts them.
+The request's own Plan has only this node, and its Tally has one more position for all the others together.
 
 A node whose clock is ahead may have acknowledged writes newer than the stamp that are older than this request
 all the same. It says so, and then all are swept once more, past it.
@@ -16,19 +17,20 @@ any of them has a later stamp than the sweep, which is then repeated.
 """
 
 from functools import partial
+from types import SimpleNamespace
 
 cimport cython
 from cluster.bus.headers cimport AckHeader, take_header
-from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS
+from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, AWAITED, INSISTS, LAST_ROUND, MISSED, QUIET, SUPERSEDED, SWEEP, Frame, Header,
+    ACKNOWLEDGE, APPLIED, AWAITED, INSISTS, LAST_ROUND, MISSED, QUIET, STALE, SUPERSEDED, SWEEP, Frame, Header,
     complaint_in, make_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.grants cimport LEASE_MS
 from cluster.placement.keys cimport DATABASE_AT
-from cluster.quorum.need cimport REPLICAS_MAX
-from cluster.quorum.plan cimport EVERYONE
+from cluster.quorum.need cimport Need
+from cluster.quorum.plan cimport EVERYONE, Plan
 from cluster.quorum.tally cimport Tally
 from cluster.requests.request cimport Sink
 from cluster.requests.write cimport UNSENT, may_restamp
@@ -38,8 +40,11 @@ from libc.stdint cimport uint8_t, uint32_t
 from cluster.bus.wire import frame_of
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import refusal
+from cluster.quorum.sweep_tally import SweepTally, mask_of
 
 cdef enum:
+    OWN = 1                    # the positions of a sweep's Tally, as bits
+    OTHERS = 2
     PATIENCE_MS = 50
     HOLD_MS = 500              # unless it is released, which may take a round trip to another data centre
 
@@ -101,7 +106,7 @@ cdef class Sweeps(Course):
         self.env, self.replica, self.clock = requests.env, replica, requests.env.clock
 
     def sweep(self, int database, Sink sink, uint32_t timeout_ms, int level):
-        """`database` is a physical one. Raises StoreError: there are too many nodes."""
+        """`database` is a physical one."""
         cdef Sweep request = Sweep.__new__(Sweep)
         self.requests.add(request, self, self.everyone(), sink, level, timeout_ms)
         request.heard_until_ms = request.began_ms + self.requests.defaults.write_timeout_ms
@@ -122,10 +127,11 @@ cdef class Sweeps(Course):
     cdef int begin(self, Sweep request) except -1:
         if self.env.broken_invariant is not None:
             return self.requests.end_halted(request)
-        request.tally.need = self.need_of_all(request.plan, request.level)
-        if not request.tally.need.possible(0, self.roster.living(request.plan)):
+        answers = request.answers = SweepTally(
+            [members for plan in self.roster.plans for members in plan.replica_sets()], request.level)
+        if not answers.is_met_by(mask_of(filter(self.roster.is_alive, answers.members))):
             text = (f"NOQUORUM deleting a whole database needs write level {levels.text_of(request.level)} "
-                    f"for every key, and {self.missing()} cannot be reached")
+                    f"for every key, and {self.missing(answers)} cannot be reached")
             return self.requests.finish(request, NO_QUORUM, (
                 refusal(text) if request.exposure == UNSENT else f"{text}; it may still take effect"))
         if request.hlc == 0:
@@ -135,10 +141,7 @@ cdef class Sweeps(Course):
     cdef int begin_again(self, Request any_request) except -1:
         """Replicas know of others than this node did. It keeps its dot."""
         cdef Sweep request = <Sweep>any_request
-        try:
-            request.plan = self.everyone()
-        except StoreError as error:
-            return self.requests.finish(request, FAILED, str(error))
+        request.plan = self.everyone()
         return self.begin(request)
 
     cdef int stamp(self, Sweep request) except -1:
@@ -150,7 +153,9 @@ cdef class Sweeps(Course):
         cdef Header header
         cdef bytes frame
         cdef Tally tally = request.tally
+        answers = request.answers
         tally.begin()
+        answers.begin()
         zero(&header)
         header.request, header.sent_hlc = request.id, request.hlc - 1      # (see Answers.receive_sweep)
         header.hlc, header.actor, header.since = request.hlc, request.actor, request.plan.since
@@ -161,44 +166,61 @@ cdef class Sweeps(Course):
             self.holds.admit(request.key[0], request.hlc)
             if request.state == INSISTING:
                 self.leases.give_anew()
-            if request.plan.mine >= 0:
-                tally.ask(1 << request.plan.mine)
+            if self.roster.me in answers.members:
+                tally.ask(OWN)
+                answers.ask(self.roster.me)
                 self.commits.add(request)
         except StoreError as error:
             request.text = str(error)
-        for position, member in enumerate(request.plan.replicas):
+        for member in answers.members:
             if member != self.roster.me and self.env.send(member, frame):
-                tally.ask(<uint32_t>1 << <int>position)
+                tally.ask(OTHERS)
+                answers.ask(member)
         request.note_sent(tally.open)
         return self.judge(request)
 
-    cdef int receive(self, Request any_request, int position, const Frame* frame) except -1:
+    cdef int receive_outside(self, Request any_request, int member, const Frame* frame) except -1:
         cdef Sweep request = <Sweep>any_request
-        cdef uint32_t bit = <uint32_t>1 << position
         cdef AckHeader ack
         take_header(&ack, frame)
         cdef int status = ack.status
-        if frame.kind != ACKNOWLEDGE or ack.hlc != request.hlc or not request.tally.open & bit:
+        answers = request.answers
+        if not answers.is_open(member):
             return 0
-        if status == APPLIED:
-            request.tally.take(bit)
+        if status == STALE:
+            answers.lose(member)
+            request.tally.fenced = OTHERS
+            self.requests.behind.ask(member)
+        elif frame.kind != ACKNOWLEDGE or ack.hlc != request.hlc:
+            return 0
+        elif status == APPLIED:
+            answers.take(member)
         elif status in (SUPERSEDED, MISSED) and self.clock.believes(ack.newest_hlc):
-            request.tally.take(bit)            # it has swept what is older
+            answers.take(member)               # it has swept what is older
             request.has_missed_command |= status == MISSED
-            request.tally.older |= bit
+            request.tally.older = OTHERS
             request.newest_hlc = max(request.newest_hlc, ack.newest_hlc)
         else:
-            request.tally.refuse(bit)
+            answers.refuse(member)
+            request.tally.refused |= OTHERS
             request.text = (self.clock.doubt(ack.newest_hlc) if status in (SUPERSEDED, MISSED)
                             else complaint_in(frame))
+        return self.judge(request)
+
+    cdef int outsider_lost(self, Request any_request, int member) except -1:
+        cdef Sweep request = <Sweep>any_request
+        if not request.answers.is_open(member):
+            return 0
+        request.answers.lose(member)
         return self.judge(request)
 
     cdef int judge(self, Request any_request) except -1:
         cdef Sweep request = <Sweep>any_request
         cdef Tally tally = request.tally
+        reconcile(tally, request.answers, self.roster.me)
         if request.result != OPEN:
             return self.requests.forget(request) if tally.over() else 0
-        if tally.enough():
+        if request.answers.enough():
             if not request.has_missed_command and (not tally.older or request.rounds):
                 return 0 if self.waits_for_leases(request) else self.finish(request, SUCCESS, None)
             if not may_restamp(request):
@@ -208,11 +230,11 @@ cdef class Sweeps(Course):
             self.clock.follow(request.newest_hlc)
             self.stamp(request)
             return self.send_round(request)
-        if tally.hopeful():
+        if request.answers.hopeful():
             return 0
         if tally.fenced:
             return self.requests.outrun(request)
-        return self.finish(request, NO_QUORUM, outcome.no_quorum(self.roster, request, True))
+        return self.finish(request, NO_QUORUM, outcome.no_quorum(self.roster, weakest_part(request), True))
 
     cdef int finish(self, Sweep request, int result, failure) except -1:
         self.release(request)
@@ -226,7 +248,7 @@ cdef class Sweeps(Course):
         header.actor = request.actor
         frame = make_frame(SWEEP, &header, PyBytes_AS_STRING(request.key), 1, b"", 0)
         self.holds.release(request.key[0], request.hlc)
-        for member in request.plan.replicas:
+        for member in request.answers.members:
             if member != self.roster.me:
                 self.env.send(member, frame)
         return 0
@@ -234,14 +256,12 @@ cdef class Sweeps(Course):
     cdef bint waits_for_leases(self, Sweep request) except -1:
         """Whoever has not answered may read by one, and show what is deleted (leases.pyx). So if it is silent
         the others are told once more: they give it none as before, and what it has is over soon."""
-        cdef Tally tally = request.tally
-        cdef uint32_t missing = request.plan.everywhere & ~(tally.acks | tally.refused)
         cdef uint64_t now_ms = self.env.steady_ms()
-        if not missing:
+        if request.answers.have_all_answered():
             return False
         if request.wait_until_ms == 0:
             self.look_again_in(request, LEASE_MS if request.state == INSISTING
-                               else PATIENCE_MS if missing & tally.open else 0)
+                               else PATIENCE_MS if request.answers.open else 0)
         if now_ms < request.wait_until_ms:
             return True
         if request.state == INSISTING:
@@ -261,27 +281,43 @@ cdef class Sweeps(Course):
             self.judge(request)
 
     cdef object give_up(self, Request request):
-        return outcome.timed_out(self.roster, request, True)
+        return outcome.timed_out(self.roster, weakest_part(request), True)
 
     # -- who has something --------------------------------------------------------------------
 
     def everyone(self):
-        """A plan for all of them, as if they were the replicas of one key."""
-        cdef Plan everyone
-        members, me = self.roster.members, self.roster.me
-        holders = sorted({member for plan in self.roster.plans for member in plan.replicas})
-        if len(holders) > REPLICAS_MAX:
-            raise StoreError(f"ERR deleting a whole database is limited to clusters of {REPLICAS_MAX} nodes")
-        everyone = Plan(EVERYONE, holders, (), [members[member].dc for member in holders], me, members[me].dc)
+        """Return the Plan of a sweep, which is outdated when any partition changes."""
+        me = self.roster.me
+        here = self.roster.members[me].dc
+        cdef Plan everyone = Plan(EVERYONE, (me,), (), (here,), me, here)
         everyone.since = self.roster.since
         return everyone
 
-    cdef Need need_of_all(self, Plan everyone, int level):
-        """So many that each key has enough replicas for a level among them, whoever is missing."""
-        spared = min([size - levels.flushing_count(level, size)
-                      for plan in self.roster.plans for size in plan.set_sizes()])
-        return Need([(everyone.everywhere, everyone.count - spared)])
-
-    def missing(self):
-        return ", ".join([self.roster.name_of(member) for member in self.everyone().replicas
+    def missing(self, answers):
+        return ", ".join([self.roster.name_of(member) for member in answers.members
                           if not self.roster.is_alive(member)])
+
+
+cdef reconcile(Tally tally, answers, int me):
+    """Tell the SweepTally what became of this node's share, and the Tally whether anybody is awaited."""
+    if tally.acks & OWN:
+        answers.take(me)
+    elif tally.refused & OWN:
+        answers.refuse(me)
+    elif not tally.open & OWN:
+        answers.lose(me)
+    if not answers.open:
+        tally.lose(OTHERS)
+
+
+cdef weakest_part(Sweep request):
+    """Return a failed sweep as outcome.py reads it: as a write to the replicas that have answered least."""
+    answers = request.answers
+    members, count = answers.weakest()
+    cdef Tally tally = Tally(Need([(mask_of(range(len(members))), count)]))
+    tally.open, tally.acks, tally.refused = [
+        mask_of([position for position, member in enumerate(members) if mask >> member & 1])
+        for mask in (answers.open, answers.acks, answers.refused)]
+    return SimpleNamespace(
+        plan=SimpleNamespace(replicas=members), tally=tally, level=request.level, text=request.text,
+        timeout_ms=request.timeout_ms, may_take_effect=request.may_take_effect)

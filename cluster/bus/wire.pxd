@@ -28,6 +28,7 @@ cdef enum Kind:
     CONSULTED = 113        # q
     APPEND = 97            # a   log these entries of commit logs      -> b
     APPENDED = 98          # b
+    APPLY = 100            # d   store a chosen entry, without its body   -> A
     COMPLETED = 99         # c   how far commit logs are complete
     VOTE = 118             # v   elect the sender                      -> w
     VOTED = 119            # w
@@ -70,6 +71,7 @@ cpdef enum:                # status
     STALE = 7              # nothing was done: the replicas are other ones since `since`
     WORKING = 8            # a command makes progress: its time-out begins again
     MISSED = 9             # not stored: a command of a commit log has written the key without having seen it
+    SAME = 10              # of a version: it is the one that the reader has, so it is left out
 
 cpdef enum:                # status of APPENDED
     LOGGED = 0

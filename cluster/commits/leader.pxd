@@ -53,6 +53,7 @@ cdef class Leader:
     cdef Entry flush                       # the one among them that flushes a database, or None
     cdef dict resent                       # position -> the last index that was sent to it again
     cdef uint64_t whole_until_ms           # no patches are sent before, since a follower has fallen behind
+    cdef uint64_t whole_outside_until_ms   # the same for the replicas that are no part of a local log
     cdef bint is_draining, is_recovering
     cdef public object election
     cdef public bint is_awaited            # `election.proceed()` has to hear of every change
@@ -96,11 +97,12 @@ cdef class Entry(Course):
     cdef int level                         # that the proposer waits for
     cdef list companions                   # where it waits for a sync: all that were proposed with it
     cdef list readers                      # proposers that have only read what it staged, or None
-    cdef uint32_t voters                   # positions, as are the next four
+    cdef uint32_t voters                   # positions, as are the next five
     cdef uint32_t logged                   # have logged it
     cdef uint32_t counted                  # of these: may vote
     cdef uint32_t exposed                  # may have logged it
     cdef uint32_t lacking                  # have answered GAP, and were not sent it since
+    cdef uint32_t keeping                  # have only logged it, and were not told to apply it since
     cdef Phase phase
     cdef bint is_abandoned                 # its term has failed; a late answer may still advance its phase
     cdef bint is_over                      # its request has ended

@@ -23,6 +23,7 @@ cdef class Read(Request):
     cdef readonly bytes value
     cdef readonly uint64_t hlc, actor, deadline_ms, annotation
     cdef list doubtful                      # answers from the future, [(position, Version)]: the last resort
+    cdef object offered                     # the Version here, which far replicas need not send, or None
     # replicas by their position, a bit each, beside those that the tally counts
     cdef readonly uint32_t asked
     cdef readonly uint32_t hedged           # of those: because others took long

@@ -27,6 +27,7 @@ cdef class Course:
     cdef int judge(self, Request request) except -1
     cdef int begin_again(self, Request request) except -1
     cdef int hedge(self, Request request) except -1
+    cdef uint32_t send_short(self, Request request, uint32_t positions) except? 0
     cdef int target_lost(self, Request request) except -1
     cdef object give_up(self, Request request)
     cdef int ended(self, Request request) except -1

@@ -61,6 +61,10 @@ cdef class Course:
         """It takes unusually long."""
         return 0
 
+    cdef uint32_t send_short(self, Request request, uint32_t positions) except? 0:
+        """Send a write to those of these replicas that do not need all its bytes, and return the others."""
+        return positions
+
     cdef int target_lost(self, Request request) except -1:
         """The member that was to do it will not answer."""
         return 0

@@ -80,7 +80,9 @@ cdef packed struct ReplyHeader:
 cdef packed struct AppendedHeader:         # with the status STORED it is an AckHeader, too
     uint64_t request                       # of the first entry
     uint64_t sent_hlc
-    uint8_t[32] unused
+    uint8_t[16] unused
+    uint64_t granted_ms                    # the length of the leader lease; 0: LEASE_MS
+    uint64_t unused_too
     uint32_t lease_left_ms
     uint32_t since
     uint16_t entries                       # so many in a row have fared alike
@@ -103,9 +105,11 @@ cdef packed struct VoteHeader:             # VOTE and VOTED (commits/votes.py)
 
 cdef packed struct LeaseHeader:            # LEASE and GRANTED
     uint64_t request, sent_hlc
-    uint8_t[24] unused
+    uint64_t request_digest, grants_digest # of the two bodies (leases/renewals.py), or 0
+    uint64_t unused
     uint64_t asked_ms                      # by the steady clock of the node that asks
-    uint8_t[12] unused_too
+    uint32_t length_ms                     # that is wanted, or granted; 0: LEASE_MS
+    uint8_t[8] unused_too
     uint8_t flags, status
 
 

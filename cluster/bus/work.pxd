@@ -6,7 +6,7 @@ cpdef enum:                        # what a busy signal names: NO_WORK, or a slo
     FILTERED = 1 << 17             # no key of the partition that is outside the signal's filter is
 
 cpdef enum:
-    PROMISE_AFTER_MS = 400         # as long as a read lease, and as a write intent
+    PROMISE_AFTER_MS = 400         # as long as the shortest read lease
 
 
 cdef class Work:
@@ -15,6 +15,7 @@ cdef class Work:
     cdef public uint64_t keys      # the filter
     cdef public bint is_running    # the flags hold only while the command runs
     cdef public uint32_t signals   # counts before and after each signal, so it is odd during one
+    cdef public uint32_t promise_after_ms  # no read lease that this node has asked for runs longer
     cdef uint32_t signals_before   # when the command began
     cdef void begin(self, int slot, int flags, uint64_t keys) noexcept
     cdef bint drop_filter(self) noexcept

@@ -17,6 +17,7 @@ cdef class Work:
 
     def __init__(self):
         self.slot = NO_WORK
+        self.promise_after_ms = PROMISE_AFTER_MS
 
     cdef void begin(self, int slot, int flags, uint64_t keys) noexcept:
         self.signals_before = self.signals
@@ -30,7 +31,7 @@ cdef class Work:
 
     cdef int32_t begin_signal(self, uint64_t stalled_ms) noexcept nogil:
         """Return what a signal names after the loop has been stalled for so long."""
-        if stalled_ms < PROMISE_AFTER_MS:
+        if stalled_ms < self.promise_after_ms:
             return self.slot
         self.signals = self.signals + 1
         memory_barrier()

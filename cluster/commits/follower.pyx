@@ -11,7 +11,7 @@ from cluster.bus.wire cimport (
     Header, make_frame,
 )
 from cluster.commits.entries cimport BodyWriter, EntryHead, new_writer, open_body, take_change, take_entry
-from cluster.commits.leader cimport LEADER_LEASE_MS, Leader
+from cluster.commits.leader cimport Leader
 from cluster.commits.log cimport ReplicaLog, member_in
 from cluster.commits.lookahead cimport DEPTHS, prefetch_log
 from cluster.commits.patched_entries cimport PATCHED_FORMAT, heads_in, rebuilt_body
@@ -196,7 +196,7 @@ cdef class Append:
 
     cdef int follow(self, object link) except -1:
         """Follow the leader of each logged entry, and answer."""
-        cdef uint64_t lease_ms = self.coordinator.env.steady_ms() + LEADER_LEASE_MS
+        cdef uint64_t lease_ms = self.coordinator.env.steady_ms() + self.coordinator.leases.granted_ms(0)
         cdef AppendedHeader answer, row
         cdef Py_ssize_t at
         row.entries = 0

@@ -25,7 +25,6 @@ cdef enum Phase:           # of an entry, in this order
     COMPLETE = 3           # a majority has applied it and all before it
 
 cpdef enum:
-    LEADER_LEASE_MS = 400
     ENTRY_BYTES_MAX = 256 << 20
     VERSION_BYTES = 100    # that a version counts beside its key and value: it may have to travel as a frame
 
@@ -92,6 +91,7 @@ cdef class Entry(Course):
     cdef dict patches                      # index among them -> patch, or None (patched_entries.pyx)
     cdef Py_ssize_t staged_count           # the rest are items, which their WorkingCopy shows to commands
     cdef uint64_t began_ms
+    cdef uint64_t granted_ms               # the shortest leader lease among the answers so far, or 0
     cdef Proposer proposer
     cdef bint is_pop                       # it only takes elements away
     cdef int level                         # that the proposer waits for

@@ -18,7 +18,7 @@ the next one finds the database empty in the store, with its scans and large col
 If an entry fails, the leader steps down, and the next election decides what becomes of the entries in flight.
 If every follower has refused the entry, the leader erases it instead, and its command can run again.
 
-A follower that logs an entry votes for nobody else for LEADER_LEASE_MS. While a majority has granted that
+A follower that logs an entry votes for nobody else for a time. While a majority has granted that
 lease, a command that only reads needs no entry.
 
 Sources: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", 2014; Liskov and

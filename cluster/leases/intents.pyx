@@ -2,14 +2,14 @@
 
 A plain SET that the leader's read has missed would lose against the command's later stamp. The lease rules
 that out for its holder, because no write counts before the holder has heard of it (leases.pyx). An intent
-does the same for one key, for LEASE_MS: the quorums of the read and of the SET have a replica in common, and
+does the same for one key, for as long: the quorums of the read and of the SET have a replica in common, and
 that one has either shown the SET to the leader, or names the leader in its acknowledgement.
 
 A leader that hears of the SET in time builds on it. One that hears of it later declines it, and it is stamped
 again (requests/writes.pyx). With `lease-reads no`, writes shall wait for nobody, so there are no intents.
 """
 
-from cluster.leases.grants cimport ANYBODY, LEASE_MS
+from cluster.leases.grants cimport ANYBODY
 
 cdef tuple NO_INTENT = (0, 0, 0)
 
@@ -18,11 +18,12 @@ cdef class WriteIntents:
     def __init__(self, Environment env):
         self.env, self.newer, self.older = env, {}, {}
 
-    cdef int note(self, bytes key, int member) except -1:
+    cdef int note(self, bytes key, int member, uint32_t length_ms) except -1:
         """A member reads a stored key for a command. The intent of another one runs to its end."""
         reader, until_ms, rival_until_ms = self.newer.get(key) or self.older.get(key) or NO_INTENT
-        self.newer[key] = (member + 1, self.env.steady_ms() + LEASE_MS,
-                           rival_until_ms if reader == member + 1 else until_ms)
+        cdef uint64_t end_ms = max(<uint64_t>until_ms, self.env.steady_ms() + length_ms)
+        self.newer[key] = (member + 1, end_ms, rival_until_ms if reader == member + 1 else until_ms)
+        self.latest_ms = max(self.latest_ms, end_ms)
         return 0
 
     cdef int named(self, const char* key, Py_ssize_t key_bytes, int member, int named,
@@ -46,5 +47,5 @@ cdef class WriteIntents:
     cdef int tick(self) except -1:
         """Forget the intents that have ended."""
         if (self.newer or self.older) and self.env.steady_ms() >= self.forget_ms:
-            self.newer, self.older, self.forget_ms = {}, self.newer, self.env.steady_ms() + LEASE_MS
+            self.newer, self.older, self.forget_ms = {}, self.newer, self.latest_ms
         return 0

@@ -57,6 +57,7 @@ cdef struct Held:              # by this node, of one partition, from each of it
     Promises alone             # as the holder
     Promises beside            # for reading only, beside the holder
     bint shares                # that is what it asks for
+    uint32_t length_ms         # of the leases and intents that it asks for (lengths.py); 0: LEASE_MS
     uint32_t reads, writes     # of late: what was read here, and what this replica has stored
 
 
@@ -72,6 +73,8 @@ cdef class Leases:
     cdef Marks marks
     cdef WriteIntents intents
     cdef readonly Gaps gaps
+    cdef public object limit               # of what this replica grants (limit.py)
+    cdef readonly object lengths, renewals
     cdef public object fence               # judges plain writes that a log's leader has not heard of
     cdef readonly uint32_t beat
     cdef uint32_t dropped_beat             # when this node last failed to store a write
@@ -95,9 +98,12 @@ cdef class Leases:
                                int leader, int named, uint32_t* left_ms) except -1
     cdef int named_beside(self, Given* given, int member, int named, uint64_t now_ms,
                           uint32_t* left_ms) noexcept
+    cdef uint32_t granted_ms(self, uint32_t wanted_ms) except 0
     cdef bint may_give(self, Plan plan, uint32_t since, int member, uint64_t now_ms) noexcept
-    cdef uint32_t grant(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0
-    cdef uint32_t share(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0
+    cdef uint32_t grant(self, int partition, uint32_t since, int member, uint64_t now_ms,
+                        uint32_t length_ms) except? 0
+    cdef uint32_t share(self, int partition, uint32_t since, int member, uint64_t now_ms,
+                        uint32_t length_ms) except? 0
     cdef uint32_t next_number(self) noexcept
     cdef int end(self, Given* given, uint64_t now_ms) noexcept
     cdef int next_beat(self) noexcept

@@ -219,11 +219,16 @@ cdef class Leases:
             given.until_ms = 0
         return 0
 
+    cdef uint32_t granted_ms(self, uint32_t wanted_ms) except 0:
+        """Return the length of a lease or an intent that this replica grants now."""
+        return LEASE_MS
+
     cdef bint may_give(self, Plan plan, uint32_t since, int member, uint64_t now_ms) noexcept:
         return (now_ms >= self.free_ms and self.env.clock.agreed and plan.since == since and plan.mine >= 0
                 and plan.count <= HOLDERS_MAX and plan.position(member) >= 0)
 
-    cdef uint32_t grant(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0:
+    cdef uint32_t grant(self, int partition, uint32_t since, int member, uint64_t now_ms,
+                        uint32_t length_ms) except? 0:
         """The number of a lease that `member` has from now on, 0: it gets none."""
         cdef Given* given = &self.given[partition]
         if not self.may_give(self.roster.plans[partition], since, member, now_ms) or (
@@ -239,12 +244,13 @@ cdef class Leases:
         if given.holder != member:
             check_vacant(self, partition, member)
             given.holder, given.number = member, self.next_number()
-        given.until_ms, given.since = now_ms + LEASE_MS, since
+        given.until_ms, given.since = now_ms + length_ms, since
         check_starts(self, partition)
         self.env.clock.tick()
         return given.number
 
-    cdef uint32_t share(self, int partition, uint32_t since, int member, uint64_t now_ms) except? 0:
+    cdef uint32_t share(self, int partition, uint32_t since, int member, uint64_t now_ms,
+                        uint32_t length_ms) except? 0:
         """The same for reading only, beside the holder."""
         cdef Given* given = &self.given[partition]
         cdef Plan plan = self.roster.plans[partition]
@@ -263,7 +269,7 @@ cdef class Leases:
             return 0
         if share.until_ms == 0 or share.member != member:
             share.member, share.number = member, self.next_number()
-        share.until_ms = given.shared_ms = now_ms + LEASE_MS
+        share.until_ms = given.shared_ms = now_ms + length_ms
         share.since = since
         check_starts(self, partition)
         return share.number
@@ -572,7 +578,7 @@ cdef class Leases:
     cdef int grant_own(self, Plan plan, uint64_t now_ms) except -1:
         """This node's replica is one of those that promise."""
         cdef Held* held = &self.held[plan.partition]
-        cdef uint32_t number = self.grant(plan.partition, plan.since, self.roster.me, now_ms)
+        cdef uint32_t number = self.grant(plan.partition, plan.since, self.roster.me, now_ms, LEASE_MS)
         if number:
             self.take(&held.alone, plan.mine, number, now_ms + HELD_MS, 0)
         return 0
@@ -606,9 +612,9 @@ cdef class Leases:
             if pair[0] >= <uint32_t>self.partitions:
                 pair[1] = 0
             elif frame.header.flags & SHARED:
-                pair[1] = self.share(pair[0], pair[1], member, now_ms)
+                pair[1] = self.share(pair[0], pair[1], member, now_ms, LEASE_MS)
             else:
-                pair[1] = self.grant(pair[0], pair[1], member, now_ms)
+                pair[1] = self.grant(pair[0], pair[1], member, now_ms, LEASE_MS)
             memcpy(at, pair, PAIR_BYTES)
             at += PAIR_BYTES
         return self.env.answer(link, lease_frame(

@@ -191,7 +191,8 @@ cdef class Answers:
         if answer == PENDING:
             return self.chill(member, link, frame)
         if frame.header.flags & INTENT:
-            self.leases.intents.note(frame.key[:frame.key_bytes], member)
+            self.leases.intents.note(frame.key[:frame.key_bytes], member,
+                                     self.leases.granted_ms(frame.header.timeout_ms))
         if answer != FOUND or (frame.header.flags & HINTED and handed_over(&row)):
             header.status = NOTHING
             return self.env.answer(link, make_frame(VERSION, &header, b"", 0, b"", 0))

@@ -5,7 +5,6 @@ import random
 import pytest
 
 from cluster.bus.wire import BadFrame
-from cluster.commits.leader import LEADER_LEASE_MS
 from cluster.placement.keys import stored_key
 from resp_kv.commands.table import row_of
 from resp_kv.node.node import Node
@@ -352,7 +351,7 @@ def push_unheard(nodes):
         nodes.pass_ms(queues.SILENT_MS)
     nodes.lose_held()
     nodes.pass_ms(RENEW_MS)
-    nodes.pass_ms(LEADER_LEASE_MS)         # node 0 has seemed unresponsive
+    nodes.pass_ms(400)                     # node 0 has seemed unresponsive
 
 
 @pytest.mark.parametrize("number", NUMBERS)

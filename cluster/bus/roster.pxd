@@ -31,6 +31,10 @@ cdef class Roster:
     cdef uint32_t[SLOTS] demoted             # by partition: the positions that rank last
     cdef readonly uint64_t demotions         # how often those have changed
     cdef public object centre_relay          # passes long frames on within other data centres
+    cdef public bint orders_centres          # the cluster version is ONE_LOG_ACROSS_CENTRES, or later
+    cdef public object on_whole_write        # see `note_write`
+    cdef uint64_t[256][2] noted_until_ms     # by physical database, and by whether the level is local
+    cdef uint64_t[256] local_until_ms        # by physical database: see `has_local_writers`
     cdef dict standing                       # partition -> who stands in for replicas that are down
     cdef int scope_of(self, bytes stored) except -1
     cdef int wide_scope_of(self, bytes stored, int level) except? -1
@@ -46,6 +50,8 @@ cdef class Roster:
     cdef bint has_one_log(self, Plan plan, int level) except -1
     cpdef int64_t running_ms(self) except? -1
     cpdef bint has_one_order(self, int database, int read_level, int write_level, uint8_t flags) except -1
+    cdef int note_write(self, const char* key, int level) except -1
+    cpdef bint has_local_writers(self, uint8_t database) noexcept
     cpdef bint needs_fallbacks(self, Plan plan, int database, uint8_t flags) except -1
     cpdef bint ask(self, int member, bytes frame, bint may_wait=*) except -1
     cpdef int quickest(self, Plan plan, int level)

@@ -7,7 +7,7 @@ topology document who holds what; silence.pyx knows who owes an answer.
 from cluster.bus.key_filter cimport filter_of
 from cluster.bus.wire cimport SLOPPY, STRICT
 from cluster.bus.work cimport CONFINED, FILTERED, NO_WORK
-from cluster.placement.keys cimport RECEIPTS, SLOTS, WHOLE, stored_key, unit_of
+from cluster.placement.keys cimport DATABASE_AT, RECEIPTS, SLOTS, WHOLE, stored_key, unit_of
 from cluster.quorum.plan cimport EVERYONE, readable
 from cpython.bytes cimport PyBytes_AS_STRING
 from cpython.list cimport PyList_GET_ITEM
@@ -21,6 +21,7 @@ cdef int LOCAL_ONE = levels.LOCAL_ONE, LOCAL_QUORUM = levels.LOCAL_QUORUM
 cdef list KEYS_OF_DATABASES = [stored_key(database, b"") for database in range(256)]
 cdef enum:
     RETIRING_MS = 3000
+    NOTE_AGAIN_MS = 1000
     UNRESPONSIVE_MS = 400      # as long as the lease of a leader
     FAR_UNRESPONSIVE_MS = 2000
     BUSY_MS = 400              # for which one busy signal holds
@@ -281,6 +282,27 @@ cdef class Roster:
         return self.has_one_log(plan, write_level) and (
             read_level == write_level or self.has_one_log(plan, read_level)) and (
                 not self.needs_fallbacks(plan, database, flags))
+
+    cdef int note_write(self, const char* key, int level) except -1:
+        """A client of this node writes a stored key of a whole database. If that has several logs, call
+        `on_whole_write(database, is_local)`, at most once a second with the same arguments."""
+        cdef Plan plan = self.plan_of(key)
+        cdef uint8_t database = key[DATABASE_AT]
+        cdef bint is_local = level == LOCAL_QUORUM or level == LOCAL_ONE
+        if plan.near == plan.everywhere or self.env.monotonic_ms < self.noted_until_ms[database][is_local]:
+            return 0
+        if plan.near != 0 if is_local else is_logged_level(plan, level):
+            self.noted_until_ms[database][is_local] = self.env.monotonic_ms + NOTE_AGAIN_MS
+            self.on_whole_write(database, is_local)
+        return 0
+
+    def expect_local_writers(self, uint8_t database, uint64_t duration_ms):
+        self.local_until_ms[database] = self.env.monotonic_ms + duration_ms
+
+    cpdef bint has_local_writers(self, uint8_t database) noexcept:
+        """Return whether clients of any node have just written a whole database at a level of their own data
+        centre. The leader over all replicas may not have heard of what they were told."""
+        return self.env.monotonic_ms < self.local_until_ms[database]
 
     cpdef bint needs_fallbacks(self, Plan plan, int database, uint8_t flags) except -1:
         """Return whether writes at QUORUM go on without a majority of the replicas. If they do not, no read

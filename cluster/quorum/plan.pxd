@@ -16,6 +16,7 @@ cdef class Plan:
     cdef readonly uint32_t everywhere           # all of them as bits
     cdef readonly int mine                      # this node's position, -1: not a replica
     cdef readonly uint32_t near                 # those in this node's data centre
+    cdef readonly uint32_t outlying             # those outside a data centre that has a majority of them
     cdef readonly bint may_lease                # one of them may answer reads alone (leases/leases.pyx)
     cdef int cohort                             # see Roster.use_members
     cdef readonly tuple replicas, places

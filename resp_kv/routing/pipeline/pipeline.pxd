@@ -110,7 +110,7 @@ cdef class Pipeline:
     cdef public uint64_t written_levels    # bit `level % 64`
     cdef public bint has_flushed           # FLUSHDB or FLUSHALL was among them
     cdef public uint64_t written_ms        # when the first of these writes began
-    cdef void note_write(self, bytes stored, int level) noexcept
+    cdef int note_write(self, bytes stored, int level) except -1
     cdef void count_lease_read(self) noexcept
     cdef bint open_leased(self, int database, bint readonly, Access access) except -1
     cdef int note_row(self, Command row) except -1

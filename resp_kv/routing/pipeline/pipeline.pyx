@@ -361,12 +361,13 @@ cdef class Pipeline:
                                False, self.write_level, self.write_timeout_ms, self.flags, pending)
         return BEGUN
 
-    cdef void note_write(self, bytes stored, int level) noexcept:
+    cdef int note_write(self, bytes stored, int level) except -1:
         if not self.written_slots:
             self.written_ms = self.coordinator.clock.now_ms
         self.recent_slots |= <uint64_t>1 << <unsigned char>PyBytes_AS_STRING(stored)[0]
         self.written_slots |= self.recent_slots
         self.written_levels |= <uint64_t>1 << (level & 63)
+        return 0
 
     def note_flush(self):
         """A flush is a write of all slots, at the connection's level."""

@@ -23,7 +23,7 @@ cdef class Read(Request):
     cdef readonly bytes value
     cdef readonly uint64_t hlc, actor, deadline_ms, annotation
     cdef list doubtful                      # answers from the future, [(position, Version)]: the last resort
-    cdef object offered                     # the Version here, which far replicas need not send, or None
+    cdef bytes offered                      # a value that far replicas need not send (known_values.pyx)
     # replicas by their position, a bit each, beside those that the tally counts
     cdef readonly uint32_t asked
     cdef readonly uint32_t hedged           # of those: because others took long
@@ -42,6 +42,7 @@ cdef class Reads(Course):
     cdef Leases leases
     cdef Clock clock
     cdef dict held                          # number of a request -> its value, from Environment.hold
+    cdef public bint offers_values          # the cluster version allows the status SAME
     cdef readonly uint64_t begun, repairs
     cdef readonly bint is_cold              # the last `look` ended at a block that is on the disk
     cdef int read(self, bytes key, int level, uint32_t timeout_ms, Sink sink, uint8_t flags) except -1

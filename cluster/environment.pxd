@@ -7,6 +7,7 @@ cdef class Environment:
     cdef public Clock clock
     cdef public Store store
     cdef public object random
+    cdef readonly object round_trips, timers            # see cluster/timing
     cdef object waiters                     # callbacks, oldest first
     cdef public uint64_t monotonic_ms       # of this turn, kept up to date by whoever runs the node
     cdef readonly str broken_invariant      # why the node has halted, or None

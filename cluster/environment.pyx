@@ -11,6 +11,8 @@ network that loses and delays). Protocols never learn which.
 from collections import deque
 
 from cluster.errors import BrokenInvariant, StoreError
+from cluster.timing.round_trips import RoundTrips
+from cluster.timing.timers import Timers
 
 WAITERS_MAX = 65_536
 
@@ -20,6 +22,8 @@ cdef class Environment:
 
     def __cinit__(self):
         self.waiters = deque()
+        self.timers = Timers()
+        self.round_trips = RoundTrips(self, self.timers.use_round_trips)
 
     cdef bint send(self, int member, bytes frame) except -1:
         """False: there is no connection, the frame certainly did not leave."""

@@ -27,6 +27,7 @@ cdef class Roster:
     cdef uint64_t paused_ms                  # for which this node has stood still, in all
     cdef uint64_t commands, logged_commands  # of this node's clients: all with keys, and those for a leader
     cdef Silence silence
+    cdef readonly uint32_t farthest_ms       # the greatest distance of a member; 0: all are near
     cdef readonly Work work                  # of this node
     cdef uint32_t[SLOTS] demoted             # by partition: the positions that rank last
     cdef readonly uint64_t demotions         # how often those have changed
@@ -56,6 +57,9 @@ cdef class Roster:
     cpdef bint ask(self, int member, bytes frame, bint may_wait=*) except -1
     cpdef int quickest(self, Plan plan, int level)
     cpdef int next_answering(self, Plan plan, int level)
+    cpdef uint32_t distance_of(self, Plan plan, uint32_t positions) noexcept
+    cpdef uint32_t quorum_distance(self, Plan plan, Need need) noexcept
+    cpdef uint32_t distance_at(self, Plan plan, int level) noexcept
     cdef uint32_t living(self, Plan plan) noexcept
     cdef uint32_t expected(self, Plan plan) noexcept
     cdef bint is_sloppy(self, Plan plan, int database, int level, uint8_t flags) except -1

@@ -15,6 +15,7 @@ from libc.stdint cimport int32_t
 
 from cluster.quorum import levels
 from cluster.quorum.stand_ins import choose, in_place
+from cluster.timing import timers
 
 cdef int ALL = levels.ALL, QUORUM = levels.QUORUM, SERIAL = levels.SERIAL
 cdef int LOCAL_ONE = levels.LOCAL_ONE, LOCAL_QUORUM = levels.LOCAL_QUORUM
@@ -22,8 +23,6 @@ cdef list KEYS_OF_DATABASES = [stored_key(database, b"") for database in range(2
 cdef enum:
     RETIRING_MS = 3000
     NOTE_AGAIN_MS = 1000
-    UNRESPONSIVE_MS = 400      # as long as the lease of a leader
-    FAR_UNRESPONSIVE_MS = 2000
     BUSY_MS = 400              # for which one busy signal holds
 
 
@@ -34,6 +33,7 @@ cdef class Roster:
         self.env, self.defaults = env, defaults
         self.members, self.plans, self.me, self.favoured = [], [], -1, -1
         self.silence, self.work = Silence(), Work()
+        env.timers.observers.append(self.use_timers)
 
     def use_members(self, list members, int me, uint64_t actor, list plans):
         """Who is there, which of them is this node, and where each partition is (a power of two of them).
@@ -55,8 +55,7 @@ cdef class Roster:
             plan.cohort = cohorts.setdefault(frozenset(plan.replicas), len(cohorts) + 1) if is_at_rest else 0
         self.servers = [member.holder.server for member in members]
         self.dcs = [member.dc for member in members]
-        for number, dc in enumerate(self.dcs):
-            self.silence.far[number] = dc != self.dcs[me]
+        self.use_timers()
         self.standing = {}
         self.slot_shift = 14 - (len(plans).bit_length() - 1)
         self.alive[me] = 1
@@ -104,6 +103,43 @@ cdef class Roster:
             if self.alive[plan.members[i]] or not self.gone[plan.members[i]]:
                 mask |= 1 << i
         return mask
+
+    # -- who is how far away ------------------------------------------------------------------
+
+    def use_timers(self):
+        """Copy the distances and timers that every request looks at."""
+        self.farthest_ms = self.env.timers.farthest_ms
+        for member in range(len(self.members)):
+            distance_ms = self.env.timers.distance_ms(member)
+            self.silence.distance_ms[member] = distance_ms
+            self.silence.silent_ms[member] = timers.SILENT.at(distance_ms)
+            self.silence.unresponsive_ms[member] = timers.UNRESPONSIVE.at(distance_ms)
+
+    cpdef uint32_t distance_of(self, Plan plan, uint32_t positions) noexcept:
+        """Return the round trip to the farthest of these replicas that lives, or 0 if all are near."""
+        cdef uint32_t distance_ms = 0
+        cdef int i
+        for i in range(plan.count if self.farthest_ms else 0):
+            if positions >> i & 1 and self.alive[plan.members[i]]:
+                distance_ms = max(distance_ms, self.silence.distance_ms[plan.members[i]])
+        return distance_ms
+
+    cpdef uint32_t quorum_distance(self, Plan plan, Need need) noexcept:
+        """Return the round trip within which enough replicas live to meet a need."""
+        cdef uint32_t positions = self.living(plan), distance_ms
+        cdef int i
+        while True:
+            distance_ms = self.distance_of(plan, positions)
+            for i in range(plan.count):
+                if self.silence.distance_ms[plan.members[i]] >= distance_ms:
+                    positions &= ~(1 << i)
+            if distance_ms == 0 or not need.met(positions):
+                return distance_ms
+
+    cpdef uint32_t distance_at(self, Plan plan, int level) noexcept:
+        """Return the round trip to the farthest replica that may have a part in a command at a level."""
+        cdef bint is_local = level == LOCAL_ONE or level == LOCAL_QUORUM
+        return self.distance_of(plan, plan.near if is_local else plan.everywhere)
 
     # -- who is busy --------------------------------------------------------------------------
 
@@ -409,8 +445,7 @@ cdef class Roster:
 
     cdef uint64_t patience_ms(self, int member) noexcept:
         """Return for how long a member may owe an answer before commands go to the next replica."""
-        return max(FAR_UNRESPONSIVE_MS if self.silence.far[member] else UNRESPONSIVE_MS,
-                   self.defaults.write_timeout_ms // 5)
+        return max(self.silence.unresponsive_ms[member], self.defaults.write_timeout_ms // 5)
 
     cpdef bint ask(self, int member, bytes frame, bint may_wait=False) except -1:
         """Send a frame that is answered at once. Return False if the member cannot be reached. A frame that

@@ -10,8 +10,7 @@ enough, and the first answer ends it. This node judges for itself and tells nobo
 Answers come from what is sent to a member anyway: writes go to all replicas. A read is sent to a silent
 one besides, now and then, so that a node which only reads finds out, too.
 
-From another data centre an answer may take a quarter of a second, however well all are. So who is there has
-FAR_SILENT_MS; nobody waits for that who can be served without.
+A distant member has as much more time as its answers travel (timing/timers.py).
 
 A member that refuses to be read, since its lost data is being refilled, is asked last, too, for a while.
 
@@ -19,7 +18,6 @@ What is left out: how slow a member is that does answer. Cassandra's dynamic sni
 """
 
 cdef enum:
-    FAR_SILENT_MS = 1000
     TRY_MS = 500
 
 
@@ -38,8 +36,7 @@ cdef class Silence:
         return 0
 
     cdef bint is_silent(self, int member, uint64_t now_ms) noexcept:
-        return self.since_ms[member] != 0 and now_ms >= self.since_ms[member] + (
-            FAR_SILENT_MS if self.far[member] else SILENT_MS)
+        return self.since_ms[member] != 0 and now_ms >= self.since_ms[member] + self.silent_ms[member]
 
     cdef bint was_busy_within(self, int member, uint64_t span_ms, uint64_t now_ms) noexcept:
         return self.busy_ms[member] != 0 and now_ms < self.busy_ms[member] + span_ms

@@ -136,7 +136,7 @@ cdef class Leases:
         if not write.plain_hlc:
             return named
         if has_local_log(plan, write.level):
-            if self.roster.silence.far[write.member]:
+            if self.roster.dcs[write.member] != plan.here:
                 return named               # this replica is no part of that log
             if not waits_for_holder(plan, write.level):
                 named = left_ms[0] = 0

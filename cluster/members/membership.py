@@ -22,6 +22,7 @@ Whoever receives a payload calls `receive` and sends back what that returns, as 
 handshake must have proved who the sender is.
 """
 
+from collections import defaultdict
 from typing import NamedTuple
 
 from cluster.members.detector import DOWN, UP, Detector, Limits
@@ -52,6 +53,7 @@ from cluster.members.gossip_format import (
 from cluster.placement.claim import claim
 from cluster.placement.document import DocumentError, check_member
 from cluster.placement.steps import check_follows
+from cluster.timing.stopwatch import Stopwatch
 
 TICKS_PER_PERIOD = 4
 ASKED_MAX = 3             # members that are asked directly in one period, besides the random ones
@@ -147,6 +149,7 @@ class Membership:
         self.timer = None
         self.newer_self = 0     # generation of another process with this node's id, if one was met
         self.bytes_sent = self.bytes_received = 0
+        self.stopwatches = defaultdict(Stopwatch)      # by member
         self.receivers = {
             ROUND: self.receive_round, ANSWER: self.receive_round, FOUNDING: self.receive_founding,
             FOUNDING_ANSWER: self.receive_founding, DOCUMENT: self.receive_document,
@@ -266,7 +269,8 @@ class Membership:
         self.urgent = False
         for member in members:
             self.detector.asked(member, self.env.monotonic_ms)
-            self.send(self.address_of(member), self.table.opening(ROUND, self.header(), self.env.random))
+            if self.send(self.address_of(member), self.table.opening(ROUND, self.header(), self.env.random)):
+                self.stopwatches[member].ask(self.env.monotonic_ms)
 
     def random_live(self):
         states = self.detector.states
@@ -469,6 +473,8 @@ class Membership:
             detector.inherit(self.detector, inherited)
         self.document, self.table, self.detector, self.index = document, table, detector, index
         self.alive, self.refusal = detector.alive, ""
+        self.env.round_trips.use_members(
+            {member: document.members[member].dc for member in document.present}, index)
         self.tell_moved()
 
     # Gossip
@@ -493,7 +499,11 @@ class Membership:
         self.table.rows[sender].max_hlc = max(self.table.rows[sender].max_hlc, header.max_hlc)
         self.detector.contact(sender, now)
         self.detector.answered(sender, now)
-        return self.table.answer(ANSWER, self.header(), marks) if payload[:1] == ROUND else None
+        if payload[:1] == ROUND:
+            return self.table.answer(ANSWER, self.header(), marks)
+        if (sample_ms := self.stopwatches[sender].answer(now)) is not None:
+            self.env.round_trips.note(sender, sample_ms)
+        return None
 
     def take_in(self, marks, contents, now):
         if now - self.detector.checked_at > 2 * self.options.period_ms:

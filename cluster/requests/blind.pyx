@@ -124,10 +124,12 @@ cdef class BlindWrites(Course):
                 FORWARD, <Header*>&header, PyBytes_AS_STRING(request.key), PyBytes_GET_SIZE(request.key),
                 PyBytes_AS_STRING(request.value), PyBytes_GET_SIZE(request.value))):
             return self.take_back(request)
-        self.roster.silence.asked(member, self.env.monotonic_ms)
         self.forwards += 1
         request.note_forwarded()
-        return self.requests.await_hedge(request)
+        self.requests.await_hedge(request)
+        if request.distance_ms <= self.roster.silence.distance_ms[member]:     # it waits for nobody distant
+            self.roster.silence.asked(member, self.env.monotonic_ms)
+        return 0
 
     cdef int take_over(self, Write request) except -1:
         """Coordinate here what another node should have coordinated."""
@@ -165,7 +167,7 @@ cdef class BlindWrites(Course):
             if request.exposure >= PERHAPS_STORED:
                 return self.target_lost(request)
             return self.take_back(request)
-        if request.far and status == SUCCESS:
+        if request.distance_ms and status == SUCCESS:
             self.requests.learn_usual(request)     # where nobody reads across, writes tell how far it is
         if not frame.body_bytes:
             return self.requests.finish(request, status, None)

@@ -7,13 +7,13 @@ stays silent, the write waits for the end of the lease, and the replica is asked
 
 from cluster.bus.results cimport OPEN
 from cluster.bus.roster cimport has_local_log
-from cluster.bus.silence cimport SILENT_MS
 from cluster.leases.grants cimport ANYBODY
 from cluster.leases.leases cimport Round
 from cluster.requests.write cimport is_plain
 from libc.stdint cimport uint64_t
 
 from cluster.branches import reached
+from cluster.timing import timers
 
 
 cdef class LeaseWaits:
@@ -38,11 +38,11 @@ cdef class LeaseWaits:
         cdef uint32_t silent, wait_ms = request.lease_left_ms
         self.leases.roster.asked_last(request.plan, &silent)
         if wait_ms == 0 and request.tally.open & ~silent:
-            wait_ms = SILENT_MS
+            wait_ms = timers.LEADER_HEARS.at(self.leases.roster.distance_at(request.plan, request.level))
         cdef uint64_t due_ms = self.leases.env.steady_ms() + wait_ms + 1
         if not request.ask_again_ms:
             self.waiting.append(request)
-        if wait_ms and due_ms + SILENT_MS // 2 < request.ask_again_ms:
+        if wait_ms and due_ms + timers.LEADER_HEARS.near_ms // 2 < request.ask_again_ms:
             reached("a replica shortens the wait of a write")
         request.ask_again_ms = min(request.ask_again_ms or due_ms, due_ms)
         return 0

@@ -20,7 +20,8 @@ cdef class Requests:
     cdef dict queues                         # time-out -> Queue
     cdef readonly uint64_t next_id
     cdef object late                         # answered requests of which a lost member leaves no more
-    cdef object slow, far_slow               # old Requests to hedge, the oldest first; those that are far
+    cdef object slow                         # old Requests to hedge, the oldest first
+    cdef list distant                        # the same with a distance: a heap of (due ms, number)
     cdef readonly double usual_ms            # running estimate of the 99th percentile of reads ...
     cdef readonly double far_usual_ms        # ... and of those that are far
     cdef readonly uint64_t timeouts, no_quorums

@@ -7,6 +7,7 @@ nothing owns a thread.
 
 from collections import deque
 from functools import partial
+from heapq import heappop, heappush
 
 from cluster.bus.deadline cimport new_deadline
 from cluster.bus.results cimport FAILED, NO_QUORUM, OPEN, SUCCESS, TIMED_OUT
@@ -21,13 +22,13 @@ from cpython.list cimport PyList_GET_ITEM
 
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import as_failure, of_stored_write
+from cluster.timing import timers
 
-FAR_MS = 100.0                 # for an answer from another data centre, until it is known better
 LATE_AT_ONCE = 100
 MEET_MS, LOOK_AGAIN_MS = 1000, 5
 VERDICT_MS_MIN, VERDICT_MS_MAX = 30, 100       # see `awaits_verdict`
 
-cdef double HEDGE_MS_MIN = 10.0
+cdef double HEDGE_MS_MIN = timers.HEDGE.near_ms
 cdef double HEDGE_MS_MAX = 1000.0
 
 cdef enum:
@@ -43,8 +44,8 @@ cdef class Requests:
     def __init__(self, Environment env, Roster roster, Defaults defaults, behind):
         self.env, self.roster, self.defaults, self.behind = env, roster, defaults, behind
         self.recent, self.displaced, self.queues = [None] * RECENT, {}, {}
-        self.slow, self.far_slow, self.late = deque(), deque(), deque()
-        self.usual_ms, self.far_usual_ms = HEDGE_MS_MIN, FAR_MS
+        self.slow, self.distant, self.late = deque(), [], deque()
+        self.usual_ms = HEDGE_MS_MIN
 
     def number_from(self, uint64_t actor):
         """Higher than in any process that this node has been."""
@@ -187,8 +188,7 @@ cdef class Requests:
         """Let go of all requests and tell nobody, for a node that ends before its process does. The garbage
         collector does not see requests, so each would keep the whole node alive."""
         cdef Request request
-        for request in (*filter(None, self.recent), *self.displaced.values(), *self.slow, *self.far_slow,
-                        *self.late):
+        for request in (*filter(None, self.recent), *self.displaced.values(), *self.slow, *self.late):
             if request.queue is not None:
                 request.queue.remove(request)
             request.course = request.sink = None
@@ -300,15 +300,14 @@ cdef class Requests:
         return self.last_queue.append(request)
 
     cdef int await_hedge(self, Request request) except -1:
-        """`hedge` it if it takes unusually long: what takes answers of other data centres takes longer.
+        """`hedge` it if it takes unusually long: what takes answers of distant members takes longer.
 
         Hardly any does, so nothing is kept for it: it is found in the queue of time-outs when it is old."""
-        cdef Plan plan = request.plan
-        request.far = plan.near != plan.everywhere and not request.tally.need.possible(
-            0, self.roster.living(plan) & plan.near)
+        if self.roster.farthest_ms:
+            request.distance_ms = way_of(self.roster, request)
         request.hedgeable = True
         if request.is_old:
-            (self.far_slow if request.far else self.slow).append(request)
+            queue_hedge(self, request)
         return 0
 
     cdef int grow_old(self, Queue queue, uint64_t born_ms) except -1:
@@ -318,14 +317,14 @@ cdef class Requests:
             request = queue.young
             queue.young, request.is_old = request.later, True
             if request.hedgeable and request.result == OPEN:
-                (self.far_slow if request.far else self.slow).append(request)
+                queue_hedge(self, request)
         return 0
 
     cdef int learn_usual(self, Request request) noexcept:
         """One more sample for the estimate of the 99th percentile."""
         cdef double took_ms = <double>(self.env.monotonic_ms - request.began_ms)
-        if request.far:
-            self.far_usual_ms = nearer_to(took_ms, self.far_usual_ms)
+        if request.distance_ms:
+            self.far_usual_ms = nearer_to(took_ms, self.far_usual_ms or took_ms)
         else:
             self.usual_ms = nearer_to(took_ms, self.usual_ms)
         return 0
@@ -337,12 +336,15 @@ cdef class Requests:
         cdef uint64_t now_ms = self.env.monotonic_ms
         for queue in self.queues.values():
             self.grow_old(queue, now_ms - min(now_ms, patience_ms(self.usual_ms)))
-        for waiting, usual_ms in (self.slow, self.usual_ms), (self.far_slow, self.far_usual_ms):
-            hedge_ms = patience_ms(usual_ms)
-            while waiting and (<Request>waiting[0]).began_ms + hedge_ms <= now_ms:
-                request = waiting.popleft()
-                if request.result == OPEN:
-                    request.course.hedge(request)
+        hedge_ms = patience_ms(self.usual_ms)
+        while self.slow and (<Request>self.slow[0]).began_ms + hedge_ms <= now_ms:
+            request = self.slow.popleft()
+            if request.result == OPEN:
+                request.course.hedge(request)
+        while self.distant and self.distant[0][0] <= now_ms:
+            request = self.find(heappop(self.distant)[1])
+            if request is not None and request.result == OPEN:
+                request.course.hedge(request)
         for _ in range(min(LATE_AT_ONCE, len(self.late))):
             request = self.late.popleft()
             request.course.judge(request)
@@ -427,6 +429,25 @@ cdef class Requests:
             return False
         self.await_timeout(request)
         return True
+
+
+cdef uint32_t way_of(Roster roster, Request request) noexcept:
+    """Return the sum of the round trips that a request waits for. A coordinator elsewhere may have to hear
+    from any replica, since that may hold a lease."""
+    if request.target < 0:
+        return roster.distance_of(request.plan, request.tally.open)
+    return roster.silence.distance_ms[request.target] + (
+        roster.distance_at(request.plan, request.level) if request.tally.need.leased
+        else roster.quorum_distance(request.plan, request.tally.need))
+
+
+cdef int queue_hedge(Requests requests, Request request) except -1:
+    if request.distance_ms:
+        wait_ms = max(timers.HEDGE.at(request.distance_ms), patience_ms(requests.far_usual_ms))
+        heappush(requests.distant, (request.began_ms + wait_ms, request.id))
+    else:
+        requests.slow.append(request)
+    return 0
 
 
 cdef inline Exposure exposure_of(Request request) noexcept:

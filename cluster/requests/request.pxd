@@ -51,7 +51,7 @@ cdef class Request:
     cdef readonly uint64_t began_ms, expires_ms
     cdef bint hedgeable                    # `hedge` it if it takes unusually long
     cdef bint is_old                       # that time has come, or gone
-    cdef readonly bint far                 # its level takes answers of other data centres
+    cdef readonly uint32_t distance_ms     # the round trips that its answer takes; 0 among near nodes
     # its place in the queue of time-outs
     cdef Request earlier, later
     cdef Queue queue

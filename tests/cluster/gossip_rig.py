@@ -8,6 +8,8 @@ from cluster.members.detector import DOWN
 from cluster.members.founding import Settings
 from cluster.members.membership import Events, Membership, Options
 from cluster.placement.document import Member, found
+from cluster.timing.round_trips import RoundTrips
+from cluster.timing.timers import Timers
 
 
 def member_of(number, **fields):
@@ -37,6 +39,8 @@ class Env:
     def __init__(self, network, address, random):
         self.network, self.address, self.random = network, address, random
         self.clock = SimpleNamespace(last=0, now_ms=int(network.wall_ms + network.now))
+        self.timers = Timers()
+        self.round_trips = RoundTrips(self, self.timers.use_round_trips)
 
     @property
     def monotonic_ms(self):

@@ -210,10 +210,18 @@ class Network:
         link.epoch += 1
         link.held, link.last_us = [], [0, 0]
         self.compare_clocks(link)
+        self.time_handshake(link.source, link.target)
         self.tell(link, True)
         opener, link.acceptor = self.world.machines[link.source].node, peer.node
         opener.deliver(opener.member.on_outgoing_up, link.target, link.epoch)
         peer.node.deliver(peer.node.member.on_incoming_up, link.source)
+
+    def time_handshake(self, one, other):
+        """The opener of a connection waits for two answers, and its acceptor for one."""
+        for here, there in (one, other), (one, other), (other, one):
+            self.world.machines[here].node.round_trips.note(there, sum(
+                self.options.delay_ms * self.slow[a][b] + self.distance_ms(a, b)
+                for a, b in ((one, other), (other, one))))
 
     def compare_clocks(self, link):
         """Greetings and gossip tell the time of whoever sends them. (No turn of its own, so that histories

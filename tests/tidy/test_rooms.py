@@ -9,7 +9,7 @@ from tests.tidy.test_arrows import ROOT, imports_of, sources
 
 FLOORS = {
     "cluster": (
-        "errors branches", "versions", "placement quorum collections", "paging", "storage", "items",
+        "errors branches timing", "versions", "placement quorum collections", "paging", "storage", "items",
         "environment", "members", "topology", "bus", "centre_relay leases", "requests", "commits", "atomic",
         "repair", "mending shipping standing", "node",
     ),

@@ -392,6 +392,8 @@ class ClusterShell(Events):
         link.member = -1 if document is None else document.indices.get(link.node_id, -1)
         link.far = link.member >= 0 and (
             document.members[link.member].dc != document.members[self.membership.index].dc)
+        while link.member >= 0 and link.ready and link.state.round_trips_ms:
+            self.environment.round_trips.note(link.member, link.state.round_trips_ms.pop())
         if link.member >= 0 and link.outgoing and link.ready and not self.is_spare(link):
             self.environment.links[link.member] = link
             self.look_at(link.member)

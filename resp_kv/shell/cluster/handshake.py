@@ -113,6 +113,8 @@ class Greeting:
         self.proof = b""                      # the opener's
         self.other, self.version = None, 0
         self.began_ms = self.ready_ms = time.monotonic_ns() // 1_000_000
+        self.sent_ms = None                   # of this side's last frame
+        self.round_trips_ms = []              # from each of its frames to the other side's next one
 
     def hello(self):
         words = {"protocol": PROTOCOL_MIN, "newest": PROTOCOL, "nonce": self.nonce.decode()}

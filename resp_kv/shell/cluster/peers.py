@@ -372,6 +372,7 @@ class Peers:
     # -- the handshake ------------------------------------------------------------------------
 
     def greet(self, link, kind, body):
+        link.state.sent_ms = self.now_ms
         self.driver.send_link(link, frame_of(kind, body=body))
         self.driver.flush_now()
 
@@ -383,6 +384,8 @@ class Peers:
     def greeted(self, link, kind, body):
         """A frame of the handshake. Raises BadFrame."""
         self.silent_seeds.pop(link.address, None)
+        if link.state.sent_ms is not None:
+            link.state.round_trips_ms.append(self.now_ms - link.state.sent_ms)
         try:
             if kind == "E" and link.outgoing:
                 self.refused_by(link, complaint_in(body))

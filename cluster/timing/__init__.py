@@ -1,0 +1,1 @@
+"""How far away the members are, and how long this node therefore waits for them."""

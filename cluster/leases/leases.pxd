@@ -81,6 +81,8 @@ cdef class Leases:
     cdef uint32_t last_number
     cdef public uint64_t free_ms           # until then it may have promised what it has forgotten; 0: no more
     cdef uint64_t renew_ms
+    cdef uint32_t period_ms                # from the last renewal to the next
+    cdef readonly uint64_t distant_ms      # until then it asks for all leases that need distant replicas
     cdef uint32_t unasked_reads            # since the last renewal: those that a new request would serve
     cdef int uses_marks                    # for so many more renewals, marks are worth prefetching
     cdef uint64_t seen_writes              # the replica's count of them at the last renewal

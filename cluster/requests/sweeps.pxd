@@ -7,7 +7,7 @@ from cluster.requests.request cimport Course, Request
 from cluster.requests.write cimport StampedRequest
 from cluster.storage.replica cimport Replica
 from cluster.versions.hlc cimport Clock
-from libc.stdint cimport uint64_t
+from libc.stdint cimport uint32_t, uint64_t
 
 cdef enum SweepState:
     SWEEPING
@@ -18,6 +18,7 @@ cdef class Sweep(StampedRequest):
     cdef SweepState state
     cdef object answers                    # its SweepTally
     cdef bint has_missed_command           # a logged command has a later stamp than this round
+    cdef uint32_t lease_left_ms            # of the longest lease that those who answered have given
     cdef uint64_t wait_until_ms            # for those who have not answered; 0: it does not wait yet
 
 

@@ -23,8 +23,8 @@ cimport cython
 from cluster.bus.headers cimport AckHeader, take_header
 from cluster.bus.results cimport NO_QUORUM, OPEN, SUCCESS
 from cluster.bus.wire cimport (
-    ACKNOWLEDGE, APPLIED, AWAITED, INSISTS, LAST_ROUND, MISSED, QUIET, STALE, SUPERSEDED, SWEEP, Frame, Header,
-    complaint_in, make_frame, zero,
+    ACKNOWLEDGE, APPLIED, AWAITED, INSISTS, LAST_ROUND, MISSED, QUIET, STALE, SUPERSEDED, SWEEP, Frame,
+    Header, complaint_in, make_frame, zero,
 )
 from cluster.errors import StoreError
 from cluster.leases.grants cimport LEASE_MS
@@ -41,12 +41,11 @@ from cluster.bus.wire import frame_of
 from cluster.quorum import levels, outcome
 from cluster.quorum.failure import refusal
 from cluster.quorum.sweep_tally import SweepTally, mask_of
+from cluster.timing import timers
 
 cdef enum:
     OWN = 1                    # the positions of a sweep's Tally, as bits
     OTHERS = 2
-    PATIENCE_MS = 50
-    HOLD_MS = 500              # unless it is released, which may take a round trip to another data centre
 
 
 @cython.no_gc
@@ -83,7 +82,7 @@ cdef class SweepHolds:
             return True
         self.last_round[database] = self.rounds = self.rounds + 1
         self.held_hlc[database] = max(self.held_hlc[database], hlc)
-        self.held_until_ms[database] = self.env.steady_ms() + HOLD_MS
+        self.held_until_ms[database] = self.env.steady_ms() + self.env.timers.anywhere(timers.SWEEP_HOLD)
         if self.written_hlc[database] >= hlc:
             return False
         self.emptied_hlc[database] = hlc
@@ -165,7 +164,7 @@ cdef class Sweeps(Course):
             self.replica.sweep(request.key[0], request.hlc, request.actor)
             self.holds.admit(request.key[0], request.hlc)
             if request.state == INSISTING:
-                self.leases.give_anew()
+                request.lease_left_ms = max(request.lease_left_ms, self.leases.give_anew() or 0)
             if self.roster.me in answers.members:
                 tally.ask(OWN)
                 answers.ask(self.roster.me)
@@ -187,6 +186,7 @@ cdef class Sweeps(Course):
         answers = request.answers
         if not answers.is_open(member):
             return 0
+        request.lease_left_ms = max(request.lease_left_ms, ack.lease_left_ms)
         if status == STALE:
             answers.lose(member)
             request.tally.fenced = OTHERS
@@ -259,22 +259,24 @@ cdef class Sweeps(Course):
         cdef uint64_t now_ms = self.env.steady_ms()
         if request.answers.have_all_answered():
             return False
-        if request.wait_until_ms == 0:
-            self.look_again_in(request, LEASE_MS if request.state == INSISTING
-                               else PATIENCE_MS if request.answers.open else 0)
+        if request.wait_until_ms == 0 and request.state == INSISTING:
+            self.look_again_in(request, max(<uint32_t>LEASE_MS, request.lease_left_ms))
+        elif request.wait_until_ms == 0 and request.answers.open:
+            self.look_again_in(request, self.env.timers.anywhere(timers.SWEEP_ANSWER))
         if now_ms < request.wait_until_ms:
             return True
         if request.state == INSISTING:
             return False
         request.state, request.wait_until_ms = INSISTING, 0
+        if self.env.timers.farthest_ms and not self.requests.defaults.is_short(request.timeout_ms):
+            self.requests.await_timeout(request)       # all rounds and a long lease do not fit into one
         self.release(request)
         self.send_round(request)
         return True
 
     def look_again_in(self, Sweep request, ms):
         request.wait_until_ms = self.env.steady_ms() + ms
-        if ms:
-            self.env.call_later(ms + 1, partial(self.look_again, request))
+        self.env.call_later(ms + 1, partial(self.look_again, request))
 
     def look_again(self, Sweep request):
         if request.result == OPEN:

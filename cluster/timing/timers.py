@@ -64,6 +64,8 @@ UNRESPONSIVE = Timer(400, 2)           # and then its commands go to the next re
 
 HEDGE = Timer(10, 1)                   # before another replica is asked, at least
 LEADER_HEARS = Timer(200, 1)           # for a leader to answer a plain write, before the replicas judge it
+SWEEP_ANSWER = Timer(50, 1)            # for the last members, before a flush waits out their leases
+SWEEP_HOLD = Timer(500, 2)             # commands wait for the end of a flush, whose node may be lost
 
 # -- leases -----------------------------------------------------------------------------------
 
@@ -72,6 +74,14 @@ LEASE = Timer(400, 0.85)               # that a holder asks for; its grantors ha
 # -- the commit log ---------------------------------------------------------------------------
 
 # -- membership and topology ------------------------------------------------------------------
+
+BALLOT_PHASE = Timer(1000, 1)          # for a majority of the voters to promise, or to accept
+RIVAL_BALLOT = Timer(0, 1.75)          # another proposer is left to finish, and to send its document
+BALLOT_BACKOFF = Timer(100, 1)         # at most, on top of that; it doubles with each ballot in vain
+UNFINISHED_BALLOT = Timer(1000, 2)     # until a voter completes what it has accepted
+TOPOLOGY_CHANGE = Timer(15_000, 20)    # until a change is given up
+BETWEEN_DOCUMENTS = Timer(0, 1)        # in which others can begin a ballot before the next steps of moves
+GATHERED_STEPS = Timer(3000, 6)        # beyond its pauses, until a node proposes its steps itself
 
 # -- repair and standing ----------------------------------------------------------------------
 

@@ -3,6 +3,7 @@
     with Network(4) as network, Distance(network, "aabb", 60) as distance:
         ...                         nodes 0 and 1 are in a, 2 and 3 in b; there and back takes 60 ms
         distance.cut()              packets between them vanish; distance.heal()
+        distance.isolate("b")       only those from and to that centre; distance.isolate(None)
         distance.bytes_to("b")      what has crossed to that centre, with the headers of IP and TCP
 
 Each namespace has a TUN device beside its cable, and routes to the nodes of other data centres through it.
@@ -44,17 +45,17 @@ class Distance:
         self.files, self.carrier, self.jitter = [], None, jitter
 
     def __enter__(self):
-        self.count_file = os.memfd_create("bytes by receiver")
+        self.shared_file = os.memfd_create("distance")
         try:
-            os.ftruncate(self.count_file, 8 * self.network.count)
-            self.counts = counts_in(self.count_file)
+            os.ftruncate(self.shared_file, 16 * self.network.count)
+            self.counts, self.isolated = shared_in(self.shared_file)
             for place in range(self.network.count):
                 self.files.append(self.dig(place))
             self.carrier = subprocess.Popen(
                 [sys.executable, "-c", "from tests.e2e.distance import carry; carry()", str(self.delay_ms),
-                 str(self.jitter), str(self.count_file),
+                 str(self.jitter), str(self.shared_file),
                  *[f"{self.network.address(place)}={file}" for place, file in enumerate(self.files)]],
-                pass_fds=[self.count_file, *self.files], cwd=ROOT)
+                pass_fds=[self.shared_file, *self.files], cwd=ROOT)
         except BaseException:
             self.__exit__()
             raise
@@ -66,7 +67,7 @@ class Distance:
             self.carrier.wait()
         for file in self.files:
             os.close(file)                                 # and the device is gone
-        os.close(self.count_file)
+        os.close(self.shared_file)
 
     def bytes_to(self, dc=None):
         """Return how many bytes have arrived in a data centre, or in any, from the others."""
@@ -93,17 +94,24 @@ class Distance:
         """Nothing arrives any more, and nobody is told."""
         self.carrier.send_signal(signal.SIGSTOP)
 
+    def isolate(self, dc):
+        for place, other in enumerate(self.dcs):
+            self.isolated[place] = other == dc
+
     def heal(self):
         self.carrier.send_signal(signal.SIGCONT)
 
 
-def counts_in(file):
-    return memoryview(mmap.mmap(file, 0)).cast("Q")
+def shared_in(file):
+    """Return two arrays by node that both processes see: the bytes that it has got, and if it is isolated."""
+    numbers = memoryview(mmap.mmap(file, 0)).cast("Q")
+    return numbers[::2], numbers[1::2]
 
 
 def carry():
     """What the process does, until it is killed."""
-    delay_s, jitter, counts = float(sys.argv[1]) / 1000, float(sys.argv[2]), counts_in(int(sys.argv[3]))
+    delay_s, jitter = float(sys.argv[1]) / 1000, float(sys.argv[2])
+    counts, isolated = shared_in(int(sys.argv[3]))
     ends = dict(word.split("=") for word in sys.argv[4:])
     files = {socket.inet_aton(address): int(file) for address, file in ends.items()}
     places = {address: place for place, address in enumerate(files)}
@@ -122,6 +130,7 @@ def carry():
                     heapq.heappush(under_way, (last_due[pair], next(numbers), packet))
         while under_way and under_way[0][0] <= time.monotonic():
             packet = heapq.heappop(under_way)[2]
-            if (receiver := packet[16:20]) in files:       # else it is not for a node, or no IPv4
+            sender, receiver = places.get(packet[12:16]), places.get(packet[16:20])    # None: no node's
+            if None not in (sender, receiver) and not (isolated[sender] or isolated[receiver]):
                 with contextlib.suppress(OSError):         # full, as a router may be
-                    counts[places[receiver]] += os.write(files[receiver], packet)
+                    counts[receiver] += os.write(files[packet[16:20]], packet)

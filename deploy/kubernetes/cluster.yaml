@@ -15,8 +15,16 @@
 # so it grows with them. An application that is made for one Redis or for Sentinel then takes a database from 1 to 15.
 # With "yes" it may take database 0 too, but each database must fit on one pod, and cluster clients cannot connect.
 #
-# One StatefulSet for each data centre or zone: copy it as kv-b with another node-dc and a nodeSelector, and give
-# all of them the same cluster-seeds.
+# For the layouts of docs/layouts.md, make a copy of the StatefulSet for each data centre: kv-a with `--node-dc, a`
+# and `nodeSelector: {topology.kubernetes.io/zone: YOUR-ZONE}` in its pod's spec, and so on. Give each as many
+# replicas as it has copies, and name all these pods in the cluster-seeds of each, as in kv-a-0.kv:16379.
+# Pods must reach each other at their own addresses. Then add the layout's args to all:
+#   zones:         --replication-factor, "a:1,b:1,c:1",
+#   standby:       --replication-factor, "a:3,b:2", --sloppy-quorum, "no",
+#   active sites:  --replication-factor, "a:3,b:3",
+#                  --read-consistency, "LOCAL_QUORUM", --write-consistency, "LOCAL_QUORUM",
+#                  --user-consistency, "jobs READ QUORUM WRITE QUORUM",        (make that user with ACL SETUSER)
+# Except in zones, clients must stay in their site: label its pods, and give it a Service that selects that label.
 
 apiVersion: v1
 kind: Service                        # a name for each pod, also of those that are only starting

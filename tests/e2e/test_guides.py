@@ -17,6 +17,7 @@ from unittest.mock import patch
 import pytest
 import redis
 
+from benchmarks.distance.layouts import LAYOUTS
 from cluster.placement.cluster_version import NEWEST
 from resp_kv import __version__
 from resp_kv.cli.backups.points import written
@@ -258,11 +259,19 @@ def test_upgrading(guide, produce, tmp_path):
 
 
 @pytest.mark.long
+def test_layouts(guide):
+    for layout in LAYOUTS.values():
+        guide.names["7301"] = port = free_port(len(layout.dcs))
+        guide.start("local --dc", UP)
+        with redis.Redis("127.0.0.1", port, **layout.jobs) as client:
+            assert "LOCAL" not in repr(client.execute_command("KV.CONSISTENCY"))
+            assert client.incr("jobs") == 1
+        guide.stop()
+
+
+@pytest.mark.long
 def test_scale(guide, produce):
-    guide.names |= {"7301": free_port(5), "--port 6379": f"--port {free_port(3)}",
-                    "--processes auto": "--processes 2"}
-    guide.start("local --dc", UP)
-    guide.stop()
+    guide.names |= {"--port 6379": f"--port {free_port(3)}", "--processes auto": "--processes 2"}
     guide.start("--processes", READY, "--dir", "processes")
     guide.stop()
     guide.run_script("policy.toml")

@@ -70,7 +70,7 @@ def of_data_centres(placed: Sequence[Counter[Any]], machines: Mapping[str, int],
         return [], []
     most = max(1, min(copies, COPIES_MAX // len(machines)))
     remedy = {dc: min(count, most) for dc, count in sorted(machines.items())}
-    advice = ("To let each work alone, set read-consistency and write-consistency to LOCAL_QUORUM, and give "
-              f"it its own copies: {adviser.command(f'cluster replication {shown_copies(remedy)}')}")
+    advice = ("Choose one of the layouts of docs/layouts.md, which give each its own copies, as in: "
+              f"{adviser.command(f'cluster replication {shown_copies(remedy)}')}")
     sentence = f"replication-factor {copies} names no data centres: {'. And '.join(facts)}. {advice}"
     return ([sentence], []) if exposed or is_local else ([], [sentence])

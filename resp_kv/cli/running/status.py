@@ -15,6 +15,7 @@ from resp_kv.cli.connecting.causes import Rejected
 from resp_kv.cli.failure import Failure
 from resp_kv.cli.output import console, escape, print_table, say
 from resp_kv.cli.running.advice import NO_NODE, Adviser
+from resp_kv.cli.running.centres import Centre, centres_in, show_centres
 from resp_kv.cli.running.damage import complaints_about_damage
 from resp_kv.cli.running.imports import stopped_imports
 from resp_kv.cli.running.transfers import Transfer, transfers_in
@@ -62,6 +63,10 @@ class Sight(NamedTuple):
         return transfers_in(self.told.values())
 
     @property
+    def centres(self) -> list[Centre]:
+        return centres_in(self.members, self.told)
+
+    @property
     def owed(self) -> int:
         """Writes that are kept for others."""
         return sum([row["count"] for _, row in self.hints])
@@ -75,6 +80,7 @@ def status(at, password, as_json, watch):
         if as_json:
             print(json.dumps({"healthy": not wants, "attention": wants,
                               "nodes": [row_of(sight, address) for address in sight.members],
+                              "centres": [centre._asdict() for centre in sight.centres],
                               "copies": sight.adviser.topology.get("copies"),
                               "cluster_version": version_of(sight.told),
                               "next_step": next_step(sight.told, sight.adviser) or None,
@@ -247,6 +253,7 @@ def show(sight, wants, clear):
         console().clear()
     print_table(COLUMNS, [cells_of(row_of(sight, address)) for address in sight.members],
                 right=COLUMNS[3:], unwrapped=("node",))
+    show_centres(sight.centres)
     if version := version_of(sight.told):
         step = next_step(sight.told, sight.adviser)
         say(f"cluster version {version}{': ' * bool(step)}{escape(step)}")

@@ -11,6 +11,7 @@ import platform
 import resource
 import sys
 
+from cluster.standing.centres import centres_of
 from resp_kv.commands.cluster.cluster import cluster_state
 from resp_kv.commands.cluster.servers import address_of
 from resp_kv.commands.scripts.shelf import shelf_of
@@ -310,6 +311,8 @@ def cluster(node):
     if coordinator.repairer is not None:
         lines += [(f"repair_{name}", number) for name, number in coordinator.repairer.progress().items()]
         lines += transfers(node.cluster)
+        lines += [(f"data_centre{number}", centre._asdict())
+                  for number, centre in enumerate(centres_of(coordinator))]
     return [*lines, ("broken_invariant", coordinator.env.broken_invariant or ""), *user_sharing(node)]
 
 
